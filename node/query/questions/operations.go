@@ -27,17 +27,30 @@ func (in *inquiry) status(ctx context.Context) (ask.Answer, error) {
 		return ask.Answer{Outcome: ask.Answered, Status: c.Status}, nil
 	}
 	a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Status})
+	if err == nil {
+		c, err = in.completed(ctx, c, a.Fields)
+	}
 	return ask.Answer{Outcome: ask.Answered, Status: c.With(a.Status)}, err
+}
+
+// completed looks c up again with the fields that a store of a dialect has returned, if any. They add its dates and its local number.
+func (in *inquiry) completed(ctx context.Context, c logged, fields map[string]string) (logged, error) {
+	switch {
+	case c.record != nil || len(fields) == 0:
+		return c, nil
+	case fields[fieldIdentifier] != c.Text():
+		return c, errStoreAnswer
+	}
+	return in.lookUp(ctx, verdict.Record{Fields: fields}, c.Text())
 }
 
 // fields returns all fields of a credential, after checking that they name it.
 func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
 	a, err := in.askStore(ctx, c, ask.Question{Operation: ask.Info})
-	if err == nil && c.record == nil && len(a.Fields) > 0 {
-		if a.Fields[fieldIdentifier] != c.Text() {
-			return ask.Answer{}, errStoreAnswer
+	if err == nil {
+		if c, err = in.completed(ctx, c, a.Fields); err != nil {
+			return ask.Answer{}, err
 		}
-		c, err = in.lookUp(ctx, verdict.Record{Fields: a.Fields}, c.Text()) // now with its dates and its number
 	}
 	if errors.Is(err, errNotFound) && c.barred() { // some stores deny that a revoked licence exists
 		err = nil
@@ -103,7 +116,8 @@ func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
 		case err != nil || a.Match == "":
 			return "", "", cmp.Or[error](err, errStoreAnswer)
 		case a.Match == ask.Same:
-			return a.Match, c.With(a.Status), nil
+			c, err = in.completed(ctx, c, a.Fields)
+			return a.Match, c.With(a.Status), err
 		case c.barred() && a.Match != ask.Different && in.q.Identifier != "": // some stores deny that a revoked licence exists
 			return ask.CannotTell, c.Status, nil
 		}

@@ -108,6 +108,25 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 	}
 }
 
+func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Registry = revokedUnder{f, identifier.LocalName(cardType, f.police.Code, localNumber)}
+	f.cfg.Settings.Rights = []config.Right{rightTo("info")}
+	f.restart()
+	for field, status := range map[[2]string]string{
+		{"certificateNumber", localNumber}: revoked, {"certificateNumber", "OTHER"}: active, {"certificateExpiringDate", "2020-01-31"}: ask.Expired,
+	} {
+		f.store = func(q ask.Question) ask.Answer {
+			a := f.honest(q)
+			a.Fields[field[0]] = field[1]
+			return a
+		}
+		f.want(f.about(ask.Status, f.id), "answered "+status)
+		f.want(f.about(ask.Info, f.id), "answered "+status)
+		f.want(f.about(ask.Compare, f.id), "same "+status)
+	}
+}
+
 func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 	f := newFixture(t)
 	for what, spoil := range map[string]func(*adapter.Licence){

@@ -17,7 +17,8 @@ import (
 // defaultCause is sent if the asker stated no purpose, because CertShare demands one.
 const defaultCause = "电子证照核验"
 
-// Ask answers Search, Info, Status, Compare and Copy. All but Search need q.Identifier. Info returns all fields.
+// Ask answers Search, Info, Status, Compare and Copy. All but Search need q.Identifier. Info returns all fields. So do Status and
+// Compare for an active licence, if the store releases them: its dates and its number bear on its status.
 func (s *Store) Ask(ctx context.Context, q ask.Question) (a ask.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -71,7 +72,7 @@ func (s *Store) info(ctx context.Context, q *ask.Question) ask.Answer {
 		return s.call(ctx, "queryCertInfo", request, s.licenceIn("certData", q.Identifier, "active"))
 	}
 	pending := make(chan ask.Answer, 1) // queryinfo tells no status
-	go func() { pending <- s.status(ctx, q) }()
+	go func() { pending <- s.verify(ctx, q, map[string]string{dialect.Identifier: q.Identifier}) }()
 	a := s.queryInfo(ctx, q.Identifier)
 	if status := <-pending; a.Fields != nil {
 		if status.Outcome == ask.TryLater {
@@ -96,10 +97,15 @@ func (s *Store) compare(ctx context.Context, q *ask.Question) (a ask.Answer) {
 	maps.Copy(claimed, q.Fields)
 	claimed[dialect.Identifier] = q.Identifier
 	if s.dialect == dialect.National {
-		a = s.verify(ctx, q, claimed)
+		if a = s.verify(ctx, q, claimed); a.Status == ask.Active {
+			stored := s.queryInfo(ctx, q.Identifier)
+			if a.Fields, a.Status = stored.Fields, cmp.Or(stored.Status, a.Status); stored.Outcome == ask.TryLater {
+				a.Status = ask.Unknown // the match stands: a failure would reveal it without counting the guess
+			}
+		}
 	} else if a = s.info(ctx, q); a.Fields != nil { // verifyCertInfo takes no identifier, so it might compare another licence
 		a.Fields[dialect.TypeCode] = cmp.Or(a.Fields[dialect.TypeCode], q.Type)
-		a.Match, a.Fields = match(claimed, a.Fields), nil
+		a.Match = match(claimed, a.Fields)
 	}
 	if a.Outcome == ask.Answered {
 		a.Match = cmp.Or(a.Match, ask.CannotTell)

@@ -74,8 +74,12 @@ func TestRoundTrip(t *testing.T) {
 				want[ask.Search], want[ask.Compare], want[ask.Copy] = "answered", "answered same active", "answered pdf 2027-01-15T08:00:00Z"
 			}
 			for op := range want {
-				if got := summary(s.Ask(t.Context(), question(op))); got != want[op] {
+				a := s.Ask(t.Context(), question(op))
+				if got := summary(a); got != want[op] {
 					t.Errorf("%s %s: %q, want %q", name, op, got, want[op])
+				}
+				if a.Status == ask.Active && a.Fields == nil {
+					t.Errorf("%s %s: active without the fields that may contradict it", name, op)
 				}
 			}
 		}

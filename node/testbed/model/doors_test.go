@@ -61,8 +61,8 @@ var doors = []*door{
 	{name: "verify, with a holder", routes: []string{"POST /v1/verify"}, scope: model.Verdict, serves: always, at: everywhere, ask: askDemand},
 	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, at: everywhere, ask: askPage},
 	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
-	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: identified, ask: askVerifyInfo},
-	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: identified, at: everywhere, ask: askQuestion},
+	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
+	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, at: everywhere, ask: askQuestion},
 	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, at: everywhere, ask: askCode},
 	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, at: everywhere, ask: askIdentity},
@@ -81,9 +81,6 @@ func coded(_ *member, l *licence) bool     { return l.hasCodes() }
 func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
 func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
-
-// identified reports whether a question by 证照标识 has all statuses of l. The store's answer need not have the local number.
-func identified(n *member, l *licence) bool { return stored(n, l) && !l.byNumber }
 
 // A visit is one question at one door, and its answer.
 type visit struct {
