@@ -88,6 +88,25 @@ func TestImpliedEvents(t *testing.T) {
 		}
 	})
 
+	t.Run("a file with both names", func(t *testing.T) {
+		file, local := trust.Digest{8}, identifier.LocalName(kind, k.Operated.Code, "N3")
+		push("", of(api.Event{Kind: "affirmation", File: file, Identifier: id("E", 1), LocalNumber: "N3", Status: "valid"}))
+		for _, step := range []struct {
+			event api.Event
+			want  string
+		}{
+			{api.Event{Identifier: id("F", 1), LocalNumber: "N3", Status: "suspended"}, "valid"}, // another licence has the same number
+			{api.Event{Identifier: local, Status: "revoked"}, "revoked"},
+		} {
+			push("", of(step.event))
+			var found api.CredentialStatus
+			apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{Province: sample.Code, File: file})), &found)
+			if got := found.Affirmations[0].Status.String(); got != step.want {
+				t.Errorf("the file after %+v = %s, want %s", step.event, got, step.want)
+			}
+		}
+	})
+
 	t.Run("a file across a rotation", func(t *testing.T) {
 		file := trust.Digest{9}
 		push("", of(api.Event{Kind: "affirmation", File: file, Identifier: id("D", 1), Status: "valid"}))

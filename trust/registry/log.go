@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -118,8 +119,7 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	if state.Entry.Kind == statuslog.KindAffirmation {
 		// A link says what the file has always been, so the latest one applies to earlier times too.
 		if state.Licence = statuslog.Fold(entries, math.MaxInt64).Licence; state.Licence != nil {
-			events, err := l.Events(state.Entry.Authority, statuslog.KindCredential, *state.Licence)
-			linked, _ := l.State(events, at) // it reads nothing for this kind
+			linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
 			if linked.Licence = state.Licence; err != nil || linked.Status != 0 && linked.Status != statuslog.StatusValid {
 				return linked, err
 			}
@@ -129,6 +129,29 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 		state.Status, state.Since = statuslog.StatusExpired, state.Expires+1
 	}
 	return state, nil
+}
+
+// licenceState returns the state of the licence that a file shows: that under its subject if it is adverse, or else that under the local
+// name to which the subject is linked.
+func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Time) (statuslog.State, error) {
+	entries, err := l.Events(authority, statuslog.KindCredential, licence)
+	state, _ := l.State(entries, at) // it reads nothing for this kind
+	local := statuslog.Fold(entries, math.MaxInt64).Licence
+	if err != nil || local == nil || state.Status != 0 && state.Status != statuslog.StatusValid {
+		return state, err
+	}
+	entries, err = l.Events(authority, statuslog.KindCredential, *local)
+	return l.NumberState(entries, at), err
+}
+
+// NumberState is State for the entries about the local name of a licence whose 证照标识 is read too. It leaves out the copies of events
+// about a 证照标识, because these may concern another licence with the same number. Only a valid copy counts: it lifts what came before it.
+func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.State {
+	if e := statuslog.Fold(entries, at).Entry; e == nil || e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
+		return statuslog.State{}
+	}
+	state, _ := l.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), at) // it reads nothing for this kind
+	return state
 }
 
 // DisputedSince returns the start of the dispute about a credential that is open at time at. It returns zero if there is none.

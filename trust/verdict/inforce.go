@@ -162,12 +162,10 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 		return statuslog.State{}, err
 	}
 	state, err := log.State(entries, j.validAt)
-	// A licence with a 证照标识 has its own events under that. A copy under its number may be about another licence with the same number.
-	if n.local && state.Status != 0 && slices.ContainsFunc(entries, statement.OfVersion) && statement.Version(l.identifier) > 0 {
-		if state.Entry.Status == statuslog.StatusValid && statement.OfVersion(*state.Entry) {
-			return statuslog.State{}, err
+	if n.local && statement.Version(l.identifier) > 0 {
+		if state = log.NumberState(entries, j.validAt); state.Status == 0 {
+			return state, nil
 		}
-		state, err = log.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), j.validAt)
 	}
 	switch adverse := state.Status != 0 && state.Status != statuslog.StatusValid; {
 	case n.shared && !adverse:

@@ -89,6 +89,9 @@ func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status st
 	}
 	if kind == model.Affirmation && l.shows != nil {
 		name["identifier"], f.Links = l.shows.identifier, true
+		if l.shows.localNumber != "" {
+			name["localNumber"] = l.shows.localNumber
+		}
 	}
 	w.submit(&draft{by: by, name: name, fact: f})
 }

@@ -40,14 +40,16 @@ func (l *licence) lowerVersions() (names []string) {
 // toRelate returns a licence with a 证照标识 that can get another name, or nil. The events of a proposal are fixed when it is made.
 func (w *world) toRelate(keep func(*licence) bool) *licence {
 	return w.someLicence(func(l *licence) bool {
-		return l.identifier != "" && l.authority().Operated && l.localNumber == "" && len(running(l.home().nodes)) > 0 && keep(l) &&
+		return l.identifier != "" && l.authority().Operated && len(running(l.home().nodes)) > 0 && keep(l) &&
 			!slices.ContainsFunc(w.proposals, func(p *proposal) bool { return p.licence == l })
 	})
 }
 
 // newVersion issues the next version of a licence under any key of its authority, and then states a status for it, by hand or in a table.
 func (w *world) newVersion() bool {
-	old := w.toRelate(func(l *licence) bool { return l.higher == nil && len(l.lowerVersions()) < maxVersions-1 })
+	old := w.toRelate(func(l *licence) bool {
+		return l.higher == nil && l.localNumber == "" && len(l.lowerVersions()) < maxVersions-1
+	})
 	if old == nil {
 		return false
 	}

@@ -37,7 +37,7 @@ func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 		if local.name, err = statement.LocalName(r.name, p.Authority, plain(number)); err != nil {
 			r.flaw = max(r.flaw, OddIdentifier)
 		} else {
-			local.subjects, local.pins, local.local = nil, false, true
+			local.subjects, local.local = nil, true
 			local.key = keyOf(statuslog.KindCredential, p.identify(&local))
 			local.version, local.word, local.other, r.other = r.version, statement.SourceCode(r.version), r.allSubjects(), local.allSubjects()
 			implied = append(implied, local)
@@ -151,6 +151,8 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 	case r.key.kind() != statuslog.KindCredential:
 		affirmation, other := v.affirmation(r, now)
 		return affirmation, cmp.Or(problem, other)
+	case e != nil && r.other != nil && !r.local:
+		return v.pin(r, h), problem
 	case e != nil, r.status != statuslog.StatusValid && h.entries != nil:
 		return nil, problem
 	case h.entries == nil && !r.pins && !due(r.expires, now): // most rows
@@ -166,10 +168,19 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 			return end, problem
 		}
 	}
-	if r.pins && h.entries == nil {
-		return new(statement.Pin(h.subject)), problem
+	return v.pin(r, h), problem
+}
+
+// pin returns the event that a licence with a file needs so that the file has its status under all names, or nil.
+func (v *view) pin(r *row, h history) *statuslog.Event {
+	if !r.pins || len(h.entries) >= statuslog.MaxHistory-2 { // the last places are kept for statuses
+		return nil
 	}
-	return nil, problem
+	var local *trust.Subject
+	if r.other != nil && !r.local {
+		local = new(v.historyOf(statuslog.KindCredential, r.other...).subject)
+	}
+	return statement.Pin(h.subject, h.state(), local)
 }
 
 // overruled returns the line in the report for a row that a person's end is about to contradict, or 0.

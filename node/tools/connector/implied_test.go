@@ -212,6 +212,13 @@ func linkedFiles(o *office) {
 	o.state(1, "revoked")
 	o.load(0, "identifier,file,status", o.id(1)+","+path+",valid")
 	o.wantVerdict("credential-revoked", file)
+
+	numbered, second := o.pdf(2), filepath.Join(o.TempDir(), "2.pdf")
+	must(0, os.WriteFile(second, numbered.Data, 0o600))
+	o.load(3, "identifier,localNumber,file,status", o.id(1)+",,"+path+",valid", o.id(2)+",N2,"+second+",valid")
+	o.wantVerdict("valid", numbered)
+	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{{Identifier: o.local(2), Status: "revoked"}}}))
+	o.wantVerdict("credential-revoked", numbered)
 }
 
 func impliedChanges(o *office) {

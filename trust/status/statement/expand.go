@@ -167,10 +167,24 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 			return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", before.Status)
 		}
 	}
-	if x.events[i].Licence = &licence; own.Entry == nil {
-		x.add(Pin(licence))
+	x.events[i].Licence = &licence
+	var local *trust.Subject
+	if s.Local != "" {
+		subject, state, err := x.log.Named(s.Local)
+		if err != nil {
+			return err
+		}
+		local = &subject
+		x.pin(subject, state, nil)
 	}
+	x.pin(licence, own, local)
 	return nil
+}
+
+func (x *expansion) pin(subject trust.Subject, s statuslog.State, local *trust.Subject) {
+	if e := Pin(subject, s, local); e != nil {
+		x.add(*e)
+	}
 }
 
 // local adds the event for the local name of s. own is the state under its identifier.
@@ -206,15 +220,29 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 	return nil
 }
 
-// linked adds the event for the licence of a file or a code. A superseded one was replaced by another, and no longer stands for the licence.
+// linked adds the events for the licence of a file or a code, and for the local name to which that licence is linked. A superseded
+// version has left the name to its successor.
 func (x *expansion) linked(s *Statement) error {
-	state, err := x.log.State(*s.Linked)
+	licence, err := x.log.State(*s.Linked)
 	if err != nil {
 		return err
 	}
-	e := statuslog.Event{Subject: *s.Linked, Status: s.Status, Reason: s.Reason, Effective: s.Effective, SourceCode: fromFile}
+	if x.passOn(s, *s.Linked, licence, fromFile); licence.Licence == nil || licence.Status == statuslog.StatusSuperseded {
+		return nil
+	}
+	local, err := x.log.State(*licence.Licence)
+	if err == nil {
+		x.passOn(s, *licence.Licence, local, SourceCode(0)) // a file does not show its version
+	}
+	return err
+}
+
+// passOn adds the event that s implies for a name of its licence, which is in the given state. A superseded file was replaced by another,
+// and no longer stands for the licence.
+func (x *expansion) passOn(s *Statement, name trust.Subject, state statuslog.State, source string) {
+	e := statuslog.Event{Subject: name, Status: s.Status, Reason: s.Reason, Effective: s.Effective, SourceCode: source}
 	// A file lifts only the status that it has passed on.
-	passedOn := adverse(state.Status) && state.Entry.SourceCode == fromFile && state.Status == s.Own.Status
+	passedOn := adverse(state.Status) && state.Entry.SourceCode == source && state.Status == s.Own.Status
 	switch {
 	case s.Status == statuslog.StatusSuperseded:
 	case passedOn && s.Corrects != nil && *s.Corrects == s.Own.Entry.Ref:
@@ -230,5 +258,4 @@ func (x *expansion) linked(s *Statement) error {
 	case adverse(state.Status):
 		x.warn(LinkedStays)
 	}
-	return nil
 }

@@ -166,6 +166,12 @@ func TestExpand(t *testing.T) {
 		{"1=affirm F=suspended 1=valid", "1=valid", statement.FileStays},
 		{"1=affirm 1=suspended F=suspended F=valid", "1=suspended", statement.LinkedStays},
 		{"1=affirm 1=revoked F=revoked F=correct", "1=revoked", statement.LinkedStays},
+		{"1+L=affirm F=revoked", "1=revoked L=revoked", ""},
+		{"1+L=affirm F=suspended F=valid", "1=valid L=valid", ""},
+		{"1+L=affirm F=revoked F=correct", "1=valid L=valid", ""},
+		{"1=suspended 1+L=affirm F=revoked", "1=revoked L=revoked", ""},
+		{"1+L=affirm F=revoked 2+L=valid", "1=revoked 2=valid L=valid", ""},
+		{"1+L=affirm 2+L=valid F=revoked", "1=superseded 2=valid L=valid", ""},
 		{"1=affirm F=superseded F=revoked", "1=valid", ""},
 		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
 	} {
@@ -177,7 +183,7 @@ func TestExpand(t *testing.T) {
 
 func TestPinLiftsNothing(t *testing.T) {
 	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
-	if got := statuslog.Fold([]statuslog.Entry{{Event: suspension}, {Event: statement.Pin(trust.Subject{})}}, start).Status; got != suspension.Status {
+	if got := statuslog.Fold([]statuslog.Entry{{Event: suspension}, {Event: *statement.Pin(trust.Subject{}, statuslog.State{}, nil)}}, start).Status; got != suspension.Status {
 		t.Errorf("the status after a pin = %s, want suspended", got)
 	}
 }

@@ -77,7 +77,7 @@ func SourceCode(version int) string { return fmt.Sprintf("%s%03d", fromVersion, 
 // OfVersion reports whether e is the copy, under a local name, of an event about a 证照标识.
 func OfVersion(e statuslog.Entry) bool { return strings.Contains(e.SourceCode, fromVersion) }
 
-// versionOf returns the version that gave a local name its state, or 0.
+// versionOf returns the version that gave a local name its state, or 0 if none did or a file passed the state on.
 func versionOf(local statuslog.State) (version int) {
 	if local.Entry != nil {
 		_, digits, _ := strings.Cut(local.Entry.SourceCode, fromVersion)
@@ -94,7 +94,7 @@ func Reaches(e statuslog.Event, version int, own, local statuslog.State) (reache
 	switch earlier := versionOf(local); {
 	case e.Status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded && e.Corrects == nil, earlier > version:
 		return false, nil
-	case earlier > 0 && local.Final && (e.Corrects != nil && !staysFinal(own, e) || earlier < version && !own.Final && !e.Status.Final()):
+	case local.Final && OfVersion(*local.Entry) && (e.Corrects != nil && !staysFinal(own, e) || earlier < version && !own.Final && !e.Status.Final()):
 		return true, new(local.Entry.Ref)
 	}
 	return true, nil
@@ -105,11 +105,18 @@ func staysFinal(s statuslog.State, e statuslog.Event) bool {
 	return s.Final && (s.Several || e.Corrects == nil || *e.Corrects != s.Entry.Ref)
 }
 
-// Pin returns the first event about a licence that an affirmation names. The reader of a file finds only that subject, and writers keep the
-// subject key of earlier events, so a new key cannot move the licence's events elsewhere. No event is earlier, so it lifts nothing.
-func Pin(licence trust.Subject) statuslog.Event {
-	return statuslog.Event{
-		Kind: statuslog.KindCredential, Subject: licence, Status: statuslog.StatusValid, Effective: statuslog.FirstEffective, SourceCode: fromFile,
+// Pin returns the event that a name in state s needs before a file is linked to it, or nil. local, which may be nil, is the local name
+// beside a 证照标识.
+//
+// The reader of a file finds only the subjects that the links name, and writers keep the subject key of earlier events. With a first event,
+// a new key therefore cannot move the licence's events elsewhere. No event is earlier than a pin, so it lifts nothing.
+func Pin(name trust.Subject, s statuslog.State, local *trust.Subject) *statuslog.Event {
+	if s.Entry != nil && (local == nil || s.Licence != nil && *s.Licence == *local) {
+		return nil
+	}
+	return &statuslog.Event{
+		Kind: statuslog.KindCredential, Subject: name, Status: statuslog.StatusValid, Effective: statuslog.FirstEffective, SourceCode: fromFile,
+		Licence: local,
 	}
 }
 
@@ -127,7 +134,7 @@ func adverse(s statuslog.Status) bool { return s != 0 && s != statuslog.StatusVa
 
 // The warnings of Expand. They say where a statement has no effect.
 const (
-	LocalOnly   = "a status under a local name alone does not reach credentials that show only a 证照标识, nor files that are linked to one; if the licence has one, give it together with the local number"
+	LocalOnly   = "a status under a local name alone does not reach credentials that show only a 证照标识, nor files that were affirmed with it alone; if the licence has one, give it together with the local number"
 	LowerStay   = "the 证照标识 breaks the standard, so those of its lower versions cannot be derived; supersede each yourself"
 	LocalStays  = "the licence's local name keeps its status, and so do the credentials that show that number; lift it under the local name"
 	FileStays   = "the status was stated for a file of the licence, and that file keeps it; reinstate the file too"

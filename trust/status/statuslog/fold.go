@@ -24,7 +24,7 @@ type State struct {
 	Successor *Link
 	// Predecessor is taken from the latest effective event that names one.
 	Predecessor *Link
-	// Licence is taken from the last affirmation that names one. A later one without a licence does not undo the link.
+	// Licence is taken from the last event that names one. A later one without a licence does not undo the link.
 	Licence *trust.Subject
 }
 

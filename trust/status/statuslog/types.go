@@ -51,7 +51,8 @@ type Event struct {
 	Successor   *Link      // of a 转出 or a re-issue
 	Corrects    *EventRef  // the event that this one reverses, usually a final one
 
-	// Licence is the subject of the licence that an affirmed file shows, or nil. The file then also has that licence's status.
+	// Licence links the subject to a name of its licence, or is nil. In an affirmation it is the licence that the file shows. In a valid
+	// event about a 证照标识 it is that licence's local name. The file has the status under both.
 	Licence *trust.Subject
 }
 
