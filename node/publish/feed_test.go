@@ -9,6 +9,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -56,6 +57,33 @@ func TestFeedWaitsForAChange(t *testing.T) {
 	}
 	if end := get("wait=30&after=" + page.Next); len(end.Changes) != 0 || end.Next != page.Next {
 		t.Errorf("page during a shutdown %+v, want an empty one", end)
+	}
+}
+
+// countingAudit counts the entries that are queued. A durable one panics.
+type countingAudit struct {
+	route.Audit
+	entries int
+}
+
+func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
+
+func TestEmptyPollsAreNotAudited(t *testing.T) {
+	w, audit := apitest.Open(t), new(countingAudit)
+	_, handle := apitest.Issue(t, w.Operated)
+	if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
+		t.Fatal(err)
+	}
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		apitest.With(t, feed.Feature(), w.Host())(c)
+		c.Audit = audit
+	})
+	var page api.OwnBatches
+	for range 3 {
+		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority/batches?after=" + page.Next, Token: w.OperatedToken}), &page)
+	}
+	if audit.entries != 1 {
+		t.Errorf("three polls left %d audit entries, want one for the batch", audit.entries)
 	}
 }
 

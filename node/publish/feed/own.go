@@ -26,6 +26,9 @@ func (h *handler) own(c *route.Call) error {
 	if err != nil {
 		return err
 	}
+	if len(page.Batches) == 0 { // a connector asks every second
+		c.Trail.Routine()
+	}
 	return c.WritePrivateJSON(page)
 }
 
