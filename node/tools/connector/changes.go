@@ -29,7 +29,7 @@ func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 		out, err = c.apply(ctx, in)
 		return err
 	})
-	out.Sent, out.Silent = c.total, c.authority != nil && c.authority.Silent
+	out.Sent, out.Statuses, out.Silent = c.total, c.statuses, c.authority != nil && c.authority.Silent
 	return out, err
 }
 
@@ -64,7 +64,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	if out.Hold, err = c.guardChanges(in, each); err != nil {
 		return out, err
 	}
-	out.Reported, err = writeReport(c.cfg.Dir, func(report reporter) error {
+	out.Reported, err = o.writeReport(func(report reporter) error {
 		o.done = func(it *item, held Problem) error {
 			if held != 0 {
 				out.Waiting++
@@ -182,7 +182,7 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	case e.Corrects != nil, r.status.Final():
 	case s.Final:
 		return nil, Final
-	case adverse && cmp.Or(stated, written) < s.Since:
+	case adverse && cmp.Or(stated, written) < s.Since, adverse && stated.IsZero() && written < s.Entry.Recorded: // it may be backdated
 		return nil, Older
 	}
 	if e.Corrects != nil { // the event that it reverses must not delay it
@@ -195,6 +195,6 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	if n := len(h.entries); n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
 		return nil, Twice // a batch cannot have both
 	}
-	h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: math.MaxUint64}, Recorded: now, Event: *next})
+	h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: math.MaxUint64}, Recorded: written, Event: *next})
 	return next, cmp.Or(full, r.flaw)
 }

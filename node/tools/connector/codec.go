@@ -27,7 +27,7 @@ func (r *row) appendTo(b []byte) []byte {
 			flags |= 1 << i
 		}
 	}
-	for _, n := range [...]int64{flags, int64(r.status), int64(r.flaw), int64(r.effective), int64(r.expires), r.at, r.before, int64(r.since), r.spelling} {
+	for _, n := range [...]int64{flags, int64(r.status), int64(r.flaw), int64(r.effective), int64(r.expires), r.at, r.before, int64(r.since), int64(r.batch), r.spelling} {
 		b = binary.AppendVarint(b, n)
 	}
 	for _, text := range r.texts() {
@@ -60,7 +60,7 @@ func readRow(b []byte) (r row, err error) {
 	}
 	r.version = int(flags >> 16 & 0xffff)
 	r.status, r.flaw, r.effective, r.expires = statuslog.Status(number()), Problem(number()), trust.Time(number()), trust.Time(number())
-	r.at, r.before, r.since, r.spelling = number(), number(), uint64(number()), number()
+	r.at, r.before, r.since, r.batch, r.spelling = number(), number(), uint64(number()), uint64(number()), number()
 	for _, text := range r.texts() {
 		size := number()
 		if size < 0 || size > int64(len(b)) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -32,11 +33,12 @@ type Config struct {
 	Dir    string // the state directory; created if it is missing
 	Log    *slog.Logger
 
-	Words   map[string]statuslog.Status // the source's own words for statuses
-	Zone    *time.Location              // of the times that have none; nil: such a time is an error
+	Words   map[string]statuslog.Status // the source's own words for statuses; 正常 is valid unless it is among them
+	Zone    *time.Location              // of the times that have none; default: China
 	Poll    time.Duration               // between two passes of Run; default: DefaultPoll
 	Compare time.Duration               // at most between two comparisons of a source that can follow changes; default: DefaultCompare
 	Limit   int                         // changes of one kind in a day that need no confirmation; default: by the size of the table
+	DryRun  bool                        // send nothing and leave the state as it is; the report lists the events. It is for one call of Pass or Apply
 }
 
 // The defaults of Config.
@@ -44,9 +46,6 @@ const (
 	DefaultPoll    = time.Second
 	DefaultCompare = 10 * time.Minute
 )
-
-// idleCatchUp is how often a connector without changes asks whether the log has lost any.
-const idleCatchUp = 30 * time.Second
 
 // An Outcome is the state after a pass.
 type Outcome struct {
@@ -57,12 +56,16 @@ type Outcome struct {
 	Hold     *Hold `json:"held,omitzero"` // what waits for Confirm
 
 	Silent bool `json:"silent,omitzero"` // set by Apply: the authority owes a sign of life, which Apply does not send
+
+	Statuses map[string]int `json:"statuses,omitzero"` // set by a dry run: the events in Sent, by status
 }
 
 // A Connector brings one source into the log. It is not safe for concurrent use.
 type Connector struct {
 	cfg       Config
 	store     *store
+	dir       string                // of store: cfg.Dir, or a copy in a dry run
+	original  *store                // that of cfg.Dir in a dry run, and otherwise nil
 	authority *authority            // nil until the node has named it
 	noted     map[trust.Digest]bool // the open proposals that the store has
 
@@ -74,10 +77,12 @@ type Connector struct {
 	newest    int64       // see reading.newest
 	unsettled bool        // the store may have pending rows
 
-	caughtUp, signed time.Time
-	outcome          Outcome
-	total            int
-	warnedLocal      atomic.Bool // of local names; a comparison sets it too
+	signed   time.Time // of the last sign of life
+	outcome  Outcome
+	total    int
+	statuses map[string]int // see Outcome
+
+	warnedLocal, warnedLower atomic.Bool // a comparison sets them too
 }
 
 // A comparison runs in the background.
@@ -91,33 +96,57 @@ type comparison struct {
 
 // Open opens the state directory, which it locks. It calls neither the node nor the source.
 func Open(cfg Config) (*Connector, error) {
-	cfg.Poll, cfg.Compare = cmp.Or(cfg.Poll, DefaultPoll), cmp.Or(cfg.Compare, DefaultCompare)
+	cfg.Poll, cfg.Compare, cfg.Zone = cmp.Or(cfg.Poll, DefaultPoll), cmp.Or(cfg.Compare, DefaultCompare), cmp.Or(cfg.Zone, trust.China)
 	s, err := openStore(cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
-	return &Connector{cfg: cfg, store: s, noted: map[trust.Digest]bool{}, unsettled: true}, nil
+	c := &Connector{cfg: cfg, store: s, dir: cfg.Dir, noted: map[trust.Digest]bool{}, unsettled: true}
+	if cfg.DryRun {
+		if err := c.useCopy(); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
+	return c, nil
 }
 
 // Close ends a running comparison and unlocks the state directory.
 func (c *Connector) Close() error {
 	c.abandon()
-	return c.store.db.Close()
+	err := c.store.db.Close()
+	if c.original != nil {
+		err = errors.Join(err, os.RemoveAll(c.dir), c.original.db.Close())
+	}
+	return err
 }
 
 // ReportPath returns the path of the report.
-func (c *Connector) ReportPath() string { return filepath.Join(c.cfg.Dir, ReportFile) }
+func (c *Connector) ReportPath() string {
+	if c.cfg.DryRun {
+		return filepath.Join(c.cfg.Dir, dryRunFile)
+	}
+	return filepath.Join(c.cfg.Dir, ReportFile)
+}
 
-// Run makes passes until ctx ends. It returns an error only if the first pass fails, which usually means a wrong setting. Later failures
-// are logged, and no sign of life is sent while they last.
+// Run makes passes until ctx ends. It refuses to start unless the trust list has the authority's promise of signs of life, without which
+// nobody would notice that it has stopped. It also returns an error if the first pass fails, which usually means a wrong setting, and if
+// the source is incomplete. Other failures are logged, and no sign of life is sent while they last.
 func (c *Connector) Run(ctx context.Context) error {
-	for first, failure := true, ""; ; first = false {
+	if _, err := c.catchUp(ctx); ctx.Err() != nil {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := c.authority.checkPromise(); err != nil {
+		return err
+	}
+	for first, failure, promised := true, "", true; ; first = false {
 		start := time.Now()
 		_, err := c.Pass(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil && first:
+		case err != nil && first, errors.Is(err, source.ErrIncomplete):
 			return err
 		case err != nil && err.Error() != failure:
 			failure = err.Error()
@@ -125,6 +154,13 @@ func (c *Connector) Run(ctx context.Context) error {
 		case err == nil && (first || failure != ""):
 			failure = ""
 			c.cfg.Log.Info("following the source", "rows", c.compared.count)
+		}
+		if err == nil { // to stop now would lose the revocations too
+			dropped := c.authority.checkPromise()
+			if promised && dropped != nil {
+				c.cfg.Log.Error("the promise of signs of life was dropped", "error", dropped)
+			}
+			promised = dropped == nil
 		}
 		rest := c.within(c.cfg.Poll, 10)
 		if c.compared == nil || !c.compared.Follows || c.unsettled && !first { // the next pass will be as long, and must not keep the source busy
@@ -148,7 +184,7 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 // held back. The first pass compares the whole table. Later ones follow changes, and compare in the background.
 func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
 	err := again(func() error { return c.pass(ctx) })
-	if c.outcome.Sent = c.total; c.compared != nil {
+	if c.outcome.Sent, c.outcome.Statuses = c.total, c.statuses; c.compared != nil {
 		c.outcome.Rows = c.compared.count
 	}
 	return c.outcome, err
@@ -165,22 +201,13 @@ func again(attempt func() error) (err error) {
 }
 
 // pass decides only on rows that were read after the copy of the log. Otherwise an old row could undo what a faster connector has sent.
+// Every pass asks for the log, because a restore of the cluster may have lost events of a table that does not change.
 func (c *Connector) pass(ctx context.Context) error {
-	start := time.Now()
-	if c.compared == nil || c.unsettled || start.Sub(c.caughtUp) > idleCatchUp {
-		if _, err := c.catchUp(ctx); err != nil {
-			return err
-		}
+	if _, err := c.catchUp(ctx); err != nil {
+		return err
 	}
 	if err := c.refresh(ctx); err != nil {
 		return err
-	}
-	if c.unsettled && c.caughtUp.Before(start) {
-		if news, err := c.catchUp(ctx); err != nil {
-			return err
-		} else if news {
-			return errMoved
-		}
 	}
 	if c.unsettled {
 		sent := c.total
@@ -197,7 +224,7 @@ func (c *Connector) pass(ctx context.Context) error {
 		return errMoved
 	}
 	asOf := c.compared.AsOf // a later read of changes misses deleted rows, late commits and updates that leave the time alone
-	if c.unsettled || c.failed || c.authority.Interval == 0 || asOf.Sub(c.signed) < c.within(time.Minute, 4) {
+	if c.unsettled || c.failed || c.cfg.DryRun || c.authority.Interval == 0 || asOf.Sub(c.signed) < c.within(time.Minute, 4) {
 		return nil
 	}
 	return c.signOfLife(ctx, asOf)
@@ -234,6 +261,10 @@ func (c *Connector) refresh(ctx context.Context) error {
 // adopt makes the result of a comparison the connector's.
 func (c *Connector) adopt(ctx context.Context, whole *reading) error {
 	c.compared = nil // until all of it is absorbed
+	if c.store.Rows == 0 && len(whole.unmapped) > 0 {
+		whole.rows.close()
+		return unmappedError(whole.unmapped)
+	}
 	if err := c.absorb(ctx, whole, true); err != nil {
 		return err
 	}
@@ -274,7 +305,10 @@ func (c *Connector) tend(ctx context.Context) error {
 		return nil
 	}
 	r.cancel()
-	if c.running = nil; r.err != nil {
+	if c.running = nil; errors.Is(r.err, source.ErrIncomplete) {
+		c.compared = nil
+		return r.err
+	} else if r.err != nil {
 		if !c.failed {
 			c.cfg.Log.Error("comparing the whole table has failed, so no sign of life is sent", "error", r.err)
 		}

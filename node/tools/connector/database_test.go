@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
@@ -31,6 +32,8 @@ func TestDatabases(t *testing.T) {
 				"restored without times": restoredWithoutTimes, "zones": zones, "bad queries": badQueries, "two at once": twoAtOnce,
 				"spellings": spellings, "unnamed": unnamed, "time of a sign": timeOfSign, "restored in place": restoredInPlace,
 				"versions": versions, "files by path": filesByPath, "files in rows": filesInRows,
+				"withheld rows": withheldRows, "reloaded": reloaded, "changing table": changingTable, "server's zone": serversZone,
+				"encoding": encoding, "sign-in": signIn, "rebuilt": rebuilt,
 				"killed": func(o *office) { killed(o, program) },
 			} {
 				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
@@ -82,6 +85,7 @@ func following(o *office) {
 }
 
 func badRows(o *office) {
+	o.once(0, false) // a first load would refuse the words
 	o.set("挂起", "n = 0")
 	o.set("吊销", "n = 3")
 	o.sql("UPDATE $T SET zt = NULL WHERE n = 1; INSERT INTO $T VALUES (2, '%s', '吊销', NULL), (3, '%s', '吊销', NULL)", strings.ToLower(o.id(2)+"x"), o.id(3))
@@ -114,7 +118,6 @@ func firstLoad(o *office) {
 	for _, wrong := range []string{
 		"SELECT id AS identifier, zt AS status FROM $T WHERE n < 0",
 		"SELECT n AS identifier, zt AS status FROM $T",
-		"SELECT id AS identifier, n AS status FROM $T",
 		"SELECT id AS identifier, '吊销' AS status FROM $T",
 	} {
 		o.database.Query = strings.ReplaceAll(wrong, "$T", o.table)
@@ -122,8 +125,18 @@ func firstLoad(o *office) {
 			o.Fatalf("a sign of life after %s", wrong)
 		}
 	}
+	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
+	if _, err := o.try(); !errors.Is(err, connector.ErrUnmapped) || strings.Contains(err.Error(), "1.2.156") {
+		o.Errorf("Pass() with the wrong column = %v, want %v and none of its values", err, connector.ErrUnmapped)
+	}
 	o.database.Query = right
-	if o.once(0, false); o.profile().Silent {
+	o.set("吊销", "n = 0")
+	o.set("暂停", "n = 1")
+	if _, err := o.try(); !errors.Is(err, connector.ErrUnmapped) || !strings.Contains(err.Error(), `"暂停"`) || len(o.events()) > 0 || !o.profile().Silent {
+		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
+	}
+	o.cfg.Words["暂停"] = statuslog.StatusSuspended
+	if o.once(2, false); o.profile().Silent {
 		o.Error("no sign of life after the right query")
 	}
 	o.wantReport()
@@ -185,6 +198,23 @@ func restored(o *office) {
 	o.wantReport("by-person", "final", "older")
 }
 
+// rebuilt loses the state directory, and the table returns to a backup from before two suspensions. One of them was backdated.
+func rebuilt(o *office) {
+	o.sql("ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T")
+	o.database.Query = "SELECT id AS identifier, zt AS status, changed, began AS effective FROM " + o.table
+	o.once(0, false)
+	o.sql("UPDATE $T SET began = '2024-06-01' WHERE n = 1")
+	o.set("暂扣", "n < 2")
+	o.once(2, false)
+	o.sql("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
+	for _, query := range []string{o.database.Query, "SELECT id AS identifier, zt AS status FROM " + o.table} {
+		o.cfg.Dir, o.database.Query = o.TempDir(), query
+		o.once(0, false)
+		o.want("suspended suspended -")
+		o.wantReport("older")
+	}
+}
+
 func restoredWithoutTimes(o *office) {
 	o.database.Query = "SELECT id AS identifier, zt AS status FROM " + o.table
 	o.set("吊销", "n = 0")
@@ -202,14 +232,8 @@ func restoredWithoutTimes(o *office) {
 }
 
 func zones(o *office) {
-	zone := o.cfg.Zone
-	o.set("吊销", "n = 0")
-	o.cfg.Zone, o.database.Zone = nil, nil
-	if _, err := o.try(); !errors.Is(err, source.ErrNoZone) || !o.profile().Silent {
-		o.Fatalf("Pass() without a zone = %v, want %v and no sign of life", err, source.ErrNoZone)
-	}
 	zoned := "timestamptz"
-	if strings.HasPrefix(o.db.Address, "mysql") {
+	if o.mySQL() {
 		zoned = "timestamp NULL"
 	}
 	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = %s, changed = %[2]s", zoned, longAgo)
@@ -217,7 +241,6 @@ func zones(o *office) {
 		o.database.Query = "SELECT id AS identifier, zt AS status, " + column + " AS effective FROM " + o.table
 		o.sql("UPDATE $T SET zt = '吊销' WHERE n = %d", n)
 		o.once(1, false)
-		o.cfg.Zone, o.database.Zone = zone, zone
 	}
 	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
 		if got := must(b.Entries())[0].Effective.String(); got != "2024-01-01T00:00:00Z" {
@@ -228,7 +251,7 @@ func zones(o *office) {
 
 func badQueries(o *office) {
 	sleep, write := "pg_sleep(600) IS NULL", "nextval('s$T') > 0"
-	if strings.HasPrefix(o.db.Address, "mysql") {
+	if o.mySQL() {
 		sleep, write = "SLEEP(600) = 0", "NEXTVAL(s$T) > 0"
 	}
 	o.sql("CREATE SEQUENCE s$T")

@@ -67,7 +67,8 @@ func (r *row) partial(last *row) bool {
 // be nil.
 //
 // While the status stays, so does its time. A change of address therefore does not make an old "valid" look new. A missing, doubled or
-// malformed row keeps the last status and its time for the same reason.
+// malformed row keeps the last status and its time for the same reason. A change of address during a suspension raises r.before, or else
+// its time would count for a later "valid" that has none of its own.
 func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	r.since = pass
 	switch {
@@ -78,9 +79,13 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.missing, r.since = true, pass
 		return r, !last.missing
 	case r.flaw == Twice || r.flaw == Malformed || r.status == last.status:
-		r.status, r.at, r.undated, r.before, r.turned = last.status, last.at, last.undated, last.before, last.turned
+		r.before = last.before
+		if r.at > last.at && !r.undated && !r.flaw.hidesStatus() && r.status != statuslog.StatusValid && !r.status.Final() {
+			r.before = max(r.before, r.at)
+		}
+		r.status, r.at, r.undated, r.turned, r.batch = last.status, last.at, last.undated, last.turned, last.batch
 	default:
-		r.before = max(last.before, last.at)
+		r.before, r.batch = max(last.before, last.at), last.batch
 		// The same time may return if a word gets mapped, or if r is from a comparison that began before the licence became valid.
 		if last.flaw.hidesStatus() || last.status == statuslog.StatusValid && longAgo < r.at && r.at < last.at {
 			r.before = max(last.before, last.at-1)
@@ -94,7 +99,7 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	}
 	r.since = last.since
 	return r, r.effective != last.effective || r.expires != last.expires || r.reason != last.reason || r.spelling != last.spelling ||
-		r.affirms != last.affirms || !slices.Equal(r.subjects, last.subjects) ||
+		r.before != last.before || r.affirms != last.affirms || !slices.Equal(r.subjects, last.subjects) ||
 		r.version != last.version || r.lower != last.lower || r.local != last.local || r.pins != last.pins || !slices.Equal(r.other, last.other)
 }
 
@@ -168,10 +173,20 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 		return NotYet
 	case !marked(e) && (!r.turned || at < e.Recorded):
 		return ByPerson
-	case marked(e) && e.Status != statuslog.StatusOther && (at < e.Effective || at == e.Effective && !r.turned):
+	case !marked(e), aboutRow(e):
+	case e.Status != statuslog.StatusOther && at < e.Effective:
+		return Older
+	case e.Number > r.batch && (r.undated || at <= e.Recorded || !r.effective.IsZero() && r.effective < e.Effective):
+		// This state directory has not seen the row behind e: it is new, or from a backup. The source may have backdated e, so only the
+		// time at which the log recorded it shows that a row is later.
 		return Older
 	}
 	return 0
+}
+
+// aboutRow reports whether e stands for a fault that has no time in the source, and so ends with that fault.
+func aboutRow(e *statuslog.Entry) bool {
+	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed, ByPerson}, func(p Problem) bool { return e.SourceCode == markedWord(p.String()) })
 }
 
 // eventFor returns the event that gives a licence in state s the status of r. It returns nil if the history has no room.

@@ -25,6 +25,7 @@ const dayOne trust.Time = 1_700_000_000
 
 // play runs a story about one licence, and returns the status in the log and the last problem. A step is STATUS@DAY for a row of the table,
 // with the prefix "person:" for a statement in the console or "void:" for an event that was taken back, or "missing" or "twice".
+// "lost" loses the state directory, and "unseen:" marks an event of another one that was backdated to the first day.
 func play(t *testing.T, story string) string {
 	h, now := history{subject: someKey.subject()}, dayOne+100*trusttest.Day
 	var last *row
@@ -37,9 +38,16 @@ func play(t *testing.T, story string) string {
 		}
 		who, word, stated := strings.Cut(text, ":")
 		status, _ := statuslog.ParseStatus(cmp.Or(word, who))
-		entry := statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: dayOne + day*trusttest.Day, Void: who == "void"}
+		entry := statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Number: uint64(i + 1), Recorded: dayOne + day*trusttest.Day, Void: who == "void"}
+		if step == "lost" {
+			last = nil
+			continue
+		}
 		if stated {
 			entry.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: status, Effective: entry.Recorded}
+			if who == "unseen" {
+				entry.Effective, entry.SourceCode = dayOne, mark
+			}
 			h.entries = append(h.entries, entry)
 			continue
 		}
@@ -58,6 +66,9 @@ func play(t *testing.T, story string) string {
 				t.Errorf("%s: step %d is sent twice", story, i)
 			}
 		}
+		if h.state().Status == r.status && r.status != statuslog.StatusValid { // as sendPending does
+			r.batch = entry.Number
+		}
 		last = &r
 	}
 	return fmt.Sprint(h.state().Status, " ", problem)
@@ -69,43 +80,63 @@ func TestDecide(t *testing.T) {
 		flapping += fmt.Sprintf("suspended@%d valid@%d ", 2*day-70, 2*day-69)
 	}
 	for story, want := range map[string]string{
-		"valid@1 suspended@2 valid@3":                          "valid -",
-		"suspended@2 not-active@3":                             "not-active -",
-		"valid@1 revoked@2 valid@3":                            "revoked final",
-		"revoked@2 cancelled@3":                                "revoked -",
-		"valid@1 suspended@2 valid@1":                          "suspended older", // a restore
-		"valid@1 suspended@2 valid@1 valid@9":                  "suspended older", // and then a change of address
-		"valid@1 suspended@1 valid@1":                          "suspended older", // the suspension left the time alone
-		"suspended@1 valid@1":                                  "suspended older",
-		"valid@1 gibberish@1 valid@1":                          "other older",
-		"suspended@2 valid@3 suspended@2 valid@3":              "valid -", // a slow comparison
-		"valid@1 suspended@2 valid@1 missing valid@9":          "suspended older",
-		"valid@1 suspended@2 valid@1 twice valid@9":            "suspended older",
-		"valid@1 suspended@2 valid@1 suspended@4 valid@5":      "valid -",
-		"valid@1 person:suspended@2 valid@3":                   "suspended by-person",
-		"person:suspended@2 valid@3":                           "suspended by-person",
-		"valid@1 person:suspended@2 gibberish@3 valid@4":       "suspended by-person",
-		"valid@1 person:suspended@2 suspended@3 valid@4":       "valid -",
-		"suspended@1 person:suspended@5 valid@4":               "suspended by-person",
-		"suspended@1 person:valid@5 suspended@1":               "suspended -",
-		"valid@1 gibberish@2":                                  "other unknown-status",
-		"valid@1 gibberish@2 valid@2":                          "valid -", // the word was mapped
-		"valid@1 gibberish@2 suspended@2":                      "suspended -",
-		"valid@1 gibberish@2 valid@1":                          "other older",
-		"valid@1 twice":                                        "other twice",
-		"twice valid@1":                                        "valid -",
-		"valid@1 missing":                                      "other missing",
-		"valid@1 missing valid@1":                              "valid -",
-		"suspended@1 missing":                                  "suspended missing",
-		"revoked@1 missing":                                    "revoked -",
-		"void:revoked@1 valid@2":                               "in-doubt in-doubt",
-		"void:revoked@1 revoked@1":                             "revoked -",
-		flapping + "suspended@2 valid@3":                       "suspended history-full",
-		flapping + "suspended@2 revoked@3":                     "revoked -",
-		flapping + "person:other@2 person:valid@3 suspended@4": "other history-full",
+		"valid@1 suspended@2 valid@3":                           "valid -",
+		"suspended@2 not-active@3":                              "not-active -",
+		"valid@1 revoked@2 valid@3":                             "revoked final",
+		"revoked@2 cancelled@3":                                 "revoked -",
+		"valid@1 suspended@2 valid@1":                           "suspended older", // a restore
+		"valid@1 suspended@2 valid@1 valid@9":                   "suspended older", // and then a change of address
+		"valid@1 suspended@1 valid@1":                           "suspended older", // the suspension left the time alone
+		"suspended@1 valid@1":                                   "suspended older",
+		"valid@1 gibberish@1 valid@1":                           "other older",
+		"suspended@2 valid@3 suspended@2 valid@3":               "valid -", // a slow comparison
+		"valid@1 suspended@2 valid@1 missing valid@9":           "suspended older",
+		"valid@1 suspended@2 valid@1 twice valid@9":             "suspended older",
+		"valid@1 suspended@2 valid@1 suspended@4 valid@5":       "valid -",
+		"valid@1 suspended@2 suspended@5 valid@5":               "suspended older", // a change of address, and then a reinstatement without a time
+		"valid@1 suspended@2 suspended@5 valid@6":               "valid -",
+		"unseen:suspended@5 valid@3":                            "suspended older",
+		"unseen:suspended@5 valid@5":                            "suspended older",
+		"unseen:suspended@5 valid@6":                            "valid -",
+		"unseen:suspended@5 suspended@2 valid@3":                "valid -",         // the event was sent late
+		"suspended@0 unseen:valid@2 unseen:suspended@5 valid@2": "suspended older", // the state directory is older than the backup
+		"valid@1 gibberish@2 lost valid@1":                      "other older",
+		"valid@1 missing lost valid@1":                          "valid -",
+		"valid@1 person:suspended@2 valid@3":                    "suspended by-person",
+		"person:suspended@2 valid@3":                            "suspended by-person",
+		"valid@1 person:suspended@2 gibberish@3 valid@4":        "suspended by-person",
+		"valid@1 person:suspended@2 suspended@3 valid@4":        "valid -",
+		"suspended@1 person:suspended@5 valid@4":                "suspended by-person",
+		"suspended@1 person:valid@5 suspended@1":                "suspended -",
+		"valid@1 gibberish@2":                                   "other unknown-status",
+		"valid@1 gibberish@2 valid@2":                           "valid -", // the word was mapped
+		"valid@1 gibberish@2 suspended@2":                       "suspended -",
+		"valid@1 gibberish@2 valid@1":                           "other older",
+		"valid@1 twice":                                         "other twice",
+		"twice valid@1":                                         "valid -",
+		"valid@1 missing":                                       "other missing",
+		"valid@1 missing valid@1":                               "valid -",
+		"suspended@1 missing":                                   "suspended missing",
+		"revoked@1 missing":                                     "revoked -",
+		"void:revoked@1 valid@2":                                "in-doubt in-doubt",
+		"void:revoked@1 revoked@1":                              "revoked -",
+		flapping + "suspended@2 valid@3":                        "suspended history-full",
+		flapping + "suspended@2 revoked@3":                      "revoked -",
+		flapping + "person:other@2 person:valid@3 suspended@4":  "other history-full",
 	} {
 		if got := play(t, story); got != want {
 			t.Errorf("%s: got %s, want %s", strings.TrimPrefix(story, flapping), got, want)
+		}
+	}
+}
+
+// An old list of changes that is sent again must not lift a later suspension, even if that is backdated to before the list.
+func TestOldListOfChanges(t *testing.T) {
+	suspension := statuslog.Entry{Recorded: dayOne + 20, Event: statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: dayOne}}
+	for written, want := range map[trust.Time]Problem{dayOne + 10: Older, dayOne + 30: 0} {
+		h := history{subject: someKey.subject(), entries: []statuslog.Entry{suspension}}
+		if e, got := decideChange(&row{key: someKey, status: statuslog.StatusValid}, &h, written, dayOne+40); got != want || (e == nil) != (want != 0) {
+			t.Errorf("a list from %s gives %v and the problem %s, want %s", written, e, got, want)
 		}
 	}
 }
@@ -124,7 +155,10 @@ func testParser(keys ...byte) *parser {
 		a.keys = append(a.keys, trusttest.Must(statuslog.ReadSubjectKey(append(make([]byte, 31), k))))
 	}
 	a.Authority = own
-	return &parser{authority: a, words: map[string]statuslog.Status{"正常": statuslog.StatusValid}, now: time.Unix(int64(dayOne), 0), codes: map[string]bool{}}
+	return &parser{
+		authority: a, words: map[string]statuslog.Status{"暂停": statuslog.StatusSuspended}, zone: trust.China, now: time.Unix(int64(dayOne), 0),
+		codes: map[string]bool{}, unmapped: map[string]bool{},
+	}
 }
 
 func TestParse(t *testing.T) {

@@ -5,6 +5,7 @@
 // names its number, so the log refuses a batch that was decided on an older log. A crash or a second connector therefore neither loses
 // nor doubles an event. Memory does not grow with the table.
 //
-// A row that cannot be trusted makes its licence not valid. A mass change waits for a person. A final status is never lifted, except
-// from a local number that passes to a higher version. Identifiers appear in the state directory, and in no log, error or request.
+// A row that cannot be trusted makes its licence not valid. A source that withholds rows is an error. A mass change waits for a person.
+// A final status is never lifted, except from a local number that passes to a higher version. Identifiers appear in the state directory,
+// and in no log, error or request.
 package connector

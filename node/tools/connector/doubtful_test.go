@@ -126,7 +126,7 @@ func ownCA(o *office) {
 	if _, err := o.try(); err == nil || !strings.Contains(strings.ToLower(err.Error()), "tls") {
 		o.Fatalf("Pass() with a server without TLS = %v, want an error about TLS", err)
 	}
-	if strings.HasPrefix(o.db.Address, "mysql") {
+	if o.mySQL() {
 		return
 	}
 	for name, text := range map[string][]byte{"server.crt": certificate, "server.key": key} {

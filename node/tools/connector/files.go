@@ -36,8 +36,8 @@ type namedFile struct {
 	byDigest bool
 }
 
-// each calls f with the rows for one row of the source. Its errors are those of parse and f, and of the state directory.
-func (p *parser) each(in *source.Row, f func(row) error) error {
+// each calls f with the rows for one row of the source and its file, which is nil if it names none. Its errors are those of parse and f.
+func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error {
 	emit := func(name func(*source.Row, *row) error) error {
 		r, err := p.parse(in, name)
 		if err != nil {
@@ -46,7 +46,7 @@ func (p *parser) each(in *source.Row, f func(row) error) error {
 		return f(r)
 	}
 	fields := &in.Fields
-	hasFile := cmp.Or(fields[source.Path], fields[source.Digest], fields[source.Content]) != ""
+	hasFile := file != nil
 	var licence row
 	if !hasFile || cmp.Or(fields[source.Identifier], fields[source.Handle], fields[source.Subject]) != "" {
 		var err error
@@ -57,10 +57,6 @@ func (p *parser) each(in *source.Row, f func(row) error) error {
 		if err != nil || !hasFile {
 			return err
 		}
-	}
-	file, err := p.file(in)
-	if err != nil {
-		return err
 	}
 	ranges := file.Ranges
 	if status, _ := p.status(fields[source.Status]); status != statuslog.StatusValid {
@@ -74,7 +70,7 @@ func (p *parser) each(in *source.Row, f func(row) error) error {
 		})
 	}
 	for _, d := range ranges {
-		if err := emit(func(_ *source.Row, r *row) error { p.nameRange(&file, d, &licence, r); return nil }); err != nil {
+		if err := emit(func(_ *source.Row, r *row) error { p.nameRange(file, d, &licence, r); return nil }); err != nil {
 			return err
 		}
 	}
@@ -96,7 +92,7 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	}
 }
 
-// file reads the sealed file of a row. A digest goes first, because it cannot change.
+// file reads the sealed file of a row. A digest goes first, because it cannot change. Calls may run at once.
 func (p *parser) file(in *source.Row) (f namedFile, err error) {
 	fields := &in.Fields
 	f.name = cmp.Or(fields[source.Path], fields[source.Identifier], fields[source.Digest])
@@ -146,9 +142,9 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
 	}
-	p.store.files.Lock()
-	defer p.store.files.Unlock()
 	sum := sm3.Sum([]byte(path))
+	p.store.files[sum[0]].Lock()
+	defer p.store.files[sum[0]].Unlock()
 	at, note := append([]byte{tableFiles}, sum[:]...), fileNote{}
 	if value, closer, err := p.store.db.Get(at); err == nil {
 		if err := errors.Join(cbor.Unmarshal(value, &note), closer.Close()); err != nil {

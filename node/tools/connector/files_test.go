@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api/client"
@@ -97,7 +96,7 @@ func filesByPath(o *office) {
 // filesInRows has a column of bytes, one of digests, and an end that changes.
 func filesInRows(o *office) {
 	kind, literal := "bytea", `'\x%x'`
-	if strings.HasPrefix(o.db.Address, "mysql") {
+	if o.mySQL() {
 		kind, literal = "longblob", "x'%x'"
 	}
 	o.sql("ALTER TABLE $T ADD pdf %s, ADD sm3 varchar(200), ADD ends varchar(20)", kind)

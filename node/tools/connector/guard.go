@@ -46,7 +46,15 @@ type Allowance struct {
 	Used    [4]float64 // like Counts.all: recent changes that nobody confirmed. Each falls by its limit in a day
 	At      int64      // of Used, in Unix seconds
 	Cleared uint64     // the rows of this and earlier passes may go ahead
-	Adverse uint64     // the same for adverse statuses, which go ahead while other changes are held
+
+	// Adverse statuses go ahead while other changes are held: those of the passes after Held, up to Adverse. Held is the last pass whose own
+	// adverse statuses were above the limit.
+	Held, Adverse uint64
+}
+
+// clearsAdverse reports whether the adverse statuses of a pass may go ahead.
+func (a *Allowance) clearsAdverse(pass uint64) bool {
+	return pass <= a.Cleared || a.Held < pass && pass <= a.Adverse
 }
 
 // maxLimit is the largest number of changes of one kind in a day that need no confirmation by default.
@@ -87,9 +95,9 @@ func (c *Connector) code(change string) string {
 
 // publish lets Confirm accept a code. Earlier codes stay good: each covers only the rows that were held when it was shown.
 func (c *Connector) publish(hold *Hold) error {
-	path := filepath.Join(c.cfg.Dir, heldFile)
+	path := filepath.Join(c.dir, heldFile)
 	codes, err := readCodes(path)
-	if err != nil || slices.Contains(codes, hold.Code) {
+	if err != nil || c.cfg.DryRun || slices.Contains(codes, hold.Code) {
 		return err
 	}
 	if hold.Unnamed > 0 {
@@ -110,13 +118,13 @@ const maxCodes = 10_000
 
 // confirmed returns the code that a person has confirmed, or "".
 func (c *Connector) confirmed() (string, error) {
-	codes, err := readCodes(filepath.Join(c.cfg.Dir, confirmedFile))
+	codes, err := readCodes(filepath.Join(c.dir, confirmedFile))
 	return strings.Join(codes, ""), err
 }
 
 // release forgets the codes.
 func (c *Connector) release() error {
-	return errors.Join(os.RemoveAll(filepath.Join(c.cfg.Dir, heldFile)), os.RemoveAll(filepath.Join(c.cfg.Dir, confirmedFile)))
+	return errors.Join(os.RemoveAll(filepath.Join(c.dir, heldFile)), os.RemoveAll(filepath.Join(c.dir, confirmedFile)))
 }
 
 func readCodes(path string) ([]string, error) {

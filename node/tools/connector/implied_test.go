@@ -4,7 +4,6 @@ package connector_test
 
 import (
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -32,9 +30,14 @@ func (o *office) local(n int) string {
 // load compares lines as the whole table, twice. The second pass must send nothing.
 func (o *office) load(sent int, lines ...string) {
 	o.Helper()
-	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(lines, "\n")), Written: time.Now()}
+	o.export(lines...)
 	o.once(sent, false)
 	o.once(0, false)
+}
+
+// export makes lines the source.
+func (o *office) export(lines ...string) {
+	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(lines, "\n")), Written: time.Now()}
 }
 
 // wantNamed checks pairs of a name and its status.
@@ -64,14 +67,9 @@ func TestImpliedRows(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
 		"lower versions": lowerVersions, "local numbers": localNumbers, "ends": ends, "linked files": linkedFiles, "a list of changes": impliedChanges,
-		"many ends": manyEnds, "a person's end": personsEnd, "deleted versions": deletedVersions,
+		"many ends": manyEnds, "a person's end": personsEnd, "deleted versions": deletedVersions, "odd versions": oddVersions,
 	} {
-		t.Run(name, func(t *testing.T) {
-			o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: name}
-			o.database.Address = "postgres://localhost/unused"
-			o.cfg = connector.Config{Node: w.node, Token: o.Token, Dir: t.TempDir(), Zone: trust.China, Log: slog.New(slog.DiscardHandler)}
-			test(o)
-		})
+		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
 	}
 }
 
@@ -91,8 +89,25 @@ func lowerVersions(o *office) {
 	for n := 10; n < 40; n++ { // a wrong query
 		rows[n-1] = o.version(n, 4) + ",valid,"
 	}
-	o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(rows, "\n")), Written: time.Now()}
+	o.export(rows...)
 	o.once(0, true)
+}
+
+// oddVersions has a second version whose check character is wrong, so that the first cannot be derived.
+func oddVersions(o *office) {
+	odd := o.version(0, 2)
+	if odd = odd[:len(odd)-1]; strings.HasSuffix(o.version(0, 2), "0") {
+		odd += "1"
+	} else {
+		odd += "0"
+	}
+	o.load(0, "identifier,status", identifier.Verbatim+odd+",valid") // the only row, and still no mass of bad ones
+	o.wantReport("lower-versions")
+	o.cfg.Dir = o.TempDir()
+	o.load(0, "identifier,status", odd+",valid", o.id(1)+",valid")
+	if o.wantReport("lower-versions"); !strings.Contains(o.log.String(), "lower versions cannot be derived") {
+		o.Errorf("the log = %q, want a warning of the lower versions", &o.log)
+	}
 }
 
 // A lower version whose row is gone must not pass after a correction, even if the higher one is gone too.
@@ -176,7 +191,7 @@ func (o *office) withEnd(n int, end string) []string {
 func manyEnds(o *office) {
 	held := func(end string) {
 		o.Helper()
-		o.cfg.Source = source.File{Content: strings.NewReader(strings.Join(o.withEnd(30, end), "\n")), Written: time.Now()}
+		o.export(o.withEnd(30, end)...)
 		o.once(0, true)
 	}
 	o.load(30, o.withEnd(30, "2020-01-01")...)

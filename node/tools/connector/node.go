@@ -73,7 +73,6 @@ func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
 			return news, err
 		}
 		if news = news || page.Reset != "" || len(page.Batches) > 0; !page.More {
-			c.caughtUp = time.Now()
 			return news, nil
 		}
 	}
@@ -166,6 +165,16 @@ func (c *Connector) checkAuthority(a *authority) error {
 		return fmt.Errorf("the authority %s signs for itself; name its key directory with --dir", a.Authority)
 	}
 	return nil
+}
+
+// checkPromise returns an error that names the operator's command if the trust list has no interval for the authority.
+func (a *authority) checkPromise() error {
+	if a.Interval != 0 {
+		return nil
+	}
+	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority }) // checkAuthority has found one
+	return fmt.Errorf("the trust list promises no signs of life for the authority %s, so its licences would stay valid if the connector stopped; "+
+		"the province's operator must run `hutong province anchor change --dir DIR %s --interval 15m`, and sign and publish the list", a.Authority, a.anchors[i].ID)
 }
 
 // signOfLife states that the log has all that the source had at asOf. The caller must have held nothing back.

@@ -14,6 +14,9 @@ import (
 // ReportFile is the file in the state directory that lists the rows with a Problem. It has identifiers.
 const ReportFile = "report.csv"
 
+// dryRunFile is the report of a dry run. It also has a line without a problem for each event that would be sent.
+const dryRunFile = "dry-run.csv"
+
 // A Problem says why a row needs a person. docs/integrate/sync.md explains each.
 type Problem uint8
 
@@ -22,6 +25,7 @@ const (
 	BadReason Problem = iota + 1
 	BadTime
 	OddIdentifier
+	LowerStay
 	Unaffirmed
 	BadFile
 	Future
@@ -47,7 +51,7 @@ const (
 
 var problemNames = [...]string{
 	0: "-", BadReason: "bad-reason", BadTime: "bad-time", OddIdentifier: "odd-identifier", Unaffirmed: "unaffirmed", BadFile: "bad-file",
-	Future: "future", UnknownStatus: "unknown-status",
+	LowerStay: "lower-versions", Future: "future", UnknownStatus: "unknown-status",
 	Malformed: "malformed", Twice: "twice", OtherAuthority: "other-authority", NoLicence: "no-licence", Missing: "missing", Final: "final",
 	InDoubt: "in-doubt", Older: "older", ByPerson: "by-person", NotYet: "not-yet", HistoryFull: "history-full",
 	Unconfirmed: "unconfirmed", Unapproved: "unapproved", Rejected: "rejected",
@@ -69,15 +73,17 @@ func (r *row) line(p Problem) []string {
 	return []string{name, r.status.String(), p.String()}
 }
 
-// writeReport replaces the report with the lines that fill adds, and returns their number.
-func writeReport(dir string, fill func(reporter) error) (lines int, _ error) {
-	err := atomicfile.Write(filepath.Join(dir, ReportFile), func(f *os.File) error {
+// writeReport replaces the report with the lines that fill adds, and returns the number of those with a problem.
+func (o *outbox) writeReport(fill func(reporter) error) (lines int, _ error) {
+	err := atomicfile.Write(o.ReportPath(), func(f *os.File) error {
 		w := csv.NewWriter(f) // it keeps its first error
 		_ = w.Write([]string{"licence", "status", "problem"})
-		err := fill(func(r *row, p Problem) {
-			lines++
-			_ = w.Write(r.line(p))
-		})
+		o.report = func(r *row, p Problem) {
+			if _ = w.Write(r.line(p)); p != 0 {
+				lines++
+			}
+		}
+		err := fill(o.report)
 		if w.Flush(); err != nil {
 			return err
 		}
@@ -92,7 +98,7 @@ const DroppedFile = "dropped.csv"
 
 // drops reports whether r takes back an adverse status that the guard has not cleared. pending and settled may be nil.
 func (a *Allowance) drops(r, pending, settled *row) bool {
-	return pending != nil && pending.since > a.Adverse && !pending.missing && !pending.flaw.hidesStatus() &&
+	return pending != nil && !a.clearsAdverse(pending.since) && !pending.missing && !pending.flaw.hidesStatus() &&
 		pending.status != statuslog.StatusValid && (settled == nil || settled.status != pending.status) &&
 		(r.missing || r.status == statuslog.StatusValid)
 }
@@ -102,10 +108,10 @@ func (c *Connector) noteDropped(lines [][]string) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	if codes, err := readCodes(filepath.Join(c.cfg.Dir, heldFile)); len(codes) == 0 {
+	if codes, err := readCodes(filepath.Join(c.dir, heldFile)); len(codes) == 0 {
 		return err
 	}
-	path := filepath.Join(c.cfg.Dir, DroppedFile)
+	path := filepath.Join(c.dir, DroppedFile)
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err

@@ -57,7 +57,8 @@ type row struct {
 	flaw               Problem
 
 	missing bool   // the table has lost the row; the other fields are the last that it had
-	before  int64  // the latest value of at under an earlier status; only a later row lifts anything
+	before  int64  // the latest time of change under an earlier status, or under this one if it is adverse; only a later row lifts anything
+	batch   uint64 // the authority's last batch when the table and the log last agreed on an adverse status
 	turned  bool   // the status that was settled before this one was against the licence
 	since   uint64 // the pass that first saw this status
 }
@@ -79,7 +80,9 @@ type parser struct {
 	store *store          // for its notes about files
 	codes map[string]bool // caches registry.GrantsCodes
 
-	sawLocal bool // some row had only a local name
+	sawLocal     bool            // some row had only a local name
+	sawLowerStay bool            // some row had the flaw LowerStay
+	unmapped     map[string]bool // the status words without a meaning; it stops growing above maxUnmapped
 }
 
 // parse fails only for a fault of the configuration, which is likely to concern every row. A fault of the row becomes its flaw. name
@@ -100,8 +103,8 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 	}
 	if in.Malformed {
 		r.flaw, r.at = max(r.flaw, Malformed), longAgo
-	} else if err := p.times(in, &r); err != nil {
-		return r, err
+	} else if p.times(in, &r); !known && len(p.unmapped) <= maxUnmapped {
+		p.unmapped[f[source.Status]] = true
 	}
 	if links := f[source.Predecessor:]; links[0] != "" || links[1] != "" || links[2] != "" {
 		r.links = strings.Join(links, " ")
@@ -134,6 +137,9 @@ func (p *parser) acceptable(r row) bool {
 func (p *parser) status(word string) (statuslog.Status, bool) {
 	if s, mapped := p.words[word]; mapped {
 		return s, true
+	}
+	if word == "正常" {
+		return statuslog.StatusValid, true
 	}
 	s, err := statuslog.ParseStatus(word)
 	return s, err == nil && (len(p.words) == 0 || word[0] > '9')
@@ -210,6 +216,9 @@ func (p *parser) identify(r *row) trust.Subject {
 	case !marked && (err != nil || foreign && licence.Strict()): // a real licence may carry it
 		r.flaw = OddIdentifier
 	}
+	if err != nil && lowerStay(r.name) {
+		r.flaw, p.sawLowerStay = LowerStay, true
+	}
 	if len(p.keys) == 1 {
 		return p.keys[0].Subject(r.name)
 	}
@@ -229,12 +238,10 @@ func (p *parser) identify(r *row) trust.Subject {
 	return oldest
 }
 
-func (p *parser) times(in *source.Row, r *row) (err error) {
+func (p *parser) times(in *source.Row, r *row) {
 	parse := func(c source.Column) time.Time {
-		t, fault := source.ParseTime(in.Fields[c], p.zone)
-		if errors.Is(fault, source.ErrNoZone) {
-			err = fault
-		} else if fault != nil {
+		t, err := source.ParseTime(in.Fields[c], p.zone)
+		if err != nil {
 			r.flaw = max(r.flaw, BadTime)
 		}
 		return t
@@ -246,7 +253,7 @@ func (p *parser) times(in *source.Row, r *row) (err error) {
 	}
 	if text := in.Fields[source.Expires]; text != "" {
 		var readable bool
-		if r.expires, readable = fields.End(text, cmp.Or(p.zone, trust.China)); !readable {
+		if r.expires, readable = fields.End(text, p.zone); !readable {
 			r.flaw = max(r.flaw, BadTime)
 		}
 	}
@@ -261,7 +268,6 @@ func (p *parser) times(in *source.Row, r *row) (err error) {
 	case !effective.IsZero() && !effective.After(latest):
 		r.at = effective.UnixMicro()
 	}
-	return err
 }
 
 // event returns the row as an event. It fails if the links are malformed.

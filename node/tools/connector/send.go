@@ -39,6 +39,7 @@ type outbox struct {
 	view   *view
 	number uint64                     // of the authority's last batch
 	done   func(*item, Problem) error // called for each item: with 0 once it is in the log, or else with what holds it back
+	report reporter                   // set by writeReport
 
 	stages map[trust.Digest]state.Stage // of the authority's proposals; nil if it needs none
 	queues [2]queue                     // of events to append, and of events to propose
@@ -165,7 +166,9 @@ func (o *outbox) send(ctx context.Context, q *queue) (err error) {
 		events[i] = q.items[i].event
 	}
 	var held Problem
-	if q == &o.queues[0] {
+	if q == &o.queues[0] && o.cfg.DryRun {
+		o.list(q.items)
+	} else if q == &o.queues[0] {
 		err = o.append(ctx, events)
 	}
 	if q == &o.queues[1] || hasCode(err, state.ApprovalRequired) {
@@ -210,6 +213,9 @@ func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
 
 // propose also succeeds if the cluster has no room for the proposal now. A later pass tries again.
 func (o *outbox) propose(ctx context.Context, events []statuslog.Event) error {
+	if o.cfg.DryRun {
+		return nil
+	}
 	key := fmt.Sprint(mark, "-", o.number) // the same events may be needed again after a later batch
 	p, err := ask(ctx, o.Connector, func() (api.Proposal, error) { return o.cfg.Node.Propose(ctx, o.cfg.Token, key, o.request(events)) })
 	switch {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -17,6 +18,7 @@ import (
 type tally struct {
 	Counts
 	implied   int    // of Adverse, the rows that other rows imply
+	later     int    // of Adverse, the rows that the guard sees for the first time
 	latest    uint64 // pass of the newest row that counts
 	undated   bool   // a row without a time lifts a status
 	backwards bool   // a row has lost its final status, as after a restore
@@ -46,15 +48,19 @@ func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 
 func (t *tally) add(r *row, does effect, problem Problem, a *Allowance) {
 	before := *t
-	if does.adverse && r.since > a.Adverse {
+	if does.adverse && !a.clearsAdverse(r.since) {
 		if t.Adverse++; r.implied() {
 			t.implied++
 		}
+		if r.since > a.Held {
+			t.later++
+		}
 	}
 	if r.since > a.Cleared {
-		if r.missing && !r.lower { // its higher version counts
+		vouched := r.flaw == LowerStay && strings.HasPrefix(r.name, identifier.Verbatim) // the authority says that the row is right
+		if r.missing && !r.lower {                                                       // its higher version counts
 			t.Missing++
-		} else if !r.missing && r.flaw != 0 && (!r.local || r.flaw == Twice) {
+		} else if !r.missing && r.flaw != 0 && !vouched && (!r.local || r.flaw == Twice) {
 			t.Flawed++
 		}
 		if does.lifts {
@@ -77,7 +83,7 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 	// A row that changes gets a later pass. So the rows up to a pass are among those that the person saw.
 	number, _, _ := strings.Cut(code, "-")
 	if pass, _ := strconv.ParseUint(number, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
-		s.Allowance, s.Rows = Allowance{Cleared: pass, Adverse: max(pass, s.Adverse)}, rows
+		s.Allowance, s.Rows = Allowance{Cleared: pass, Held: s.Held, Adverse: s.Adverse}, rows
 	} else if code == c.unnamedCode(pass) {
 		s.Excused = max(s.Excused, pass)
 	}
@@ -96,15 +102,21 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 		held = held || t.Adverse-t.implied > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
 	} else {
 		held = held || s.exceeds(t.Counts, limits, now) || t.undated && (t.backwards || t.Missing > 0)
-		if adverse := (Counts{Adverse: t.Adverse}); !held {
+		switch adverse, later := (Counts{Adverse: t.Adverse}), (Counts{Adverse: t.later}); {
+		case !held:
 			s.use(t.Counts)
-		} else if !s.exceeds(adverse, limits, now) {
+		case !s.exceeds(adverse, limits, now):
 			s.use(adverse)
-			s.Adverse, t.Adverse = s.Pass, 0
+			s.Held, s.Adverse, t.Adverse = 0, s.Pass, 0
+		case !s.exceeds(later, limits, now): // a single revocation does not wait for the mass change before it
+			s.use(later)
+			s.Adverse, t.Adverse = s.Pass, t.Adverse-t.later
+		default:
+			s.Held = s.Pass
 		}
 	}
 	if !held {
-		s.Cleared, s.Adverse, s.Rows = s.Pass, s.Pass, rows
+		s.Cleared, s.Rows = s.Pass, rows
 		return nil, s.change().commit(true)
 	}
 	hold := &Hold{Code: c.passCode(max(t.latest, s.Emptied, s.Cleared+1)), Rows: rows, Counts: t.Counts}
@@ -136,7 +148,7 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 		return err
 	}
 	unnamed, latest := 0, uint64(0)
-	out.Reported, err = writeReport(c.cfg.Dir, func(report reporter) error {
+	out.Reported, err = o.writeReport(func(report reporter) error {
 		if out.Waiting, err = c.sendPending(ctx, o, trust.TimeOf(now), report); err != nil {
 			return err
 		}
@@ -185,6 +197,9 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 			return nil
 		}
 		count++
+		if r.status != statuslog.StatusValid && (it.event.Status == r.status || new(v.history(r)).state().Status == r.status) {
+			r.batch = o.number
+		}
 		if w.delete(tablePending, r.key); r.forgotten(now) {
 			w.delete(tableSettled, r.key)
 		} else {
@@ -202,7 +217,7 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 	for r := range v.rows(tablePending) {
 		h := v.history(r)
 		e, problem := decide(r, h, now)
-		switch cleared := r.since <= s.Cleared || r.since <= s.Adverse && v.effect(r, e, now).adverse; {
+		switch cleared := r.since <= s.Cleared || s.clearsAdverse(r.since) && v.effect(r, e, now).adverse; {
 		case v.err != nil:
 		case !cleared:
 			if kept = true; e != nil || problem != 0 || v.effect(r, e, now) != (effect{}) {

@@ -31,7 +31,7 @@ const (
 	tableProgress = 'z' // one value, without a key of a row
 )
 
-// Temporary starts the names of the scratch files in the state directory that a crash may leave behind.
+// Temporary starts the names of the scratch files and directories in the state directory that a crash may leave behind.
 const Temporary = "tmp-"
 
 // progress is stored with every change of the database, so a crash leaves both in step.
@@ -51,7 +51,7 @@ type progress struct {
 // A store is the database in the state directory.
 type store struct {
 	db    *pebble.DB
-	files sync.Mutex // for a change of tableFiles, because two reads may run at once
+	files [256]sync.Mutex // for a change of tableFiles, by the first byte of the digest; files are read in parallel
 	progress
 }
 
@@ -72,9 +72,9 @@ func openStore(dir string) (*store, error) {
 	s := &store{db: db, progress: progress{Salt: rand.Text()}}
 	left, _ := filepath.Glob(filepath.Join(dir, Temporary+"*")) // a name with a bracket only keeps its files
 	for _, name := range left {
-		_ = os.Remove(name)
+		_ = os.RemoveAll(name)
 	}
-	for _, name := range []string{ReportFile, heldFile} { // not confirmedFile, which another process may be writing
+	for _, name := range []string{ReportFile, dryRunFile, heldFile} { // not confirmedFile, which another process may be writing
 		atomicfile.RemoveTemporary(filepath.Join(dir, name))
 	}
 	value, closer, err := db.Get([]byte{tableProgress})
@@ -133,6 +133,7 @@ type storedEntry struct {
 	_                            struct{} `cbor:",toarray"`
 	Status                       statuslog.Status
 	Effective, Expires, Recorded trust.Time
+	Number                       uint64
 	Void                         bool
 	SourceCode                   string
 	Predecessor, Successor       *statuslog.Link
@@ -143,7 +144,7 @@ type storedEntry struct {
 func (c *change) putEntry(e *statuslog.Entry) error {
 	k := keyOf(e.Kind, e.Subject)
 	value, err := cbor.Marshal(storedEntry{
-		Status: e.Status, Effective: e.Effective, Expires: e.Expires, Recorded: e.Recorded, Void: e.Void, SourceCode: e.SourceCode,
+		Status: e.Status, Effective: e.Effective, Expires: e.Expires, Recorded: e.Recorded, Number: e.Number, Void: e.Void, SourceCode: e.SourceCode,
 		Predecessor: e.Predecessor, Successor: e.Successor, Corrects: e.Corrects, Licence: e.Licence,
 	})
 	c.set(tableLog, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(k[:], e.Ref.Position), e.Ref.Index), value)
@@ -249,7 +250,7 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 			}
 			h.entries = append(h.entries, statuslog.Entry{
 				Ref: statuslog.EventRef{Position: binary.BigEndian.Uint64(rest), Index: binary.BigEndian.Uint32(rest[8:])}, Recorded: s.Recorded, Void: s.Void,
-				Event: statuslog.Event{
+				Number: s.Number, Event: statuslog.Event{
 					Kind: kind, Subject: subject, Status: s.Status, Effective: s.Effective, Expires: s.Expires, SourceCode: s.SourceCode,
 					Predecessor: s.Predecessor, Successor: s.Successor, Corrects: s.Corrects, Licence: s.Licence,
 				},

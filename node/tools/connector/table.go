@@ -7,70 +7,9 @@ import (
 	"iter"
 	"time"
 
-	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
-
-// overlap is how long a change is read again, because its transaction may commit late or the source's clock may lag. A comparison finds
-// what is later still.
-const overlap = time.Minute
-
-// progressEvery is the time between two log lines about long work.
-const progressEvery = 5 * time.Second
-
-// A reading is the result of one read of the source.
-type reading struct {
-	source.Result
-	rows      *sorter
-	authority *authority
-	count     int       // rows of the source
-	newest    int64     // the latest time of change, in Unix microseconds
-	ended     time.Time // of a comparison
-	took      time.Duration
-}
-
-// read reads the source. It may run beside a pass. The caller must close the rows.
-func (c *Connector) read(ctx context.Context, a *authority, since time.Time, table bool) (_ *reading, err error) {
-	out := &reading{rows: &sorter{dir: c.cfg.Dir}, authority: a}
-	p := parser{authority: a, words: c.cfg.Words, zone: c.cfg.Zone, now: time.Now(), store: c.store, codes: map[string]bool{}}
-	shown := p.now
-	out.Result, err = c.cfg.Source.Read(ctx, since, func(in *source.Row) error {
-		if out.count%1024 == 0 { // the snapshot may be later than the start of the read
-			if p.now = time.Now(); p.now.Sub(shown) > progressEvery {
-				shown = p.now
-				c.cfg.Log.Info("reading the source", "rows", out.count)
-			}
-		}
-		out.count++
-		return p.each(in, func(r row) error {
-			switch {
-			case table && (r.links != "" || r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""):
-				return errOnlyChanges
-			case !table && in.Fields[source.SourceCode] == "" && !r.local:
-				r.word = ""
-			}
-			r.stated = !table
-			out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
-			return out.rows.add(&r)
-		})
-	})
-	if err != nil {
-		out.rows.close()
-		return nil, err
-	}
-	if p.sawLocal && !c.warnedLocal.Swap(true) {
-		c.cfg.Log.Warn(statement.LocalOnly)
-	}
-	return out, nil
-}
-
-// since returns the time from which the next read must follow changes, given the latest time of change so far. That time covers a source
-// whose clock or zone is far behind.
-func (r *reading) since(newest int64) time.Time {
-	return time.UnixMicro(min(r.AsOf.Add(-overlap).UnixMicro(), max(newest, r.newest)+time.Second.Microseconds()))
-}
 
 // compare reads the whole table, and keeps the rows that need attention: those that are new to the connector, missing from the table, or
 // at odds with the log. It changes nothing, and so may run beside a pass.
@@ -82,7 +21,7 @@ func (c *Connector) compare(ctx context.Context, a *authority) (*reading, error)
 	}
 	defer whole.rows.close()
 	out, v := *whole, c.store.view()
-	out.rows = &sorter{dir: c.cfg.Dir}
+	out.rows = &sorter{dir: c.dir}
 	err = differences(ctx, v, whole.rows, out.rows.add)
 	if err = errors.Join(err, v.close()); err != nil {
 		out.rows.close()
@@ -166,7 +105,7 @@ func (c *Connector) absorb(ctx context.Context, in *reading, comparison bool) (e
 		}
 		pending, settled := v.row(tablePending, r.key), v.row(tableSettled, r.key)
 		last := cmp.Or(pending, settled)
-		if !comparison && !r.partial(last) {
+		if !comparison && (!r.partial(last) || c.failed && r.status == statuslog.StatusValid) { // only a source that is whole may lift
 			continue
 		}
 		if c.store.drops(&r, pending, settled) {

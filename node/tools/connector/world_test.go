@@ -37,7 +37,7 @@ const (
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// A world is one node, whose authorities all promise signs of life. Each test takes an authority of its own.
+// A world is one node, whose authorities promise signs of life, except for the first. Each test takes another authority of its own.
 type world struct {
 	*nodetest.Federation
 	node   *client.Client
@@ -47,7 +47,7 @@ type world struct {
 
 func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	plan := nodetest.ClusterPlan{Province: province, SubjectKey: true, Configure: func(cfg *config.Config) { cfg.API.Rate = rate }}
-	for i := range 24 {
+	for i := range 32 {
 		plan.Authorities = append(plan.Authorities, trusttest.Grant{ID: fmt.Sprint("office-", i), Types: []string{licenceType}, Operated: true})
 	}
 	f := must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
@@ -57,7 +57,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 	l := f.Provinces[province].DraftList()
 	l.ApprovalAbove = approvalAbove
 	for i := range l.Anchors {
-		if len(l.Anchors[i].CredentialTypes) > 0 {
+		if len(l.Anchors[i].CredentialTypes) > 0 && l.Anchors[i].ID != "office-0" {
 			l.Anchors[i].StatusCoverage.Interval = 3600
 			l.Anchors[i].Formats = append(l.Anchors[i].Formats, pdf.Format)
 		}
@@ -87,14 +87,13 @@ const longAgo = "'2024-01-01 08:00:00'"
 func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	i := w.taken.Add(1)
 	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[i], db: db, table: fmt.Sprint("licences", tables.Add(1))}
-	zone := must(source.ParseZone("+08:00"))
-	o.database = source.Config{Address: db.Address, Zone: zone, Query: "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; "}
+	o.database = source.Config{Address: db.Address, Query: "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; "}
 	o.cfg = connector.Config{
-		Node: w.node, Token: o.Token, Dir: t.TempDir(), Zone: zone, Log: slog.New(slog.NewTextHandler(&o.log, nil)),
-		Words: map[string]statuslog.Status{"正常": statuslog.StatusValid},
+		Node: w.node, Token: o.Token, Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&o.log, nil)),
+		Words: map[string]statuslog.Status{},
 	}
 	kind := "timestamp(6)"
-	if strings.HasPrefix(db.Address, "mysql") {
+	if o.mySQL() {
 		kind = "datetime(6)"
 	}
 	o.sql("CREATE TABLE $T (n int, id varchar(200), zt varchar(20), changed %s); CREATE INDEX i$T ON $T (id)", kind)
@@ -106,6 +105,16 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	})
 	return o
 }
+
+// fileOffice returns an authority without a database. Its tests set cfg.Source.
+func (w *world) fileOffice(t *testing.T) *office {
+	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: t.Name()}
+	o.database.Address = "postgres://localhost/unused"
+	o.cfg = connector.Config{Node: w.node, Token: o.Token, Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&o.log, nil))}
+	return o
+}
+
+func (o *office) mySQL() bool { return strings.HasPrefix(o.db.Address, "mysql") }
 
 func (o *office) id(n int) string {
 	return must(identifier.NewLicence(licenceType, o.Code, fmt.Sprint(n), 1)).Text()

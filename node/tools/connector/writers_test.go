@@ -64,7 +64,7 @@ func killed(o *office, program string) {
 	defer proxy.Close()
 	run := func(kill func(*os.Process)) ([]byte, error) {
 		cmd := exec.Command(program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.Dir, "--query", o.database.Query,
-			"--map", "正常=valid", "--zone", "Asia/Shanghai", "--limit", "100000")
+			"--limit", "100000")
 		var output strings.Builder
 		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_DATABASE="+o.db.Address), &output, &output
 		must(0, cmd.Start())

@@ -148,7 +148,7 @@ func (r *Report) silent(all []api.SilentAuthority) {
 		names = append(names, a.Name+" ("+a.Authority+")")
 	}
 	r.add(Problem, "silent", fmt.Sprintf("authorities that owe a sign of life: %d, among them %s; their credentials are indeterminate", len(all), strings.Join(names, ", ")),
-		advice{authority, "Start the program that reports the statuses, and read its log. `hutong status -o json` lists all silent authorities."})
+		advice{authority, "Start the connector or the other program that reports the statuses. If it runs, read its log: a change may wait for `hutong issuer confirm`. `hutong status -o json` lists all silent authorities."})
 }
 
 // stale attributes old data to the people who renew its oldest part.

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,7 +38,7 @@ type syncFlags struct {
 func issuerSync() *cobra.Command {
 	c := cli.Command("sync --node URL --state DIR (--query SQL | --file FILE)", cobra.NoArgs, "Keep the statuses in the log equal to the authority's database, or send a file")
 	c.Long = `The query or the file has the columns identifier or handle, and status; for sealed files without an identifier, file, content or digest. It may also have effective, expires, reason and changed.
-With a query, the command runs until it is stopped. Rows that need a person are listed in report.csv in the state directory.`
+With a query, the command runs until it is stopped, and the trust list must promise signs of life for the authority. Rows that need a person are listed in report.csv in the state directory.`
 	f, flags := new(syncFlags), c.Flags()
 	flags.StringVar(&f.Dir, "state", "", "directory for the connector's state and its report; created if missing")
 	flags.StringVar(&f.keyDir, "dir", "", "the authority's key directory, if it signs for itself")
@@ -45,9 +47,10 @@ With a query, the command runs until it is stopped. Rows that need a person are 
 	flags.StringVar(&f.queryFile, "query-file", "", "file with that statement")
 	flags.StringVar(&f.in, "file", "", "changes as CSV with a header line, or as one JSON object per line; - is standard input")
 	flags.BoolVar(&f.whole, "whole", false, "the file has every licence, so one that it lacks was deleted")
-	flags.StringSliceVar(&f.words, "map", nil, "a word of the source and its status, such as 正常=valid; may be repeated")
-	cli.ParsedFlag(c, &f.Zone, source.ParseZone, "zone", "", "zone of the times that have none, such as Asia/Shanghai")
+	flags.StringSliceVar(&f.words, "map", nil, "a word of the source and its status, such as 暂停=suspended; may be repeated")
+	cli.ParsedFlag(c, &f.Zone, source.ParseZone, "zone", "", "zone of the times that have none, such as UTC or +07:00 (default: China)")
 	flags.BoolVar(&f.once, "once", false, "compare the whole table once and exit")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "say what one run would send, and send nothing")
 	flags.DurationVar(&f.Poll, "poll", connector.DefaultPoll, "time between two reads of the changes")
 	flags.DurationVar(&f.Compare, "compare", connector.DefaultCompare, "longest time between two comparisons of the whole table")
 	flags.DurationVar(&f.database.Timeout, "timeout", time.Minute, "longest wait for the database's next row")
@@ -166,32 +169,14 @@ func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
 	pass := con.Pass
 	if f.in != "" && !f.whole {
 		pass = con.Apply
-	} else if f.in == "" && !f.once {
+	} else if f.in == "" && !f.once && !f.DryRun {
 		return con.Run(c.Context())
 	}
 	out, err := pass(c.Context())
 	if err != nil {
 		return err
 	}
-	err = cli.Emit(c, out, func(w words.Printer) {
-		w.Printf("rows read: %d; statuses sent: %d\n", out.Rows, out.Sent)
-		if out.Waiting > 0 {
-			w.Printf("changes that a second officer has not approved: %d\n", out.Waiting)
-		}
-		if h := out.Hold; h != nil && h.Unnamed > 0 {
-			w.Printf("No sign of life is sent. Rows that are not valid and name no licence of this authority: %d.\n", h.Unnamed)
-			w.Printf("Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
-		} else if h != nil {
-			w.Printf("A mass change is held. No longer valid: %d; valid again: %d; missing: %d; bad rows: %d.\n", h.Adverse, h.Lifted, h.Missing, h.Flawed)
-			w.Printf("If it is right, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
-		}
-		if out.Reported > 0 {
-			w.Printf("rows that need a person: %d, in %s\n", out.Reported, con.ReportPath())
-		}
-		if out.Silent {
-			w.Printf("No licence of this authority is valid until it sends a sign of life. If the file has every licence, add --whole, which sends one.\n")
-		}
-	})
+	err = cli.Emit(c, out, func(w words.Printer) { f.print(w, &out, con.ReportPath()) })
 	switch {
 	case err != nil:
 		return err
@@ -201,6 +186,37 @@ func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
 	return nil
+}
+
+func (f *syncFlags) print(w words.Printer, out *connector.Outcome, report string) {
+	if f.DryRun {
+		w.Printf("rows read: %d; statuses that would be sent: %d, listed in %s\n", out.Rows, out.Sent, report)
+		for _, status := range slices.Sorted(maps.Keys(out.Statuses)) {
+			w.Printf("  %s: %d\n", status, out.Statuses[status])
+		}
+	} else {
+		w.Printf("rows read: %d; statuses sent: %d\n", out.Rows, out.Sent)
+	}
+	if out.Waiting > 0 {
+		w.Printf("changes that a second officer has not approved: %d\n", out.Waiting)
+	}
+	if h := out.Hold; h != nil && h.Unnamed > 0 {
+		w.Printf("No sign of life is sent. Rows that are not valid and name no licence of this authority: %d.\n", h.Unnamed)
+		if !f.DryRun {
+			w.Printf("Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
+		}
+	} else if h != nil {
+		w.Printf("A mass change is held. No longer valid: %d; valid again: %d; missing: %d; bad rows: %d.\n", h.Adverse, h.Lifted, h.Missing, h.Flawed)
+		if !f.DryRun {
+			w.Printf("If it is right, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
+		}
+	}
+	if out.Reported > 0 {
+		w.Printf("rows that need a person: %d, in %s\n", out.Reported, report)
+	}
+	if out.Silent {
+		w.Printf("No licence of this authority is valid until it sends a sign of life. If the file has every licence, add --whole, which sends one.\n")
+	}
 }
 
 // A signer is the connector.Signer of a key directory.

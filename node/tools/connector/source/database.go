@@ -9,9 +9,12 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/hutong-project/hutong/trust"
 )
 
 // Config describes a query to a database.
@@ -20,11 +23,22 @@ type Config struct {
 	// disable on loopback without sslrootcert, which names a file with the server's CA.
 	Address string
 	Query   string         // one SELECT statement
-	Zone    *time.Location // of the times that have none; may be nil
+	Zone    *time.Location // of the times that have none; default: China
 	Timeout time.Duration  // the longest wait for a connection or for the next row; default: a minute
 }
 
-// A Database runs one query, each time in a read-only transaction with one snapshot. It is safe for concurrent use.
+// ErrIncomplete is returned when the database withholds rows of the query. A licence without a row would count as valid.
+var ErrIncomplete = errors.New("the source is incomplete")
+
+var errNoCount = fmt.Errorf("%w: the server has not even sent the number of rows", ErrIncomplete)
+
+// errSignIn stands for the drivers' errors, which advise settings that the address does not have.
+var errSignIn = errors.New("the account's sign-in method is not supported; use a password with scram-sha-256 or md5 in PostgreSQL, and with caching_sha2_password, mysql_native_password or ed25519 in MySQL")
+
+// A Database runs one query. It is safe for concurrent use.
+//
+// Each read is one statement in a read-only transaction, so it has one snapshot. The level is READ COMMITTED. Under REPEATABLE READ,
+// PostgreSQL takes the snapshot before the statement waits for a lock, and a table that was truncated and refilled meanwhile looks empty.
 type Database struct {
 	cfg     Config
 	connect func(context.Context) (connection, error)
@@ -42,8 +56,8 @@ type connection interface {
 // A field describes one column of a result.
 type field struct {
 	name, quoted string
-	layout       string // of a literal to compare it with; empty unless its type is a time
-	suffix       string // the zone that its values omit
+	layout       string         // of a literal to compare it with; empty unless its type is a time
+	zone         *time.Location // of a type that has a zone and omits it in values and literals; its name is its offset. Otherwise nil
 }
 
 var errAddress = errors.New("the database address: want postgres://USER:PASSWORD@HOST:PORT/DATABASE or mysql://…, with special characters percent-encoded")
@@ -66,12 +80,13 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 	}
 	u.RawQuery = strings.ReplaceAll(options.Encode(), "+", "%20")
 	cfg.Query, cfg.Timeout = strings.TrimRight(strings.TrimPrefix(cfg.Query, byteOrderMark), "; \t\r\n"), cmp.Or(cfg.Timeout, time.Minute)
+	cfg.Zone = cmp.Or(cfg.Zone, trust.China)
 	d := &Database{cfg: cfg, idle: make(chan connection, 1)}
 	switch u.Scheme {
 	case "postgres", "postgresql":
 		d.connect, err = postgreSQL(u)
 	case "mysql", "mariadb":
-		d.connect, err = mySQL(u, zoneOrUTC(cfg.Zone))
+		d.connect, err = mySQL(u)
 	default:
 		err = errAddress
 	}
@@ -94,7 +109,7 @@ func (d *Database) Close() {
 }
 
 // Read calls each with the rows of the query. If since is not zero and an earlier Result had Follows, it reads only the licences with a
-// row that has changed since then.
+// row that has changed since then. Otherwise it counts the rows too, and fails with ErrIncomplete if another number arrives.
 func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) error) (Result, error) {
 	result := Result{AsOf: time.Now()}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -102,15 +117,22 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	watchdog := time.AfterFunc(d.cfg.Timeout, func() { cancel(fmt.Errorf("the database has sent nothing for %s", d.cfg.Timeout)) })
 	defer watchdog.Stop()
 
-	statement := "SELECT * FROM " + d.table("q")
-	if changes := d.changes.Load(); changes != nil && !since.IsZero() {
+	// The count is the last column of the same statement, so it has the same snapshot while the table changes. The outer join makes the
+	// server count only once, and gives one row of NULLs for an empty table.
+	statement := fmt.Sprintf("SELECT q.*, c.n FROM (SELECT count(*) AS n FROM %s) c LEFT JOIN %[1]s ON 1 = 1", d.table("q"))
+	changes := d.changes.Load()
+	whole := changes == nil || since.IsZero()
+	if !whole {
 		statement = (*changes)(since)
 	}
 	var fields []field
 	var order []Column
 	var row Row
-	var naming int
+	var naming, arrived int
 	err := d.query(ctx, statement, func(all []field) (err error) {
+		if whole {
+			all = all[:len(all)-1]
+		}
 		header := make([]string, len(all))
 		for i, f := range all {
 			header[i] = f.name
@@ -120,13 +142,21 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 			fields, row.Dated, result.Follows = all, slices.Contains(order, Changed), d.prepareChanges(all, order)
 		}
 		return err
-	}, func(values [][]byte) error {
+	}, func(values [][]byte) (err error) {
 		watchdog.Reset(d.cfg.Timeout)
-		for i, v := range values {
+		if arrived++; whole && arrived == 1 {
+			if row.Total, err = strconv.Atoi(string(values[len(order)])); err != nil {
+				return errNoCount
+			}
+		}
+		if whole && row.Total == 0 {
+			return nil
+		}
+		for i, v := range values[:len(order)] {
 			if order[i] == Content { // a signature covers its last line break
 				row.Fields[Content] = string(v)
-			} else if row.Fields[order[i]] = strings.TrimSpace(string(v)); len(v) > 0 {
-				row.Fields[order[i]] += fields[i].suffix
+			} else if row.Fields[order[i]] = strings.TrimSpace(string(v)); len(v) > 0 && fields[i].zone != nil {
+				row.Fields[order[i]] += fields[i].zone.String()
 			}
 		}
 		if naming >= 0 {
@@ -134,6 +164,13 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 		}
 		return each(&row)
 	})
+	switch {
+	case err != nil || !whole:
+	case arrived == 0:
+		err = errNoCount
+	case arrived != max(row.Total, 1):
+		err = fmt.Errorf("%w: the server has sent %d of %d rows; remove its limit on rows or that of its proxy, such as sql_select_limit", ErrIncomplete, arrived, row.Total)
+	}
 	if err != nil {
 		return result, fmt.Errorf("reading the database: %w", cmp.Or(context.Cause(ctx), err))
 	}
@@ -165,7 +202,7 @@ func (d *Database) prepareChanges(fields []field, order []Column) bool {
 		start, end = fmt.Sprintf("SELECT * FROM %s WHERE a.%s IN (SELECT q.%[2]s FROM %s", d.table("a"), name, d.table("q")), ")"
 	}
 	d.changes.Store(new(func(since time.Time) string {
-		return fmt.Sprintf("%s WHERE q.%s >= '%s'%s", start, changed.quoted, since.In(zoneOrUTC(d.cfg.Zone)).Format(changed.layout), end)
+		return fmt.Sprintf("%s WHERE q.%s >= '%s'%s", start, changed.quoted, since.In(cmp.Or(changed.zone, d.cfg.Zone)).Format(changed.layout), end)
 	}))
 	return true
 }

@@ -30,8 +30,11 @@ type File struct {
 func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Result, error) {
 	// One encoding holds for the whole file, because a line of GB 18030 can be valid UTF-8.
 	var guesser charset.Guesser
+	total := 0
 	err := eachLine(f.whole(), func(_ int, text []byte) error {
-		guesser.Add(text)
+		if guesser.Add(text); !blank(text) {
+			total++
+		}
 		return ctx.Err()
 	})
 	if err != nil {
@@ -45,15 +48,16 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 			text = []byte(decoded)
 		}
 		switch text = bytes.TrimPrefix(text, []byte(byteOrderMark)); {
-		case len(bytes.Trim(text, ", \t")) == 0: // spreadsheets append such rows
+		case blank(text):
 			return nil
 		case parse == nil && bytes.TrimSpace(text)[0] == '{':
 			parse = parseJSON
 		case parse == nil:
 			parse, err = csvParser(text)
+			total--
 			return err
 		}
-		row = Row{Line: line}
+		row = Row{Line: line, Total: total}
 		parse(text, &row)
 		row.Malformed = row.Malformed || !readable
 		if err := ctx.Err(); err != nil {
@@ -65,6 +69,9 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 }
 
 const byteOrderMark = "\ufeff"
+
+// blank reports whether a line has no value. Spreadsheets append such rows.
+func blank(line []byte) bool { return len(bytes.Trim(line, ", \t")) == 0 }
 
 func (f File) whole() io.Reader { return io.NewSectionReader(f.Content, 0, math.MaxInt64) }
 

@@ -17,23 +17,24 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// A mysqlSession has the source's zone. The server converts a TIMESTAMP to it, and leaves a DATETIME as it is.
-type mysqlSession struct {
-	db   *sql.DB
-	zone *time.Location
-}
+// A mysqlSession keeps the server's zone, on which NOW() and CURDATE() in the query depend. The server converts a TIMESTAMP to that zone,
+// and leaves a DATETIME as it is.
+type mysqlSession struct{ db *sql.DB }
 
-func mySQL(u *url.URL, zone *time.Location) (func(context.Context) (connection, error), error) {
+func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	cfg := mysql.NewConfig()
 	cfg.Net, cfg.Addr, cfg.DBName = "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "3306")), strings.TrimPrefix(u.Path, "/")
 	cfg.User, cfg.Logger = u.User.Username(), &mysql.NopLogger{}
 	cfg.Passwd, _ = u.User.Password()
-	var err error
+	err := cfg.Apply(mysql.Charset("utf8mb4", "")) // a server may ignore the character set of the handshake
+	if err != nil {
+		return nil, err
+	}
 	if cfg.TLS, err = mysqlTLS(u); err != nil {
 		return nil, err
 	}
 	connector, err := mysql.NewConnector(cfg)
-	return func(context.Context) (connection, error) { return mysqlSession{sql.OpenDB(connector), zone}, nil }, err
+	return func(context.Context) (connection, error) { return mysqlSession{sql.OpenDB(connector)}, nil }, err
 }
 
 // mysqlTLS gives sslmode and sslrootcert the meaning that they have for PostgreSQL.
@@ -66,20 +67,24 @@ func (m mysqlSession) query(ctx context.Context, statement string, header func([
 	if refused, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return withoutValues(string(refused.SQLState[:]), err)
 	}
+	if errors.Is(err, mysql.ErrUnknownPlugin) || errors.Is(err, mysql.ErrCleartextPassword) || errors.Is(err, mysql.ErrOldPassword) {
+		return errSignIn
+	}
 	return err
 }
 
 func (m mysqlSession) read(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // after a failure, this ends the transaction without reading the rest
-	tx, err := m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelRepeatableRead, ReadOnly: true})
+	tx, err := m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted, ReadOnly: true})
 	if err != nil {
 		return err
 	}
-	offset := time.Now().In(m.zone).Format("-07:00")
-	if _, err := tx.ExecContext(ctx, "SET time_zone='"+offset+"'"); err != nil {
+	var offset int // in seconds; the LIMIT overrides sql_select_limit
+	if err := tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").Scan(&offset); err != nil {
 		return err
 	}
+	zone := time.FixedZone(time.Now().In(time.FixedZone("", offset)).Format("-07:00"), offset)
 	rows, err := tx.QueryContext(ctx, statement)
 	if err != nil {
 		return err
@@ -90,7 +95,7 @@ func (m mysqlSession) read(ctx context.Context, statement string, header func([]
 	}
 	fields, values, targets := make([]field, len(types)), make([][]byte, len(types)), make([]any, len(types))
 	for i, t := range types {
-		fields[i], targets[i] = mysqlField(t, offset), &values[i]
+		fields[i], targets[i] = mysqlField(t, zone), &values[i]
 	}
 	for err = header(fields); err == nil && rows.Next(); {
 		if err = rows.Scan(targets...); err == nil {
@@ -103,11 +108,11 @@ func (m mysqlSession) read(ctx context.Context, statement string, header func([]
 	return tx.Rollback()
 }
 
-func mysqlField(t *sql.ColumnType, offset string) field {
+func mysqlField(t *sql.ColumnType, zone *time.Location) field {
 	f := field{name: t.Name(), quoted: "`" + strings.ReplaceAll(t.Name(), "`", "``") + "`"}
 	switch t.DatabaseTypeName() {
 	case "TIMESTAMP":
-		f.layout, f.suffix = time.DateTime, offset
+		f.layout, f.zone = time.DateTime, zone
 	case "DATETIME":
 		f.layout = time.DateTime
 	case "DATE":

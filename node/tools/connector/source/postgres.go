@@ -3,7 +3,9 @@ package source
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
+	"regexp"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -22,11 +24,19 @@ func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	cfg.RuntimeParams["client_encoding"], cfg.RuntimeParams["application_name"] = "UTF8", "hutong"
 	return func(ctx context.Context) (connection, error) {
 		conn, err := pgconn.ConnectConfig(ctx, cfg)
+		if err != nil && unknownSignIn.MatchString(err.Error()) {
+			err = errSignIn
+		}
 		return postgres{conn}, err
 	}, nil
 }
 
-const beginPostgres = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL DateStyle = ISO"
+// unknownSignIn matches the driver's errors for a method that it lacks, such as GSSAPI or openGauss's sha256. They have no type.
+var unknownSignIn = regexp.MustCompile(`GSS auth|unknown authentication type|AuthType\w+ is unimplemented|does not support SCRAM-SHA-256($|[^-])`)
+
+// beginPostgres turns row_security off, which makes a query fail if a policy would filter its rows. Older relatives lack that setting.
+const beginPostgres = "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL DateStyle = ISO; " +
+	"SELECT SET_CONFIG(NAME, 'off', TRUE) FROM PG_SETTINGS WHERE NAME = 'row_security'"
 
 func (p postgres) query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
 	if err := p.conn.Exec(ctx, beginPostgres).Close(); err != nil {
@@ -53,11 +63,24 @@ func (p postgres) query(ctx context.Context, statement string, header func([]fie
 	}
 	err := results.Close()
 	if refused, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return withoutValues(refused.Code, err)
+		return p.explain(refused)
 	} else if err != nil {
 		return err
 	}
 	return p.conn.Exec(ctx, "ROLLBACK").Close()
+}
+
+// explain names the causes that running the query by hand would not show. It does not read the message, which has the server's language.
+func (p postgres) explain(refused *pgconn.PgError) error {
+	const notInRepertoire, untranslatable = "22021", "22P05"
+	switch {
+	case refused.Routine == "check_enable_rls":
+		return fmt.Errorf("%w: row-level security may hide rows from this account; give it BYPASSRLS: %w", ErrIncomplete, refused)
+	case refused.Code == notInRepertoire || refused.Code == untranslatable:
+		return fmt.Errorf("the database has the encoding %s, and a value cannot be sent as UTF-8; convert its column in the query, as docs/integrate/sync.md shows",
+			p.conn.ParameterStatus("server_encoding"))
+	}
+	return withoutValues(refused.Code, refused)
 }
 
 func (p postgres) close() {

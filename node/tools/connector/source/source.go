@@ -54,6 +54,7 @@ var standard = map[fields.Field]Column{fields.Identifier: Identifier, fields.Unt
 type Row struct {
 	Fields    [columns]string // without surrounding white space, except for Content
 	Line      int             // in a file, from 1; 0 in a database
+	Total     int             // the number of rows that this read will have; 0 if it follows changes
 	Spelling  uint32          // a checksum of the name as stored, by which a read of changes finds the licence's other rows; 0 if it does not
 	Dated     bool            // the source has the column Changed
 	Malformed bool            // the line could not be read; Fields has what was found

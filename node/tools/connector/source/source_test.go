@@ -23,18 +23,16 @@ func TestParseTime(t *testing.T) {
 		"2026-12-26T16:52:17Z": "2026-12-26T16:52:17Z", "2026-12-26T16:52:17-0100": "2026-12-26T17:52:17Z",
 		"2026-12-26 16:52:17": "2026-12-26T08:52:17Z", "2026/1/2 9:05": "2026-01-02T01:05:00Z", "2026/1/2": "2026-01-01T16:00:00Z",
 		"2026-12-26": "2026-12-25T16:00:00Z", "20261226": "2026-12-25T16:00:00Z",
-		"": none, "长期": none, "infinity": none, "0000-00-00 00:00:00": none, "1970-01-01 08:00:00": none, "9999-12-31": none, "1900-01-01 00:00:00+08:05:43": none,
+		"": none, "长期": none, "infinity": none, "0000-00-00 00:00:00": none, "1970-01-01 08:00:00": none, "9999-12-31": none,
+		"10000-01-01 07:59:59+08": none, "1900-01-01 00:00:00+08:05:43": none,
 	} {
 		if got, err := source.ParseTime(text, shanghai); err != nil || got.UTC().Format(time.RFC3339Nano) != want {
 			t.Errorf("ParseTime(%q) = %v, %v, want %s", text, got, err, want)
 		}
 	}
-	for text, want := range map[string]error{
-		"2026-12-26 16:52:17": source.ErrNoZone, "2026-12-26": source.ErrNoZone, "1900-01-01": nil,
-		"yesterday": source.ErrNoTime, "2026-02-30 00:00:00+08": source.ErrNoTime, "2026-12-26 16:52:17 CST": source.ErrNoTime,
-	} {
-		if _, err := source.ParseTime(text, nil); !errors.Is(err, want) {
-			t.Errorf("ParseTime(%q) without a zone = %v, want %v", text, err, want)
+	for _, text := range []string{"yesterday", "2026-02-30 00:00:00+08", "2026-12-26 16:52:17 CST"} {
+		if _, err := source.ParseTime(text, shanghai); !errors.Is(err, source.ErrNoTime) {
+			t.Errorf("ParseTime(%q) = %v, want %v", text, err, source.ErrNoTime)
 		}
 	}
 }
@@ -76,6 +74,19 @@ func TestFile(t *testing.T) {
 		}
 		if got := strings.Join(rows, "|"); got != c.want {
 			t.Errorf("Read(%s) = %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestRowsHaveTheTotal(t *testing.T) {
+	for _, text := range []string{"handle,status\nA,valid\n,\nB,valid\n", "{}\n\n{}"} {
+		var totals []int
+		_, err := source.File{Content: strings.NewReader(text)}.Read(t.Context(), time.Time{}, func(r *source.Row) error {
+			totals = append(totals, r.Total)
+			return nil
+		})
+		if err != nil || !slices.Equal(totals, []int{2, 2}) {
+			t.Errorf("Read(%q) gives the totals %v, %v, want 2 twice", text, totals, err)
 		}
 	}
 }

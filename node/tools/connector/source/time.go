@@ -7,11 +7,8 @@ import (
 	_ "time/tzdata" // an authority's machine may lack the database of zones
 )
 
-// The errors of ParseTime.
-var (
-	ErrNoZone = errors.New("a time has no zone; name the zone of the source, such as --zone Asia/Shanghai")
-	ErrNoTime = errors.New("not a time")
-)
+// ErrNoTime is returned when ParseTime knows no layout for a text.
+var ErrNoTime = errors.New("not a time")
 
 // The layouts of times, as databases and spreadsheets write them. time.Parse also accepts a fraction after the seconds.
 var (
@@ -19,26 +16,25 @@ var (
 	withoutZone = []string{"2006-1-2 15:04:05", "2006-1-2", "2006-1-2 15:04", "20060102", "20060102150405"}
 )
 
-// ParseTime parses a time or a date, which stands for its midnight. zone applies to a text without one, and may be nil. The result is zero
-// for an empty text and for what databases write in place of a date: up to 1970-01-02 in any zone, or in the year 9999.
+// ParseTime parses a time or a date, which stands for its midnight. zone applies to a text without one. The result is zero for an empty
+// text and for what databases write in place of a date: up to 1970-01-02 in any zone, or in the year 9999. A server east of UTC prints
+// the last second of that year as 10000-01-01.
 func ParseTime(text string, zone *time.Location) (time.Time, error) {
-	if text == "" || text == "infinity" || text == "-infinity" || text == "长期" || strings.HasPrefix(text, "0000") {
+	if text == "" || text == "infinity" || text == "-infinity" || text == "长期" || strings.HasPrefix(text, "0000") || strings.HasPrefix(text, "10000-01-01") {
 		return time.Time{}, nil
 	}
 	text = strings.ReplaceAll(strings.Replace(text, "T", " ", 1), "/", "-")
-	layouts, zoned := withoutZone, strings.ContainsAny(text[min(len(text), len(time.DateOnly)):], "Z+-")
-	if zoned {
+	layouts := withoutZone
+	if strings.ContainsAny(text[min(len(text), len(time.DateOnly)):], "Z+-") {
 		layouts = withZone
 	}
 	for _, layout := range layouts {
-		t, err := time.ParseInLocation(layout, text, zoneOrUTC(zone))
+		t, err := time.ParseInLocation(layout, text, zone)
 		switch {
 		case err != nil:
 			continue
 		case t.Unix() <= 24*3600 || t.Year() == 9999:
 			return time.Time{}, nil
-		case !zoned && zone == nil:
-			return time.Time{}, ErrNoZone
 		}
 		return t, nil
 	}
@@ -56,11 +52,4 @@ func ParseZone(text string) (*time.Location, error) {
 		return nil, errors.New("want a zone such as Asia/Shanghai or +08:00")
 	}
 	return zone, nil
-}
-
-func zoneOrUTC(zone *time.Location) *time.Location {
-	if zone == nil {
-		return time.UTC
-	}
-	return zone
 }

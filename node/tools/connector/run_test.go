@@ -1,0 +1,181 @@
+//go:build integration
+
+package connector_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/tools/connector"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+	"github.com/hutong-project/hutong/node/tools/doctor"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func TestRuns(t *testing.T) {
+	w := newWorld(t, config.Rate{}, 0)
+	for name, test := range map[string]func(*office){
+		"no promise": noPromise, "after a hold": afterHold, "dry run": dryRun, "a later comparison fails": laterFailure,
+	} {
+		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
+	}
+	t.Run("restored cluster", func(t *testing.T) { restoredCluster(w.fileOffice(t)) }) // last, because it changes the node
+}
+
+// rows returns a table of 100 licences. They are valid, except for the first ones, which have the words.
+func (o *office) rows(words ...string) []string {
+	rows := []string{"identifier,status"}
+	for n, word := range slices.Concat(words, slices.Repeat([]string{"正常"}, 100))[:100] {
+		rows = append(rows, o.id(n)+","+word)
+	}
+	return rows
+}
+
+func noPromise(o *office) {
+	o.Authority = o.Provinces[province].Authorities[0]
+	o.cfg.Token = o.Token
+	o.export(o.rows("吊销")...)
+	c, done := o.open()
+	err := c.Run(o.Context())
+	if done(); err == nil || !strings.Contains(err.Error(), "`hutong province anchor change --dir DIR office-0 --interval 15m`") || len(o.events()) > 0 {
+		o.Errorf("Run() = %v, want the operator's command and nothing sent", err)
+	}
+	o.once(1, false) // a person sees its exit code
+}
+
+// afterHold has single revocations between two mass changes that nobody confirms.
+func afterHold(o *office) {
+	words := slices.Repeat([]string{"正常"}, 100)
+	change := func(from, to int, word string, sent, held int) *connector.Hold {
+		o.Helper()
+		copy(words[from:to], slices.Repeat([]string{word}, to-from))
+		o.export(o.rows(words...)...)
+		hold := o.once(sent, true).Hold
+		if hold.Adverse != held {
+			o.Fatalf("%d adverse statuses are held, want %d", hold.Adverse, held)
+		}
+		return hold
+	}
+	o.export(o.rows()...)
+	o.cfg.Source = comparedAt{o.cfg.Source, time.Now().Add(-2 * time.Hour)} // longer ago than the promise
+	o.once(0, false)
+	first := change(10, 40, "失效", 0, 30)
+	change(0, 1, "吊销", 1, 30)
+	change(40, 70, "失效", 0, 60)
+	change(1, 2, "吊销", 1, 60)
+	o.want("revoked revoked -")
+
+	findings := doctor.Examine(o.Context(), doctor.Options{Node: o.node.Base(), Now: trust.TimeOf(time.Now())}).Findings
+	if !o.profile().Silent || !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Check == "silent" && strings.Contains(f.Symptom, o.Code) }) {
+		o.Errorf("the doctor finds %+v, want the silent authority %s", findings, o.Code)
+	}
+	must(0, connector.Confirm(o.cfg.Dir, first.Code))
+	change(0, 0, "", 30, 30)
+}
+
+func dryRun(o *office) {
+	dry := func(want string, held bool, words ...string) {
+		o.Helper()
+		o.export(o.rows(words...)...)
+		before := len(o.events())
+		o.cfg.DryRun = true
+		out := must(o.try())
+		o.cfg.DryRun = false
+		listed := strings.Count(string(must(os.ReadFile(filepath.Join(o.cfg.Dir, "dry-run.csv")))), ",-\n")
+		if fmt.Sprint(out.Statuses) != want || listed != out.Sent || (out.Hold != nil) != held || len(o.events()) != before {
+			o.Errorf("a dry run = %+v with %d lines, want %s, held = %v and no event", out, listed, want, held)
+		}
+	}
+	if dry("map[revoked:1 suspended:2]", false, "吊销", "暂扣", "暂扣"); !o.profile().Silent {
+		o.Error("a dry run has sent a sign of life")
+	}
+	o.once(3, false)
+	dry("map[]", true, slices.Repeat([]string{"吊销"}, 50)...)
+	dry("map[valid:1]", false, "吊销", "正常", "暂扣")
+	o.load(0, o.rows("吊销", "暂扣", "暂扣")...)
+	o.wantReport()
+	if left := must(filepath.Glob(filepath.Join(o.cfg.Dir, connector.Temporary+"*"))); left != nil {
+		o.Errorf("a dry run has left %v", left)
+	}
+}
+
+// A followed is a table that can follow changes. Each comparison after the first ends with an error, unless that is nil.
+type followed struct {
+	*office
+	compared bool
+	failure  error
+}
+
+func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.Row) error) (source.Result, error) {
+	if since.IsZero() {
+		if f.compared && f.failure != nil {
+			return source.Result{}, f.failure
+		}
+		f.compared = true
+	}
+	result, err := f.cfg.Source.Read(ctx, since, func(r *source.Row) error { r.Spelling = 1; return each(r) })
+	result.Follows = true
+	return result, err
+}
+
+// follow opens a connector on cfg.Source as a followed.
+func (o *office) follow(failure error) *connector.Connector {
+	cfg := o.cfg
+	cfg.Source = &followed{office: o, failure: failure}
+	return must(connector.Open(cfg))
+}
+
+func laterFailure(o *office) {
+	o.cfg.Poll, o.cfg.Compare = time.Millisecond, time.Nanosecond
+	o.export(o.rows("暂扣")...)
+	c := o.follow(errors.New("the server hangs"))
+	o.until(c, "a comparison has failed", func(connector.Outcome) bool { return strings.Contains(o.log.String(), "the server hangs") })
+	o.export(o.rows("正常", "吊销")...)
+	must(c.Pass(o.Context()))
+	must(0, c.Close())
+	o.want("suspended revoked")
+
+	c = o.follow(source.ErrIncomplete)
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+	defer cancel()
+	if err := c.Run(ctx); !errors.Is(err, source.ErrIncomplete) {
+		o.Errorf("Run() = %v, want %v", err, source.ErrIncomplete)
+	}
+}
+
+// restoredCluster loses a revocation while the table does not change. The very next pass must send it again.
+func restoredCluster(o *office) {
+	n, operator := o.Nodes()[0], must(access.AddOperatorToken(o.tokens, "operator"))
+	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+	defer cancel()
+	var backup bytes.Buffer
+	must(0, nodetest.Until(ctx, "the node knows the token", func() (bool, error) { _, err := o.node.Snapshot(ctx, operator, &backup); return err == nil, nil }))
+	o.cfg.Poll = time.Hour // no comparison follows the first
+	o.export(o.rows("吊销")...)
+	c := o.follow(nil)
+	defer c.Close()
+	must(c.Pass(ctx))
+
+	must(0, n.Stop())
+	must(node.Restore(must(config.Load(n.ConfigFile)), &backup, repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
+	must(0, n.Start())
+	must(0, nodetest.WaitReady(ctx, n))
+	o.want("-")
+	must(c.Pass(ctx))
+	o.want("revoked")
+}

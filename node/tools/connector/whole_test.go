@@ -1,0 +1,154 @@
+//go:build integration
+
+package connector_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/node/tools/connector/source"
+)
+
+// The ways in which a real server shows the connector other rows than a person who runs the query.
+
+// withheldRows has a limit on rows in MariaDB, and a policy in PostgreSQL.
+func withheldRows(o *office) {
+	hide, show, cause := "SET GLOBAL sql_select_limit = 3", "SET GLOBAL sql_select_limit = DEFAULT", "3 of 100 rows"
+	if !o.mySQL() {
+		o.sql("CREATE ROLE r$T LOGIN PASSWORD '%s'; GRANT SELECT ON $T TO r$T; CREATE POLICY p ON $T USING (n < 3)", servers.DatabasePassword)
+		o.database.Address = strings.Replace(o.db.Address, "hutong:", "r"+o.table+":", 1)
+		hide, show, cause = "ALTER TABLE $T ENABLE ROW LEVEL SECURITY", "ALTER TABLE $T DISABLE ROW LEVEL SECURITY", "row-level security"
+	}
+	fails := func() {
+		o.Helper()
+		o.sql("%s", hide)
+		defer o.sql("%s", show)
+		if _, err := o.try(); !errors.Is(err, source.ErrIncomplete) || !strings.Contains(err.Error(), cause) {
+			o.Errorf("Pass() = %v, want %v with %q", err, source.ErrIncomplete, cause)
+		}
+	}
+	o.set("暂扣", "n IN (0, 99)")
+	if fails(); !o.profile().Silent {
+		o.Error("a sign of life after a part of the table")
+	}
+	o.once(2, false)
+	o.set("正常", "n = 0")
+	fails()
+	o.want("suspended")
+}
+
+// reloaded empties and refills a joined table in one transaction, while the connector reads.
+func reloaded(o *office) {
+	o.sql("CREATE TABLE s$T (n int); INSERT INTO s$T VALUES (0)")
+	o.database.Query = strings.ReplaceAll("SELECT id AS identifier, CASE WHEN s.n IS NULL THEN 'valid' ELSE 'suspended' END AS status FROM $T l LEFT JOIN s$T s ON s.n = l.n", "$T", o.table)
+	o.once(1, false)
+	reload := must(o.db.DB.BeginTx(o.Context(), nil))
+	if o.mySQL() { // its TRUNCATE commits, and its readers do not wait
+		must(reload.Exec("DELETE FROM s" + o.table))
+		defer reload.Rollback()
+		o.once(0, false)
+		return
+	}
+	must(reload.Exec(strings.ReplaceAll("TRUNCATE s$T; INSERT INTO s$T VALUES (0)", "$T", o.table)))
+	var job sync.WaitGroup
+	defer job.Wait()
+	job.Go(func() {
+		ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+		defer cancel()
+		err := nodetest.Until(ctx, "the connector waits for the lock", func() (waits bool, err error) {
+			err = o.db.DB.QueryRow("SELECT count(*) > 0 FROM pg_locks WHERE NOT granted").Scan(&waits)
+			return waits, err
+		})
+		if err = errors.Join(err, reload.Commit()); err != nil {
+			o.Error(err)
+		}
+	})
+	o.once(0, false)
+}
+
+// changingTable gets rows all the time, which the count must not take for a limit.
+func changingTable(o *office) {
+	db := must(source.NewDatabase(o.database))
+	defer db.Close()
+	ctx, stop := context.WithCancel(o.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
+	writer.Go(func() {
+		for o.db.Exec(ctx, "INSERT INTO "+o.table+" (n) VALUES (-1)") == nil {
+		}
+	})
+	for sizes, deadline := map[int]bool{}, time.Now().Add(time.Minute); len(sizes) < 50; {
+		rows := 0
+		if _, err := db.Read(ctx, time.Time{}, func(*source.Row) error { rows++; return nil }); err != nil || time.Now().After(deadline) {
+			o.Fatalf("Read() after %d sizes of the table = %v", len(sizes), err)
+		}
+		sizes[rows] = true
+	}
+}
+
+// serversZone has a query that depends on the session's zone, and another zone for the times without one.
+func serversZone(o *office) {
+	o.cfg.Zone, o.cfg.Poll = must(source.ParseZone("+12:00")), time.Hour // no comparison follows the first
+	o.database.Zone = o.cfg.Zone
+	zoned := "timestamptz"
+	if o.mySQL() {
+		zoned = "timestamp(6) NULL"
+	}
+	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = NOW() - INTERVAL '1' HOUR, changed = NULL", zoned)
+	o.sql("UPDATE $T SET changed = NOW() - INTERVAL '3' HOUR WHERE n = 0")
+	o.database.Query = "SELECT id AS identifier, zoned AS changed, " +
+		"CASE WHEN NOW() BETWEEN changed AND changed + INTERVAL '4' HOUR THEN 'suspended' ELSE zt END AS status FROM " + o.table
+	c, done := o.open()
+	defer done()
+	must(c.Pass(o.Context()))
+	o.sql("UPDATE $T SET zt = '吊销', zoned = NOW() WHERE n = 1")
+	must(c.Pass(o.Context()))
+	o.want("suspended revoked -")
+	o.wantReport()
+}
+
+// encoding has GBK: in a column that MariaDB converts, and as bare bytes in PostgreSQL, which cannot.
+func encoding(o *office) {
+	if o.mySQL() {
+		o.sql("ALTER TABLE $T MODIFY zt varchar(20) CHARACTER SET gbk")
+		o.set("吊销", "n = 0")
+		o.once(1, false)
+		return
+	}
+	o.sql("CREATE DATABASE legacy ENCODING 'SQL_ASCII' TEMPLATE template0")
+	o.database.Address = strings.TrimSuffix(o.db.Address, "postgres") + "legacy"
+	from := " AS status, '" + o.id(0) + `' AS identifier, '9999-12-31 23:59:59+00'::timestamptz AS effective FROM (SELECT convert_from('\xb5f5cffa', 'SQL_ASCII') AS zt) t`
+	o.database.Query = "SELECT zt" + from
+	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "the encoding SQL_ASCII") {
+		o.Errorf("Pass() = %v, want an error that names the encoding", err)
+	}
+	o.database.Query = "SELECT convert_from(convert(convert_to(zt, 'SQL_ASCII'), 'GBK', 'UTF8'), 'UTF8')" + from // as on the page
+	o.once(1, false)
+	o.want("revoked")
+	o.wantReport()
+}
+
+// signIn has an account with PAM in MariaDB, and one with GSSAPI in PostgreSQL.
+func signIn(o *office) {
+	if o.mySQL() {
+		o.sql("INSTALL SONAME 'auth_pam_v1'; CREATE USER foreigner@'127.0.0.1' IDENTIFIED VIA pam")
+	} else {
+		o.sql("COPY (SELECT WHERE false) TO PROGRAM 'sed -i \"1i host all foreigner 127.0.0.1/32 gss\" pg_hba.conf'; SELECT pg_reload_conf()")
+	}
+	o.database.Address = strings.Replace(o.db.Address, "hutong:", "foreigner:", 1)
+	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
+	defer cancel()
+	var last error
+	if nodetest.Until(ctx, "the server has reloaded its rules", func() (bool, error) {
+		_, last = o.try()
+		return last != nil && strings.Contains(last.Error(), "sign-in method is not supported"), nil
+	}) != nil {
+		o.Errorf("Pass() = %v, want an error about the sign-in method", last)
+	}
+}
