@@ -28,8 +28,9 @@ import (
 // A table is an authority's database.
 type table struct {
 	rows, backup map[*licence]model.Row
-	seen         map[*licence]bool  // by a complete pass with the present state directory
-	ends         map[*licence]int64 // of each licence's last row that a pass may have read
+	seen         map[*licence]bool     // by a complete pass with the present state directory
+	ends         map[*licence]int64    // of each licence's last row that a pass may have read
+	causes       map[*model.Fact]int64 // see model.World.FromTable
 }
 
 func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
@@ -45,6 +46,9 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 		}
 		if row.Expires != 0 {
 			r.Fields[rows.Expires] = time.Unix(row.Expires, 0).Format(time.RFC3339)
+		}
+		if row.Effective != 0 {
+			r.Fields[rows.Effective] = time.Unix(row.Effective, 0).Format(time.RFC3339)
 		}
 		r.Fields[rows.Status], r.Fields[rows.Changed] = row.Status, time.Unix(row.Changed, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
@@ -87,34 +91,52 @@ func (w *world) changeTable(l *licence) {
 	l.tabled = true
 	a := l.authority()
 	if a.table == nil {
-		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}, ends: map[*licence]int64{}}
+		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}, ends: map[*licence]int64{}, causes: map[*model.Fact]int64{}}
 	}
 	t, dir := a.table, filepath.Join(a.home.dir, "sync-"+a.ID)
-	for range 3 {
-		time.Sleep(time.Second) // rows differ in their times
+	write := func(word string) {
+		if t.rows[l].Status == "valid" {
+			t.backup = maps.Clone(t.rows)
+		}
+		row := model.Row{Status: word, Changed: int64(now())}
+		if word == "valid" && !l.truth.File && l.file == nil {
+			row.Expires = pick(w, "end", []int64{0, 0, row.Changed - 5, row.Changed + 20, row.Changed + int64(year)})
+		} else if word == "suspended" && w.chance("backdated", 60) {
+			row.Effective = row.Changed - 60
+		}
+		t.rows[l] = row
+		w.notef("the row of %s says %+v", l, row)
+	}
+	restore := func() {
+		w.notef("the table of %s is restored", a.ID)
+		t.rows = maps.Clone(t.backup)
+	}
+	loseState := func() {
+		w.notef("the connector of %s loses its state", a.ID)
+		check(os.RemoveAll(dir))
+		clear(t.seen)
+	}
+	change := func() {
 		switch n := w.number("change", 100); {
 		case n < 20 && t.backup != nil:
-			w.notef("the table of %s is restored", a.ID)
-			t.rows = maps.Clone(t.backup)
+			restore()
 		case n < 27:
 			w.notef("the row of %s is deleted", l)
 			delete(t.rows, l)
 		case n < 32:
-			w.notef("the connector of %s loses its state", a.ID)
-			check(os.RemoveAll(dir))
-			clear(t.seen)
+			loseState()
 		default:
-			if t.rows[l].Status == "valid" {
-				t.backup = maps.Clone(t.rows)
-			}
-			word := pick(w, "word", []string{"valid", "valid", "valid", "valid", "suspended", "suspended", "suspended", "revoked", "gibberish"})
-			row := model.Row{Status: word, Changed: int64(now())}
-			if word == "valid" && !l.truth.File && l.file == nil {
-				row.Expires = pick(w, "end", []int64{0, 0, row.Changed - 5, row.Changed + 20, row.Changed + int64(year)})
-			}
-			t.rows[l] = row
-			w.notef("the row of %s says %+v", l, row)
+			write(pick(w, "word", []string{"valid", "valid", "valid", "valid", "suspended", "suspended", "suspended", "revoked", "gibberish"}))
 		}
+	}
+	steps := []func(){change, change, change}
+	if w.chance("rebuilt", 25) { // one machine has both, and chance would rarely lose them at the right time
+		steps = []func(){func() { write("valid") }, func() { write("suspended") }, func() { restore(); loseState() }}
+		w.tally.add("operations", "rebuilt connector", "run")
+	}
+	for _, step := range steps {
+		time.Sleep(time.Second) // rows differ in their times
+		step()
 		w.pass(a, dir)
 	}
 }
@@ -132,6 +154,13 @@ func (w *world) pass(a *authority, dir string) {
 	out, err := c.Pass(ctx)
 	w.notef("the connector of %s at %s: %+v, %v", a.ID, n.name, out, err)
 	switch {
+	case errors.Is(err, connector.ErrUnmapped):
+		w.tally.add("operations", "pass of a connector", "refused")
+		for l, row := range t.rows {
+			if row.Status == "gibberish" { // or no pass would ever succeed
+				t.rows[l] = model.Row{Status: "suspended", Changed: int64(now())}
+			}
+		}
 	case err != nil:
 		w.tally.add("operations", "pass of a connector", "interrupted")
 	case out.Hold != nil:
@@ -198,9 +227,13 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			f.Kind, f.Links, about = model.Affirmation, l.shows != nil, nil
 		}
 		t.notef("the connector states: %s", describe(&f))
-		wrong = errors.Join(wrong, t.truth.FromTable(f, t.by.table.rowOf(l, f.Status)))
+		row, causes := t.by.table.rowOf(l, f.Status), t.by.table.causes
+		wrong = errors.Join(wrong, t.truth.FromTable(f, row, causes))
 		l.drafts++
 		licences, facts = append(licences, about), append(facts, t.truth.State(f))
+		if row.Status != "valid" { // a deleted row has no time
+			causes[facts[len(facts)-1]] = row.Changed
+		}
 		e.Reason, indexes = label(facts[len(facts)-1]), append(indexes, uint32(i))
 	}
 	var receipt api.Receipt

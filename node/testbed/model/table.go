@@ -10,11 +10,13 @@ type Row struct {
 	Status  string // a status, another word, or empty if the row was deleted
 	Changed int64
 	Expires int64 // 0 if it states no end
+
+	Effective int64 // when an adverse status began, which may be long before Changed; 0 if it does not say
 }
 
 // FromTable returns an error if a connector must not append the event f, given the licence's row. Call it before f is stated. It judges
-// against the log only if no event about the licence is open or void.
-func (w *World) FromTable(f Fact, row Row) error {
+// against the log only if no event about the licence is open or void. causes has Row.Changed of the row behind each adverse event.
+func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	if f.Status != row.Status && f.Status != "other" {
 		return errors.New("the row has another status")
 	}
@@ -32,7 +34,7 @@ func (w *World) FromTable(f Fact, row Row) error {
 	case e == nil || e.Status == "valid":
 	case Final(e.Status):
 		return errors.New("the licence has a final status")
-	case f.Status == "valid" && e.Status != "other" && row.Changed < e.Since:
+	case f.Status == "valid" && (e.Status != "other" && row.Changed < e.Since || row.Changed < causes[e]):
 		return errors.New("the row is older than the status that it lifts")
 	}
 	return nil
