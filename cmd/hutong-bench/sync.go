@@ -15,7 +15,7 @@ import (
 func syncCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sync",
-		Short: "The first load from PostgreSQL, the way of one change to another province, and the memory of a comparison",
+		Short: "The first load from PostgreSQL, the way of one change to another province, the memory of a comparison, and a load of PDFs",
 		Long: `Starts PostgreSQL, a province of three nodes with the rate limit of configs/node.yaml, and a second province.
 "hutong issuer sync" runs as a process of its own. Every row of the first load is adverse, so each needs an event.
 10,000,000 rows need about 6 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
@@ -24,6 +24,7 @@ func syncCommand() *cobra.Command {
 	c.Flags().IntVar(&o.Rows, "rows", 1_000_000, "number of rows of the first load")
 	c.Flags().IntVar(&o.CompareRows, "compare-rows", 10_000_000, "number of rows of the comparison")
 	c.Flags().IntVar(&o.Samples, "samples", 10, "number of changes to time")
+	c.Flags().IntVar(&o.Files, "files", 400, "number of sealed PDFs of 1.3 MB to load")
 	return measuring(c, func(ctx context.Context) (_ report, err error) {
 		if o.Binary, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)

@@ -25,15 +25,17 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // SyncOptions configures Sync.
 type SyncOptions struct {
-	Binary                     string // runs `node` and `issuer sync`
-	Rows, CompareRows, Samples int
-	Progress                   func(stage string)
+	Binary                            string // runs `node` and `issuer sync`
+	Rows, CompareRows, Samples, Files int
+	Progress                          func(stage string)
 }
 
 // A SyncReport is the output of `hutong-bench sync`.
@@ -44,15 +46,17 @@ type SyncReport struct {
 
 // SyncFigures are absolute results. The database, the nodes and the connector share the machine.
 type SyncFigures struct {
-	Rows         int     `json:"rows"`
-	Statuses     int     `json:"statuses"`       // events in the log after the first load
-	PerSecond    float64 `json:"statuses_per_s"` // from the start of the command to its exit
-	Everywhere   float64 `json:"change_everywhere_ms"`
-	Slowest      float64 `json:"change_everywhere_max_ms"`
-	CompareRows  int     `json:"compare_rows"`
-	CompareTime  float64 `json:"compare_s"`       // of a table that the connector knows
-	CompareBytes float64 `json:"compare_rss_mib"` // the higher peak of the first comparison and the second
-	Cores        int     `json:"cores"`
+	Rows           int     `json:"rows"`
+	Statuses       int     `json:"statuses"`       // events in the log after the first load
+	PerSecond      float64 `json:"statuses_per_s"` // from the start of the command to its exit
+	Everywhere     float64 `json:"change_everywhere_ms"`
+	Slowest        float64 `json:"change_everywhere_max_ms"`
+	CompareRows    int     `json:"compare_rows"`
+	CompareTime    float64 `json:"compare_s"`       // of a table that the connector knows
+	CompareBytes   float64 `json:"compare_rss_mib"` // the higher peak of the first comparison and the second
+	FilesPerSecond float64 `json:"files_per_s"`     // of a first load of sealed PDFs
+	FileCPU        float64 `json:"file_cpu_ms"`
+	Cores          int     `json:"cores"`
 }
 
 // Print implements the report.
@@ -62,6 +66,7 @@ func (r *SyncReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "first load of %d rows: %.0f statuses per second\n", f.Rows, f.PerSecond)
 	fmt.Fprintf(w, "from an UPDATE to the verdict in another province: %.0f ms (median), %.0f ms (slowest)\n", f.Everywhere, f.Slowest)
 	fmt.Fprintf(w, "comparison of %d rows: %.1f s, %.0f MiB\n", f.CompareRows, f.CompareTime, f.CompareBytes)
+	fmt.Fprintf(w, "first load of PDFs of 1.3 MB: %.0f per second, %.1f ms of processor time each\n", f.FilesPerSecond, f.FileCPU)
 }
 
 // A syncRun is one authority with its database.
@@ -75,7 +80,8 @@ type syncRun struct {
 
 // Sync measures `hutong issuer sync` against PostgreSQL.
 func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
-	err = cmp.Or(inRange("rows", 100, MaxEvents, o.Rows), inRange("samples", 1, 100, o.Samples), inRange("compare-rows", o.Rows, MaxEvents, o.CompareRows))
+	err = cmp.Or(inRange("files", 1, 100_000, o.Files),
+		inRange("rows", 100, MaxEvents, o.Rows), inRange("samples", 1, 100, o.Samples), inRange("compare-rows", o.Rows, MaxEvents, o.CompareRows))
 	if err != nil {
 		return nil, err
 	}
@@ -94,13 +100,21 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	plan := nodetest.Plan{Binary: o.Binary, Clusters: []nodetest.ClusterPlan{home, {Province: "330000", Configure: configure}}}
 	return r, withFederation(ctx, plan, func(f *nodetest.Federation) error {
 		s := &syncRun{o, f, f.Provinces[sample.Code].Authorities[0], db, &r.Figures}
-		for _, step := range []func(context.Context) error{s.firstLoad, s.follow, s.compare} {
+		for _, step := range []func(context.Context) error{s.promise, s.firstLoad, s.follow, s.compare, s.files} {
 			if err := step(ctx); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// promise lists signs of life for the office, without which the connector does not run, and lets it issue PDFs.
+func (s *syncRun) promise(ctx context.Context) error {
+	l := s.Provinces[sample.Code].DraftList()
+	a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == s.office.ID })]
+	a.StatusCoverage.Interval, a.Formats = 3600, append(slices.Clip(a.Formats), pdf.Format)
+	return s.Publish(ctx, l)
 }
 
 func (s *syncRun) id(n int) string {
@@ -122,11 +136,15 @@ func (s *syncRun) insert(ctx context.Context, from, to int, word string) error {
 	return nil
 }
 
-// command returns the connector. --limit stands for the confirmation that a first load of only adverse rows needs.
+// command returns the connector for the table. --limit stands for the confirmation that a first load of only adverse rows needs.
 func (s *syncRun) command(ctx context.Context, args ...string) *exec.Cmd {
+	return s.connector(ctx, "sync", append(args, "--query", "SELECT identifier, status, changed FROM licences", "--limit", strconv.Itoa(s.Rows))...)
+}
+
+// connector returns `hutong issuer sync` with a state directory of some name.
+func (s *syncRun) connector(ctx context.Context, state string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.Binary, append([]string{
-		"issuer", "sync", "--node", s.Nodes()[0].Client.Base(), "--state", filepath.Join(s.Clusters[0].Dir, "sync"), "--lang", "en",
-		"--query", "SELECT identifier, status, changed FROM licences", "--map", "正常=valid", "--limit", strconv.Itoa(s.Rows),
+		"issuer", "sync", "--node", s.Nodes()[0].Client.Base(), "--state", filepath.Join(s.Clusters[0].Dir, state), "--lang", "en",
 	}, args...)...)
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+s.office.Token, "HUTONG_DATABASE="+s.db.Address)
 	return cmd
