@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/fields"
-	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -51,16 +49,6 @@ func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 		}
 	}
 	return f(r)
-}
-
-// lowerStay reports whether a name that does not parse has a version above 001. Expand reads no log for the revocation of such a name.
-func lowerStay(name string) bool {
-	if !strings.Contains(name, identifier.Root) {
-		return false
-	}
-	revocation := statement.Statement{Name: name, Event: statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusRevoked}}
-	_, warnings, _ := statement.Expand([]statement.Statement{revocation}, nil, 0)
-	return slices.Contains(warnings, statement.LowerStay)
 }
 
 func (r *row) implied() bool { return r.lower || r.local }

@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -216,7 +217,7 @@ func (p *parser) identify(r *row) trust.Subject {
 	case !marked && (err != nil || foreign && licence.Strict()): // a real licence may carry it
 		r.flaw = OddIdentifier
 	}
-	if err != nil && lowerStay(r.name) {
+	if err != nil && statement.HidesLower(r.name) {
 		r.flaw, p.sawLowerStay = LowerStay, true
 	}
 	if len(p.keys) == 1 {

@@ -57,8 +57,9 @@ func (t *tally) add(r *row, does effect, problem Problem, a *Allowance) {
 		}
 	}
 	if r.since > a.Cleared {
-		vouched := r.flaw == LowerStay && strings.HasPrefix(r.name, identifier.Verbatim) // the authority says that the row is right
-		if r.missing && !r.lower {                                                       // its higher version counts
+		// With the prefix, the authority says that the row is right.
+		vouched := r.flaw == LowerStay && strings.HasPrefix(r.name, identifier.Verbatim)
+		if r.missing && !r.lower { // its higher version counts
 			t.Missing++
 		} else if !r.missing && r.flaw != 0 && !vouched && (!r.local || r.flaw == Twice) {
 			t.Flawed++

@@ -116,7 +116,7 @@ func (x *expansion) warn(warning string) {
 // named expands the statement with index i, which has a name.
 func (x *expansion) named(i int, s *Statement, version int) error {
 	changes := s.Kind == statuslog.KindCredential // an affirmation or an issuance lifts nothing
-	if version == 0 && laterVersion.MatchString(s.Name) {
+	if version == 0 && HidesLower(s.Name) {
 		x.warn(LowerStay)
 	}
 	if changes && adverse(s.Status) && version <= 1 && s.Local == "" {

@@ -29,6 +29,11 @@ func Version(name string) int {
 // laterVersion matches a 证照标识 with a version above 001, also one that breaks the standard.
 var laterVersion = regexp.MustCompile(`1\.2\.156\.3005\.2\..*\.(00[2-9]|0[1-9]\d|[1-9]\d\d)\.?.$`)
 
+// HidesLower reports whether name has a version above 001 and breaks the standard, so that Lower cannot derive the others.
+func HidesLower(name string) bool {
+	return strings.Contains(name, identifier.Root) && Version(name) == 0 && laterVersion.MatchString(name)
+}
+
 // Lower returns the identifiers of the versions below that of name, the highest first.
 func Lower(name string) (lower []string) {
 	licence, _, _ := identifier.ParseLicence(identifier.Canonical(name))
