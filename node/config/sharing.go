@@ -15,7 +15,7 @@ type Sharing struct {
 	Prefix     string                `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
 	Errors     string                `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
 	Query      string                `yaml:"query,omitempty"`     // the result of query: list (default) or object
-	Purpose    string                `yaml:"purpose,omitempty"`   // for a copy or consent if the client states none; default 政务服务事项办理
+	Purpose    string                `yaml:"purpose,omitempty"`   // for fields, a copy or consent if the client states none; default 政务服务事项办理
 	PublicURL  string                `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
 	PublicKey  SealingKey            `yaml:"publicKey,omitempty"`
 	ClientKeys map[string]SealingKey `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token

@@ -234,7 +234,7 @@ func checkQuestion(q *ask.Question) error {
 		return errIncomplete
 	case len(q.Authority) > statuslog.MaxAuthorityBytes:
 		return errForm
-	case q.Purpose == "" && (q.Operation == ask.Copy || q.Operation == ask.Identity || q.Operation == ask.Code): // GB/T 36906 has no purpose for the others
+	case q.Purpose == "" && (q.Operation == ask.Info || q.Operation == ask.Copy || q.Operation == ask.Identity || q.Operation == ask.Code): // the record of use must state it
 		return errPurpose
 	}
 	return nil

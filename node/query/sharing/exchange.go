@@ -178,9 +178,13 @@ func (x *exchange) question(op ask.Operation) ask.Question {
 		Purpose: cmp.Or(x.in.Cause(x.take("certificateCopyCause")), x.in.Cause(x.take("useCause"))),
 	}
 	if op == ask.Copy || op == ask.Consent || op == ask.Code {
-		q.Purpose = cmp.Or(q.Purpose, x.cfg.Settings.Purpose, defaultPurpose)
+		q.Purpose = x.purposeOrDefault(q)
 	}
 	return q
+}
+
+func (x *exchange) purposeOrDefault(q ask.Question) string {
+	return cmp.Or(q.Purpose, x.cfg.Settings.Purpose, defaultPurpose)
 }
 
 // demands completes r with the members that name a holder or a type, under any of their names. The dialects tolerate unknown members,

@@ -41,6 +41,7 @@ func query(x *exchange) (any, error) {
 // queryInfo returns the fields under the names by which the client asked for them.
 func queryInfo(x *exchange) (any, error) {
 	q := x.question(ask.Info)
+	q.Purpose = x.purposeOrDefault(q) // GB/T 36906 has no member for it here
 	q.Identifier = x.required(dialect.Identifier)
 	names := x.in.Texts(x.take("metadataRange"))
 	for _, name := range names {
