@@ -46,7 +46,8 @@ federation:
 
 records:                             # records of use (docs/integrate/records.md)
   # off: true                        # keep none; use the same value on all nodes
-  keep: 4320h                        # 180 days
+  keep: 4320h                        # of verdicts: 180 days
+  keepQuestions: 26304h              # of questions, with the fields and copies given out: three years
   # maxMiB: 32768                    # default: a quarter of the disk; beyond it the largest province loses its oldest records
   # postgres: postgres://hutong@db.example/records?sslmode=verify-full&passfile=/etc/hutong/pgpass   # docs/operate/records.md
 

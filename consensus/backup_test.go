@@ -17,7 +17,7 @@ import (
 func backupOf(t *testing.T, m *node) []byte {
 	t.Helper()
 	var file bytes.Buffer
-	if _, err := m.WriteBackup(&file); err != nil {
+	if _, err := m.WriteBackup(&file, nil); err != nil {
 		t.Fatal(err)
 	}
 	return file.Bytes()

@@ -10,7 +10,7 @@ import (
 
 // A Cluster lists and changes the members, from any node. It is safe for concurrent use.
 type Cluster struct {
-	*members.Monitor // Members, Missing, Others and Versions
+	*members.Monitor // Has, Members, Missing, Others and Versions
 
 	of *Registry
 }

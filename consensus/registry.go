@@ -120,11 +120,11 @@ func (r *Registry) Linearize(ctx context.Context) error {
 }
 
 // WriteBackup writes a backup of the applied state; see backup.Write.
-func (r *Registry) WriteBackup(w io.Writer) (backup.Label, error) {
+func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Label, error) {
 	if err := r.core.Life().Usable(); err != nil {
 		return backup.Label{}, err
 	}
-	return backup.Write(w, r.core.Store(), backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()}, r.cfg.Logger)
+	return backup.Write(w, r.core.Store(), backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()}, records, r.cfg.Logger)
 }
 
 // Cluster returns the interface that lists and changes the members.

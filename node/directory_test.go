@@ -57,7 +57,7 @@ func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
 		}))
 
 		check(here.Stop(), os.RemoveAll(here.DataDir()))
-		trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), &backup, repair.RestoreOptions{}, here.Logger))
+		trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, here.Logger))
 		check(here.Start(), os.Rename(written, stick))
 		here.Client.Close()
 		check(nodetest.Until(ctx, "the cluster has its batch back", func() (bool, error) {

@@ -72,7 +72,7 @@ func (n *Node) features() []feature.Feature {
 		listChanges.Feature(),
 		listDrafts.Feature(),
 		uses.Feature(records.FeatureConfig{Federation: peers}),
-		reporter.Feature(operate.ReporterConfig{Federation: peers, Deadlines: n.deadlines}),
+		reporter.Feature(operate.ReporterConfig{Federation: peers, Records: recorder, Deadlines: n.deadlines}),
 		objected.Feature(objections.FeatureConfig{Questions: asked, SubjectKeys: subjectKeys}),
 		n.federationFeature(subjectKeys, recorder),
 		mirrored.Feature(mirrors.FeatureConfig{Records: recorder, SubjectKey: subjectKeys.Listed}),

@@ -232,7 +232,7 @@ func TestRestoreBelowAMark(t *testing.T) {
 	}), p.there.Stop())
 	awaitHeads(t, ctx, p.here) // that nobody receives
 	must(p.here.Stop(), os.RemoveAll(p.here.DataDir()))
-	trusttest.Must(node.Restore(trusttest.Must(config.Load(p.here.ConfigFile)), &backup, repair.RestoreOptions{}, p.here.Logger))
+	trusttest.Must(node.Restore(trusttest.Must(config.Load(p.here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, p.here.Logger))
 	must(p.there.Start(), p.here.Start(), nodetest.Until(ctx, "the doctor names the way out", func() (bool, error) {
 		report := examine(ctx, p.here)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys reset-mark"), nil

@@ -9,10 +9,17 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -82,5 +89,61 @@ func TestUsesComeHome(t *testing.T) {
 		if err != nil {
 			t.Errorf("%v: the last answer is %+v", err, uses)
 		}
+	})
+}
+
+// Each node gives out fields once. One node's backup brings all three records back after the loss of every disk. The removal of a node
+// then says that it would lose records, and leaves a gap if the operator accepts that.
+func TestRecordsOfQuestionsSurviveARestore(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+		}}, {Province: elsewhere}}})
+		trusttest.Must(0, f.PublishAll(ctx))
+		l, nodes, store := &loss{t: t, f: f}, f.Clusters[0].Nodes, f.Stores[home]
+		id, _, err := store.Issue("示例甲", "990000199001010017")
+		trusttest.Must(0, err)
+		for _, n := range nodes {
+			trusttest.Must(0, f.WaitLists(ctx, n))
+			q := api.Question{Operation: ask.Info, Province: home, Identifier: id}
+			if a, err := n.Client.Ask(ctx, f.Askers[home].Token, q); a.Reason != "purpose-needed" {
+				t.Errorf("without a purpose the answer is %+v, %v, want purpose-needed", a, err)
+			}
+			q.Purpose = "办理居住证 " + n.Name
+			l.until(ctx, "an answer", func() bool { a, _ := n.Client.Ask(ctx, f.Askers[home].Token, q); return a.Outcome == ask.Answered })
+		}
+		saved := l.backup(ctx)
+		l.loseAll()
+		l.restore(saved)
+		for _, n := range nodes {
+			trusttest.Must(0, n.Start())
+		}
+		var uses api.Uses
+		find := func() bool {
+			uses, err = nodes[0].Client.Uses(ctx, store.HoldersToken, api.UsesRequest{Identifier: id})
+			return err == nil && len(uses.Missing) == 0
+		}
+		l.until(ctx, "all nodes answer", find)
+		for _, n := range nodes {
+			if !slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Outcome == "answered" && u.Purpose == "办理居住证 "+n.Name }) {
+				t.Errorf("the records are %+v, want that of %s with its purpose", uses.Uses, n.Name)
+			}
+		}
+		if days := (uses.Since - uses.QuestionsSince) / 86400; days != 1096-180 {
+			t.Errorf("questions are kept %d days longer than verdicts, want three years in all", days)
+		}
+
+		operator := trusttest.Must(access.AddOperatorToken(filepath.Join(f.Clusters[0].Dir, "access.yaml"), "remover"))
+		time.Sleep(time.Minute) // fake time: the gap of the restore is past
+		change, removed := api.MemberChange{ID: nodes[2].Config.Node}, trust.TimeOf(time.Now())
+		if err := nodes[0].Client.ChangeMember(ctx, operator, "remove", change); err == nil || !strings.Contains(err.Error(), "--lose-records") {
+			t.Fatalf("removal = %v, want a refusal that names the flag", err)
+		}
+		change.LoseRecords = true
+		l.until(ctx, "the removal", func() bool { return nodes[0].Client.ChangeMember(ctx, operator, "remove", change) == nil })
+		l.until(ctx, "a gap for the removed node", func() bool {
+			return find() && slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool { return g.Cause == "lost" && g.Until >= removed })
+		})
 	})
 }

@@ -25,22 +25,41 @@ import (
 )
 
 // Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use,
-// which are not part of a backup.
-func Restore(cfg *config.Config, file io.Reader, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
+// and adds those of the backup. It reads file twice from its start.
+func Restore(cfg *config.Config, file io.ReadSeeker, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
 	registry, err := stoppedRegistry(cfg, log)
 	if err != nil {
+		return backup.Label{}, err
+	}
+	if _, err := file.Seek(0, io.SeekStart); err != nil { // a pipe must fail before anything changes
 		return backup.Label{}, err
 	}
 	label, err := repair.Restore(registry, file, how)
 	if err != nil {
 		return label, err
 	}
-	// A failure is only logged: the cluster is restored, and a second restore would delete the records.
+	uses := records.Config{Dir: filepath.Join(cfg.DataDir, records.Folder), Own: cfg.Code(), Logger: log, FS: store.Disk, Keys: registry.Storage}
 	before := filepath.Join(cfg.DataDir+datadir.BeforeRestore, records.Folder)
-	if err := store.MoveDir(store.Disk, before, filepath.Join(cfg.DataDir, records.Folder)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := store.MoveDir(store.Disk, before, uses.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		// This is only logged: the cluster is restored, and a second restore would delete the records.
 		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node", "records", before, "error", err)
+		return label, nil
+	}
+	if err := restoreRecords(uses, file); err != nil {
+		return label, fmt.Errorf("the state is restored, but not the backup's records of use; restore again before you start the node: %w", err)
 	}
 	return label, nil
+}
+
+func restoreRecords(cfg records.Config, file io.ReadSeeker) error {
+	if _, err := file.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	saved, err := backup.OpenRecords(file, cfg.Keys)
+	if err != nil || saved == nil {
+		return err
+	}
+	return records.Restore(cfg, saved)
 }
 
 // CheckListed fails unless the lists of a backup, or the newer national list, name the peer key of this node. Other provinces would

@@ -94,8 +94,10 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
 		for _, name := range []string{id, local} {
 			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
-			if !slices.ContainsFunc(page.Uses, func(u api.Use) bool { return u.Operation == "copy" && u.Matter == "M1" && u.Case == q.Case }) {
-				t.Errorf("the records of use are %+v, %v, want the copy with its matter and case", page.Uses, err)
+			if !slices.ContainsFunc(page.Uses, func(u api.Use) bool {
+				return u.Operation == "copy" && u.Purpose == q.Purpose && u.Matter == "M1" && u.Case == q.Case
+			}) {
+				t.Errorf("the records of use are %+v, %v, want the copy with its purpose, matter and case", page.Uses, err)
 			}
 		}
 	})

@@ -39,6 +39,7 @@ const (
 	UnknownMember    RefusalCode = "unknown-member"    // no node of the cluster has this id
 	NoQuorum         RefusalCode = "no-quorum"         // the change would leave no reachable majority
 	Behind           RefusalCode = "behind"            // the node has not caught up with the leader
+	HoldsRecords     RefusalCode = "holds-records"     // removing the node would lose records of use
 	Baseless         RefusalCode = "baseless"          // too many leaves that no honest cluster would log
 	Expired          RefusalCode = "expired"           // past its expiry time
 	TooCostly        RefusalCode = "too-costly"        // checking it would exceed the work budget

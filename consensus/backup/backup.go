@@ -24,6 +24,7 @@ import (
 //
 //	magic "HUTONGBACKUP\x00\x00\x00\x03" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
+//	if the label says so, records of use; see Records
 //	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
 // If the label names a storage key, the archive is an encrypted stream whose purpose contains the label.
@@ -48,11 +49,14 @@ type Label struct {
 	Term     uint64         `json:"term"`
 
 	StorageKey string `json:"storageKey,omitzero"` // encrypts the archive; empty: it is plain
+
+	Records        bool   `json:"records,omitzero"`        // it has records of use
+	RecordsMissing string `json:"recordsMissing,omitzero"` // see Records.Missing
 }
 
 // Write writes a backup of s, and returns label with Cluster, Index and Term filled in. It uses bounded memory and does not block writes.
-// Obsolete files of the state stay on disk until it returns. The backup is encrypted if s is.
-func Write(w io.Writer, s *store.Store, label Label, log *slog.Logger) (Label, error) {
+// Obsolete files of the state stay on disk until it returns. The backup is encrypted if s is. records may be nil.
+func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog.Logger) (Label, error) {
 	c, err := s.Checkpoint()
 	if err != nil {
 		return Label{}, err
@@ -67,9 +71,15 @@ func Write(w io.Writer, s *store.Store, label Label, log *slog.Logger) (Label, e
 	if s.Keys() != nil {
 		label.StorageKey = s.Keys().Current()
 	}
+	if records != nil {
+		label.Records, label.RecordsMissing = true, records.Missing
+	}
 	head, err := label.bytes()
 	if err == nil {
 		_, err = w.Write(head)
+	}
+	if err == nil && records != nil {
+		err = records.writeTo(w, s.Keys(), head)
 	}
 	if err == nil {
 		err = writeArchive(w, c, s.Keys(), head)
@@ -99,6 +109,9 @@ func purpose(head []byte) string { return "backup/" + string(head) }
 func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, error) {
 	var head bytes.Buffer
 	label, err := ReadLabel(io.TeeReader(r, &head))
+	if err == nil {
+		err = skipRecords(r, label)
+	}
 	switch {
 	case err != nil:
 	case label.StorageKey != "":
@@ -122,7 +135,7 @@ func (l Label) bytes() ([]byte, error) {
 	return append(b, sum[:]...), nil
 }
 
-// ReadLabel reads the beginning of a backup; the archive follows.
+// ReadLabel reads the beginning of a backup.
 func ReadLabel(r io.Reader) (l Label, err error) {
 	head := make([]byte, len(backupMagic)+4)
 	if _, err := io.ReadFull(r, head); err != nil {
@@ -156,6 +169,9 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 // Verify reads a whole backup and checks its digests, without unpacking it. It needs no keys, and detects accidents but no forgery.
 func Verify(r io.Reader) (Label, error) {
 	label, err := ReadLabel(r)
+	if err == nil {
+		err = skipRecords(r, label)
+	}
 	if err != nil {
 		return label, err
 	}

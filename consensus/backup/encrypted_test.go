@@ -24,7 +24,7 @@ func TestEncryptedBackup(t *testing.T) {
 	s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
 	defer s.Close()
 	var out bytes.Buffer
-	label := trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, log))
+	label := trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, nil, log))
 	file := out.Bytes()
 	restore := func(file []byte) error {
 		_, archive, err := Open(bytes.NewReader(file), keys, false)
@@ -64,5 +64,35 @@ func TestEncryptedBackup(t *testing.T) {
 	archive[len(archive)/2] ^= 1
 	if _, err := store.Verify(bytes.NewReader(archive)); err == nil {
 		t.Error("store.Verify accepts a changed archive")
+	}
+}
+
+func TestRecordsInABackup(t *testing.T) {
+	records, log := bytes.Repeat([]byte("a record. "), 20_000), slog.New(slog.DiscardHandler)
+	for _, keys := range []*atrest.Keys{nil, trusttest.Must(atrest.NewKeys(trusttest.NewKey()))} {
+		s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
+		defer s.Close()
+		var out bytes.Buffer
+		trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, &Records{Missing: "n2", Write: func(w io.Writer) error {
+			_, err := w.Write(records)
+			return err
+		}}, log))
+		file := out.Bytes()
+		if label, err := Verify(bytes.NewReader(file)); err != nil || label.RecordsMissing != "n2" || bytes.Contains(file, records[:99]) != (keys == nil) {
+			t.Errorf("Verify = %+v, %v, want n2 missing, and readable records only without a key", label, err)
+		}
+		if got, err := io.ReadAll(trusttest.Must(OpenRecords(bytes.NewReader(file), keys))); err != nil || !bytes.Equal(got, records) {
+			t.Errorf("OpenRecords gives %d bytes, %v, want %d", len(got), err, len(records))
+		}
+		if _, archive, err := Open(bytes.NewReader(file), keys, false); err != nil || s.Restore(archive) != nil {
+			t.Errorf("Open = %v, want an archive that can be restored", err)
+		}
+		changed := bytes.Clone(file)
+		changed[len(records)/2] ^= 1
+		for _, bad := range [][]byte{changed, file[:len(records)/2]} {
+			if _, _, err := Open(bytes.NewReader(bad), keys, false); !errors.Is(err, ErrInvalid) {
+				t.Errorf("Open(%d damaged bytes) = %v, want ErrInvalid", len(bad), err)
+			}
+		}
 	}
 }

@@ -93,7 +93,7 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 	})
 	receive := withArchive(os.Open, func(f *os.File) error { return to.Restore(f) })
 	save := withArchive(os.Create, func(f *os.File) error {
-		_, err := Write(f, from, Label{Province: "310000", Made: 1_800_000_000}, cfg.Logger)
+		_, err := Write(f, from, Label{Province: "310000", Made: 1_800_000_000}, nil, cfg.Logger)
 		return err
 	})
 	restore := withArchive(os.Open, func(f *os.File) error {

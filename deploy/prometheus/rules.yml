@@ -230,12 +230,6 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A mirror cannot deliver its records of use.", summary_zh: "有镜像节点的用证记录无法送达。"}
 
-      - alert: HutongRecordsOnOneNode
-        expr: hutong_use_records_single_seconds > 60 or ignoring (event) increase(hutong_use_records_total{event="alone"}[10m]) > 0
-        for: 1m
-        labels: {severity: warning}
-        annotations: {summary: "Records of use have no second copy.", summary_zh: "有用证记录没有第二份副本。"}
-
       - alert: HutongRecordsLost
         expr: >
           sum without (reason) (increase(hutong_use_records_lost_total[1h])) > 0

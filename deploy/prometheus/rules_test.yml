@@ -394,21 +394,11 @@ tests:
   - name: records of use
     interval: 1m
     input_series:
-      - {series: 'hutong_use_records_single_seconds{instance="a"}', values: 1x59 61+60x60}
-      - {series: 'hutong_use_records_total{instance="b",event="alone"}', values: 0x59 1+1x60}
       - {series: 'hutong_use_records_lost_total{instance="a",reason="disk"}', values: 0x59 9x60}
       - {series: 'hutong_use_records_room_days{instance="b"}', values: 0x59 25x60}
       - {series: 'hutong_use_records_keep_days{instance="b"}', values: 180x120}
       - {series: 'hutong_use_records_database_failing_seconds{instance="a"}', values: 0x59 1+60x60}
     alert_rule_test:
-      - {alertname: HutongRecordsOnOneNode, eval_time: 59m}
-      - alertname: HutongRecordsOnOneNode
-        eval_time: 90m
-        exp_alerts:
-          - exp_labels: {instance: a, severity: warning}
-            exp_annotations: {summary: "Records of use have no second copy.", summary_zh: "有用证记录没有第二份副本。"}
-          - exp_labels: {instance: b, event: alone, severity: warning}
-            exp_annotations: {summary: "Records of use have no second copy.", summary_zh: "有用证记录没有第二份副本。"}
       - {alertname: HutongRecordsLost, eval_time: 59m}
       - alertname: HutongRecordsLost
         eval_time: 90m

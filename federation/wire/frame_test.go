@@ -49,7 +49,7 @@ var samples = []struct {
 	{&SubjectKeyResponse{Key: bytes.Repeat([]byte{7}, 32)}, "815820" + strings.Repeat("07", 32)},
 }
 
-const sampleUseBytes = "8b50070000000000000000000000000000001a6b49d200663333303030307231313333303030303030323438323336354166333130303030723131333130303030303032343230303834595820090000000000000000000000000000000000000000000000000000000000000002817263726564656e7469616c2d7265766f6b65646060"
+const sampleUseBytes = "8c50070000000000000000000000000000001a6b49d200663333303030307231313333303030303030323438323336354166333130303030723131333130303030303032343230303834595820090000000000000000000000000000000000000000000000000000000000000002817263726564656e7469616c2d7265766f6b6564606060"
 
 func TestMessagesRoundTrip(t *testing.T) {
 	for _, s := range samples {
@@ -190,6 +190,7 @@ func TestMessagesAreChecked(t *testing.T) {
 		"use at no province":            &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Verifier = "" })}},
 		"use of no province's":          &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Home = "x" })}},
 		"use with an odd reason":        &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Reasons = []string{"张三"} })}},
+		"use with a long purpose":       &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Purpose = strings.Repeat("x", maxPurpose+1) })}},
 		"use with many reasons":         &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Reasons = slices.Repeat([]string{"expired"}, MaxUseReasons+1) })}},
 		"more kept than were sent":      &UseResponse{Kept: MaxUses + 1},
 	} {
@@ -211,7 +212,7 @@ func TestLongUsesFit(t *testing.T) {
 	long := changedUse(func(u *Use) {
 		u.Time, u.Asker, u.Authority = maxInteger, strings.Repeat("x", maxAuthority), strings.Repeat("x", maxAuthority)
 		u.Reasons = slices.Repeat([]string{strings.Repeat("x", maxCode)}, MaxUseReasons)
-		u.Matter, u.Case = strings.Repeat("x", MaxUseText), strings.Repeat("x", MaxUseText)
+		u.Matter, u.Case, u.Purpose = strings.Repeat("x", MaxUseText), strings.Repeat("x", MaxUseText), strings.Repeat("x", maxPurpose)
 	})
 	if _, err := encode(&UseRequest{Uses: slices.Repeat([]Use{long}, MaxUses)}); err != nil {
 		t.Errorf("encode of %d records of the largest size = %v", MaxUses, err)

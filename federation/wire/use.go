@@ -14,7 +14,8 @@ const (
 	MaxUses       = 1024 // in one message
 	MaxUseReasons = 16
 	MaxUseText    = 128
-	maxUse        = 2 << 10
+	maxPurpose    = 800 // bytes of a question's 200 characters
+	maxUse        = 3 << 10
 	maxAuthority  = statuslog.MaxAuthorityBytes
 	maxSubjects   = 17 // one under each subject key that a trust list can name
 )
@@ -34,6 +35,7 @@ type Use struct {
 	Reasons   []string // codes of the verdict's reasons, MaxUseReasons at most
 	Matter    string   // of a question: its code, or else its name; at most MaxUseText bytes
 	Case      string   // likewise
+	Purpose   string   // of a question, in full
 }
 
 // A UseResult is a verdict's result.
@@ -89,6 +91,9 @@ func (u *Use) Check() error {
 	}
 	if len(u.Matter) > MaxUseText || len(u.Case) > MaxUseText {
 		return trust.Refuse(trust.TooLarge, "record of use with a matter or case of over %d bytes", MaxUseText)
+	}
+	if len(u.Purpose) > maxPurpose {
+		return trust.Refuse(trust.TooLarge, "record of use with a purpose of over %d bytes", maxPurpose)
 	}
 	for _, code := range u.Reasons {
 		if err := checkUseReason(code); err != nil {

@@ -100,12 +100,13 @@ type UsesRequest struct {
 
 // Uses is a page of records, the newest first.
 type Uses struct {
-	Province trust.Province `json:"province"`
-	Since    trust.Time     `json:"since"`            // older records are not kept
-	Missing  []string       `json:"missing,omitzero"` // members, or PostgreSQL, that did not respond
-	Gaps     []UseGap       `json:"gaps,omitzero"`    // within the period asked for, the newest first
-	Uses     []Use          `json:"uses"`
-	Next     string         `json:"next,omitzero"` // present if there may be more records; pass it as before
+	Province       trust.Province `json:"province"`
+	Since          trust.Time     `json:"since"`            // older records of verdicts are not kept
+	QuestionsSince trust.Time     `json:"questionsSince"`   // the same for questions
+	Missing        []string       `json:"missing,omitzero"` // members, or PostgreSQL, that did not respond
+	Gaps           []UseGap       `json:"gaps,omitzero"`    // within the period asked for, the newest first
+	Uses           []Use          `json:"uses"`
+	Next           string         `json:"next,omitzero"` // present if there may be more records; pass it as before
 }
 
 // A UseGap is a period in which records may be missing. It includes both ends.
@@ -118,15 +119,14 @@ type UseGap struct {
 
 // RecordsState describes one node's records of use.
 type RecordsState struct {
-	Bytes         int64 `json:"bytes"`
-	MaxBytes      int64 `json:"maxBytes"` // for the records of verdicts, and again for those of questions
-	KeepDays      int64 `json:"keepDays"`
-	RoomDays      int64 `json:"roomDays,omitzero"` // that fit at the present rate; absent without records, and with a database
-	SingleSeconds int64 `json:"singleSeconds"`     // how long only this node has had some records
-	DaysToCopy    int   `json:"daysToCopy"`        // of which this node lacks records that a responding member has
+	Bytes             int64 `json:"bytes"`    // before compression
+	MaxBytes          int64 `json:"maxBytes"` // for the records of verdicts, and again for those of questions
+	KeepDays          int64 `json:"keepDays"`
+	KeepQuestionsDays int64 `json:"keepQuestionsDays"`
+	RoomDays          int64 `json:"roomDays,omitzero"` // that fit at the present rate; absent without records, and with a database
 
 	Database       bool   `json:"database"`   // records.postgres is set
-	DaysToMove     int    `json:"daysToMove"` // of which the database lacks records that this node has
+	DaysToMove     int    `json:"daysToMove"` // of which this node has records, older than a minute, that wait for the database
 	DatabaseError  string `json:"databaseError,omitzero"`
 	FailingSeconds int64  `json:"failingSeconds,omitzero"`
 }
@@ -146,6 +146,7 @@ type Use struct {
 	Operation string `json:"operation,omitzero"`
 	Outcome   string `json:"outcome,omitzero"` // of the question; for a comparison its match
 	Ground    string `json:"ground,omitzero"`  // holder-code, law or none
+	Purpose   string `json:"purpose,omitzero"` // as the asker stated it
 	Matter    string `json:"matter,omitzero"`  // its code, or else its name
 	Case      string `json:"case,omitzero"`
 }

@@ -63,6 +63,7 @@ func (c *Config) checkShared(p *problems) {
 	within(p, "verify.tablesMiB", *c.Verify.TablesMiB, 0, 1<<16, "0 (none) to 65536; a key takes a quarter of a MiB")
 	c.checkAudit(p)
 	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
+	within(p, "records.keepQuestions", time.Duration(c.Records.KeepQuestions), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
 	if c.Records.MaxMiB != 0 {
 		within(p, "records.maxMiB", c.Records.MaxMiB, 64, 1<<20, "64 to 1048576; records.off: true keeps none")
 	}

@@ -194,8 +194,11 @@ func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
 // Records configures records of use; see docs/integrate/records.md.
 type Records struct {
 	Off    bool     `yaml:"off,omitempty"`    // create, store and send none; must be the same on all nodes
-	Keep   Duration `yaml:"keep,omitempty"`   // retention; default 4320h (180 days)
+	Keep   Duration `yaml:"keep,omitempty"`   // retention of the records of verdicts; default 4320h (180 days)
 	MaxMiB int      `yaml:"maxMiB,omitempty"` // approximate limit on disk; default: a quarter of the disk
+	// KeepQuestions is the retention of the records of questions, unless Keep is longer. The default is 26304h, three years
+	// (网络数据安全管理条例, article 12).
+	KeepQuestions Duration `yaml:"keepQuestions,omitempty"`
 	// Postgres is the URL of a PostgreSQL database that keeps the records; must be the same on all nodes. It can name a passfile.
 	Postgres string `yaml:"postgres,omitempty"`
 }
@@ -366,6 +369,7 @@ func (c *Config) fill() {
 	setDefault(&c.Verify.TablesMiB, new(64))
 	setDefault(&c.Federation.Exchange, Duration(10*time.Second))
 	setDefault(&c.Records.Keep, Duration(180*24*time.Hour))
+	setDefault(&c.Records.KeepQuestions, Duration((3*365+1)*24*time.Hour))
 	setDefault(&c.CRLs.Interval, Duration(time.Minute))
 	setDefault(&c.Log.Level, "info")
 	if c.API.Allow == nil {

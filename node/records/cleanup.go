@@ -6,124 +6,125 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/trust"
 )
 
-const (
-	// bufferDays is how many closed days the nodes keep of what the database has. They refill a database that returns to a backup.
-	bufferDays = 2
-	// logWait is how long the log waits for a store that is away. That store then copies whole shelves.
-	logWait = time.Hour
-	// memory is how long the ledger outlives expired records. If a clock was ahead or Keep grows, answers name them as a gap.
-	memory = 400 * 24 * time.Hour
-)
+const expiredName = "expired"
 
-// Cleanup drops the days that have expired or are in the database, turns closed days into files and enforces MaxBytes. Run calls it
-// every ten minutes; nobody else may meanwhile.
+// maintain does all work that deletes rows, until ctx ends.
+func (k *Keeper) maintain(ctx context.Context) {
+	var cleaned time.Time
+	every(ctx, moveInterval, k.moveNow, func() {
+		if k.cfg.Database != nil {
+			k.moveAndReport(ctx)
+		}
+		if time.Since(cleaned) >= cleanupInterval {
+			if err := k.Cleanup(ctx); err != nil && ctx.Err() == nil {
+				k.cfg.Logger.Warn("cannot remove old records of use", "error", err)
+			}
+			cleaned = time.Now()
+		}
+	})
+}
+
+// Cleanup deletes the records that have expired, and enforces MaxBytes. Run calls it every ten minutes; nobody else may meanwhile.
 func (k *Keeper) Cleanup(ctx context.Context) error {
 	k.verdicts.reset()
 	k.questions.reset()
 	if k.cfg.ClockInDoubt() {
 		return nil
 	}
-	since, today := k.Since(), ledger.DayOf(k.now())
-	database, _ := k.readDatabase(ctx) // empty if it is away
-	err := errors.Join(k.store.ExpireDamaged(since), k.limitOutgoing(), k.trim(database))
-	marks := k.store.Marks()
-	for _, s := range k.store.Stocks() {
-		switch day := s.Shelf.Day; {
-		case day.Last() < since:
-			err = errors.Join(err, k.store.Drop(ctx, s.Shelf, nil))
-		case day+bufferDays < today && len(database) > 0 && database.Covers(marks.Of(s.Shelf)):
-			err = errors.Join(err, k.store.Drop(ctx, s.Shelf, database))
-		case day < today && s.Open && s.Damaged.IsZero():
-			err = errors.Join(err, k.rewrite(ctx, s.Shelf, ""))
-		}
-	}
 	k.mu.Lock()
-	maps.DeleteFunc(k.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < since })
+	maps.DeleteFunc(k.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < k.start(row.Gaps) })
 	k.mu.Unlock()
-	return errors.Join(err, k.shrink(ctx, ledger.Verdicts, database), k.shrink(ctx, ledger.Questions, database), k.store.Purge(ctx))
+	err := errors.Join(k.store.ExpireDamaged(k.start(row.Verdicts)), k.expire(ctx), k.shrink(ctx, row.Verdicts), k.shrink(ctx, row.Questions))
+	err = errors.Join(err, k.store.Purge(ctx), k.limitOutgoing())
+	if k.cfg.Database != nil {
+		err = errors.Join(err, k.expireDatabase(ctx))
+	}
+	return err
 }
 
-// trim deletes the batches that the other stores have copied, and forgets old streams.
-func (k *Keeper) trim(database ledger.Marks) (err error) {
-	var readers []ledger.Marks
-	for _, id := range k.cfg.Members.Others() {
-		if _, p := k.peer(id); time.Since(cmp.Or(p.heard, k.opened)) < logWait {
-			readers = append(readers, p.marks)
+// partitionsOf returns the partitions of some shares, the oldest first.
+func partitionsOf(usage map[local.Share]local.Usage) []row.Partition {
+	all := map[row.Partition]bool{}
+	for s := range usage {
+		all[s.Kind.Partition(s.Day)] = true
+	}
+	return slices.SortedFunc(maps.Keys(all), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
+}
+
+func (k *Keeper) remove(ctx context.Context, p row.Partition, selects func(local.Share) bool, take func([]wire.Use) error) error {
+	defer k.noteChange()
+	return k.store.Remove(ctx, local.Removal{Partition: p, Sender: k.cfg.senderOf, Selects: selects, Take: take})
+}
+
+func (k *Keeper) expire(ctx context.Context) (err error) {
+	usage, last := k.store.Usage(), map[row.Kind]row.Day{}
+	maps.DeleteFunc(usage, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= k.start(s.Kind) })
+	for s := range usage {
+		last[s.Kind] = max(last[s.Kind], s.Day)
+	}
+	for _, p := range partitionsOf(usage) {
+		if err = k.noteExpiry(p.Kind, last[p.Kind]); err == nil {
+			err = k.remove(ctx, p, func(s local.Share) bool { return s.Day <= last[p.Kind] }, nil)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if d := k.databaseState(); k.cfg.Database != nil && (d.err == nil || time.Since(d.failing) < logWait) {
-		readers = append(readers, database)
-	}
-	today := ledger.DayOf(k.now())
-	for s, m := range k.store.Marks() {
-		if m.Until < k.Since().Add(-memory) {
-			err = cmp.Or(err, k.store.Forget(s))
+	return nil
+}
+
+// noteExpiry remembers the last day that has expired. If the clock was ahead or the retention grows, answers name those days as a gap.
+func (k *Keeper) noteExpiry(kind row.Kind, day row.Day) error {
+	k.mu.Lock()
+	k.expired[kind] = max(k.expired[kind], day.Last())
+	expired := maps.Clone(k.expired)
+	k.mu.Unlock()
+	return k.store.Save(expiredName, expired)
+}
+
+// shrink makes the rows of one kind fit into MaxBytes. It evicts the oldest day of the largest sender, so that a flood evicts only its
+// sender's records.
+func (k *Keeper) shrink(ctx context.Context, kind row.Kind) error {
+	for {
+		usage := k.store.Usage()
+		victim, total := oldestOfLargest(usage, kind)
+		if total <= k.cfg.MaxBytes {
+			return nil
 		}
-		if s.Shelf.Outgoing() || m.Held == m.Dropped {
+		verifier, _, _ := strings.Cut(victim.Sender, "/")
+		if err := k.addNow(k.gap(trust.Province(verifier), k.cfg.Own, wholeDay(victim.Day), gapEvicted)); err != nil {
+			return err
+		}
+		if err := k.remove(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil); err != nil {
+			return err
+		}
+		k.metrics.lose(lostSize, int(usage[victim].Rows))
+		k.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", victim.Sender)
+	}
+}
+
+// oldestOfLargest returns the oldest share of the sender with the most bytes of a kind, and the bytes of all senders.
+func oldestOfLargest(usage map[local.Share]local.Usage, kind row.Kind) (_ local.Share, total int64) {
+	sizes, oldest, largest := map[string]int64{}, map[string]local.Share{}, ""
+	for s, u := range usage {
+		if s.Kind != kind {
 			continue
 		}
-		for _, r := range readers {
-			if s.Shelf.Day+1 >= today { // a store that responds but takes nothing must not fill this disk
-				m.Held = min(m.Held, r[s].Held)
-			}
+		if was, seen := oldest[s.Sender]; !seen || s.Day < was.Day {
+			oldest[s.Sender] = s
 		}
-		err = cmp.Or(err, k.store.Trim(s, m.Held))
-	}
-	return err
-}
-
-// shrink makes the records of one kind fit into MaxBytes. It first drops what the database has and packs what is open. Then it evicts the
-// oldest day of the largest sender, so that a flood evicts only its sender's records.
-func (k *Keeper) shrink(ctx context.Context, kind ledger.Kind, database ledger.Marks) (err error) {
-	var stocks []local.Stock
-	tooLarge := func() bool {
-		var total int64
-		stocks = slices.DeleteFunc(k.store.Stocks(), func(s local.Stock) bool { return s.Shelf.Kind != kind })
-		for _, s := range stocks {
-			total += s.FileBytes + s.OpenBytes
-		}
-		return total > k.cfg.MaxBytes && err == nil
-	}
-	if tooLarge() && len(database) > 0 {
-		for _, s := range stocks {
-			err = cmp.Or(err, k.store.Drop(ctx, s.Shelf, database))
+		if sizes[s.Sender], total = sizes[s.Sender]+u.Bytes, total+u.Bytes; sizes[s.Sender] > sizes[largest] {
+			largest = s.Sender
 		}
 	}
-	if tooLarge() {
-		for _, s := range stocks {
-			if s.Open {
-				err = cmp.Or(err, k.rewrite(ctx, s.Shelf, ""))
-			}
-		}
-	}
-	for tooLarge() {
-		sender := largestSender(stocks)
-		i := slices.IndexFunc(stocks, func(s local.Stock) bool { return s.Shares[sender].Rows > 0 })
-		if i < 0 {
-			break
-		}
-		if err = k.rewrite(ctx, stocks[i].Shelf, sender); err == nil {
-			k.metrics.lose(lostSize, int(stocks[i].Shares[sender].Rows))
-			k.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", sender)
-		}
-	}
-	return err
-}
-
-func largestSender(stocks []local.Stock) (largest string) {
-	sizes := map[string]int64{}
-	for _, s := range stocks {
-		for sender, share := range s.Shares {
-			if sizes[sender] += share.Bytes; sizes[sender] > sizes[largest] {
-				largest = sender
-			}
-		}
-	}
-	return largest
+	return oldest[largest], total
 }

@@ -1,12 +1,15 @@
 package records
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,11 +19,12 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A testCluster connects Keepers through their real calls. The first member that runs leads.
+// A testCluster connects Keepers through their real calls.
 type testCluster struct {
 	t      *testing.T
 	own    trust.Province
@@ -32,13 +36,13 @@ type testCluster struct {
 	running map[string]*testKeeper
 	disks   map[string]*vfs.MemFS
 	cut     map[string]bool
-	failing string // a kind of call that reaches nobody
 }
 
 func startCluster(t *testing.T, own trust.Province, to Provinces, change func(*Config)) *testCluster {
 	c := &testCluster{t: t, own: own, to: to, change: change, running: map[string]*testKeeper{}, disks: map[string]*vfs.MemFS{}, cut: map[string]bool{}}
-	for _, id := range []string{"a", "b", "c"} {
-		c.join(id)
+	c.members = []string{"a", "b", "c"}
+	for _, id := range c.members {
+		c.start(id)
 	}
 	return c
 }
@@ -87,10 +91,10 @@ func (c *testCluster) wipe(id string) {
 func (c *testCluster) isolate(id string, cut bool) { c.locked(func() { c.cut[id] = cut }) }
 
 // remove lets the node by remove a member.
-func (c *testCluster) remove(by, id string) error {
+func (c *testCluster) remove(by, id string, lose bool) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
-	err := c.at(by).HandOver(ctx, id, func() error {
+	err := c.at(by).HandOver(ctx, id, lose, func() error {
 		c.locked(func() { c.members = slices.DeleteFunc(c.members, func(m string) bool { return m == id }) })
 		return nil
 	})
@@ -110,18 +114,15 @@ func (m member) Others() (ids []string) {
 	return ids
 }
 
-func (m member) Leads() (leads bool) {
-	m.locked(func() {
-		i := slices.IndexFunc(m.members, func(id string) bool { return m.running[id] != nil && !m.cut[id] })
-		leads = i >= 0 && m.members[i] == m.id
-	})
-	return leads
+func (m member) Gone(id string) (gone bool) {
+	m.locked(func() { gone = !slices.Contains(m.members, id) })
+	return gone
 }
 
 func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
 	var d *testKeeper
 	m.locked(func() {
-		if !m.cut[m.id] && !m.cut[to] && kind != m.failing {
+		if !m.cut[m.id] && !m.cut[to] {
 			d = m.running[to]
 		}
 	})
@@ -142,81 +143,148 @@ func wantAll(t *testing.T, a Answer, n int) {
 	}
 }
 
-func TestSecondCopy(t *testing.T) {
+func TestQueryAsksAllMembers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, asIs)
+		c, then := startCluster(t, sh, nil, asIs), present()-9*aDay
 		a, b := c.at("a"), c.at("b")
-		if _, err := a.Asked([]wire.Use{told(zj, one, 1, present())}); err != nil || len(b.ask(sh, one, 9)) != 1 {
-			t.Errorf("Asked = %v before a second node had the record", err)
-		}
-		a.Judged(judged(sh, two, verdict.Valid), "")
-		later(2 * time.Second)
-		if len(b.ask(sh, two, 9)) != 1 || a.counted("hutong_use_records_total", eventAlone) != 0 {
-			t.Error("a verdict's record has no second copy after two seconds")
-		}
-
-		c.isolate("a", true)
-		if kept, err := a.Asked([]wire.Use{told(zj, one, 2, present())}); kept != 1 || a.counted("hutong_use_records_total", eventAlone) != 1 {
-			t.Errorf("Asked of a lone node = %d, %v, want 1 and a count", kept, err)
-		}
-		if _, err := a.Receive(t.Context(), []wire.Use{told(zj, two, 3, present())}); !errors.Is(err, wire.ErrBusy) {
-			t.Errorf("Receive of a lone node = %v, want %v", err, wire.ErrBusy)
-		}
+		a.receive(told(zj, one, 1, then))
+		c.at("c").receive(told(zj, one, 1, then)) // its sender had no response
+		b.Judged(judged(sh, one, verdict.Valid), "")
 		later(time.Minute)
-		if got := b.find(one); a.State().SingleSeconds < 55 || !slices.Equal(got.Missing, []string{"a"}) || !got.names(zj, present()-60, gapUnavailable) {
-			t.Errorf("state %+v, answer %+v, want a minute alone, and a gap", a.State(), got)
+		if wantAll(t, b.find(one), 2); len(b.ask(sh, one, 9)) != 1 {
+			t.Error("a node has another's record")
+		}
+		c.isolate("a", true)
+		if got := b.find(one); !slices.Equal(got.Missing, []string{"a"}) || !got.names(zj, then, gapUnavailable) || got.names(zj, then-1, "") {
+			t.Errorf("the answer is %+v, want a missing, and a gap from its oldest record on", got)
 		}
 		c.isolate("a", false)
-		later(5 * time.Second)
-		if wantAll(t, b.find(one), 2); a.State().SingleSeconds != 0 {
-			t.Errorf("state %+v, want no single copy", a.State())
+		wantAll(t, b.find(one), 2)
+	})
+}
+
+// The node loses its disk right after it has acknowledged a late record. The other provinces learn of its last verdicts.
+func TestLostDisk(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		lists, abroad := new(founding), open(t, zj, asIs)
+		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testKeeper{zj: abroad}}, func(c *Config) { c.Registry = lists })
+		lists.Store(true)
+		later(time.Hour)
+		now := present()
+		c.at("a").receive(told(zj, one, 1, now-9*aDay))
+		c.at("a").Judged(judged(zj, two, verdict.Valid), "")
+		c.wipe("a")
+		c.start("a")
+		for range 2 { // at once, and when the gap is written
+			if got := c.at("a").find(one); len(got.Missing) != 0 || !got.names(zj, now-9*aDay, gapLost) || got.names(zj, now-10*aDay, "") {
+				t.Errorf("the answer is %+v, want a gap from the lost record on", got)
+			}
+			later(time.Minute)
+		}
+		if got := trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9))); !got.names(sh, now, gapLost) || got.names(sh, now-600, "") {
+			t.Errorf("the other province has the gaps %v, want the last moments", got.Gaps)
 		}
 	})
 }
 
-// Planned replacements leave no gap, although each node is removed right after a verdict and after its successor has joined.
-func TestReplaceAllNodes(t *testing.T) {
+// founding lists two provinces once the clusters run.
+type founding struct{ atomic.Bool }
+
+func (f *founding) View() *registry.View {
+	if f.Load() {
+		return twoProvinces{}.View()
+	}
+	return noLists{}.View()
+}
+
+func wantHoldsRecords(t *testing.T, err error, remedy string) {
+	t.Helper()
+	if r, ok := errors.AsType[*trust.Refusal](err); !ok || r.Code != trust.HoldsRecords || !strings.Contains(err.Error(), remedy) {
+		t.Errorf("removal = %v, want %s and %q", err, trust.HoldsRecords, remedy)
+	}
+}
+
+func TestRemovalSaysWhatItLoses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, asIs)
-		c.at("a").receive(told(zj, one, 1, present()-30*aDay), told(zj, one, 2, present()))
-		later(cleanupInterval + time.Minute) // the log is gone
-		for i, id := range []string{"a", "b", "c"} {
-			c.join(id + "2")
-			c.at(id).Judged(judged(sh, one, verdict.Valid), "")
-			if err := c.remove([]string{id, "a2"}[i%2], id); err != nil {
-				t.Fatal(err)
-			}
-		}
+		lists, abroad := new(founding), open(t, zj, asIs)
+		to := &provinces{at: map[trust.Province]*testKeeper{zj: abroad}, err: errors.New("out of reach")}
+		c := startCluster(t, sh, to, func(c *Config) { c.Registry = lists })
+		lists.Store(true)
+		c.join("d")
 		later(time.Minute)
-		wantAll(t, c.at("c2").find(one), 5)
 
-		refusal := errors.New("no quorum")
-		err := c.at("a2").HandOver(t.Context(), "b2", func() error {
-			if !c.at("b2").Leaving() {
-				t.Error("the node still gives verdicts after its handover")
+		c.at("b").Judged(judged(zj, two, verdict.Valid), "")
+		wantHoldsRecords(t, c.remove("a", "b", false), "another province")
+		to.fail(nil)
+		trusttest.Must(0, c.remove("a", "b", false))
+		later(time.Minute)
+		wantAll(t, c.at("a").find(one), 0)
+
+		then := present()
+		c.at("c").Judged(judged(sh, one, verdict.Valid), "")
+		for _, by := range []string{"a", "c"} {
+			if wantHoldsRecords(t, c.remove(by, "c", false), "move them to PostgreSQL"); c.at("c").Leaving() {
+				t.Error("the node refuses verdicts although it stays")
 			}
-			return refusal
-		})
-		if later(5 * time.Second); !errors.Is(err, refusal) || c.at("b2").Leaving() {
-			t.Errorf("HandOver = %v, want the refusal, and a node that goes on", err)
 		}
-		c.isolate("a2", true)
-		if err := c.remove("a2", "a2"); err == nil {
-			t.Error("a node left although nobody took its records")
+		later(time.Hour)
+		trusttest.Must(0, c.remove("c", "c", true))
+		later(time.Minute)
+		if got := c.at("d").find(one); len(got.Missing) != 0 || !got.names(sh, then, gapLost) || got.names(sh, present(), "") {
+			t.Errorf("the answer is %+v, want a gap that has ended", got)
+		}
+		wantAll(t, trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9))), 1)
+
+		c.stop("d")
+		wantHoldsRecords(t, c.remove("a", "d", false), "start it")
+		trusttest.Must(0, c.remove("a", "d", true))
+	})
+}
+
+// The members believe that the node takes nothing until its handover expires, so it must not.
+func TestCutOffAfterTheHandover(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c, refusal := startCluster(t, sh, nil, asIs), errors.New("no quorum")
+		err := c.at("a").HandOver(t.Context(), "c", false, func() error { c.isolate("c", true); return refusal })
+		ask := func() error { _, err := c.at("c").Asked([]wire.Use{told(zj, one, 1, present())}); return err }
+		if !errors.Is(err, refusal) || !c.at("c").Leaving() || !errors.Is(ask(), wire.ErrBusy) {
+			t.Errorf("HandOver = %v, want the refusal, and a node that takes no records", err)
+		}
+		later(leavingFor)
+		if err := ask(); err != nil || !c.at("a").find(one).names(zj, present(), gapUnavailable) {
+			t.Errorf("Asked = %v, want a node that goes on, and a gap for it", err)
 		}
 	})
 }
 
-func TestSlowNodeIsNotTakenForDead(t *testing.T) {
+func TestBackupHasTheQuestionsOfAllMembers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := startCluster(t, sh, nil, asIs)
-		c.locked(func() { c.failing = callLeave })
-		if err := c.remove("a", "c"); err == nil {
-			t.Fatal("a node that responds was removed without a handover")
+		many := make([]wire.Use, wire.MaxUses+1)
+		for i := range many {
+			many[i] = told(zj, two, 0, present()-trust.Time(i))
 		}
-		c.kill("c")
-		if err := c.remove("a", "c"); err != nil {
-			t.Errorf("removing a dead node = %v, want nil", err)
+		trusttest.Must(c.at("b").Asked(many))
+		for i, id := range c.members {
+			trusttest.Must(c.at(id).Asked([]wire.Use{told(zj, one, byte(i), present())}))
+			c.at(id).receive(told(gd, one, 9, present()))
+		}
+		c.stop("c")
+		var file bytes.Buffer
+		part := c.at("a").Backup(t.Context())
+		if err := part.Write(&file); err != nil || part.Missing != "c" {
+			t.Fatalf("the backup lacks %q, %v, want c", part.Missing, err)
+		}
+		cfg := Config{Dir: "records", Own: sh, Logger: discard, FS: vfs.NewMem()}
+		for range 2 {
+			trusttest.Must(0, Restore(cfg, bytes.NewReader(file.Bytes())))
+		}
+		restored, rows := open(t, sh, func(c *Config) { listed(c); c.FS = cfg.FS }), int64(0)
+		for _, usage := range restored.store.Usage() {
+			rows += usage.Rows
+		}
+		if got := restored.find(one); len(got.Uses) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
+			t.Errorf("%d rows and the answer %+v, want the questions of a and b once, and a gap for the rest", rows, got)
 		}
 	})
 }

@@ -7,131 +7,128 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/postgres"
+	"github.com/hutong-project/hutong/node/records/row"
 )
 
 const (
-	// databaseInterval is how often a node reads the database's ledger.
-	databaseInterval = 10 * time.Second
-	// shelfWithin bounds the transfer of one shelf, so that a database that hangs counts as failing.
-	shelfWithin = time.Hour
+	// moveInterval is how often a node moves its rows to the database.
+	moveInterval = 5 * time.Second
+	// connectWithin and writeWithin bound the calls, so that a database that hangs counts as failing.
+	connectWithin, writeWithin = 10 * time.Second, time.Minute
 )
 
-// databaseState is what this node last heard from PostgreSQL.
+// moved is what a store remembers of the rows that it has deleted because the database had them.
+type moved struct {
+	_      struct{}          `cbor:",toarray"`
+	Writes int64             // that the database has confirmed
+	Days   map[row.Day]int64 // the last of these writes that had records of the day
+}
+
+const movedName = "moved"
+
+// databaseState is the result of this node's last attempt to move its rows.
 type databaseState struct {
-	marks   ledger.Marks // nil before the first contact; replaced, never changed
 	err     error
 	failing time.Time // since when there has been an err
 }
 
-func (k *Keeper) databaseState() databaseState {
+// moveAndReport calls move, and keeps its error for State.
+func (k *Keeper) moveAndReport(ctx context.Context) {
+	err := k.move(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.database
+	if err != nil && k.database.err == nil && ctx.Err() == nil {
+		k.database.failing = time.Now()
+		k.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
+	}
+	k.database.err = err
 }
 
-// readDatabase returns the database's ledger, or nil if there is no database or an error.
-func (k *Keeper) readDatabase(ctx context.Context) (ledger.Marks, error) {
-	if k.cfg.Database == nil {
-		return nil, nil
+// move writes this node's rows to the database and deletes them here, the newest partition first. It starts no further partition after
+// moveInterval, so that a backlog delays neither new records nor the cleanup for long.
+func (k *Keeper) move(ctx context.Context) error {
+	if err := k.checkDatabase(ctx); err != nil {
+		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, databaseInterval)
+	start := time.Now()
+	for _, p := range slices.Backward(partitionsOf(k.store.Usage())) {
+		if time.Since(start) >= moveInterval {
+			break
+		}
+		err := k.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.Use) error { return k.moveGroup(ctx, p, uses) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkDatabase prepares the database. If it lacks writes that it has confirmed, it has returned to a backup. Their records are
+// nowhere any more, so their days become gaps.
+func (k *Keeper) checkDatabase(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
-	if err := k.cfg.Database.Prepare(ctx); err != nil {
-		return nil, err
+	if err := cmp.Or(k.store.Err(), k.cfg.Database.Prepare(ctx)); err != nil {
+		return err
 	}
-	marks, err := k.cfg.Database.Marks(ctx)
-	if err != nil {
-		return nil, err
+	writes, err := k.cfg.Database.Writes(ctx, k.summary().Store)
+	if err != nil || writes >= k.moved.Writes {
+		return err
 	}
-	return marks, nil
-}
-
-// feedDatabase follows the database's ledger until ctx ends. The leader writes what the database lacks, and drops its expired days.
-func (k *Keeper) feedDatabase(ctx context.Context) {
-	var read, expired time.Time
-	every(ctx, followInterval, func() {
-		d := k.databaseState()
-		marks, err := maps.Clone(d.marks), error(nil)
-		if d.err != nil || time.Since(read) >= databaseInterval {
-			marks, err = k.readDatabase(ctx)
-			read, _ = time.Now(), k.store.Learn(marks, nil) // a store that fails has logged why
+	k.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps", "writes", k.moved.Writes-writes)
+	var gaps []wire.Use
+	for day, last := range k.moved.Days {
+		if last > writes {
+			gaps = append(gaps, k.gap(k.cfg.Own, k.cfg.Own, wholeDay(day), gapLost)...)
 		}
-		if err == nil && k.cfg.Members.Leads() {
-			if time.Since(expired) >= cleanupInterval { // first, because it makes room
-				expired, err = time.Now(), k.expireDatabase(ctx)
-			}
-			err = cmp.Or(k.feed(ctx, marks), err)
+	}
+	if err := k.addNow(gaps); err != nil {
+		return err
+	}
+	return k.saveMoved(func(m *moved) {
+		m.Writes = writes
+		for day, last := range m.Days {
+			m.Days[day] = min(last, writes)
 		}
-		if err != nil && d.err == nil && ctx.Err() == nil {
-			d.failing = time.Now()
-			k.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
-		}
-		if d.err = err; marks != nil {
-			d.marks = marks
-		}
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.database = d
 	})
 }
 
-func (k *Keeper) expireDatabase(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+func (k *Keeper) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use) error {
+	ctx, cancel := context.WithTimeout(ctx, writeWithin)
 	defer cancel()
-	return k.cfg.Database.Expire(ctx, ledger.DayOf(k.Since()), k.cfg.Keep)
-}
-
-// movable reports whether the database lacks batches of a stream, and this node has the first of them. What both have lost stays a gap,
-// until the database is restored from a later backup.
-func (k *Keeper) movable(s ledger.Stream, mine, database ledger.Mark) bool {
-	return !s.Shelf.Outgoing() && mine.Dropped <= database.Held && database.Held < mine.Held && mine.Until >= k.Since()
-}
-
-// feed writes for about databaseInterval, and updates database. A damaged shelf holds up no other.
-func (k *Keeper) feed(ctx context.Context, database ledger.Marks) (err error) {
-	start, shelves := time.Now(), map[ledger.Shelf]bool{}
-	for s, m := range k.store.Marks() {
-		if k.movable(s, m, database[s]) {
-			shelves[s.Shelf] = true
-		}
-	}
-	for _, shelf := range slices.SortedFunc(maps.Keys(shelves), ledger.NewestFirst) {
-		if time.Since(start) < databaseInterval {
-			err = cmp.Or(err, k.feedShelf(ctx, shelf, database))
-		}
-	}
-	return err
-}
-
-func (k *Keeper) feedShelf(ctx context.Context, shelf ledger.Shelf, database ledger.Marks) error {
-	write := func(within time.Duration, rows ledger.Rows, from ledger.Marks) error {
-		ctx, cancel := context.WithTimeout(ctx, within)
-		defer cancel()
-		marks, err := k.cfg.Database.Write(ctx, shelf, rows, from)
-		if err == nil {
-			maps.Copy(database, marks)
-		}
+	writes, err := k.cfg.Database.Write(ctx, postgres.Writer{ID: k.summary().Store, Writes: k.moved.Writes}, p, uses)
+	if err != nil {
 		return err
 	}
-	mine := k.store.Marks().Of(shelf)
-	for s, m := range mine {
-		for k.movable(s, m, database[s]) {
-			batches, _ := k.store.Batches(s, database[s].Held) // reading the rows reports a failed store
-			if len(batches) == 0 {
-				break
-			}
-			from := batches[0].Mark()
-			for _, b := range batches {
-				from = from.Holding(b.Mark())
-			}
-			if err := write(time.Minute, ledger.RowsOf(batches), ledger.Marks{s: from}); err != nil {
-				return err
-			}
+	return k.saveMoved(func(m *moved) {
+		m.Writes = writes
+		for i := range uses {
+			m.Days[row.DayOf(uses[i].Time)] = writes
 		}
+	})
+}
+
+// saveMoved changes k.moved. The store makes that durable no later than the deletion of the rows, which follows.
+func (k *Keeper) saveMoved(change func(*moved)) error {
+	m, since := moved{Writes: k.moved.Writes, Days: map[row.Day]int64{}}, k.start(row.Gaps)
+	maps.Copy(m.Days, k.moved.Days)
+	change(&m)
+	maps.DeleteFunc(m.Days, func(day row.Day, _ int64) bool { return day.Last() < since })
+	k.mu.Lock()
+	k.moved = m
+	k.mu.Unlock()
+	return k.store.Save(movedName, m)
+}
+
+func (k *Keeper) expireDatabase(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, connectWithin)
+	defer cancel()
+	dropped, err := k.cfg.Database.Expire(ctx, k.now(), k.retention)
+	for _, p := range dropped {
+		err = cmp.Or(err, k.noteExpiry(p.Kind, p.Last()))
 	}
-	if maps.DeleteFunc(mine, func(s ledger.Stream, m ledger.Mark) bool { return !k.movable(s, m, database[s]) }); len(mine) == 0 {
-		return nil
-	}
-	return write(shelfWithin, allRows(ctx, shelf, k.serveRows), mine) // the log no longer has the rest
+	return err
 }

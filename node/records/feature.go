@@ -43,7 +43,8 @@ func (k *Keeper) Feature(cfg FeatureConfig) feature.Feature {
 // which would otherwise never expire.
 func ConfigOf(h *feature.Host) (Config, error) {
 	c := Config{
-		Dir: filepath.Join(h.Config.DataDir, Folder), Keep: time.Duration(h.Config.Records.Keep), MaxBytes: h.Config.Records.Bytes(),
+		Dir: filepath.Join(h.Config.DataDir, Folder), MaxBytes: h.Config.Records.Bytes(),
+		Keep: time.Duration(h.Config.Records.Keep), KeepQuestions: time.Duration(h.Config.Records.KeepQuestions),
 		Logger: h.Log.With("part", "records"), Clock: h.Clock, FS: store.Disk, Keys: h.Keys.Storage,
 	}
 	if h.Config.Records.Off {

@@ -1,17 +1,15 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // findWithin bounds a query's wait for the other nodes, and then that for the database.
@@ -25,148 +23,122 @@ type Answer struct {
 	Uses    []wire.Use   // the newest first, each once; their ids are shortened
 	Missing []string     // the stores that did not respond, including this node's if it has failed
 	Gaps    []api.UseGap // within the period of the query
+
+	Since, QuestionsSince trust.Time // older records of verdicts, and of questions, have expired
 }
 
-// A testimony is what one store found, and what it held before it searched.
-type testimony struct {
-	peerState
-	ledger.Found
-	err error
-}
-
-// held searches this node's store.
-func (k *Keeper) held(ctx context.Context, q wire.UseQuery) (ledger.Found, error) {
-	if err := q.Check(); err != nil {
-		return ledger.Found{}, err
+// search limits a query to the times that records can have.
+func (k *Keeper) search(q wire.UseQuery) *row.Search {
+	q.From = max(q.From, k.start(row.Questions))
+	if latest := wire.UsesUntil(k.now().Add(maxSkew)); q.Before.Compare(latest) > 0 {
+		q.Before = latest
 	}
+	return &row.Search{Query: q, Since: k.start(row.Verdicts)}
+}
+
+// held searches this node's store. The gaps include those that it has not written.
+func (k *Keeper) held(ctx context.Context, q wire.UseQuery) (row.Found, error) {
+	if err := q.Check(); err != nil {
+		return row.Found{}, err
+	}
+	k.noteRemovals()
 	k.mu.Lock()
-	losses := maps.Clone(k.losses)
+	losses, expired := maps.Clone(k.losses), maps.Clone(k.expired)
 	k.mu.Unlock()
 	maps.DeleteFunc(losses, func(l loss, _ period) bool { return l.home != q.Home })
-	found, err := k.store.Find(ctx, &q)
-	found.Gaps = append(found.Gaps, k.gapsOf(losses)...)
-	return found, err
+	search := k.search(q)
+	err := k.store.Find(ctx, search)
+	search.Gaps = append(search.Gaps, k.gapsOf(losses)...)
+	for kind, until := range expired {
+		search.Gaps = append(search.Gaps, k.gap(k.cfg.Own, k.cfg.Own, period{k.start(kind), until}, gapLost)...)
+	}
+	return search.Found, err
 }
 
 // Find searches all stores of the cluster. It fails only if ctx ends or the Keeper is closed.
+//
+// It asks the database last, so it cannot miss rows that move there meanwhile. It asks the members before its own store, because their
+// summaries may reveal a loss.
 func (k *Keeper) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
-	if !k.begin() {
-		return a, errClosed
+	ctx, done, err := k.begin(ctx)
+	if err != nil {
+		return a, err
 	}
-	defer k.running.Done()
-	q.From = max(q.From, k.Since())
-	var heard []testimony
-	for _, t := range k.hear(ctx, q) {
-		if t.err != nil {
-			a.Missing = append(a.Missing, t.id)
-			k.cfg.Logger.Debug("querying records of use", "store", t.id, "error", t.err)
-			continue
-		}
-		heard, a.Uses = append(heard, t), append(a.Uses, t.Uses...)
-		for _, u := range t.Gaps {
-			p, cause := gapIn(&u)
-			if u.Verifier == k.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
-				u.Verifier = ""
-			}
-			a.Gaps = append(a.Gaps, api.UseGap{From: p.from, Until: p.until, Province: u.Verifier, Cause: cause})
-		}
+	defer done()
+	search := k.search(q)
+	q, a.Since, a.QuestionsSince = search.Query, search.Since, k.start(row.Questions)
+
+	bounded, cancel := context.WithTimeout(ctx, findWithin)
+	defer cancel()
+	responses, missing := k.exchange(bounded, &q)
+	if own, err := k.held(ctx, q); err == nil {
+		responses[k.cfg.Node] = usesResponse{Summary: k.summary(), Found: own}
+	} else {
+		missing = append(missing, k.cfg.Node)
 	}
-	slices.Sort(a.Missing)
-	a.Uses = ledger.Newest(a.Uses, q.Limit)
+	database := k.cfg.Database != nil
+	for _, r := range responses {
+		k.take(&a, r.Found)
+		database = database || r.Summary.Database
+	}
+	if database && k.findInDatabase(ctx, search) {
+		k.take(&a, search.Found)
+	} else if database {
+		missing = append(missing, DatabaseName)
+	}
+
+	slices.Sort(missing)
+	a.Uses, a.Missing = row.Newest(a.Uses, q.Limit), missing
 	within := period{q.From, q.Before.Time()}
 	if q.Before == wire.UsesUntil(within.until-1) {
 		within.until--
 	}
-	a.Gaps = joinGaps(slices.Concat(a.Gaps, unheld(&q, heard), k.unheard(heard, a.Missing)), within)
+	a.Gaps = joinGaps(append(a.Gaps, k.unaccounted(missing)...), within)
 	return a, ctx.Err()
 }
 
-// hear asks this node, the others and then the database. In that order it cannot miss records that move meanwhile.
-func (k *Keeper) hear(ctx context.Context, q wire.UseQuery) []testimony {
-	others := k.cfg.Members.Others()
-	all := make([]testimony, 1+len(others))
-	own := &all[0]
-	own.disks, own.disk = k.store.Disks()
-	own.id, own.version.Run, own.marks = k.cfg.Node, k.store.Run(), k.store.Marks()
-	var group sync.WaitGroup
-	for i, id := range others {
-		group.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, findWithin)
-			defer cancel()
-			t := &all[1+i]
-			if t.peerState, t.err = k.refresh(ctx, id); t.err == nil {
-				t.Found, t.err = transport.Ask[ledger.Found](ctx, k.cfg.Members, id, callUses, q)
-			}
-			t.id, t.err = id, cmp.Or(t.err, wire.CheckUses(t.Uses))
-		})
-	}
-	own.Found, own.err = k.held(ctx, q)
-	group.Wait()
+// findInDatabase reports whether the database has answered. This node may lack the setting that other members have.
+func (k *Keeper) findInDatabase(ctx context.Context, search *row.Search) bool {
 	if k.cfg.Database == nil {
-		return all
+		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
-	t := testimony{peerState: peerState{id: DatabaseName}}
-	t.Found, t.marks, t.err = k.cfg.Database.Find(ctx, &q)
-	return append(all, t)
+	err := k.cfg.Database.Find(ctx, search)
+	if err != nil {
+		k.cfg.Logger.Debug("querying records of use", "store", DatabaseName, "error", err)
+	}
+	return err == nil
 }
 
-// unheld returns the periods of the batches that a store knows of, and that the stores together could not search.
-func unheld(q *wire.UseQuery, heard []testimony) (gaps []api.UseGap) {
-	known := ledger.Marks{}
-	for _, t := range heard {
-		for s, m := range t.marks {
-			if s.Shelf.Concerns(q) {
-				known[s] = known[s].Knowing(m)
-			}
+// take adds what one store has found.
+func (k *Keeper) take(a *Answer, f row.Found) {
+	a.Uses = append(a.Uses, f.Uses...)
+	for _, u := range f.Gaps {
+		p, cause := gapIn(&u)
+		if u.Verifier == k.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
+			u.Verifier = ""
+		} else if cause != gapEvicted { // it concerns only verdicts, and expires with them
+			p.from = max(p.from, a.Since)
 		}
+		a.Gaps = append(a.Gaps, api.UseGap{From: p.from, Until: p.until, Province: u.Verifier, Cause: cause})
 	}
-	var held []ledger.Mark
-	for s, m := range known {
-		held = held[:0]
-		for _, t := range heard {
-			if !slices.Contains(t.Unread, s.Shelf) {
-				held = append(held, t.marks[s])
-			}
-			if t.version.Run == s.Run { // it wrote later batches after the query had begun
-				m.Known = t.marks[s].Known
-			}
-		}
-		if s.Shelf.Kind == ledger.Gaps {
-			m.Until = s.Shelf.Day.Last()
-		}
-		if ledger.Reach(held) < m.Known {
-			gaps = append(gaps, api.UseGap{From: m.From, Until: m.Until, Cause: gapUnavailable})
-		}
+	for _, p := range f.Unread {
+		a.Gaps = append(a.Gaps, api.UseGap{From: p.First.First(), Until: p.Last().Last(), Cause: gapUnavailable})
 	}
-	return gaps
 }
 
-// unheard returns the periods of which no store knows: after the last sign of life of each absent disk, and before the cluster's first disk.
-func (k *Keeper) unheard(heard []testimony, missing []string) (gaps []api.UseGap) {
-	disks := ledger.Disks{}
-	for _, t := range heard {
-		for id, d := range t.disks {
-			if d.Beat > disks[id].Beat {
-				disks[id] = d
-			}
-		}
+// unaccounted returns the periods of the stores that are missing, and the time before the oldest store that any member has known.
+func (k *Keeper) unaccounted(missing []string) (gaps []api.UseGap) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	cause := gapLost
+	for _, id := range missing {
+		last := k.others[id] // zero for the database and for a node that was never heard, which may have anything
+		gaps, cause = append(gaps, api.UseGap{From: last.from(k.cfg.Own), Until: k.now(), Cause: gapUnavailable}), gapUnavailable
 	}
-	first, cause := ledger.Disk{Created: k.now(), Late: true}, gapLost
-	if len(missing) > 0 {
-		cause = gapUnavailable
-	}
-	for id, d := range disks {
-		if d.Created < first.Created || d.Created == first.Created && !d.Late {
-			first = d
-		}
-		if p := k.after(d); !d.Settled && !slices.ContainsFunc(heard, func(t testimony) bool { return t.disk == id }) {
-			gaps = append(gaps, api.UseGap{From: p.from, Until: p.until, Cause: cause})
-		}
-	}
-	if first.Late {
-		gaps = append(gaps, api.UseGap{Until: first.Created, Cause: cause})
+	if k.since > 0 {
+		gaps = append(gaps, api.UseGap{Until: k.since, Cause: cause})
 	}
 	return gaps
 }

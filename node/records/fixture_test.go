@@ -20,8 +20,11 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -56,7 +59,7 @@ func open(t *testing.T, own trust.Province, change func(*Config)) *testKeeper {
 	t.Helper()
 	d := &testKeeper{t: t, log: new(bytes.Buffer), stop: func() {}}
 	cfg := Config{
-		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
+		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, KeepQuestions: 1096 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
 		Registry: noLists{}, Logger: slog.New(slog.NewTextHandler(d.log, nil)), FS: vfs.NewMem(),
 	}
 	change(&cfg)
@@ -148,10 +151,11 @@ func (d *testKeeper) ask(home trust.Province, subject trust.Subject, limit uint6
 
 // Held returns this node's own records.
 func (d *testKeeper) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
-	q.From = max(q.From, d.Since())
 	found, err := d.held(ctx, q)
 	return found.Uses, err
 }
+
+func (d *testKeeper) Since() trust.Time { return d.start(row.Verdicts) }
 
 // find returns the cluster's answer about a credential of sh.
 func (d *testKeeper) find(subject trust.Subject) Answer {
@@ -186,11 +190,8 @@ func (d *testKeeper) cleanup() {
 
 // outgoing returns the records that wait for delivery.
 func (d *testKeeper) outgoing() (uses []wire.Use) {
-	for s, m := range d.store.Marks() {
-		batches, _ := d.store.Batches(s, m.Dropped)
-		for i := 0; i < len(batches) && s.Shelf.Outgoing(); i++ {
-			uses = append(uses, batches[i].Uses...)
-		}
+	for q := range trusttest.Must(d.store.Queues()) {
+		trusttest.Must(0, d.store.Batches(q, func(b local.Batch) bool { uses = append(uses, b.Uses...); return true }))
 	}
 	return uses
 }

@@ -3,20 +3,18 @@ package records
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A gap is itself a record, with ledger.GapSubject. So it is copied, delivered and expired like the records that it stands for.
+// A gap is itself a record, with row.GapSubject. So it is stored, delivered and expired like the records that it stands for.
 // These are its causes.
 const (
 	gapCrash        = "crash"         // a node stopped before it had written its queue
@@ -24,7 +22,7 @@ const (
 	gapNotDelivered = "not-delivered" // the verifying province gave them up
 	gapMisdated     = "misdated"      // they were dated in the future
 	gapEvicted      = "evicted"       // for lack of space
-	gapLost         = "lost"          // with a disk, a file or the database
+	gapLost         = "lost"          // with a store or the database
 	gapUnavailable  = "unavailable"   // no responding store can show them; never stored
 )
 
@@ -40,15 +38,10 @@ const (
 // A period includes both ends. The zero value is empty.
 type period struct{ from, until trust.Time }
 
-func wholeDay(d ledger.Day) period { return period{d.First(), d.Last()} }
+func wholeDay(d row.Day) period { return period{d.First(), d.Last()} }
 
 func (p period) with(q period) period {
 	return period{min(cmp.Or(p.from, q.from), q.from), max(p.until, q.until)}
-}
-
-// after returns the period in which a disk may have had records that its last sign of life does not cover.
-func (k *Keeper) after(d ledger.Disk) period {
-	return period{min(d.Seen, k.now()).Add(-judging), k.now()}
 }
 
 // A loss concerns this node's verdicts on the credentials of one province.
@@ -57,21 +50,12 @@ type loss struct {
 	cause string
 }
 
-// loseAfter notes that this node's records after a sign of life may be lost.
-func (k *Keeper) loseAfter(d ledger.Disk, cause string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for _, home := range k.homes() {
-		k.losses[loss{home, cause}] = k.after(d)
-	}
-}
+func isGap(u wire.Use) bool { return u.Subject == row.GapSubject }
 
-func isGap(u wire.Use) bool { return u.Subject == ledger.GapSubject }
-
-// gap returns a record for each day of p. The home may keep records for longer than this node. verifier is empty at a mirror.
+// gap returns a record for each day of p. verifier is empty at a mirror.
 func (k *Keeper) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
-	for from, until := max(p.from, k.Since().Add(-memory), 1), min(p.until, k.now().Add(maxSkew)); from <= until; from = ledger.DayOf(from).Last() + 1 {
-		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, ledger.DayOf(from).Last())}, cause)
+	for from, until := max(p.from, k.start(row.Gaps), 1), min(p.until, k.now().Add(maxSkew)); from <= until; from = row.DayOf(from).Last() + 1 {
+		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, row.DayOf(from).Last())}, cause)
 		_, _ = rand.Read(u.ID[:])
 		uses = append(uses, u)
 	}
@@ -80,14 +64,14 @@ func (k *Keeper) gap(verifier, home trust.Province, p period, cause string) (use
 
 func gapRecord(verifier, home trust.Province, p period, cause string) wire.Use {
 	return wire.Use{
-		Time: p.from, Verifier: verifier, Home: home, Authority: "-", Subject: ledger.GapSubject, Result: wire.UseIndeterminate,
+		Time: p.from, Verifier: verifier, Home: home, Authority: "-", Subject: row.GapSubject, Result: wire.UseIndeterminate,
 		Reasons: []string{cause, strconv.FormatInt(int64(p.until-p.from), 10)},
 	}
 }
 
 // gapIn reads the record of a gap. What it does not understand is lost until the end of the day.
 func gapIn(u *wire.Use) (p period, cause string) {
-	p, cause = period{u.Time, ledger.DayOf(u.Time).Last()}, gapLost
+	p, cause = period{u.Time, row.DayOf(u.Time).Last()}, gapLost
 	if _, r := mirrorIn(u); len(r) == 2 {
 		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, r[0]) {
 			cause = r[0]
@@ -121,13 +105,13 @@ func (k *Keeper) homes() (all []trust.Province) {
 
 type gapSource struct {
 	verifier trust.Province
-	day      ledger.Day
+	day      row.Day
 }
 
 // bounded returns a gap as its home stores it. Nothing evicts gaps, so a flood of them becomes one for the whole day. The id derives
 // from the content, so that a sender cannot replace a gap.
 func (k *Keeper) bounded(u wire.Use) wire.Use {
-	source := gapSource{u.Verifier, ledger.DayOf(u.Time)}
+	source := gapSource{u.Verifier, row.DayOf(u.Time)}
 	p, cause := gapIn(&u)
 	k.mu.Lock()
 	if k.gapCounts[source]++; k.gapCounts[source] > exactGaps {
@@ -138,47 +122,9 @@ func (k *Keeper) bounded(u wire.Use) wire.Use {
 		cause = gapNotWritten
 	}
 	u = gapRecord(u.Verifier, u.Home, p, cause)
-	id := sm3.Sum(ledger.RowOf(&u).Texts[2])
+	id := sm3.Sum(row.AppendValue(nil, &u))
 	u.ID = [16]byte(id[:])
 	return u
-}
-
-// settle writes the gaps for what has vanished with a disk: the node's last verdicts, and outgoing records that no other node had.
-func (k *Keeper) settle() (err error) {
-	if !k.cfg.Members.Leads() {
-		return nil
-	}
-	disks, own := k.store.Disks() // before the peers, which may have a new disk
-	marks := k.store.Marks()
-	peers, silent := k.responding()
-	for id, d := range vanished(disks, own, peers, silent) {
-		k.cfg.Logger.Warn("a node's records of use have vanished; answers name its last moments as a gap", "node", d.Node, "from", d.Seen)
-		var gaps []wire.Use
-		for _, home := range k.homes() {
-			gaps = append(gaps, k.gap(k.cfg.Own, home, k.after(d), gapLost)...)
-		}
-		if err := k.addNow(gaps); err != nil {
-			return err
-		}
-		d.Beat, d.Settled = d.Beat+1, true
-		err = errors.Join(err, k.store.Learn(nil, ledger.Disks{id: d}))
-	}
-	for s, m := range marks {
-		if s.Shelf.Outgoing() && m.Known > m.Held && m.Held == m.Dropped && len(silent) == 0 &&
-			!slices.ContainsFunc(peers, func(p peerState) bool { return p.marks[s].Held > m.Held || p.version.Run == s.Run }) {
-			err = errors.Join(err, k.abandon(s, m.Known, period{m.From, m.Until}))
-		}
-	}
-	return err
-}
-
-// vanished returns the disks that are not settled although their nodes have left the cluster or have another disk.
-func vanished(disks ledger.Disks, own ledger.Run, peers []peerState, silent []string) ledger.Disks {
-	disks = maps.Clone(disks)
-	maps.DeleteFunc(disks, func(id ledger.Run, d ledger.Disk) bool {
-		return d.Settled || id == own || slices.Contains(silent, d.Node) || slices.ContainsFunc(peers, func(p peerState) bool { return p.disk == id })
-	})
-	return disks
 }
 
 // joinGaps returns the gaps within a period, the newest first. It joins those of one province and cause that touch.

@@ -42,20 +42,6 @@ func TestDoubtedClockDeletesNothing(t *testing.T) {
 	wantAll(t, d.find(one), 1)
 }
 
-// The others believe that the node has left, so it must add nothing until they know better.
-func TestCutOffAfterTheHandover(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		c := startCluster(t, sh, nil, asIs)
-		_ = c.at("a").HandOver(t.Context(), "c", func() error { c.isolate("c", true); return errors.New("no quorum") })
-		for _, cut := range []bool{true, false} {
-			c.isolate("c", cut)
-			if later(2 * leavingFor); c.at("c").Leaving() != cut {
-				t.Errorf("Leaving() = %t, want %t", !cut, cut)
-			}
-		}
-	})
-}
-
 func TestDiskIsSetBack(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := startCluster(t, sh, nil, asIs)
@@ -71,7 +57,7 @@ func TestDiskIsSetBack(t *testing.T) {
 		c.isolate("c", false)
 		c.start("c")
 		later(time.Minute)
-		if a := c.at("a").find(one); !a.names(zj, present()-60, "") {
+		if a := c.at("a").find(one); !a.names(zj, present()-60, gapLost) {
 			t.Errorf("gaps = %v, want the question's time", a.Gaps)
 		}
 	})
@@ -86,15 +72,13 @@ func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
 	}
 }
 
-// A damaged block of Pebble costs the open day, but no day file. Not in a bubble: a failed store is never closed.
-func TestDamagedOpenDay(t *testing.T) {
+// A damaged block of Pebble costs the store, and leaves a gap. Not in a bubble: a failed store is never closed.
+func TestDamagedBlock(t *testing.T) {
 	fs, now := vfs.NewCrashableMem(), present()
 	d := open(t, sh, func(c *Config) { c.FS, c.Logger = fs, discard })
-	d.receive(told(zj, one, 1, now-9*aDay))
-	d.cleanup()
 	d.receive(told(zj, one, 2, now))
-	trusttest.Must(0, d.store.Purge(t.Context()))
 	d.close()
+	open(t, sh, func(c *Config) { c.FS = fs }).close() // turns the write-ahead log into a table
 	for _, name := range trusttest.Must(fs.List("records")) {
 		if strings.HasSuffix(name, ".sst") {
 			f := trusttest.Must(fs.OpenReadWrite("records/"+name, vfs.WriteCategoryUnspecified))
@@ -107,7 +91,7 @@ func TestDamagedOpenDay(t *testing.T) {
 		listed(c)
 		c.FS = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	})
-	if a := again.find(one); len(a.Uses) != 1 || len(a.Missing) != 0 || !a.names(zj, now, gapLost) {
-		t.Errorf("after a restart the answer is %+v, want the old record and a gap", a)
+	if a := again.find(one); len(a.Uses) != 0 || len(a.Missing) != 0 || !a.names(zj, now, gapLost) {
+		t.Errorf("after a restart the answer is %+v, want a gap", a)
 	}
 }

@@ -1,122 +1,80 @@
 package records
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/transport"
-	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/trust"
 )
 
-// leavingFor is how long a node refuses verdicts after its handover. If nobody has removed it by then, it goes on.
-const leavingFor = 30 * time.Second
+const (
+	// drainWithin bounds a handover's wait for the database and the other provinces.
+	drainWithin = 2 * time.Second
+	// leavingFor is how long a node takes no records after its handover. If nobody has removed it by then, it goes on.
+	leavingFor = 30 * time.Second
+)
 
-// Leaving reports whether the node is about to be removed. It must then give no verdict, because nobody would copy the record.
+// Leaving reports whether the node is about to be removed. It must then give no verdict, because the record would be lost with it.
 func (k *Keeper) Leaving() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return !k.leavingUntil.IsZero()
+	return time.Now().Before(k.leavingUntil)
 }
 
-// stay ends Leaving after a handover that was canceled or has expired, once a member knows that this node goes on.
-func (k *Keeper) stay() {
-	k.mu.Lock()
-	until := k.leavingUntil
-	k.mu.Unlock()
-	if until.IsZero() || time.Now().Before(until) {
-		return
+// HandOver lets the member id deliver its outgoing records and move the others to the database, and then calls remove. Unless lose is
+// set, it refuses with trust.HoldsRecords if the member is left with records or does not respond.
+func (k *Keeper) HandOver(ctx context.Context, id string, lose bool, remove func() error) error {
+	if others := k.otherIDs(); len(others) == 0 || id != k.cfg.Node && !slices.Contains(others, id) {
+		return remove() // the last node and an unknown one are refused; one that never started has no records
 	}
-	written := k.flush(true)
-	disks, own := k.store.Disks()
-	peers, silent := k.responding()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.leavingUntil != until {
-		return
-	}
-	k.stayBeat = cmp.Or(k.stayBeat, disks[own].Beat)
-	if !written || len(peers)+len(silent) == 0 || slices.ContainsFunc(peers, func(p peerState) bool { return p.disks[own].Beat >= k.stayBeat }) {
-		k.leavingUntil = time.Time{}
-	}
-}
-
-// HandOver calls remove once two other members, or all that respond, have the records of the member id. It refuses if that takes until ctx
-// ends. It does not wait for a member that does not respond; answers then name that node's last moments as a gap.
-func (k *Keeper) HandOver(ctx context.Context, id string, remove func() error) (err error) {
-	if !k.begin() {
-		return errClosed
-	}
-	defer k.running.Done()
-	leave := func(ctx context.Context, leave bool) (bool, error) {
-		if id == k.cfg.Node {
-			return k.serveLeave(ctx, leave)
-		}
-		return transport.Ask[bool](ctx, k.cfg.Members, id, callLeave, leave)
-	}
-	if others := k.cfg.Members.Others(); len(others) == 0 || id != k.cfg.Node && !slices.Contains(others, id) {
-		return remove()
-	}
-	if id != k.cfg.Node {
-		// A cheap call tells whether it is alive. The handover itself can time out on a slow disk.
-		_, known := k.peer(id)
-		if _, err := transport.Ask[local.Changes](ctx, k.cfg.Members, id, callLedger, known.version); err != nil && ctx.Err() == nil {
-			k.cfg.Logger.Warn("a node that is being removed cannot hand over its records of use", "node", id, "error", err)
-			return remove()
-		}
-	}
-	done := false
-	for !done && err == nil && ctx.Err() == nil {
-		done, err = leave(ctx, true)
-	}
-	if err = trust.Refuse(trust.NotReady, "%s is still handing over its records of use; try again, or use --force", id); done {
+	left, err := call(ctx, k, id, callLeave, (*Keeper).serveLeave, true)
+	switch k.note(left); {
+	case lose || err == nil && len(left.Oldest) == 0:
 		err = remove()
+	case err != nil:
+		err = trust.Refuse(trust.HoldsRecords, "%s does not say whether it has records of use that exist nowhere else; start it, or accept their loss with --lose-records", id)
+	case left.Oldest[k.cfg.Own] != 0 && !left.Database:
+		err = trust.Refuse(trust.HoldsRecords, "only %s has some records of use, the oldest of %s; move them to PostgreSQL first (docs/operate/records.md), or accept their loss with --lose-records", id, left.Oldest[k.cfg.Own])
+	default:
+		err = trust.Refuse(trust.HoldsRecords, "%s has records of use that still wait for PostgreSQL or for another province; try again later, or accept their loss with --lose-records", id)
 	}
 	if err != nil {
-		_, _ = leave(context.WithoutCancel(ctx), false) // or else it goes on after leavingFor
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceWithin)
+		defer cancel()
+		left, _ = call(ctx, k, id, callLeave, (*Keeper).serveLeave, false) // or else it goes on after leavingFor
+		k.note(left)
 	}
 	return err
 }
 
-// serveLeave starts or cancels a handover, and reports whether it was complete within two seconds. The node gives verdicts until the
-// others have caught up.
-func (k *Keeper) serveLeave(ctx context.Context, leave bool) (done bool, _ error) {
-	setLeaving := func(until time.Time) {
-		k.mu.Lock()
-		k.leavingUntil, k.stayBeat = until, 0
-		k.mu.Unlock()
-		k.flush(true)
+// serveLeave starts or cancels a handover, and returns the summary that the node has announced afterwards.
+func (k *Keeper) serveLeave(ctx context.Context, leave bool) (summary, error) {
+	k.mu.Lock()
+	if k.leavingUntil = (time.Time{}); leave {
+		k.leavingUntil = time.Now().Add(leavingFor)
 	}
-	if !leave {
-		if k.Leaving() {
-			setLeaving(time.Now())
-		}
-		return false, nil
+	k.mu.Unlock()
+	if leave {
+		k.drain(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	k.announce(ctx)
+	return k.summary(), k.store.Err()
+}
+
+// drain hurries the deliveries and the move to the database, until they have nothing left to do or drainWithin has passed.
+func (k *Keeper) drain(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, drainWithin)
 	defer cancel()
-	open := k.store.Marks()
-	every(ctx, 100*time.Millisecond, func() {
-		peers, _ := k.responding()
-		for i := range peers {
-			peers[i], _ = k.refresh(ctx, peers[i].id) // one that fails knows no disk
+	every(ctx, 100*time.Millisecond, nil, func() { // the first pause lets running verdicts queue their records
+		k.flush(true)
+		for home := range k.summary().Oldest {
+			if home != k.cfg.Own || k.cfg.Database != nil {
+				wake(k.sendNow)
+				wake(k.moveNow)
+				return
+			}
 		}
-		copies := min(len(peers), 2)
-		if done || len(peers) == 0 || len(k.withFewerCopies(open, copies)) > 0 {
-			return
-		}
-		k.flush(false)
-		disks, own := k.store.Disks()
-		if !disks[own].Settled {
-			setLeaving(time.Now().Add(leavingFor))
-			return
-		}
-		knows := !slices.ContainsFunc(peers, func(p peerState) bool { return p.disks[own] != disks[own] })
-		if done = knows && len(k.withFewerCopies(k.store.Marks(), copies)) == 0; done {
-			cancel()
-		}
+		cancel()
 	})
-	return done, k.store.Sync()
 }

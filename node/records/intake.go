@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/trust"
 )
 
 const (
@@ -22,12 +21,12 @@ type intake struct {
 	bytes map[string]int64
 }
 
-// admit counts the records. It returns false if one of their senders in the store of own has already reached the quota.
-func (i *intake) admit(uses []wire.Use, own trust.Province, quota int64) bool {
+// admit counts the records. It returns false if one of their senders has already reached the quota.
+func (i *intake) admit(uses []wire.Use, sender func(*wire.Use) string, quota int64) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for n := range uses {
-		if i.bytes[senderOf(&uses[n], own)] >= quota {
+		if i.bytes[sender(&uses[n])] >= quota {
 			return false
 		}
 	}
@@ -35,7 +34,7 @@ func (i *intake) admit(uses []wire.Use, own trust.Province, quota int64) bool {
 		i.bytes = map[string]int64{}
 	}
 	for n := range uses {
-		i.bytes[senderOf(&uses[n], own)] += size(&uses[n])
+		i.bytes[sender(&uses[n])] += size(&uses[n])
 	}
 	return true
 }
@@ -48,21 +47,21 @@ func (i *intake) reset() {
 
 // size estimates the uncompressed bytes of a record.
 func size(u *wire.Use) int64 {
-	n := plainSize + len(u.Asker) + len(u.Authority) + len(u.Matter) + len(u.Case)
+	n := plainSize + len(u.Asker) + len(u.Authority) + len(u.Matter) + len(u.Case) + len(u.Purpose)
 	for _, reason := range u.Reasons {
 		n += len(reason)
 	}
 	return int64(n)
 }
 
-// senderOf returns whose quota and space a record uses up in the store of the province own: its verifier, followed by a slash for that
-// province's mirrors, and by a name for a mirror of own. Another province could invent any number of names.
-func senderOf(u *wire.Use, own trust.Province) string {
+// senderOf returns whose quota and space a record uses up in this store: its verifier, followed by a slash for that
+// province's mirrors, and by a name for a mirror of the own province. Another province could invent any number of names.
+func (c *Config) senderOf(u *wire.Use) string {
 	switch name, _ := mirrorIn(u); {
 	case name == "":
 		return string(u.Verifier)
-	case u.Verifier == own:
-		return string(own) + "/" + name
+	case u.Verifier == c.Own:
+		return string(c.Own) + "/" + name
 	}
 	return string(u.Verifier) + "/"
 }

@@ -1,15 +1,14 @@
 package records
 
 import (
-	"context"
+	"cmp"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/records/ledger"
-	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -18,7 +17,6 @@ const (
 	eventWritten    = "written"     // for this node's verdicts
 	eventReceived   = "received"    // from other provinces and from mirrors
 	eventHandedOver = "handed-over" // to other provinces
-	eventAlone      = "alone"       // of questions that were answered before a second node had them
 )
 
 // Values of the label "reason".
@@ -34,7 +32,6 @@ type metrics struct {
 	events  *prometheus.CounterVec
 	lost    *prometheus.CounterVec
 	stock   atomic.Pointer[api.RecordsState] // a scrape must not wait for the disk
-	single  atomic.Int64                     // seconds
 	allLost atomic.Uint64                    // the sum of lost
 }
 
@@ -43,7 +40,6 @@ func newMetrics() *metrics {
 		events: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Records of use, by event."}, []string{"event"}),
 		lost:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hutong_use_records_lost_total", Help: "Records of use that were lost, by reason."}, []string{"reason"}),
 	}
-	m.events.WithLabelValues(eventAlone) // so that an alert sees the first one
 	for _, reason := range []string{lostQueue, lostDisk, lostAge, lostSize, lostRefused} {
 		m.lost.WithLabelValues(reason)
 	}
@@ -60,77 +56,56 @@ func (m *metrics) lose(reason string, n int) {
 
 var waitingDesc = prometheus.NewDesc("hutong_use_records_waiting_seconds", "Age of the oldest undelivered record of use, by province.", []string{"province"}, nil)
 
+var databaseDesc = gauge("hutong_use_records_database", "1 if records.postgres is set, else 0. Absent at a mirror.")
+
 func gauge(name, help string) *prometheus.Desc { return prometheus.NewDesc(name, help, nil, nil) }
 
 var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
-	gauge("hutong_use_records_bytes", "Approximate size of the records of use on disk."):        func(s *api.RecordsState) int64 { return s.Bytes },
-	gauge("hutong_use_records_keep_days", "The setting records.keep."):                          func(s *api.RecordsState) int64 { return s.KeepDays },
-	gauge("hutong_use_records_room_days", "Days that fit at the present rate, or 0."):           func(s *api.RecordsState) int64 { return s.RoomDays },
-	gauge("hutong_use_records_single_seconds", "How long only this node has had some records."): func(s *api.RecordsState) int64 { return s.SingleSeconds },
-	gauge("hutong_use_records_database_failing_seconds", "How long PostgreSQL has failed."):     func(s *api.RecordsState) int64 { return s.FailingSeconds },
+	gauge("hutong_use_records_bytes", "Size of the records of use before compression."):     func(s *api.RecordsState) int64 { return s.Bytes },
+	gauge("hutong_use_records_keep_days", "The setting records.keep."):                      func(s *api.RecordsState) int64 { return s.KeepDays },
+	gauge("hutong_use_records_room_days", "Days that fit at the present rate, or 0."):       func(s *api.RecordsState) int64 { return s.RoomDays },
+	gauge("hutong_use_records_database_failing_seconds", "How long PostgreSQL has failed."): func(s *api.RecordsState) int64 { return s.FailingSeconds },
 }
 
 // State describes this node's records, as they were a few seconds ago.
 func (k *Keeper) State() api.RecordsState {
 	s := *k.metrics.stock.Load()
-	s.MaxBytes, s.KeepDays, s.SingleSeconds = k.cfg.MaxBytes, int64(k.cfg.Keep/(24*time.Hour)), k.metrics.single.Load()
-	if d := k.databaseState(); d.err != nil {
+	s.MaxBytes, s.Database = k.cfg.MaxBytes, k.cfg.Database != nil
+	s.KeepDays, s.KeepQuestionsDays = int64(k.retention(row.Verdicts)/(24*time.Hour)), int64(k.retention(row.Questions)/(24*time.Hour))
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if d := k.database; d.err != nil {
 		s.DatabaseError, s.FailingSeconds = d.err.Error(), int64(time.Since(d.failing).Seconds())+1
 	}
 	return s
 }
 
-// Progress returns State, and asks the members and the database which days are still to be copied.
-func (k *Keeper) Progress(ctx context.Context) api.RecordsState {
-	state := k.State()
-	if !k.begin() {
-		return state
+// measure updates the figures of State, and returns summary.Oldest. The rate for the days that fit is that of the last week's busiest day.
+func (k *Keeper) measure() (oldest map[trust.Province]trust.Time, _ error) {
+	oldest = map[trust.Province]trust.Time{}
+	note := func(home trust.Province, t trust.Time) { oldest[home] = min(cmp.Or(oldest[home], t), t) }
+	queues, err := k.store.Queues()
+	for q, t := range queues {
+		note(q.Home, t)
 	}
-	defer k.running.Done()
-	// Under load, every store is a moment behind.
-	current := func(m ledger.Mark) bool {
-		return m.Held > 0 && m.Until >= k.now().Add(-databaseInterval) && m.Known-m.Held < 1000
-	}
-	toCopy, toMove := map[ledger.Day]bool{}, map[ledger.Day]bool{}
-	for _, id := range k.cfg.Members.Others() {
-		p, _ := k.refresh(ctx, id) // no marks if it fails
-		for s, m := range p.marks {
-			if mine := k.store.Mark(s); !s.Shelf.Outgoing() && m.Until >= k.Since() && m.Held > mine.Held && !current(mine) {
-				toCopy[s.Shelf.Day] = true
-			}
-		}
-	}
-	database, err := k.readDatabase(ctx)
-	if state.Database = k.cfg.Database != nil; err != nil {
-		state.DatabaseError = err.Error()
-	}
-	for s, m := range k.store.Marks() {
-		if state.Database && k.movable(s, m, database[s]) && !current(database[s]) {
-			toMove[s.Shelf.Day] = true
-		}
-	}
-	state.DaysToCopy, state.DaysToMove = len(toCopy), len(toMove)
-	return state
-}
-
-// typicalRow is the size in bytes of a verdict's record in a day file.
-const typicalRow = 30
-
-// measure updates the size and the days that fit. The rate is that of the last week's busiest day, or that of this run if it is higher.
-func (k *Keeper) measure(stocks []local.Stock) {
 	var s api.RecordsState
-	busiest, today := int64(0), ledger.DayOf(k.now())
-	for _, stock := range stocks {
-		s.Bytes += stock.FileBytes + stock.OpenBytes
-		if stock.Shelf.Day+7 >= today {
-			busiest = max(busiest, stock.FileBytes)
+	now, busiest, daily, toMove := k.now(), int64(0), map[row.Day]int64{}, map[row.Day]bool{}
+	for share, usage := range k.store.Usage() {
+		note(k.cfg.Own, usage.Oldest)
+		s.Bytes += usage.Bytes
+		if share.Kind == row.Verdicts && share.Day+7 >= row.DayOf(now) {
+			daily[share.Day] += usage.Bytes
+			busiest = max(busiest, daily[share.Day])
+		}
+		if k.cfg.Database != nil && usage.Oldest < now.Add(-lateness) { // under load, the database is always some seconds behind
+			toMove[share.Day] = true
 		}
 	}
-	thisRun := k.store.Added() * typicalRow * 24 / int64(max(time.Since(k.opened).Hours(), 24))
-	if daily := max(busiest, thisRun); daily > 0 && k.cfg.Database == nil {
-		s.RoomDays = min(max(1, k.cfg.MaxBytes/daily), 9999)
+	if s.DaysToMove = len(toMove); busiest > 0 && k.cfg.Database == nil {
+		s.RoomDays = min(max(1, k.cfg.MaxBytes/busiest), 9999)
 	}
 	k.metrics.stock.Store(&s)
+	return oldest, err
 }
 
 // Describe implements prometheus.Collector.
@@ -141,6 +116,7 @@ func (k *Keeper) Describe(to chan<- *prometheus.Desc) {
 		to <- desc
 	}
 	to <- waitingDesc
+	to <- databaseDesc
 }
 
 // Collect implements prometheus.Collector.
@@ -151,6 +127,9 @@ func (k *Keeper) Collect(to chan<- prometheus.Metric) {
 	for desc, value := range gauges {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value(&state)))
 	}
+	if k.cfg.Own != "" {
+		to <- prometheus.MustNewConstMetric(databaseDesc, prometheus.GaugeValue, map[bool]float64{true: 1}[state.Database])
+	}
 	for home, seconds := range k.waiting() {
 		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))
 	}
@@ -159,9 +138,10 @@ func (k *Keeper) Collect(to chan<- prometheus.Metric) {
 // waiting returns the age in seconds of the oldest undelivered record of each province.
 func (k *Keeper) waiting() map[trust.Province]int64 {
 	now, ages := k.now(), map[trust.Province]int64{}
-	for o, oldest := range k.oldest.Range {
-		home := o.(ledger.Shelf).Home
-		ages[home] = max(ages[home], int64(now-oldest.(trust.Time)))
+	for home, oldest := range k.summary().Oldest {
+		if home != k.cfg.Own {
+			ages[home] = int64(now - oldest)
+		}
 	}
 	return ages
 }

@@ -1,11 +1,12 @@
 package records
 
 import (
+	"context"
 	"slices"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/query/questions"
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -33,7 +34,7 @@ func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
 	good := make([]wire.Use, 0, len(uses))
 	for _, u := range uses {
 		_, listed := national.Province(u.Home)
-		if _, question := questions.AskedIn(&u); question || !listed || u.Asker+u.Matter+u.Case != "" {
+		if _, question := questions.AskedIn(&u); question || !listed || u.Asker+u.Matter+u.Case+u.Purpose != "" {
 			continue
 		}
 		id := sm3.Sum(append(u.ID[:], name...)) // with an id of its choice, a mirror could replace the record of another
@@ -41,5 +42,5 @@ func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
 		u.Reasons = slices.Concat([]string{mirrorMark, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
 		good = append(good, u)
 	}
-	return k.keep(good, ledger.Verdicts, &k.verdicts, mirrorShare)
+	return k.keep(context.Background(), good, row.Verdicts, &k.verdicts, mirrorShare)
 }

@@ -79,6 +79,7 @@ func TestMirrorForgesNothing(t *testing.T) {
 		"a question":          func(u *wire.Use) { u.Reasons = []string{"question", "1", "copy", "answered", "law"} },
 		"an office":           func(u *wire.Use) { u.Asker = welfare },
 		"a matter":            func(u *wire.Use) { u.Matter = "x" },
+		"a purpose":           func(u *wire.Use) { u.Purpose = "x" },
 		"an unknown province": func(u *wire.Use) { u.Home = gd },
 	} {
 		u := told(sh, trust.Subject{1}, 1, now)
@@ -121,7 +122,7 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	}
 	_, err := node.FromMirror("pudong", []wire.Use{told(sh, subject, 1, now-aDay)})
 	_, err2 := node.Receive(t.Context(), []wire.Use{told(sh, subject, 2, now-aDay)})
-	if err := errors.Join(err, err2, node.store.Purge(t.Context()), node.Cleanup(t.Context())); err != nil {
+	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	if others, own := node.ask(sh, subject, 10), node.ask(sh, flood[0].Subject, 10); len(others) != 2 || len(own) != 0 {

@@ -7,28 +7,18 @@ import (
 	"encoding/binary"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
-	"sync/atomic"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 var histories = flag.Int("histories", 4, "the number of random histories in TestHistories")
-
-// founding lists two provinces once the clusters run.
-type founding struct{ atomic.Bool }
-
-func (f *founding) View() *registry.View {
-	if f.Load() {
-		return twoProvinces{}.View()
-	}
-	return noLists{}.View()
-}
 
 // SendUses delivers to any node that takes the records.
 func (c *testCluster) SendUses(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
@@ -51,7 +41,8 @@ type history struct {
 	safe     map[string]bool // no gap excuses them
 }
 
-// In calm histories the clusters recover after each fault, and only the last seconds' verdicts may be lost. In the others faults pile up.
+// In calm histories the clusters recover after each fault and keep their disks, and only the last seconds' verdicts may be lost. In the
+// others disks are lost and faults pile up.
 func TestHistories(t *testing.T) {
 	for seed := range *histories {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -87,12 +78,16 @@ func (h *history) step(n int, calm bool) {
 		c.start(id)
 	case !calm && len(c.running) == 1: // a province that loses everything cannot tell the others
 	default:
-		[]func(string){c.kill, c.stop, c.wipe, func(id string) { c.isolate(id, true) }, func(id string) {
+		faults := []func(string){c.kill, c.stop, func(id string) { c.isolate(id, true) }, c.wipe, func(id string) {
 			c.join(fmt.Sprint("n", n))
-			if err := c.remove(fmt.Sprint("n", n), id); err != nil {
+			if err := c.remove(fmt.Sprint("n", n), id, true); err != nil {
 				h.t.Fatal(err)
 			}
-		}}[h.IntN(5)](id)
+		}}
+		if calm {
+			faults = faults[:3]
+		}
+		faults[h.IntN(len(faults))](id)
 	}
 	later(time.Second)
 	if h.check(false); calm || h.IntN(4) == 0 {
@@ -117,7 +112,7 @@ func (h *history) traffic(calm bool) {
 		case kind == 1:
 			_, err = d.Asked([]wire.Use{u})
 		default:
-			if calm {
+			if len(c.running) == 3 && !slices.Contains(slices.Collect(maps.Values(c.cut)), true) { // the members hear of it
 				u.Time -= trust.Time(h.IntN(5)) * 7 * aDay
 			}
 			_, err = d.Receive(h.t.Context(), []wire.Use{u})

@@ -10,19 +10,21 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/records/ledger"
 	"github.com/hutong-project/hutong/node/records/postgres"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 func withDatabase(t *testing.T, server *servers.Database) suite {
 	s := suite{server: server}
 	s.testKeeper = open(t, sh, func(c *Config) { c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{secret})) })
-	s.sql(`DROP TABLE IF EXISTS hutong_records, hutong_records_schema`)
+	s.sql(`DROP TABLE IF EXISTS hutong_records, hutong_records_schema, hutong_records_writers`)
 	return s
 }
 
@@ -46,11 +48,10 @@ func refusing(trouble, remedy, message string) func(*testing.T, suite) {
 		}
 		s.sql(trouble)
 		reconnect()
-		if err := s.move(); err == nil || !strings.Contains(err.Error(), message) {
+		if err := s.move(t.Context()); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("writing = %v, want %q", err, message)
 		}
-		s.cleanup()
-		if a := s.find(one); len(a.Uses)+len(a.Gaps) != 2 {
+		if a := s.find(one); len(a.Uses) != 2 && (len(a.Uses) != 1 || !a.names(zj, present(), gapUnavailable)) {
 			t.Errorf("the answer is %+v, want a record or a gap for each of two", a)
 		}
 		s.sql(remedy)
@@ -62,56 +63,105 @@ func refusing(trouble, remedy, message string) func(*testing.T, suite) {
 var forPostgreSQL = map[string]func(*testing.T, suite){
 	"read-only": refusing(`ALTER DATABASE postgres SET default_transaction_read_only = on`,
 		`BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT`, "read-only"),
-	"older schema": refusing(`UPDATE hutong_records_schema SET version = 0`, `UPDATE hutong_records_schema SET version = 1`, "0, want 1"),
+	"older schema": refusing(`UPDATE hutong_records_schema SET version = 0`, `UPDATE hutong_records_schema SET version = 2`, "0, want 2"),
 	// A trigger stands in for the full disk, in the middle of the transaction.
 	"full": refusing(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
-		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW WHEN (length(NEW.sealed) > 0) EXECUTE FUNCTION refuse()`,
+		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
 		`DROP FUNCTION refuse CASCADE`, "53100"),
 	"existing days move, and leave the node": func(t *testing.T, s suite) {
-		database := s.cfg.Database
-		s.cfg.Database = nil
-		s.receive(told(zj, one, 1, present()-9*aDay), told(zj, one, 2, present()))
-		s.cleanup()
-		s.cfg.Database = database
-		before := s.Progress(t.Context())
-		err := s.move()
-		if s.cleanup(); err != nil || before.DaysToMove != 2 || s.Progress(t.Context()).DaysToMove != 0 || len(s.ask(sh, one, 9)) != 1 {
-			t.Errorf("moving = %v, from %+v to %+v, want two days moved and the old one dropped", err, before, s.Progress(t.Context()))
+		subject := trust.Subject([]byte("the subject of one credential..."))
+		s.receive(told(zj, subject, 1, present()-9*aDay), told(zj, subject, 2, present()-aDay))
+		before := s.State()
+		s.settled().cleanup()
+		if s.flush(false); before.DaysToMove != 2 || s.State().DaysToMove != 0 || len(s.ask(sh, subject, 9)) != 0 {
+			t.Errorf("from %+v to %+v, want two days moved", before, s.State())
 		}
-		wantAll(t, s.find(one), 2)
+		if wantAll(t, s.find(subject), 2); s.Backup(t.Context()) != nil {
+			t.Error("a backup has records although the database has them")
+		}
+		database := s.cfg.Database
+		defer database.Close()
+		s.cfg.Database = nil
+		s.flush(true)
+		if a := s.find(subject); len(a.Missing) != 1 || !a.names(zj, present()-9*aDay, gapUnavailable) {
+			t.Errorf("without the setting the answer is %+v, want the database missing", a)
+		}
 	},
 	"restored from a backup": func(t *testing.T, s suite) {
-		old := present() - 9*aDay
-		s.receive(told(zj, one, 1, present()-aDay))
-		trusttest.Must(0, s.move())
-		s.sql(`CREATE TABLE backup AS SELECT * FROM hutong_records`)
-		s.receive(told(zj, one, 2, present()-aDay), told(zj, one, 3, present()), told(zj, one, 4, old))
-		trusttest.Must(0, s.move())
-		s.cleanup()
-		s.sql(`TRUNCATE hutong_records; INSERT INTO hutong_records SELECT * FROM backup; DROP TABLE backup`)
-		if a := s.settled().find(one); len(a.Uses) != 3 || len(a.Gaps) != 1 || !a.names(zj, old, "") {
-			t.Errorf("the answer is %+v, want the recent records and a gap for the old one", a)
+		kept, lost := present()-2*aDay, present()-9*aDay
+		s.receive(told(zj, one, 1, kept))
+		s.settled().sql(`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
+		s.receive(told(zj, one, 2, lost))
+		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
+			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
+		late := []wire.Use{told(zj, one, 3, present())}
+		if err := s.moveGroup(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late); !errors.Is(err, postgres.ErrBehind) {
+			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrBehind)
 		}
+		s.receive(late...)
+		if a := s.settled().find(one); len(a.Uses) != 2 || len(a.Gaps) != 1 || !a.names(zj, lost, gapLost) || a.names(zj, kept, "") {
+			t.Errorf("the answer is %+v, want two records and a gap for the lost one", a)
+		}
+	},
+	"all nodes are replaced": func(t *testing.T, s suite) {
+		s.settled() // creates the tables
+		c := startCluster(t, sh, nil, func(c *Config) { c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret})) })
+		repeated := told(zj, one, 1, present())
+		for _, id := range []string{"a", "b", "c"} {
+			c.join(id + "2")
+			c.at(id).Judged(judged(sh, one, verdict.Valid), "")
+			c.at(id).receive(repeated)
+			for start := time.Now(); c.remove(id+"2", id, false) != nil; { // each call waits two seconds for the database
+				if time.Since(start) > time.Minute {
+					t.Fatalf("%s still has records: %+v", id, c.at(id).State())
+				}
+			}
+		}
+		wantAll(t, c.at("c2").find(one), 4)
+	},
+	"the database hangs": func(t *testing.T, s suite) {
+		s.receive(told(zj, one, 1, present()))
+		s.settled().run(nil)
+		resume := trusttest.Must(s.server.Pause(t.Context()))
+		defer resume()
+		s.receive(told(zj, one, 2, present()))
+		wake(s.moveNow)
+		if a := s.find(one); len(a.Uses) != 1 || len(a.Missing) != 1 || !a.names(zj, present()-aDay, gapUnavailable) {
+			t.Errorf("the answer is %+v, want the spooled record, and the database missing", a)
+		}
+		s.Judged(judged(sh, one, verdict.Valid), "")
+		closed := make(chan error, 1)
+		go func() { closed <- s.Close() }()
+		select {
+		case err := <-closed:
+			trusttest.Must(0, err)
+		case <-time.After(10 * time.Second): // a node must end within that time
+			t.Fatal("Close waits for the database")
+		}
+		resume()
+		s.testKeeper = open(t, sh, func(c *Config) {
+			c.FS, c.Database = s.cfg.FS, trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
+		})
+		wantAll(t, s.settled().find(one), 3)
 	},
 	"the administrator reads and alters": func(t *testing.T, s suite) {
 		subject, then := trust.Subject([]byte("the subject of one credential...")), present()-aDay
 		revoked := told(zj, subject, 2, then)
 		revoked.Asker, revoked.Reasons = welfare, []string{"credential-revoked"}
 		s.receive(told(zj, subject, 1, present()), revoked)
-		const records = ` WHERE tag <> '00000000000000000000000000000000'`
 		var tags, lengths int
 		var all []byte
-		err := s.settled().server.DB.QueryRow(`SELECT count(DISTINCT tag), count(DISTINCT length(sealed)), string_agg(uuid_send(tag) || sealed, '') FROM hutong_records`+records).Scan(&tags, &lengths, &all)
+		err := s.settled().server.DB.QueryRow(`SELECT count(DISTINCT tag), count(DISTINCT length(sealed)), string_agg(uuid_send(tag) || sealed, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
 		if err != nil || tags != 2 || lengths != 1 || regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
 			t.Errorf("%d tags, %d lengths, %q, %v, want 2, 1 and nothing readable", tags, lengths, all, err)
 		}
-		s.sql(`UPDATE hutong_records SET sealed = sealed || 'x'` + records)
+		s.sql(`UPDATE hutong_records SET sealed = sealed || 'x'`)
 		if a := s.find(subject); len(a.Uses) != 0 || !a.names(zj, then, "") {
 			t.Errorf("with altered rows the answer is %+v, want gaps", a)
 		}
 	},
 	"a day begins during a backup": func(t *testing.T, s suite) {
-		trusttest.Must(0, s.move())
+		trusttest.Must(0, s.move(t.Context()))
 		backup := trusttest.Must(s.server.DB.Begin())
 		defer backup.Rollback()
 		trusttest.Must(backup.Exec(`LOCK TABLE hutong_records IN ACCESS SHARE MODE`))
@@ -119,21 +169,29 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		wantAll(t, s.settled().find(one), 1)
 	},
 	"the order of rows hides their subjects": func(t *testing.T, s suite) {
-		for _, n := range []int{2000, 70_000} { // shuffled by the node, and sorted by the database
-			uses, then := make([]wire.Use, n), present()-2*aDay-trust.Time(n)*10
-			for i := range uses {
-				uses[i] = told(zj, trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}, 1, then)
-				if i < n/2 { // the lower subjects have longer rows
-					uses[i].Case = strings.Repeat("x", wire.MaxUseText)
-				}
+		uses := make([]wire.Use, 2000)
+		for i := range uses {
+			uses[i] = told(zj, trust.Subject{1, byte(i >> 8), byte(i)}, 1, present())
+			if i < len(uses)/2 { // the lower subjects have longer rows
+				uses[i].Case = strings.Repeat("x", wire.MaxUseText)
 			}
-			s.receive(uses...)
-			s.cleanup()
-			var correlation float64
-			err := s.settled().server.DB.QueryRow(`SELECT corr(length(sealed), (ctid::text::point)[0]) FROM hutong_records WHERE day = $1`, int(ledger.DayOf(then))).Scan(&correlation)
-			if wantAll(t, s.find(uses[n-1].Subject), 1); err != nil || math.Abs(correlation) > 0.3 {
-				t.Errorf("%d rows: place and subject correlate by %.2f, %v", n, correlation, err)
-			}
+		}
+		s.receive(uses...)
+		var correlation float64
+		err := s.settled().server.DB.QueryRow(`SELECT corr(length(sealed), (ctid::text::point)[0]) FROM hutong_records`).Scan(&correlation)
+		if wantAll(t, s.find(uses[0].Subject), 1); err != nil || math.Abs(correlation) > 0.3 {
+			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
+		}
+	},
+	"a backlog moves in groups": func(t *testing.T, s suite) {
+		uses := make([]wire.Use, 70_000)
+		for i := range uses {
+			uses[i] = told(zj, trust.Subject{1, byte(i >> 16), byte(i >> 8), byte(i)}, 1, present()-aDay)
+		}
+		s.receive(uses...)
+		var rows int
+		if err := s.settled().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows); err != nil || rows != len(uses) {
+			t.Errorf("%d rows, %v, want %d", rows, err, len(uses))
 		}
 	},
 	"the passfile appears later": func(t *testing.T, s suite) {
@@ -159,7 +217,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		for i, secrets := range [][][16]byte{{{2}}, {secret, {2}}, {{2}}} {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, secrets))
-			if err := s.move(); errors.Is(err, postgres.ErrKey) != (i == 0) {
+			if err := s.move(t.Context()); errors.Is(err, postgres.ErrKey) != (i == 0) {
 				t.Errorf("step %d: %v", i, err)
 			}
 		}

@@ -2,9 +2,9 @@
 // Issuing authorities use them to see where their credentials were used. Holders see their own through their home platform.
 //
 // A verdict never waits for a record or fails because of one. A record identifies the credential only by its subject and says nothing
-// about the presenter. Records are stored in the credential's home province, and elsewhere only until delivery. Every node of a
-// cluster copies the records of the others, and the leader moves them to PostgreSQL if there is one. Age and size are bounded. An answer
-// names the periods in which records may be missing.
+// about the presenter. Records are stored in the credential's home province, and elsewhere only until delivery. A record stays on the node
+// that took it, or moves from there to PostgreSQL if the province has one. Nodes do not copy each other's records: a query asks them all.
+// Age and size are bounded. An answer names the periods in which records may be missing.
 //
 // See docs/integrate/records.md for access, docs/formats/records.md for the stores, and docs/decisions/0009-records-of-use.md for the
 // reasons.
@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -24,6 +25,8 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/records/local"
 	"github.com/hutong-project/hutong/node/records/postgres"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -37,7 +40,7 @@ const (
 	// cleanupInterval is how often the limits on age and size are enforced.
 	cleanupInterval = 10 * time.Minute
 	// closeWithin bounds the wait for running writes in Close.
-	closeWithin = 5 * time.Second
+	closeWithin = 3 * time.Second
 	// maxSkew is how far another province's clock may be ahead.
 	maxSkew = 10 * time.Minute
 )
@@ -51,21 +54,22 @@ type Registry interface {
 
 // Config configures a Keeper.
 type Config struct {
-	Dir          string         // used only for records; created with mode 0700
-	Own          trust.Province // empty at a mirror, where all records wait for delivery
-	Node         string         // this node's id in its cluster
-	Joined       bool           // the cluster ran before this node
-	Keep         time.Duration  // how long a record is kept
-	MaxBytes     int64          // approximate limit on disk, for the records of questions and for all others; 0: a quarter of the disk
-	SendEvery    time.Duration  // interval between delivery attempts
-	Registry     Registry
-	Members      Members         // nil: there are no other nodes
-	Database     *postgres.Store // may be nil; the Keeper closes it
-	Logger       *slog.Logger
-	Clock        func() time.Time // nil: time.Now
-	ClockInDoubt func() bool      // while it is true, nothing expires and no delivery is taken; may be nil
-	FS           vfs.FS           // nil: the system's
-	Keys         *atrest.Keys     // encrypt the store; nil: plain
+	Dir           string         // used only for records; created with mode 0700
+	Own           trust.Province // empty at a mirror, where all records wait for delivery
+	Node          string         // this node's id in its cluster
+	Joined        bool           // the cluster ran before this node
+	Keep          time.Duration  // how long the record of a verdict is kept
+	KeepQuestions time.Duration  // the same for a question; Keep counts if it is longer
+	MaxBytes      int64          // limit before compression, for the records of questions and for those of verdicts; 0: a quarter of the disk
+	SendEvery     time.Duration  // interval between delivery attempts
+	Registry      Registry
+	Members       Members         // nil: there are no other nodes
+	Database      *postgres.Store // may be nil; the Keeper closes it
+	Logger        *slog.Logger
+	Clock         func() time.Time // nil: time.Now
+	ClockInDoubt  func() bool      // while it is true, nothing expires and no delivery is taken; may be nil
+	FS            vfs.FS           // nil: the system's
+	Keys          *atrest.Keys     // encrypt the store; nil: plain
 }
 
 // Files describes how the records are stored.
@@ -78,28 +82,29 @@ type Keeper struct {
 	cfg     Config
 	store   *local.Store
 	metrics *metrics
-	opened  time.Time // by the system's clock
-	stopped period    // from the last sign of life on this disk until Open
-	setBack sync.Once
 
-	flushing sync.Mutex // orders the flushes; taken before mu
-	spare    []wire.Use // the next queue
-	lastBeat time.Time
-	securing chan struct{} // held during a push, so that the waiting writers share the next one
+	sendNow, moveNow chan struct{} // end the pauses of sendAll and maintain
+
+	closing context.Context // canceled under mu by Close
+	cancel  context.CancelFunc
+	running sync.WaitGroup // users of the store; grows only under mu, before closing ends
+
+	flushing  sync.Mutex // orders the flushes; taken before mu
+	spare     []wire.Use // the next queue
+	lastFlush time.Time
 
 	mu           sync.Mutex
 	pending      []wire.Use      // not written yet
 	losses       map[loss]period // likewise
+	changed      bool            // the next flush has a summary to save
+	own          summary         // the last that is durable
+	others       map[string]summary
+	since        trust.Time // summary.Since of the next one
 	gapCounts    map[gapSource]int
-	peers        map[string]*peer
+	expired      map[row.Kind]trust.Time // the last second of what has expired
+	moved        moved                   // replaced by maintain, which reads it without mu
 	database     databaseState
-	leavingUntil time.Time // zero unless the node refuses verdicts
-	stayBeat     uint64    // the first sign of life that took a handover back
-
-	closed  bool
-	running sync.WaitGroup // users of the store; grows only while !closed
-
-	oldest sync.Map // outgoing ledger.Shelf → trust.Time of its oldest waiting record
+	leavingUntil time.Time
 
 	// Anyone can cause records of verdicts. They have their own quota, so that they cannot stop the answers to questions.
 	verdicts, questions intake
@@ -126,88 +131,120 @@ func (k *Keeper) open(cfg Config) {
 		cfg.Members = alone{}
 	}
 	*k = Keeper{
-		cfg: cfg, store: local.Open(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics(), opened: time.Now(), securing: make(chan struct{}, 1),
-		losses: map[loss]period{}, gapCounts: map[gapSource]int{}, peers: map[string]*peer{},
+		cfg: cfg, store: local.Open(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics(), sendNow: make(chan struct{}, 1), moveNow: make(chan struct{}, 1),
+		losses: map[loss]period{}, gapCounts: map[gapSource]int{}, expired: map[row.Kind]trust.Time{},
 	}
+	k.closing, k.cancel = context.WithCancel(context.Background())
 	if cfg.MaxBytes == 0 {
 		usage, _ := cfg.FS.GetDiskUsage(cfg.Dir) // zero if unknown
 		k.cfg.MaxBytes = cmp.Or(int64(usage.TotalBytes/4), 4<<30)
 	}
-	disks, own := k.store.Disks()
-	if k.stopped = (period{cmp.Or(disks[own].Seen, k.now()), k.now()}); !k.store.Clean() && disks[own].Beat > 0 {
-		k.loseAfter(disks[own], gapCrash)
-	}
+	k.resume()
 	k.flush(true)
+}
+
+// resume continues from what the last run has saved, or gives a new store its identity.
+func (k *Keeper) resume() {
+	last := saved{Others: map[string]summary{}}
+	err := cmp.Or(k.store.Load(savedName, &last), k.store.Load(movedName, &k.moved), k.store.Load(expiredName, &k.expired))
+	if err != nil && k.store.Err() == nil { // it then counts as a new store, whose past is a gap
+		k.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)
+		last = saved{Others: map[string]summary{}}
+	}
+	k.own, k.others = last.Own, last.Others
+	if k.own.Number == 0 {
+		k.own.Store = rand.Int64()
+		if k.cfg.Joined || k.cfg.Registry.View().National != nil { // the cluster may have given verdicts before
+			k.own.Since = k.now()
+		}
+	} else if !k.store.Clean() {
+		for _, home := range k.homes() {
+			k.losses[loss{home, gapCrash}] = period{min(k.own.Made, k.now()).Add(-judging), k.now()}
+		}
+	}
+	k.own.Node, k.own.Run, k.own.Resumed, k.since = k.cfg.Node, rand.Int64(), k.own.Number, k.own.Since
 }
 
 func (k *Keeper) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }
 
-// begin registers a use of the store that Close waits for. If it returns true, the caller must call k.running.Done.
-func (k *Keeper) begin() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.closed {
-		return false
+// retention returns how long records of a kind are kept. A gap may stand for records of either other kind.
+func (k *Keeper) retention(kind row.Kind) time.Duration {
+	if kind == row.Verdicts {
+		return k.cfg.Keep
 	}
-	k.running.Add(1)
-	return true
+	return max(k.cfg.Keep, k.cfg.KeepQuestions)
 }
 
-// Run writes queued records, copies those of the other nodes, delivers those of other provinces and enforces the limits, until ctx ends.
+// start returns the start of a kind's retention period.
+func (k *Keeper) start(kind row.Kind) trust.Time { return k.now().Add(-k.retention(kind)) }
+
+// begin registers a use of the store, for which Close waits until done is called. Close ends the returned context, so that it need not
+// wait for a node or a database that hangs.
+func (k *Keeper) begin(ctx context.Context) (_ context.Context, done func(), _ error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.closing.Err() != nil {
+		return nil, nil, errClosed
+	}
+	k.running.Add(1)
+	ctx, cancel := context.WithCancel(ctx)
+	stop := context.AfterFunc(k.closing, cancel)
+	return ctx, func() { stop(); cancel(); k.running.Done() }, nil
+}
+
+// Run writes queued records, delivers those of other provinces, moves the rest to the database and enforces the limits, until ctx ends or
+// the Keeper is closed.
 func (k *Keeper) Run(ctx context.Context, to Provinces) error {
-	if !k.begin() {
-		return nil
+	ctx, done, closed := k.begin(ctx)
+	if closed == nil {
+		defer done()
+		var group sync.WaitGroup
+		group.Go(func() { k.sendAll(ctx, to) })
+		group.Go(func() { k.maintain(ctx) })
+		group.Go(func() { every(ctx, flushInterval, nil, func() { k.noteRemovals(); k.flush(false) }) })
+		_ = feature.Poll(ctx, exchangeInterval, func(ctx context.Context) bool { // it returns nil
+			responses, missing := k.exchange(ctx, nil)
+			return len(responses) > 0 && len(missing) == 0
+		})
+		group.Wait()
 	}
-	defer k.running.Done()
-	var group sync.WaitGroup
-	defer group.Wait()
-	group.Go(func() { k.sendAll(ctx, to) })
-	group.Go(func() { k.followAll(ctx) })
-	group.Go(func() { k.maintain(ctx) })
-	if k.cfg.Database != nil {
-		group.Go(func() { k.feedDatabase(ctx) })
-	}
-	every(ctx, flushInterval, func() { k.flush(false) })
 	return nil
 }
 
-// every calls f after each interval, until ctx ends.
-func every(ctx context.Context, interval time.Duration, f func()) {
+// every calls f after each interval and after each wake of early, which may be nil, until ctx ends.
+func every(ctx context.Context, interval time.Duration, early <-chan struct{}, f func()) {
 	pace := time.NewTicker(interval)
 	defer pace.Stop()
 	for {
 		select {
 		case <-pace.C:
-			f()
+		case <-early:
 		case <-ctx.Done():
 			return
 		}
+		f()
 	}
 }
 
-// tasks runs at most one goroutine for each key.
-type tasks struct {
-	sync.WaitGroup
-	running sync.Map
-}
-
-func (t *tasks) start(key any, f func()) {
-	if _, busy := t.running.LoadOrStore(key, true); !busy {
-		t.Go(func() { defer t.running.Delete(key); f() })
+func wake(early chan<- struct{}) {
+	select {
+	case early <- struct{}{}:
+	default:
 	}
 }
 
-// Since returns the start of the retention period.
-func (k *Keeper) Since() trust.Time { return k.now().Add(-k.cfg.Keep) }
-
-// Close waits up to five seconds for running operations, writes the queue and closes the store. It is idempotent.
+// Close cancels the running operations, writes the queue and closes the store. Rows that wait for the database stay on the disk for the next
+// run. It waits at most three seconds for the disk, and one for the database's connections. It is idempotent.
 func (k *Keeper) Close() error {
 	k.mu.Lock()
-	was := k.closed
-	k.closed = true
+	was := k.closing.Err()
+	k.cancel()
 	k.mu.Unlock()
-	if was {
+	if was != nil {
 		return nil
+	}
+	if k.cfg.Database != nil {
+		defer k.cfg.Database.Close()
 	}
 	idle := make(chan bool, 1)
 	go func() { k.running.Wait(); idle <- k.flush(true) }()
@@ -215,9 +252,6 @@ func (k *Keeper) Close() error {
 	defer late.Stop()
 	select {
 	case clean := <-idle:
-		if k.cfg.Database != nil {
-			k.cfg.Database.Close()
-		}
 		return k.store.Close(clean)
 	case <-late.C:
 		return errors.New("closing the records of use: they are still being written")

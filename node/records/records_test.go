@@ -91,8 +91,8 @@ func TestDelivery(t *testing.T) {
 			t.Errorf("record %+v, want one of %s", got, zj)
 		}
 		// The province that judged keeps nothing of another's credentials.
-		if left, stocks := abroad.outgoing(), abroad.store.Stocks(); len(left)+len(stocks) != 0 {
-			t.Errorf("%d records and %d shelves are left", len(left), len(stocks))
+		if left, shares := abroad.outgoing(), abroad.store.Usage(); len(left)+len(shares) != 0 {
+			t.Errorf("%d records and %d shares are left", len(left), len(shares))
 		}
 		if got := abroad.counted("hutong_use_records_waiting_seconds", string(sh)); got != 0 {
 			t.Errorf("a record waits for %v s, want none", got)

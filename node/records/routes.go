@@ -16,9 +16,7 @@ import (
 // A Finder finds records of use in the whole cluster; see Keeper.
 type Finder interface {
 	Find(ctx context.Context, q wire.UseQuery) (Answer, error)
-	Progress(ctx context.Context) api.RecordsState
-	// Since returns the start of the retention period.
-	Since() trust.Time
+	State() api.RecordsState
 }
 
 // Routes returns the routes that look up records of use and describe their store.
@@ -33,7 +31,7 @@ func Routes(s *route.Shared, records Finder) []route.Route {
 		},
 		{
 			Pattern: "GET /v1/cluster/records", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
-			Handle: func(c *route.Call) error { return c.WriteJSON(records.Progress(c.R.Context())) },
+			Handle: func(c *route.Call) error { return c.WriteJSON(records.State()) },
 			ZH:     "用证记录的存储状况", EN: "The state of the records of use", Token: "operator", Out: api.RecordsState{},
 		},
 	})
@@ -74,7 +72,7 @@ func (h *handler) find(c *route.Call) error {
 		return err
 	}
 	found := answer.Uses
-	resp := api.Uses{Province: q.Home, Since: h.records.Since(), Missing: answer.Missing, Gaps: answer.Gaps, Uses: make([]api.Use, len(found))}
+	resp := api.Uses{Province: q.Home, Since: answer.Since, QuestionsSince: answer.QuestionsSince, Missing: answer.Missing, Gaps: answer.Gaps, Uses: make([]api.Use, len(found))}
 	for i := range found {
 		resp.Uses[i] = showUse(&found[i])
 	}
@@ -89,7 +87,7 @@ func showUse(u *wire.Use) api.Use {
 	shown := api.Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
 	if asked, ok := questions.AskedIn(u); ok {
 		shown.Result, shown.Question, shown.Operation, shown.Outcome, shown.Ground = "", asked.Question, asked.Operation, asked.Outcome, asked.Ground
-		shown.Matter, shown.Case = u.Matter, u.Case
+		shown.Purpose, shown.Matter, shown.Case = u.Purpose, u.Matter, u.Case
 		return shown
 	}
 	var reasons []string

@@ -45,12 +45,10 @@ func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) (records.Answer, 
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asked = append(n.asked, q)
-	return records.Answer{Uses: n.found, Missing: n.missing}, nil
+	return records.Answer{Uses: n.found, Missing: n.missing, Since: 1_800_000_000, QuestionsSince: 1_700_000_000}, nil
 }
 
-func (*fakeRecords) Progress(context.Context) api.RecordsState { return api.RecordsState{} }
-
-func (*fakeRecords) Since() trust.Time { return 1_800_000_000 }
+func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }
 
 // with makes a server write and read the given records.
 func with(notes *fakeRecords) func(*apitest.Config) {
@@ -158,7 +156,7 @@ func TestUsesResponse(t *testing.T) {
 	}}}
 	f := w.FrontWith(t, with(notes))
 	out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`})
-	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
+	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","questionsSince":"2023-11-14T22:13:20Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
 		`"asker":"A","authority":"B","result":"invalid","reasons":[{"code":"credential-revoked","zh":"证照已被吊销","en":"The credential has been revoked."},` +
 		`{"code":"of-a-later-version"}]}],"next":"000000006b49d26407000000000000000000000000000000"}`
 	if out.Body.String() != want {

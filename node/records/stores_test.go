@@ -2,15 +2,16 @@ package records
 
 import (
 	"bytes"
-	"errors"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -29,28 +30,13 @@ func (s suite) sql(statements string) {
 	}
 }
 
-// move does one round of the leader's work.
-func (s suite) move() error {
-	marks, err := s.readDatabase(s.t.Context())
-	if err != nil {
-		return err
-	}
-	return s.feed(s.t.Context(), marks)
-}
-
 // settled puts all records into their final store, and nowhere else.
 func (s suite) settled() suite {
 	s.t.Helper()
-	var err error
-	for _, stock := range s.store.Stocks() {
-		if s.server == nil {
-			err = errors.Join(err, s.rewrite(s.t.Context(), stock.Shelf, ""))
-		} else {
-			err = errors.Join(err, s.move(), s.store.Drop(s.t.Context(), stock.Shelf, nil))
+	if s.server != nil {
+		if err := s.move(s.t.Context()); err != nil || len(s.store.Usage()) > 0 {
+			s.t.Fatalf("move = %v, and leaves %v", err, s.store.Usage())
 		}
-	}
-	if err != nil {
-		s.t.Fatal(err)
 	}
 	return s
 }
@@ -59,6 +45,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 	"every field survives": func(t *testing.T, s suite) {
 		u := told(zj, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, present()-aDay)
 		u.Asker, u.Matter, u.Case, u.Reasons = welfare, "住宿登记", strings.Repeat("x", wire.MaxUseText), []string{"question", "1", "copy", "answered", "law"}
+		u.Purpose = strings.Repeat("𠮷", ask.MaxPurpose)
 		trusttest.Must(s.Asked([]wire.Use{u}))
 		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.Use{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
@@ -100,13 +87,28 @@ var forBothStores = map[string]func(*testing.T, suite){
 			t.Errorf("Receive = %d, %v, answer %+v, want the third record and a gap of its sender", kept, err, a)
 		}
 	},
+	"questions outlive verdicts": func(t *testing.T, s suite) {
+		now := present()
+		for id, age := range []trust.Time{1090, 1130} {
+			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*aDay) * time.Second) }
+			trusttest.Must(s.Asked([]wire.Use{told(zj, one, byte(id), now-age*aDay)}))
+			s.receive(told(gd, one, 9, now-age*aDay))
+		}
+		s.cfg.Clock = time.Now
+		s.settled().cleanup()
+		if a := s.find(one); len(a.Uses) != 1 || a.Uses[0].Verifier != zj || len(a.Gaps) != 0 || a.QuestionsSince > now-1090*aDay {
+			t.Errorf("the answer is %+v, want only the question of less than three years ago", a)
+		}
+		s.cfg.Keep = 1200 * 24 * time.Hour
+		if a := s.find(one); len(a.Uses) != 1 {
+			t.Errorf("with a longer retention the answer is %+v, want the others deleted", a)
+		}
+	},
 	"old days are deleted": func(t *testing.T, s suite) {
-		then := present() - 100*aDay
+		then := present() - 100*aDay // its whole partition is older than 90 days
 		s.receive(told(zj, one, 1, then), told(zj, one, 2, present()))
 		s.settled().cfg.Keep /= 2
-		if s.cleanup(); s.server != nil {
-			trusttest.Must(0, s.expireDatabase(t.Context()))
-		}
+		s.cleanup()
 		wantAll(t, s.find(one), 1)
 		s.cfg.Keep *= 2
 		if a := s.find(one); len(a.Uses) != 1 || !a.names(zj, then, "") {

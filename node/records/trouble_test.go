@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/records/ledger"
 	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -213,10 +213,10 @@ func TestRetention(t *testing.T) {
 		}
 		d.cfg.Clock = func() time.Time { return time.Now().Add(24 * time.Hour) }
 		d.cleanup()
-		if files, err := d.cfg.FS.List("records/days"); len(files) != 1 || len(d.store.Stocks()) != 1 || len(d.find(one).Gaps) != 0 {
-			t.Errorf("files %v, %v, gaps %v, want one day and no gap", files, err, d.find(one).Gaps)
+		if usage := d.store.Usage(); len(usage) != 1 || len(d.find(one).Gaps) != 0 {
+			t.Errorf("usage %v, gaps %v, want one day and no gap", usage, d.find(one).Gaps)
 		}
-		if d.cfg.Keep *= 2; !d.find(one).names(zj, old.Time, gapUnavailable) {
+		if d.cfg.Keep *= 2; !d.find(one).names(zj, old.Time, gapLost) {
 			t.Error("with a longer retention, no gap names the expired record")
 		}
 		if got := d.counted("hutong_use_records_lost_total", lostAge); got != 0 {
@@ -243,9 +243,8 @@ func TestFlood(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		d.opened = d.opened.Add(-240 * time.Hour)
-		bytes := func() int64 { d.cleanup(); d.measure(d.store.Stocks()); return d.State().Bytes }
-		d.cfg.MaxBytes = bytes() / 2
+		bytes := func() int64 { d.cleanup(); d.flush(true); return d.State().Bytes }
+		d.cfg.MaxBytes = bytes() * 11 / 20
 		if after := bytes(); after > d.cfg.MaxBytes || after == 0 {
 			t.Errorf("%d bytes are left, want some and at most %d", after, d.cfg.MaxBytes)
 		}
@@ -329,7 +328,7 @@ func TestInventedAuthority(t *testing.T) {
 		d := open(t, sh, asIs)
 		later(time.Minute)
 		now := trust.TimeOf(time.Now())
-		flood := make([]wire.Use, ledger.MaxExamined)
+		flood := make([]wire.Use, row.MaxExamined)
 		for i := range flood {
 			flood[i] = told(zj, one, 0, now)
 			binary.BigEndian.PutUint32(flood[i].ID[:], uint32(i))

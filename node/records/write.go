@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// idleBeat is how often a node without verdicts gives a sign of life. The gap of a crash starts with the last one.
-const idleBeat = 10 * time.Second
+// idleFlush is how often a node without verdicts saves a summary. The gap of a crash starts with the last one.
+const idleFlush = 10 * time.Second
 
 // Judged queues a record of a verdict without blocking. asker is the authority whose access token came with the request, or "".
 // Verdicts without a proven issuer leave no record, because a forgery can name anyone.
@@ -61,28 +62,38 @@ func (k *Keeper) lose(u *wire.Use, reason string) {
 	k.metrics.lose(reason, 1)
 }
 
-// flush durably writes the queue, the gaps for what was lost, and a sign of life. It returns false if that fails.
+// noteChange makes the next flush save a summary.
+func (k *Keeper) noteChange() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.changed = true
+}
+
+// flush durably writes the queue, the gaps for what was lost, and the summaries. It returns false if that fails.
 func (k *Keeper) flush(evenIfIdle bool) bool {
 	k.flushing.Lock()
 	defer k.flushing.Unlock()
-	now := k.now()
 	k.mu.Lock()
-	group, losses, leaving := k.pending, maps.Clone(k.losses), time.Now().Before(k.leavingUntil)
-	k.pending = k.spare
-	k.mu.Unlock()
-	defer func() { clear(group); k.spare = group[:0] }()
-	if len(group)+len(losses) == 0 && !evenIfIdle && time.Since(k.lastBeat) < idleBeat {
+	if len(k.pending)+len(k.losses) == 0 && !k.changed && !evenIfIdle && time.Since(k.lastFlush) < idleFlush {
+		k.mu.Unlock()
 		return true
 	}
-	beat := ledger.Disk{Node: k.cfg.Node, Created: now, Late: k.cfg.Joined || k.cfg.Registry.View().National != nil, Seen: now, Settled: len(group) == 0 && leaving}
+	// A member's summary is replaced under the same lock that notes its loss, so the old one is never forgotten without the gap.
+	group, losses, next := k.pending, maps.Clone(k.losses), saved{Own: k.nextSummary(), Others: maps.Clone(k.others)}
+	k.pending, k.changed = k.spare, false
+	k.mu.Unlock()
+	defer func() { clear(group); k.spare = group[:0] }()
 	for i := range group {
 		_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 	}
 	good := slices.DeleteFunc(group, func(u wire.Use) bool { return u.Check() != nil }) // one would block all deliveries to its province
 	k.metrics.lose(lostRefused, len(group)-len(good))
-	_, err := k.add(append(k.gapsOf(losses), good...), ledger.Verdicts)
+	err := k.add(append(k.gapsOf(losses), good...), row.Verdicts)
 	if err == nil {
-		k.lastBeat, err = time.Now(), cmp.Or(k.store.Beat(beat), k.store.Sync())
+		next.Own.Oldest, err = k.measure()
+	}
+	if err == nil {
+		k.lastFlush, err = time.Now(), cmp.Or(k.store.Save(savedName, next), k.store.Sync())
 	}
 	if err == nil && len(good) > 0 {
 		k.metrics.events.WithLabelValues(eventWritten).Add(float64(len(good)))
@@ -97,73 +108,78 @@ func (k *Keeper) flush(evenIfIdle bool) bool {
 		}
 		return false
 	}
+	k.own = next.Own
 	maps.DeleteFunc(k.losses, func(l loss, p period) bool { return losses[l] == p })
 	return true
 }
 
-// add writes records to their shelves. kind is that of those that stay here and are no gaps. A sync must follow.
-func (k *Keeper) add(uses []wire.Use, kind ledger.Kind) (ledger.Marks, error) {
-	if len(uses) == 0 {
-		return nil, nil
+// nextSummary returns a summary that lacks only Oldest. The caller holds mu.
+func (k *Keeper) nextSummary() summary {
+	s := k.own
+	s.Number, s.Made, s.Since, s.Database = s.Number+1, k.now(), k.since, k.cfg.Database != nil || len(k.moved.Days) > 0
+	if s.Next = s.Made.Add(-lateness); time.Now().Before(k.leavingUntil) {
+		s.Next = s.Made.Add(time.Until(k.leavingUntil))
 	}
-	shelves := map[ledger.Shelf][]wire.Use{}
+	return s
+}
+
+// add writes records as rows or into their queues. kind is that of those that stay here and are no gaps. A sync must follow.
+func (k *Keeper) add(uses []wire.Use, kind row.Kind) error {
+	var rows, gaps []wire.Use
+	queues := map[local.Queue][]wire.Use{}
 	for _, u := range uses {
-		shelf := ledger.Shelf{Kind: kind, Day: ledger.DayOf(u.Time)}
-		if kind != ledger.Questions && u.Home != k.cfg.Own {
-			shelf = ledger.Shelf{Kind: ledger.Outgoing, Home: u.Home}
-			if name, _ := mirrorIn(&u); name != "" {
-				shelf.Kind = ledger.OutgoingMirror
-			}
-		} else if isGap(u) {
-			shelf.Kind, u = ledger.Gaps, k.bounded(u)
+		switch mirror, _ := mirrorIn(&u); {
+		case kind != row.Questions && u.Home != k.cfg.Own:
+			q := local.Queue{Home: u.Home, Mirrors: mirror != ""}
+			queues[q] = append(queues[q], u)
+		case isGap(u):
+			gaps = append(gaps, k.bounded(u))
+		default:
+			rows = append(rows, u)
 		}
-		shelves[shelf] = append(shelves[shelf], u)
 	}
-	return k.store.Write(shelves)
+	err := cmp.Or(k.store.Write(row.Gaps, gaps, k.cfg.senderOf), k.store.Write(kind, rows, k.cfg.senderOf))
+	for q, waiting := range queues {
+		err = cmp.Or(err, k.store.Enqueue(q, waiting))
+	}
+	return err
 }
 
-// addNow writes records of verdicts or gaps durably.
-func (k *Keeper) addNow(uses []wire.Use) error {
-	_, err := k.add(uses, ledger.Verdicts)
-	return cmp.Or(err, k.store.Sync())
+// addNow writes gaps durably.
+func (k *Keeper) addNow(gaps []wire.Use) error {
+	return cmp.Or(k.add(gaps, row.Gaps), k.store.Sync())
 }
 
-// Receive implements federation.Records. The sender then deletes its copies, so it fails unless a second node has them or there is none.
-func (k *Keeper) Receive(_ context.Context, uses []wire.Use) (int, error) {
-	return k.keep(uses, ledger.Verdicts, &k.verdicts, intakeShare)
+// Receive implements federation.Records. It returns how many records it stored durably.
+func (k *Keeper) Receive(ctx context.Context, uses []wire.Use) (int, error) {
+	return k.keep(ctx, uses, row.Verdicts, &k.verdicts, intakeShare)
 }
 
-// Asked durably stores the records of a question, here and on a second node if one responds. It returns how many it stored.
+// Asked durably stores the records of a question. It returns how many it stored.
 func (k *Keeper) Asked(uses []wire.Use) (int, error) {
-	return k.keep(uses, ledger.Questions, &k.questions, intakeShare)
+	return k.keep(context.Background(), uses, row.Questions, &k.questions, intakeShare)
 }
 
-func (k *Keeper) keep(uses []wire.Use, kind ledger.Kind, quota *intake, share int64) (int, error) {
-	if !k.begin() {
-		return 0, errClosed
+func (k *Keeper) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota *intake, share int64) (int, error) {
+	ctx, done, err := k.begin(ctx)
+	if err != nil {
+		return 0, err
 	}
-	defer k.running.Done()
-	if kind == ledger.Verdicts && k.cfg.ClockInDoubt() { // it would take good records for misdated
+	defer done()
+	if k.Leaving() || kind == row.Verdicts && k.cfg.ClockInDoubt() { // a wrong clock would take good records for misdated
 		return 0, wire.ErrBusy
 	}
-	if !quota.admit(uses, k.cfg.Own, k.cfg.MaxBytes/share) {
+	if !quota.admit(uses, k.cfg.senderOf, k.cfg.MaxBytes/share) {
 		return 0, fmt.Errorf("%w: the province has exceeded its quota of records of use", wire.ErrBusy)
 	}
 	good, gaps := k.timely(uses)
-	written, err := k.add(append(gaps, good...), kind)
-	if err != nil {
+	all := append(gaps, good...)
+	if err := cmp.Or(k.add(all, kind), k.store.Sync()); err != nil {
 		return 0, errors.Join(wire.ErrBusy, err)
 	}
-	synced := make(chan error, 1)
-	go func() { synced <- k.store.Sync() }()
-	second := k.secure(written)
-	switch err := <-synced; {
-	case err != nil:
-		return 0, errors.Join(wire.ErrBusy, err)
-	case !second && kind == ledger.Questions:
-		k.metrics.events.WithLabelValues(eventAlone).Add(float64(len(good)))
-	case !second && len(k.cfg.Members.Others()) > 0:
-		return 0, fmt.Errorf("%w: no second node takes the records of use", wire.ErrBusy)
+	// The sender now deletes its copies. If this store is lost next, the members' gap must cover them.
+	if own := k.summary(); slices.ContainsFunc(all, func(u wire.Use) bool { return u.Time < own.from(u.Home) }) {
+		k.announce(ctx)
 	}
 	k.metrics.events.WithLabelValues(eventReceived).Add(float64(len(good)))
 	return len(good), nil
@@ -171,10 +187,10 @@ func (k *Keeper) keep(uses []wire.Use, kind ledger.Kind, quota *intake, share in
 
 // timely returns the records within the retention period. Those from the future were probably made in the last day, and leave a gap there.
 func (k *Keeper) timely(uses []wire.Use) (good, gaps []wire.Use) {
-	now, since, misdated := k.now(), k.Since(), map[[2]trust.Province]bool{}
+	now, since, misdated := k.now(), k.start(row.Verdicts), map[[2]trust.Province]bool{}
 	for _, u := range uses {
 		switch route := [2]trust.Province{u.Verifier, u.Home}; {
-		case u.Time < since && (!isGap(u) || ledger.DayOf(u.Time).Last() < since):
+		case u.Time < since && (!isGap(u) || row.DayOf(u.Time).Last() < since):
 		case u.Time <= now.Add(maxSkew):
 			good = append(good, u)
 		case !misdated[route]:

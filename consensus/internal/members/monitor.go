@@ -160,6 +160,9 @@ func (m *Monitor) Missing(ctx context.Context) (missing []NodeHealth) {
 	return missing
 }
 
+// Has reports whether a node is in Raft's latest configuration.
+func (m *Monitor) Has(id string) bool { return slices.Contains(replica.IDs(m.core.Servers()), id) }
+
 // Others returns the link to the other members and their ids. It omits nodes that have joined but never started.
 func (m *Monitor) Others() (link transport.Link, ids []string) {
 	for _, s := range m.core.Servers() {

@@ -1,5 +1,5 @@
 // Package cryptfs encrypts the files of a Pebble database: its tables, write-ahead logs and manifests, and thereby all keys and values.
-// It treats the day files of the records of use as tables. Other files contain no data and stay plain.
+// Other files contain no data and stay plain.
 // Callers see plain contents and sizes. See docs/secure/encryption.md.
 package cryptfs
 
@@ -39,7 +39,7 @@ func (d Database) isJournal(path string) bool {
 }
 
 func (d Database) hasData(path string) bool {
-	return d.isJournal(path) || strings.HasSuffix(path, ".sst") || strings.HasSuffix(path, ".blob") || strings.HasSuffix(path, ".day")
+	return d.isJournal(path) || strings.HasSuffix(path, ".sst") || strings.HasSuffix(path, ".blob")
 }
 
 // encrypt takes over the new file f, which is or will be at path.

@@ -38,7 +38,7 @@ func (in *inquiry) record(a *ask.Answer) error {
 	for _, c := range in.concerns {
 		use := wire.Use{
 			Time: in.cfg.Now(), Verifier: q.From, Asker: string(q.Authority), Home: q.Home, Authority: c.Issuer,
-			Result: wire.UseIndeterminate, Matter: clipped(cmp.Or(q.Matter.Code, q.Matter.Name)), Case: clipped(q.Case),
+			Result: wire.UseIndeterminate, Purpose: q.Purpose, Matter: clipped(cmp.Or(q.Matter.Code, q.Matter.Name)), Case: clipped(q.Case),
 			Reasons: []string{questionMark, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
 		}
 		for _, use.Subject = range c.subjects { // the holder finds it under either name

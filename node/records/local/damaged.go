@@ -1,18 +1,12 @@
 package local
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
-	"slices"
-	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hutong-project/hutong/node/records/ledger"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -53,28 +47,4 @@ func (s *database) ExpireDamaged(last trust.Time) error {
 		}
 	}
 	return s.fs.RemoveAll(aside)
-}
-
-// adoptFiles enters the day files of a lost database into an empty ledger, each as one batch.
-func (s *Store) adoptFiles() error {
-	names, _ := s.fs.List(s.daysDir()) // loadShelves reports an error
-	if len(s.entries) > 0 || len(names) == 0 {
-		return nil
-	}
-	slices.Sort(names)
-	err := s.update(func(b *pebble.Batch, changed ledger.Marks) (err error) {
-		for _, name := range slices.Backward(names) { // a newer generation may be unfinished
-			var date string
-			var kind rune
-			var generation uint64
-			_, badName := fmt.Sscanf(name, "%10s-%c%d.day", &date, &kind, &generation)
-			if first, badDate := time.Parse(time.DateOnly, date); badName == nil && badDate == nil {
-				id := ledger.Shelf{Kind: ledger.Kind(kind), Day: ledger.DayOf(trust.TimeOf(first))}
-				changed[ledger.Stream{Shelf: id, Run: s.run ^ 1}] = ledger.Mark{Held: 1, Known: 1, From: id.Day.First(), Until: id.Day.Last()}
-				err = cmp.Or(err, put(b, shelfKey(spaceFiles, id), generation))
-			}
-		}
-		return err
-	})
-	return cmp.Or(err, s.sync())
 }

@@ -65,7 +65,6 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 		log.Error("the record store is damaged; moving it aside and starting a new one", "aside", fs.PathBase(aside), "error", err)
 		s.broken.Store(nil)
 		err = errors.Join(fs.RemoveAll(aside), fs.Rename(dir, aside), fs.MkdirAll(dir, 0o700), s.open())
-		_ = fs.Rename(fs.PathJoin(aside, daysDir), fs.PathJoin(dir, daysDir)) // there may be none
 	}
 	if err != nil {
 		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)
@@ -97,7 +96,7 @@ func (s *database) open() (err error) {
 		}, 0)
 	}()
 	<-ended
-	return errors.Join(err, s.failure())
+	return errors.Join(err, s.Err())
 }
 
 // damagedFile tells the next start to move the database aside.
@@ -122,8 +121,8 @@ type cleaner struct {
 
 type needsContents struct{ pebble.ArchiveCleaner } // nested, so that only the marker method is promoted
 
-// failure returns why the store is broken, or nil.
-func (s *database) failure() error {
+// Err returns why the store is broken, or nil.
+func (s *database) Err() error {
 	if why := s.broken.Load(); why != nil {
 		return *why
 	}
@@ -148,7 +147,7 @@ func (s *database) checkSpace() error {
 
 // commit writes a batch. It uses a new goroutine, because logger.Fatalf exits the writing goroutine when the disk fails.
 func (s *database) commit(how *pebble.WriteOptions, fill func(*pebble.Batch) error) error {
-	if err := s.failure(); err != nil {
+	if err := s.Err(); err != nil {
 		return err
 	}
 	ended := make(chan error, 1)
@@ -167,7 +166,7 @@ func (s *database) commit(how *pebble.WriteOptions, fill func(*pebble.Batch) err
 }
 
 func (s *database) close() error {
-	if s.failure() != nil {
+	if s.Err() != nil {
 		return nil // Close might hang, and the node is stopping
 	}
 	return s.db.Close()
@@ -180,7 +179,7 @@ func (s *database) sync() error {
 
 // scan calls f with the keys in [lower, upper) and their values until it returns false. Both are valid only during the call.
 func (s *database) scan(lower, upper []byte, f func(key, value []byte) bool) error {
-	if err := s.failure(); err != nil {
+	if err := s.Err(); err != nil {
 		return err
 	}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})

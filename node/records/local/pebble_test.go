@@ -27,7 +27,7 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 			fs := consensustest.HoldCompactions(vfs.Default)
 			release := time.AfterFunc(time.Second, func() { close(fs.Proceed) }) // when all goroutines are blocked
 			s := openDatabase(cryptfs.Database{Disk: fs}, dir, slog.New(slog.DiscardHandler))
-			if err := s.failure(); err != nil {
+			if err := s.Err(); err != nil {
 				t.Fatal(err)
 			}
 			if !release.Stop() {

@@ -1,8 +1,8 @@
-// Package postgres stores records of use in PostgreSQL 13 or later, in one table with a partition for each day.
+// Package postgres stores records of use in PostgreSQL 13 or later, in one partitioned table.
 //
 // Rows are encrypted, and found by a tag that changes every day. The database's administrator sees how many rows arrive when, and which rows
-// of one day and kind belong together, but no subject, place, office or result. Each day's ledger is a row of its partition, so a database
-// that has lost a day or returned to a backup says so itself. See docs/formats/records.md.
+// of one day and kind belong together, but no subject, place, office or result. The database counts the writes of each node, so a node
+// notices when it has returned to a backup. See docs/formats/records.md.
 package postgres
 
 import (
@@ -12,22 +12,26 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-const schemaVersion = 1
+const schemaVersion = 2
 
 const schema = `
 CREATE TABLE hutong_records_schema (version integer PRIMARY KEY, keys bytea[] NOT NULL);
-CREATE TABLE hutong_records (tag uuid, id bigint, day integer, sealed bytea NOT NULL, PRIMARY KEY (tag, id, day)) PARTITION BY RANGE (day)`
+CREATE TABLE hutong_records_writers (writer bigint PRIMARY KEY, writes bigint NOT NULL);
+CREATE TABLE hutong_records (tag uuid, id bigint, part text, sealed bytea NOT NULL, PRIMARY KEY (tag, id, part)) PARTITION BY LIST (part)`
+
+// closeWithin bounds the wait for the end of the connections.
+const closeWithin = time.Second
 
 var (
 	// ErrAddress is returned for a malformed address. It does not repeat the address, which may have a password.
@@ -83,8 +87,15 @@ func Check(address string) error {
 	return err
 }
 
-// Close waits for running calls.
-func (s *Store) Close() { s.pool.Close() }
+// Close ends the connections, and waits at most a second for that. The driver would wait 15 s for a server that hangs.
+func (s *Store) Close() {
+	closed := make(chan struct{})
+	go func() { s.pool.Close(); close(closed) }()
+	select {
+	case <-closed:
+	case <-time.After(closeWithin):
+	}
+}
 
 // Prepare creates the tables if there are none, and lets each of the secrets open the key.
 func (s *Store) Prepare(ctx context.Context) error {
@@ -146,22 +157,44 @@ func (s *Store) transact(ctx context.Context, f func(tx pgx.Tx, key []byte) erro
 	})
 }
 
-const partitionPrefix = "hutong_records_"
+const tablePrefix = "hutong_records_"
 
-func partition(day ledger.Day) string { return fmt.Sprint(partitionPrefix, day) }
+// part returns the value of a partition in the column of that name.
+func part(p row.Partition) string { return fmt.Sprintf("%c%d", p.Kind, p.First) }
 
-// Expire drops the partitions whose last second is older than keep, both before day and by the database's own clock.
-func (s *Store) Expire(ctx context.Context, day ledger.Day, keep time.Duration) error {
-	return s.transact(ctx, func(tx pgx.Tx, _ []byte) error {
-		var now time.Time
-		var names []string
-		err := tx.QueryRow(ctx, `SELECT now(), array(SELECT inhrelid::regclass::text FROM pg_inherits WHERE inhparent = 'hutong_records'::regclass)`).Scan(&now, &names)
-		for _, name := range names {
-			n, malformed := strconv.ParseUint(strings.TrimPrefix(name, partitionPrefix), 10, 32)
-			if d := ledger.Day(n); err == nil && malformed == nil && d < day && int64(d.Last()) < now.Add(-keep).Unix() {
-				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE `+partition(d)) // queries wait behind it
+// partitions returns the partitions that have a table.
+func partitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) {
+	var names []string
+	err := tx.QueryRow(ctx, `SELECT array(SELECT relname::text FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = 'hutong_records'::regclass)`).Scan(&names)
+	all := map[row.Partition]bool{}
+	for _, name := range names {
+		var p row.Partition
+		if _, malformed := fmt.Sscanf(name, tablePrefix+"%c%d", &p.Kind, &p.First); malformed == nil {
+			all[p] = true
+		}
+	}
+	return all, err
+}
+
+// Expire drops the partitions whose last second is older than the retention of their kind, both at now and by the database's own clock.
+// It returns those that it dropped.
+func (s *Store) Expire(ctx context.Context, now trust.Time, keep func(row.Kind) time.Duration) (dropped []row.Partition, _ error) {
+	err := s.transact(ctx, func(tx pgx.Tx, _ []byte) error {
+		var theirs time.Time
+		if err := tx.QueryRow(ctx, `SELECT now()`).Scan(&theirs); err != nil {
+			return err
+		}
+		all, err := partitions(ctx, tx)
+		for p := range all {
+			if err == nil && p.Last().Last() < min(now, trust.TimeOf(theirs)).Add(-keep(p.Kind)) {
+				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+part(p)) // queries wait behind it
+				dropped = append(dropped, p)
 			}
 		}
 		return err
 	})
+	if err != nil {
+		return nil, err
+	}
+	return dropped, nil
 }

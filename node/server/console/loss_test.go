@@ -22,7 +22,7 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 	var backup bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), operator, &backup))
 	trusttest.Must(0, n.Stop())
-	trusttest.Must(node.Restore(trusttest.Must(config.Load(n.ConfigFile)), &backup, repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
+	trusttest.Must(node.Restore(trusttest.Must(config.Load(n.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
 	trusttest.Must(0, n.Start())
 	trusttest.Must(0, nodetest.WaitReady(t.Context(), n))
 

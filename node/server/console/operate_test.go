@@ -74,16 +74,21 @@ func TestOperateCluster(t *testing.T) {
 
 	stop(2)
 	p.Wait(`(await ` + operateRefresh + `, document.querySelector("tr.no [data-key^=移除]") && document.body.innerText.includes("领导节点"))`)
-	remove := func(row string) {
+	remove := func(row string, loseRecords bool) {
 		var id string
 		p.Eval(`{ const b = document.querySelector("`+row+` [data-key^=移除]"); b.focus(); b.dataset.key.slice(3) }`, &id)
 		p.Keys(kb.Enter)
 		p.Fill("#member", id)
+		if loseRecords {
+			p.Wait(`document.querySelector("#lose-records").checked = true`)
+		}
 		p.Press("移除 " + id)
 	}
-	remove("tr:not(.no)")
+	remove("tr:not(.no)", true)
 	operateShows(p, "members-no-quorum", "不过半数")
-	remove("tr.no")
+	remove("tr.no", false)
+	p.Wait(`document.body.innerText.includes("别处没有的用证记录")`)
+	remove("tr.no", true)
 	operateShows(p, "members-removed", "2 个投票节点中 2 个正常")
 
 	p.Eval(`location.hash = ""`, nil)

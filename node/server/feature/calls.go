@@ -49,10 +49,9 @@ func (m Members) Others() []string {
 	return ids
 }
 
-// Leads reports whether this node is the leader.
-func (m Members) Leads() bool {
-	_, _, self := m.Registry.Leader()
-	return self
+// Gone reports whether a node is no member any more. It is false until this node has caught up with a leader, and so knows the members.
+func (m Members) Gone(id string) bool {
+	return m.Registry.CaughtUp() && !m.Registry.Cluster().Has(id)
 }
 
 // Call implements transport.Link. It waits for at most 4 seconds.

@@ -177,7 +177,7 @@ func TestBackupCatchesUp(t *testing.T) {
 		seen := consistencySpy{err: test.leader}
 		f := w.FrontWith(t, func(cfg *apitest.Config) {
 			cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-			cfg.Operate.Backups, cfg.Consistency = w.Registry, &seen
+			cfg.Operate.Backups, cfg.Consistency = stateBackups{w.Registry}, &seen
 			if !test.caughtUp {
 				cfg.Reader = lagging{cfg.Reader}
 			}

@@ -52,7 +52,10 @@ func (c *cluster) Demote(_ context.Context, id string, force bool) error {
 	return c.note("demote", id, forced(force))
 }
 
-func (c *cluster) Remove(_ context.Context, id string, force bool) error {
+func (c *cluster) Remove(_ context.Context, id string, force, loseRecords bool) error {
+	if loseRecords {
+		id += " with its records"
+	}
 	return c.note("remove", id, forced(force))
 }
 
@@ -101,6 +104,7 @@ func TestMembers(t *testing.T) {
 		{post("promote", operator, `{"id":"n2"}`), "promote n2 gently"},
 		{post("demote", operator, `{"id":"n2","force":true}`), "demote n2 force"},
 		{post("remove", operator, `{"id":"n2","force":false}`), "remove n2 gently"},
+		{post("remove", operator, `{"id":"n2","loseRecords":true}`), "remove n2 with its records gently"},
 		{post("transfer-leader", operator, `{"id":""}`), "transfer "},
 		{post("upgrade", operator, `{}`), "finalize"},
 		{post("move", operator, `{"id":"n2","address":"10.0.0.2:7101"}`), "move n2 10.0.0.2:7101"},

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
@@ -21,7 +22,7 @@ func TestSnapshot(t *testing.T) {
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		c.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		c.Operate.Backups = w.Registry
+		c.Operate.Backups = stateBackups{w.Registry}
 	})
 	get := apitest.Request{Path: "/v1/snapshot", Token: operator}
 	answer := f.Send(get)
@@ -62,4 +63,11 @@ type fakeBackups func(io.Writer)
 func (b fakeBackups) WriteBackup(w io.Writer) (backup.Label, error) {
 	b(w)
 	return backup.Label{}, nil
+}
+
+// stateBackups writes backups without records of use.
+type stateBackups struct{ registry *consensus.Registry }
+
+func (b stateBackups) WriteBackup(w io.Writer) (backup.Label, error) {
+	return b.registry.WriteBackup(w, nil)
 }

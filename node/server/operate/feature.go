@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/server/feature"
@@ -34,9 +35,10 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 	}
 }
 
-// Records are the records of use; see records.Keeper.HandOver.
+// Records are the records of use; see records.Keeper.
 type Records interface {
-	HandOver(ctx context.Context, id string, remove func() error) error
+	HandOver(ctx context.Context, id string, lose bool, remove func() error) error
+	Backup(ctx context.Context) *backup.Records
 }
 
 // membership implements Members.
@@ -64,14 +66,14 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 	return nodes, nil
 }
 
-// Remove removes a member after it has handed over its records of use. With force it does not wait for them.
-func (m membership) Remove(ctx context.Context, id string, force bool) error {
-	if m.records == nil || force {
+// Remove removes a member after it has handed over its records of use. Only with loseRecords may it keep some.
+func (m membership) Remove(ctx context.Context, id string, force, loseRecords bool) error {
+	if m.records == nil {
 		return m.Cluster.Remove(ctx, id, force)
 	}
-	return m.records.HandOver(ctx, id, func() error {
+	return m.records.HandOver(ctx, id, loseRecords, func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), route.ProposeTimeout) // the handover may have used up the time
 		defer cancel()
-		return m.Cluster.Remove(ctx, id, false)
+		return m.Cluster.Remove(ctx, id, force)
 	})
 }

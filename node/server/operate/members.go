@@ -21,7 +21,7 @@ type Members interface {
 	Join(ctx context.Context, token trust.Digest, m consensus.NewMember) error
 	Promote(ctx context.Context, id string, force bool) error
 	Demote(ctx context.Context, id string, force bool) error
-	Remove(ctx context.Context, id string, force bool) error
+	Remove(ctx context.Context, id string, force, loseRecords bool) error
 	TransferLeader(ctx context.Context, id string) error
 	Move(ctx context.Context, id, address string) error
 	Versions(ctx context.Context) (consensus.Versions, error)
@@ -125,7 +125,7 @@ func (h *Handler) changeMember(c *route.Call) (err error) {
 	case "demote":
 		err = h.cfg.Members.Demote(ctx, in.ID, in.Force)
 	case "remove":
-		err = h.cfg.Members.Remove(ctx, in.ID, in.Force)
+		err = h.cfg.Members.Remove(ctx, in.ID, in.Force, in.LoseRecords)
 	case "move":
 		err = h.cfg.Members.Move(ctx, in.ID, in.Address)
 	case "transfer-leader":

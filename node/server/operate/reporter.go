@@ -37,6 +37,7 @@ type Federation interface {
 // ReporterConfig names what a Reporter uses.
 type ReporterConfig struct {
 	Federation Federation
+	Records    Records                  // nil if records are off
 	Deadlines  func() []expiry.Deadline // all that the node depends on
 }
 
@@ -67,7 +68,7 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 func (r *Reporter) open(h *feature.Host) error {
 	f := promauto.With(h.Metrics)
 	r.host, r.history = h, newHistory(h.Metrics, h.Clock)
-	r.journal = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), h.Registry.WriteBackup, h.Now, h.Log)
+	r.journal = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), r.writeBackup, h.Now, h.Log)
 	r.doubts = newDoubtWatch(h.Source, f, h.Log)
 	r.publications = f.NewHistogram(prometheus.HistogramOpts{
 		Name: "hutong_publication_seconds", Help: "Time from applying a status change until another province confirmed it.",
@@ -87,6 +88,13 @@ func (r *Reporter) diskSize() uint64 {
 
 // WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
 func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) { return r.journal.WriteBackup(w) }
+
+func (r *Reporter) writeBackup(w io.Writer) (backup.Label, error) {
+	if r.cfg.Records == nil {
+		return r.host.Registry.WriteBackup(w, nil)
+	}
+	return r.host.Registry.WriteBackup(w, r.cfg.Records.Backup(context.Background()))
+}
 
 // DoubtWarnings returns one line for each province with a status in doubt.
 func (r *Reporter) DoubtWarnings() []string { return r.doubts.warnings() }

@@ -60,6 +60,7 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.UnknownMember:    http.StatusNotFound,
 	trust.MemberExists:     http.StatusConflict,
 	trust.NoQuorum:         http.StatusConflict,
+	trust.HoldsRecords:     http.StatusConflict,
 	trust.Behind:           http.StatusConflict,
 	trust.Baseless:         http.StatusConflict,
 	api.WrongSignature:     http.StatusUnauthorized,

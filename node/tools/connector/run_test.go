@@ -172,7 +172,7 @@ func restoredCluster(o *office) {
 	must(c.Pass(ctx))
 
 	must(0, n.Stop())
-	must(node.Restore(must(config.Load(n.ConfigFile)), &backup, repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
+	must(node.Restore(must(config.Load(n.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
 	must(0, n.Start())
 	must(0, nodetest.WaitReady(ctx, n))
 	o.want("-")

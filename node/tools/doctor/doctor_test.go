@@ -74,6 +74,8 @@ func TestFindings(t *testing.T) {
 		"no metrics":         {metrics(""), ""},
 		"disk filling":       {metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"), "warning disk-space " + administrator},
 		"disk full":          {metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"), "problem disk-space " + administrator},
+		"no database":        {metrics("hutong_use_records_database 0"), "warning records-no-database " + operator},
+		"database fails":     {metrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"), "warning records-database " + administrator},
 		"open files":         {metrics("process_open_fds 900\nprocess_max_fds 1024"), "warning open-files " + administrator},
 		"recent backup":      {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
 		"clock":              {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + administrator},

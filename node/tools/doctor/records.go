@@ -9,9 +9,9 @@ func (r *Report) records(m map[string]float64) {
 		r.add(Warning, "records-room", fmt.Sprintf("records of use are to be kept for %d days, but only %d fit", keep, r.RecordDays),
 			advice{operator, "Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/records.md)."})
 	}
-	if seconds := int64(m["hutong_use_records_single_seconds"]); seconds > 300 {
-		r.add(Warning, "records-single", fmt.Sprintf("only this node has had some records of use for %d s", seconds),
-			advice{operator, "Start or add another node. Until then, keep this node's disk."})
+	if database, keeps := m["hutong_use_records_database"]; keeps && database == 0 {
+		r.add(Warning, "records-no-database", "each record of use is on one node only, and is lost with that node's disk",
+			advice{operator, "Set records.postgres (docs/operate/records.md). Until then, save a backup daily: it has the records of questions."})
 	}
 	if seconds := int64(m["hutong_use_records_database_failing_seconds"]); seconds > 0 {
 		r.add(problemIf(seconds > 300), "records-database", fmt.Sprintf("PostgreSQL has failed for %d s; the records of use wait on the nodes", seconds),

@@ -36,17 +36,19 @@ var outage = flag.Duration("chaos.outage", 3*time.Second, "how long TestRecords 
 type check struct {
 	handle string
 	at     trust.Time
-	risky  bool // its node was killed right afterwards
+	risky  bool // a gap may stand for its record
 }
 
 type recordsTrial struct {
 	*nodetest.Federation
 	t        *testing.T
+	database *servers.Database // may be nil
 	operator string
 	checks   []check
 }
 
-// Real nodes are killed, wiped and all replaced. Every verdict then has exactly one record. Only the last ones before a kill may have a gap instead.
+// Real nodes are killed, wiped and all replaced. Every verdict then has exactly one record. With PostgreSQL only the last ones
+// before a kill may have a gap instead, and without it all that were on a lost disk.
 func TestRecords(t *testing.T) {
 	for _, store := range []string{"embedded", "postgres"} {
 		t.Run(store, func(t *testing.T) {
@@ -62,22 +64,22 @@ func TestRecords(t *testing.T) {
 				}
 			}
 			f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Binary: tier.Program(t), Clusters: []nodetest.ClusterPlan{plan}})
-			r := &recordsTrial{Federation: f, t: t}
+			r := &recordsTrial{Federation: f, t: t, database: database}
 			r.must(err)
 			defer f.Close()
 			r.operator, err = access.AddOperatorToken(r.Nodes()[0].Config.API.Tokens, "operator")
 			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
-			r.play(database)
+			r.play()
 		})
 	}
 }
 
-func (r *recordsTrial) play(database *servers.Database) {
-	ctx := r.t.Context()
+func (r *recordsTrial) play() {
+	ctx, database := r.t.Context(), r.database
 	for i := range nodes {
 		r.replace(i)
 	}
-	r.compare(false)
+	r.compare(database == nil)
 	if database != nil {
 		database.Stop()
 		for start := time.Now(); time.Since(start) < *outage; {
@@ -88,7 +90,7 @@ func (r *recordsTrial) play(database *servers.Database) {
 		r.compare(false)
 	}
 	for i, n := range append(r.Nodes(), r.Nodes()[0]) {
-		r.retry("the second copies", r.copied)
+		r.retry("the database", r.moved)
 		r.verify(n, true)
 		if r.must(n.Kill()); i > 0 {
 			r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
@@ -97,7 +99,7 @@ func (r *recordsTrial) play(database *servers.Database) {
 		r.compare(true)
 	}
 	if database != nil { // it alone has the records
-		r.retry("the database", r.copied)
+		r.retry("the database", r.moved)
 		r.must(localnet.Parallel(r.Nodes(), (*localnet.Node).Kill))
 		for _, n := range r.Nodes() {
 			r.must(errors.Join(os.RemoveAll(filepath.Join(n.DataDir(), "records")), n.Start()))
@@ -119,9 +121,9 @@ func (r *recordsTrial) retry(what string, try func(context.Context) error) {
 	r.must(localnet.Retry(r.t.Context(), what, time.Minute, try, r.Nodes()...))
 }
 
-func (r *recordsTrial) copied(ctx context.Context) error {
+func (r *recordsTrial) moved(ctx context.Context) error {
 	for _, n := range r.Nodes() {
-		if s, err := n.Client.Records(ctx, r.operator); err != nil || s.DaysToCopy+s.DaysToMove > 0 || s.DatabaseError != "" {
+		if s, err := n.Client.Records(ctx, r.operator); err != nil || s.Database && s.Bytes > 0 {
 			return fmt.Errorf("%s: %+v, %v", n.Name, s, err)
 		}
 	}
@@ -135,7 +137,7 @@ func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
 		claims := issuer.Claims()
 		v, err := n.Client.Verify(r.t.Context(), verdict.Request{Credential: issuer.Encode(claims)})
 		r.must(err)
-		r.checks = append(r.checks, check{hex.EncodeToString(claims.Handle[:]), v.EvaluatedAt, risky})
+		r.checks = append(r.checks, check{hex.EncodeToString(claims.Handle[:]), v.EvaluatedAt, risky || r.database == nil})
 	}
 }
 
@@ -169,7 +171,7 @@ func (r *recordsTrial) replace(i int) {
 	defer old.Kill()
 	change := func(what string, n *localnet.Node) {
 		r.retry(what, func(context.Context) error {
-			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{ID: n.Config.Node})
+			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{ID: n.Config.Node, LoseRecords: r.database == nil})
 		})
 	}
 	change("promote", n)

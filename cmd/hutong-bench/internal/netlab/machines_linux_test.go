@@ -123,7 +123,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		old[i] = text
 	}
 	h.eventually(1, "national", "publish", "--dir", "national", "--node", url(1, 1))
-	h.eventually(1, "cluster", "remove", "310000-3", "--node", url(1, 1))
+	h.eventually(1, "cluster", "remove", "310000-3", "--lose-records", "--node", url(1, 1))
 	h.add(4)
 	operator := h.token
 	h.token = h.eventually(1, "cluster", "token", "--node", url(1, 1))

@@ -8,14 +8,15 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/hutong-project/hutong/node/records/ledger"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/records/postgres"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A round writes as many records at a time as the leader reads from its log.
+// A round has the writes of a busy node, each with the records of five seconds.
 const roundWrites, writeRecords = 20, 8192
 
 // measurePostgres lets Hutong encrypt and write records, and psql copy the finished rows in binary form into the same, emptied table.
@@ -31,10 +32,10 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 	defer server.Close()
 	store := trusttest.Must(postgres.New(server.Address, [][16]byte{{1}}))
 	defer store.Close()
-	shelf := ledger.Shelf{Kind: ledger.Verdicts, Day: ledger.DayOf(trust.TimeOf(time.Now()))}
-	var batches []ledger.Batch
-	for n := range uint64(roundWrites) {
-		batches = append(batches, ledger.Batch{Stream: ledger.Stream{Shelf: shelf}, Number: n + 1, Uses: randomUses(shelf.Day.First(), writeRecords)})
+	day := row.DayOf(trust.TimeOf(time.Now()))
+	var batches [][]wire.Use
+	for range roundWrites {
+		batches = append(batches, randomUses(day.First(), writeRecords))
 	}
 	psql := func(command string) {
 		cmd := exec.CommandContext(ctx, "psql", "-X", "-c", command, server.Address)
@@ -54,7 +55,7 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 	for range o.Rounds {
 		ours = append(ours, rate(func() {
 			for i := 0; i < len(batches) && err == nil; i++ {
-				_, err = store.Write(ctx, shelf, ledger.RowsOf(batches[i:i+1]), ledger.Marks{batches[i].Stream: batches[i].Mark()})
+				_, err = store.Write(ctx, postgres.Writer{}, row.Verdicts.Partition(day), batches[i])
 			}
 		}))
 		psql(`\copy (SELECT * FROM hutong_records) TO 'rows' binary`)

@@ -19,7 +19,7 @@ type Options struct {
 // A Report is the output of `hutong-bench records`. The figures of PostgreSQL are zero if it is not installed.
 type Report struct {
 	QueryCPU             float64 `json:"query_cpu_ms"`           // the median of one node, for 180 days and 31 provinces
-	RecordBytes          float64 `json:"record_bytes"`           // of all files of one copy, for each record
+	RecordBytes          float64 `json:"record_bytes"`           // of all files, for each record
 	Verdict              float64 `json:"verdict_us"`             // the inverse of the rate of three nodes with records and audit logs
 	AuditBytes           float64 `json:"audit_bytes"`            // of a verdict's audit entry that names a subject, at 200 a second
 	AuditIdentifierBytes float64 `json:"audit_identifier_bytes"` // the same if the credential also states its identifier
@@ -55,7 +55,7 @@ func (r *Report) Print(w io.Writer) {
 	row := func(name string, value float64) { fmt.Fprintf(w, "%-42s %7.1f\n", name, value) }
 	row("bytes of an audit entry at 200 a second", r.AuditBytes)
 	row("the same with an identifier", r.AuditIdentifierBytes)
-	row("bytes of a record, each copy", r.RecordBytes)
+	row("bytes of a record", r.RecordBytes)
 	row("CPU of a query over 180 days, ms", r.QueryCPU)
 	row("a verdict with records and audit log, µs", r.Verdict)
 	if r.CopyRate > 0 {

@@ -35,12 +35,10 @@ type gauge struct {
 var gauges = []gauge{
 	{"goroutines", "go_goroutines", 1, 25, 0},
 	{"open files: Pebble's", openTables, 1, 0, 64},           // the records merge at 16 files, and the state at 4 for each of three key ranges
-	{"open files: days", openDays, 1, 0, 3 * 92},             // three for each day that is kept, a quarter of the year
 	{"open files: other", openOthers, 1, 15, 0},              // calls inside the cluster leave connections open for a minute
 	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},   // two databases, each with two memtables of 16 MiB and a cache of 8 MiB
 	{"heap: key tables, KiB", heapTables, 1024, 11 * 256, 0}, // five new authorities with two keys each, and a margin for sampling
 	{"heap: Raft's, KiB", heapRaft, 1024, 0, 4 << 10},        // three connections to and from each of two members, with 256 KiB each
-	{"heap: records, KiB", heapUses, 1024, 0, 2 << 10},       // three ledgers, with a few streams for each day
 	{"heap: other, KiB", heapOthers, 1024, 1 << 10, 0},
 	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10, 0}, // four memtables of 16 MiB, and as much garbage
 	{"disk: state, KiB", stateDir, 1024, 32 << 10, 0},                             // plus eventBytes for each event
@@ -65,7 +63,7 @@ func (w *world) sample(ctx context.Context) error {
 	}
 	var values []int
 	for _, g := range gauges {
-		if sum[g.source] == 0 && g.source != openTables && g.source != openDays {
+		if sum[g.source] == 0 && g.source != openTables {
 			return fmt.Errorf("measuring %s: no value", g.name)
 		}
 		values = append(values, int(sum[g.source]/g.unit)/len(nodes))

@@ -13,12 +13,10 @@ import (
 // The parts of a process's open files and of its live heap.
 const (
 	openTables = "open_tables" // Pebble's sstables
-	openDays   = "open_days"   // of the records of use
 	openOthers = "open_others"
 	heapPebble = "heap_pebble" // memtables and block caches
 	heapTables = "heap_tables" // for verifying under known keys
 	heapRaft   = "heap_raft"   // buffers of connections
-	heapUses   = "heap_uses"   // the ledgers of the records of use, and the indexes of their days
 	heapOthers = "heap_others"
 )
 
@@ -38,8 +36,6 @@ func openFiles() map[string]float64 {
 	for _, link := range links {
 		if target, _ := os.Readlink(link); strings.HasSuffix(target, ".sst") {
 			parts[openTables]++
-		} else if strings.HasSuffix(target, ".day") {
-			parts[openDays]++
 		} else {
 			parts[openOthers]++
 		}
@@ -78,8 +74,6 @@ func heapPart(stack []uintptr) string {
 			return heapTables
 		case strings.Contains(f.Function, "raft.(*NetworkTransport)") && strings.HasPrefix(callee, "bufio.New"):
 			return heapRaft
-		case strings.Contains(f.Function, "services/records/local."), strings.HasSuffix(f.Function, "records.(*Keeper).refresh"):
-			return heapUses
 		}
 	}
 	return heapOthers

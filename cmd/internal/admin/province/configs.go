@@ -107,6 +107,7 @@ func (c *Cluster) inheritSettings(cfg *config.Config) error {
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.API.MachineTokensOnly })
 	inherit(cfg, others, func(cfg *config.Config) *bool { return &cfg.Records.Off })
 	inherit(cfg, others, func(cfg *config.Config) *config.Duration { return &cfg.Records.Keep })
+	inherit(cfg, others, func(cfg *config.Config) *config.Duration { return &cfg.Records.KeepQuestions })
 	inherit(cfg, others, func(cfg *config.Config) *string { return &cfg.Records.Postgres })
 	inherit(cfg, others, func(cfg *config.Config) *int { return &cfg.Audit.KeepDays })
 	inherit(cfg, others, func(cfg *config.Config) *config.Duration { return &cfg.API.Drain })

@@ -37,7 +37,7 @@ func issuerUses() *cobra.Command {
 
 var gapCauses = map[string]string{
 	"crash": "a node crashed", "not-written": "a node could not write them", "not-delivered": "they could not be delivered",
-	"misdated": "they were dated in the future", "evicted": "they were removed for lack of space", "lost": "a disk or a file was lost",
+	"misdated": "they were dated in the future", "evicted": "they were removed for lack of space", "lost": "a node or the database lost them",
 	"unavailable": "no responding store has them",
 }
 
@@ -45,7 +45,7 @@ func printUses(w words.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
 		if u.Question != "" {
-			rows.Row(u.Time, u.Province, u.Asker, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("question %s, ground %s", u.Question, u.Ground))
+			rows.Row(u.Time, u.Province, u.Asker, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("question %s, ground %s", u.Question, u.Ground), u.Purpose)
 			continue
 		}
 		var why []string

@@ -29,7 +29,7 @@ func ClusterCommand() *cobra.Command {
 			clusterChange("promote", "Give a node a vote, once it has caught up", true, "even if the node is unreachable or behind"),
 			clusterChange("demote", "Remove a node's vote; it continues to replicate and verify", true, "even if no majority is reachable afterwards"),
 			clusterMove(),
-			clusterChange("remove", "Remove a node permanently; its id cannot be reused", true, "even if no majority is reachable afterwards, and without a handover of its records of use")),
+			clusterChange("remove", "Remove a node permanently; its id cannot be reused", true, "even if no majority is reachable afterwards")),
 		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp(), clusterLoss()),
 	)...)
 }
@@ -178,6 +178,9 @@ func clusterChange(change, short string, needsID bool, force string) *cobra.Comm
 	c := cli.Command(use, args, short)
 	if force != "" {
 		c.Flags().BoolVar(&in.Force, "force", false, force)
+	}
+	if change == "remove" {
+		c.Flags().BoolVar(&in.LoseRecords, "lose-records", false, "even if the node has records of use that exist nowhere else, or does not respond")
 	}
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		if len(args) > 0 {

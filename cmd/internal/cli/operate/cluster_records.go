@@ -18,9 +18,9 @@ import (
 func clusterRecords() *cobra.Command {
 	var wait bool
 	c := cli.Command("records --node URL", cobra.NoArgs, "Show how a node keeps the records of use, or follow their move to PostgreSQL")
-	c.Long = `To move the records to PostgreSQL, set records.postgres on all nodes and restart them one by one. The leader then moves all
-existing records. --wait shows the progress and ends when the database has them.`
-	c.Flags().BoolVar(&wait, "wait", false, "wait until PostgreSQL has all records")
+	c.Long = `To move the records to PostgreSQL, set records.postgres on all nodes and restart them one by one. Each node then moves its
+own records. --wait shows the progress of one node and ends when the database has them.`
+	c.Flags().BoolVar(&wait, "wait", false, "wait until PostgreSQL has the records of this node")
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		for shown := 0; ; {
 			state, err := n.Records(c.Context(), token)
@@ -34,9 +34,6 @@ existing records. --wait shows the progress and ends when the database has them.
 			case !wait || state.DaysToMove == 0:
 				return cli.Emit(c, state, func(w words.Printer) { printRecords(w, state) })
 			case state.DaysToMove != shown:
-				if shown == 0 {
-					cli.Stderr(c).Printf("the leader moves the records, and needs records.postgres too\n")
-				}
 				shown = state.DaysToMove
 				cli.Stderr(c).Printf("days that PostgreSQL lacks: %d\n", shown)
 			}
@@ -48,15 +45,9 @@ existing records. --wait shows the progress and ends when the database has them.
 }
 
 func printRecords(w words.Printer, s api.RecordsState) {
-	w.Printf("records of use on this node: %d of %d MiB, kept for %d days\n", s.Bytes>>20, s.MaxBytes>>20, s.KeepDays)
+	w.Printf("records of use on this node: %d of %d MiB, kept for %d days, those of questions for %d\n", s.Bytes>>20, s.MaxBytes>>20, s.KeepDays, s.KeepQuestionsDays)
 	if s.RoomDays > 0 {
 		w.Printf("at the present rate there is room for %d days of records of use\n", s.RoomDays)
-	}
-	if s.DaysToCopy > 0 {
-		w.Printf("days that this node has yet to copy: %d\n", s.DaysToCopy)
-	}
-	if s.SingleSeconds > 5 {
-		w.Printf("only this node has had some records of use for %d s\n", s.SingleSeconds)
 	}
 	if s.DatabaseError != "" {
 		w.Printf("PostgreSQL fails: %s\n", phrase.Message(s.DatabaseError))

@@ -45,6 +45,9 @@ func snapshotSave() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if label.RecordsMissing != "" {
+			cli.Stderr(c).Printf("incomplete: the backup lacks the records of questions of %s, which did not respond\n", label.RecordsMissing)
+		}
 		out := savedOutput{args[0], size, label}
 		return cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n", out.File, out.Bytes, out.Province, out.Index)
 	})
@@ -90,6 +93,11 @@ func snapshotInspect() *cobra.Command {
 			}
 			w.Printf("cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
 			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
+			if out.RecordsMissing != "" {
+				w.Printf("incomplete: the backup lacks the records of questions of %s, which did not respond\n", out.RecordsMissing)
+			} else if out.Records {
+				w.Printf("it has the records of questions of all nodes\n")
+			}
 			var t cli.Table
 			t.Header("province", "session", "head", "list", "log")
 			for _, p := range out.Provinces {

@@ -102,8 +102,8 @@ const asked = {
   "not-found": t("没有记录", "not found"), "not-allowed": t("未获授权", "not allowed"),
 };
 
-function useRow({ time, province, result, reasons, operation, outcome }) {
-  if (!result) return [when(time), provinceName(province), [asked[operation] ?? operation, t("：", ": "), asked[outcome] ?? t("未答复", "not answered")]];
+function useRow({ time, province, result, reasons, operation, outcome, purpose }) {
+  if (!result) return [when(time), provinceName(province), [asked[operation] ?? operation, t("：", ": "), asked[outcome] ?? t("未答复", "not answered"), purpose && t(`（${purpose}）`, ` (${purpose})`)]];
   const [kind, word] = results[result];
   return [when(time), provinceName(province), [sign(kind), " ", word, kind !== "ok" && reasons[0] && t("：", ": ") + message(reasons[0])]];
 }
@@ -118,7 +118,8 @@ function uses(query) {
       const page = await ask("credentials/uses", { ...query, before });
       const [all, missing] = [[...earlier, ...page.uses], new Set([...silent, ...(page.missing ?? [])])];
       const gaps = [...named, ...(page.gaps ?? []).filter((g) => !named.some((n) => n.province === g.province && n.from <= g.from && n.until >= g.until))];
-      const [days, n] = [Math.round((Date.now() - new Date(page.since)) / 86_400_000), all.length + (page.next ? "+" : "")];
+      const since = all.some((u) => u.time < page.since) ? page.questionsSince : page.since;
+      const [days, n] = [Math.round((Date.now() - new Date(since)) / 86_400_000), all.length + (page.next ? "+" : "")];
       fill(note, t(`最近 ${days} 天 ${n} 次，其他机关看不到`, `${n} in the last ${days} days; hidden from other authorities`));
       fill(body,
         missing.size > 0 && notice("open", t(`${missing.size} 个节点没有应答，记录可能不全`, `${missing.size} of the nodes did not respond; records may be missing`)),

@@ -12,6 +12,7 @@ const names = [t("节点", "Node"), t("角色", "Role"), t("健康", "Health"), 
 const refusals = {
   "no-quorum": t("没有执行：这样做之后，正常的投票节点将不过半数。", "Refused: no majority of voters would remain."),
   behind: t("没有执行：这个节点还没有赶上，请稍后再试。", "Refused: the node has not caught up. Try again later."),
+  "holds-records": t("没有执行：这个节点可能还有别处没有的用证记录。请先把它们迁入 PostgreSQL，或勾选接受丢失。", "Refused: the node may have records of use that exist nowhere else. Move them to PostgreSQL first, or tick the box to accept their loss."),
 };
 
 function explain(error) {
@@ -50,13 +51,15 @@ function sentence({ healthy, voters, spare }) {
 }
 
 function removal(id, remove, close) {
-  const confirm = h("button.button.final", { type: "button", disabled: true, onclick: remove }, t(`移除 ${id}`, `Remove ${id}`));
+  const lose = h("input", { type: "checkbox", id: "lose-records" });
+  const confirm = h("button.button.final", { type: "button", disabled: true, onclick: () => remove(lose.checked)() }, t(`移除 ${id}`, `Remove ${id}`));
   const oninput = (event) => (confirm.disabled = event.target.value.trim() !== id);
   return h("section.says", { onkeydown: (event) => event.key === "Escape" && close() },
     h("p.who", t("移除节点", "Remove a node")), h("p.what", t(`把 ${id} 永久移出本省集群？`, `Remove ${id} from the cluster for good?`)),
     h("ul", h("li", t("移除后这个编号不能再用，机器要以新编号加入。", "Its id can never be used again.")),
       h("li", t("如果机器只是重启或断网，请等它回来，不要移除。", "If it is only restarting or cut off, wait for it."))),
     h("p", t("机器被盗？移除之后还要请国家协调方立即更新清单，否则它仍能连上外省。", "Stolen? Also ask the coordinator for a new list, or it can still reach other provinces.")),
+    h("p", h("label", { for: "lose-records" }, lose, " ", t("即使只在该节点上的用证记录会丢失", "Even if the records of use that only this node has are lost"))),
     h("div.field", h("label", { for: "member" }, t("输入节点编号确认", "Type its id to confirm")), h("input.short", { type: "text", id: "member", autocomplete: "off", oninput })),
     h("div.buttons", confirm, button(t("不移除", "Keep it"), close)));
 }
@@ -65,8 +68,8 @@ function backupFacts({ backup, reports }) {
   const sending = Math.max(...reports.map((r) => r.backup.sendingBytes ?? 0));
   return pairs([t("正在备份", "Under way"), sending && size(sending)],
     [t("上次备份", "Last backup"), backup ? when(backup.last) + t("，", ", ") + size(backup.bytes) : t("应答的节点没有记录", "none at the responding nodes")],
-    [t("包含", "Holds"), t("清单、状态日志、成员", "lists, status logs, members")],
-    [t("不包含", "Lacks"), t("密钥、配置、用证记录", "keys, configuration, records of use")]);
+    [t("包含", "Holds"), t("清单、状态日志、成员；未用 PostgreSQL 时还有查询的记录", "lists, status logs, members; without PostgreSQL also the records of questions")],
+    [t("不包含", "Lacks"), t("密钥、配置、核验的记录", "keys, configuration, records of checks")]);
 }
 
 export function membersScreen(refresh) {
@@ -84,7 +87,7 @@ export function membersScreen(refresh) {
     refresh();
   };
   const close = () => fill(question);
-  const change = (name, id) => act(() => ask(`cluster/${name}`, { json: { id } }).then(close));
+  const change = (name, id, more) => act(() => ask(`cluster/${name}`, { json: { id, ...more } }).then(close));
   const newToken = act(async () => {
     const made = await ask("cluster/join-tokens", { json: { seconds: 3600 } });
     expires = made.expires;
@@ -102,7 +105,7 @@ export function membersScreen(refresh) {
     return [
       m.voter && m.reachable && action(t("设为领导", "Make leader"), change("transfer-leader", m.id)),
       !m.voter && !m.readOnly && action(t("给投票权", "Give a vote"), change("promote", m.id)),
-      action(t("移除", "Remove"), () => fill(question, removal(m.id, change("remove", m.id), close)).querySelector("input").focus()),
+      action(t("移除", "Remove"), () => fill(question, removal(m.id, (loseRecords) => change("remove", m.id, { loseRecords }), close)).querySelector("#member").focus()),
     ];
   }
 

@@ -1,0 +1,86 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/records/local"
+	"github.com/hutong-project/hutong/node/records/row"
+)
+
+// A page has some of a node's records of questions.
+type page struct {
+	_    struct{} `cbor:",toarray"`
+	Uses []wire.Use
+	Next []byte // the cursor of the next page; empty after the last
+}
+
+func (k *Keeper) serveQuestions(_ context.Context, cursor []byte) (p page, err error) {
+	p.Uses, p.Next, err = k.store.Page(row.Questions, cursor, wire.MaxUses)
+	return p, err
+}
+
+// Backup returns the part of a backup that has the records of questions of all members that respond now. It returns nil with PostgreSQL,
+// which has a backup of its own. A member that is down must not prevent the backup of the registry, so it is only named.
+func (k *Keeper) Backup(ctx context.Context) *backup.Records {
+	if k.cfg.Database != nil {
+		return nil
+	}
+	responses, missing := k.exchange(ctx, nil)
+	ids := slices.Sorted(maps.Keys(responses))
+	if k.store.Err() == nil {
+		ids = append(ids, k.cfg.Node)
+	} else {
+		missing = append(missing, k.cfg.Node)
+	}
+	if len(missing) > 0 {
+		k.cfg.Logger.Warn("a backup lacks the records of questions of some nodes", "nodes", missing)
+	}
+	return &backup.Records{Missing: strings.Join(missing, ", "), Write: func(w io.Writer) error {
+		for _, id := range ids {
+			if err := k.writeQuestions(ctx, id, cbor.NewEncoder(w)); err != nil {
+				return fmt.Errorf("copying the records of questions of %s: %w", id, err)
+			}
+		}
+		return nil
+	}}
+}
+
+func (k *Keeper) writeQuestions(ctx context.Context, id string, to *cbor.Encoder) error {
+	for cursor := []byte{}; ; {
+		p, err := call(ctx, k, id, callQuestions, (*Keeper).serveQuestions, cursor)
+		if err == nil && len(p.Uses) > 0 {
+			err = to.Encode(p.Uses)
+		}
+		if cursor = p.Next; err != nil || len(cursor) == 0 {
+			return err
+		}
+	}
+}
+
+// Restore durably adds the records of a backup to the store of a stopped node. It uses Dir, Own, Logger, FS and Keys of cfg.
+func Restore(cfg Config, from io.Reader) (err error) {
+	store := local.Open(cfg.Files(), cfg.Dir, cfg.Logger)
+	defer func() { err = cmp.Or(err, store.Sync(), store.Close(store.Clean())) }() // a crash before the restore still leaves its gap
+	for in := cbor.NewDecoder(from); err == nil; {
+		var uses []wire.Use
+		if err = in.Decode(&uses); errors.Is(err, io.EOF) {
+			return nil
+		} else if err = cmp.Or(err, wire.CheckUses(uses)); err == nil {
+			// A store that survived has some of them, and they must not count twice towards its limit.
+			uses = slices.DeleteFunc(uses, func(u wire.Use) bool { return store.Has(row.Questions, &u) })
+			err = store.Write(row.Questions, uses, cfg.senderOf)
+		}
+	}
+	return err
+}

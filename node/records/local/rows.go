@@ -1,0 +1,251 @@
+package local
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// maxGroup bounds the rows that Remove holds in memory.
+const maxGroup = 1 << 16
+
+// A Share names the rows of one kind and day that count for one sender.
+type Share struct {
+	Kind   row.Kind
+	Day    row.Day
+	Sender string
+}
+
+func (sh Share) key() []byte {
+	return append(binary.BigEndian.AppendUint32([]byte{spaceUsage, byte(sh.Kind)}, uint32(sh.Day)), sh.Sender...)
+}
+
+// Usage describes the rows of a Share. It is an upper bound: a row that was written twice counts twice.
+type Usage struct {
+	_      struct{} `cbor:",toarray"`
+	Rows   int64
+	Bytes  int64 // before compression
+	Oldest trust.Time
+}
+
+func (u Usage) plus(other Usage) Usage {
+	return Usage{Rows: u.Rows + other.Rows, Bytes: u.Bytes + other.Bytes, Oldest: min(cmp.Or(u.Oldest, other.Oldest), other.Oldest)}
+}
+
+func (s *Store) loadUsage() error {
+	var malformed error
+	err := s.scan([]byte{spaceUsage}, []byte{spaceUsage + 1}, func(key, value []byte) bool {
+		var u Usage
+		if malformed = cbor.Unmarshal(value, &u); malformed == nil {
+			s.usage[Share{row.Kind(key[1]), row.Day(binary.BigEndian.Uint32(key[2:])), string(key[6:])}] = u
+		}
+		return malformed == nil
+	})
+	return cmp.Or(err, malformed)
+}
+
+// Usage returns a copy of the usage of every share that has rows.
+func (s *Store) Usage() map[Share]Usage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.usage)
+}
+
+func partitionKey(p row.Partition) []byte {
+	return binary.BigEndian.AppendUint32(append(make([]byte, 0, 6+row.KeySize), spaceRows, byte(p.Kind)), uint32(p.First))
+}
+
+func rowKey(kind row.Kind, subject trust.Subject, at wire.UsePosition) []byte {
+	key := row.KeyAt(subject, at)
+	return append(partitionKey(kind.Partition(row.DayOf(at.Time()))), key[:]...)
+}
+
+func parse(key, value []byte) (wire.Use, error) {
+	return row.Parse(row.Key(key[len(key)-row.KeySize:]), value)
+}
+
+// Write adds well-formed records as rows, and reorders uses. sender says for whom a record counts. Sync must follow.
+func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) string) error {
+	if len(uses) == 0 {
+		return nil
+	} else if err := s.checkSpace(); err != nil {
+		return err
+	}
+	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) }) // Pebble takes sorted keys faster
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	added := map[Share]Usage{}
+	err := s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
+		var value []byte
+		for i := range uses {
+			u := &uses[i]
+			key, share := rowKey(kind, u.Subject, u.Position()), Share{kind, row.DayOf(u.Time), sender(u)}
+			value = row.AppendValue(value[:0], u)
+			added[share] = added[share].plus(Usage{Rows: 1, Bytes: int64(row.KeySize + len(value)), Oldest: u.Time})
+			err = cmp.Or(err, b.Set(key, value, nil))
+		}
+		for share, usage := range added {
+			err = cmp.Or(err, put(b, share.key(), s.usage[share].plus(usage)))
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for share, usage := range added {
+		if s.usage[share] = s.usage[share].plus(usage); s.recent != nil {
+			s.recent[share] = s.recent[share].plus(usage)
+		}
+	}
+	return nil
+}
+
+// Has reports whether a record is among the rows of a kind. It returns false if the store fails.
+func (s *Store) Has(kind row.Kind, u *wire.Use) (has bool) {
+	key := rowKey(kind, u.Subject, u.Position())
+	_ = s.scan(key, after(key), func(_, _ []byte) bool { has = true; return false })
+	return has
+}
+
+// Find runs a search. It fails if ctx ends or the store has failed.
+func (s *Store) Find(ctx context.Context, search *row.Search) error {
+	if err := s.Err(); err != nil {
+		return err
+	}
+	it, err := s.db.NewIter(nil)
+	if err != nil {
+		return err
+	}
+	for r := range search.Ranges() {
+		if err = cmp.Or(ctx.Err(), it.Error()); err != nil {
+			break
+		}
+		kind := r.Partition.Kind
+		newest := wire.UsesUntil(min(r.Last.Last(), search.Query.Before.Time()))
+		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
+			newest = wire.UsesUntil(r.Last.Last())
+		}
+		lower, upper := row.KeyAt(r.Subject, newest), row.KeyAt(r.Subject, wire.UsesUntil(r.First.First()-1))
+		it.SetBounds(append(partitionKey(r.Partition), lower[:]...), after(append(partitionKey(r.Partition), upper[:]...)))
+		search.Collect(r, func(yield func(wire.Use, error) bool) {
+			for ok := it.First(); ok && yield(parse(it.Key(), it.Value())); {
+				ok = it.Next()
+			}
+		})
+	}
+	return cmp.Or(err, it.Close())
+}
+
+// Page returns at most limit rows of a kind that follow a cursor, and the next cursor. The first cursor is empty, and so is the one after
+// the last row.
+func (s *Store) Page(kind row.Kind, cursor []byte, limit int) (uses []wire.Use, next []byte, _ error) {
+	var damage error
+	prefix := []byte{spaceRows, byte(kind)}
+	err := s.scan(slices.Concat(prefix, cursor), []byte{spaceRows, byte(kind) + 1}, func(key, value []byte) bool {
+		if len(uses) == limit {
+			next = bytes.Clone(key[len(prefix):])
+			return false
+		}
+		var u wire.Use
+		u, damage = parse(key, value)
+		uses = append(uses, u)
+		return damage == nil
+	})
+	return uses, next, cmp.Or(err, damage)
+}
+
+// A Removal selects rows of one partition.
+type Removal struct {
+	Partition row.Partition
+	Sender    func(*wire.Use) string // as for Write
+	Selects   func(Share) bool
+	// Take, if set, gets the rows before they are deleted, in groups of at most 65,536. Its error ends the removal and keeps that group.
+	Take func([]wire.Use) error
+}
+
+// Remove deletes the selected rows that were written before the call. Writes and queries continue meanwhile. It does not sync, so a crash
+// may bring rows back. Their remains stay on the disk until Purge.
+func (s *Store) Remove(ctx context.Context, r Removal) error {
+	s.mu.Lock()
+	s.recent, s.removed[r.Partition] = map[Share]Usage{}, true
+	s.mu.Unlock()
+	var err error
+	for from := partitionKey(r.Partition); from != nil && err == nil; {
+		from, err = s.removeGroup(ctx, &r, from)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer func() { s.recent = nil }()
+	if err != nil {
+		return err
+	}
+	// Of the selected shares, only rows that were written meanwhile can be left.
+	return s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
+		for share := range s.usage {
+			if share.Kind.Partition(share.Day) != r.Partition || !r.Selects(share) {
+				continue
+			}
+			if s.usage[share] = s.recent[share]; s.recent[share].Rows > 0 {
+				err = cmp.Or(err, put(b, share.key(), s.recent[share]))
+			} else {
+				delete(s.usage, share)
+				err = cmp.Or(err, b.Delete(share.key(), nil))
+			}
+		}
+		return err
+	})
+}
+
+// removeGroup removes some rows from a key on. It returns where to go on, or nil at the end of the partition.
+func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next []byte, _ error) {
+	var group []wire.Use
+	var damage error
+	kind, examined := r.Partition.Kind, 0
+	err := s.scan(from, partitionKey(row.Partition{Kind: kind, First: r.Partition.Last() + 1}), func(key, value []byte) bool {
+		if examined++; examined > maxGroup {
+			next = bytes.Clone(key)
+			return false
+		}
+		var u wire.Use
+		if u, damage = parse(key, value); damage == nil && r.Selects(Share{kind, row.DayOf(u.Time), r.Sender(&u)}) {
+			group = append(group, u)
+		}
+		return damage == nil
+	})
+	if err = cmp.Or(err, damage, ctx.Err()); err == nil && r.Take != nil && len(group) > 0 {
+		err = r.Take(group)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return next, s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
+		for i := range group {
+			err = cmp.Or(err, b.Delete(rowKey(kind, group[i].Subject, group[i].Position()), nil))
+		}
+		return err
+	})
+}
+
+// Purge removes the remains of deleted rows and batches from the disk.
+func (s *Store) Purge(ctx context.Context) error {
+	if err := s.Err(); err != nil {
+		return err
+	}
+	err := s.db.Compact(ctx, []byte{spaceQueues}, []byte{spaceQueues + 1}, false)
+	for p := range s.removed {
+		if err = cmp.Or(err, s.db.Compact(ctx, partitionKey(p), append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...), false)); err == nil {
+			delete(s.removed, p)
+		}
+	}
+	return err
+}

@@ -1,0 +1,227 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// The calls between the nodes; see docs/formats/cluster-calls.md.
+const (
+	callUses      = "uses"
+	callQuestions = "uses-questions"
+	callLeave     = "uses-leave"
+)
+
+const (
+	// exchangeInterval is how often a node exchanges summaries with the other members.
+	exchangeInterval = 10 * time.Second
+	// announceWithin bounds an exchange for which a caller waits.
+	announceWithin = time.Second
+	// lateness is how old a record usually is at most when it reaches a store. An older one is announced to the members at once.
+	lateness = time.Minute
+)
+
+// Members are the other nodes of the cluster.
+type Members interface {
+	transport.Link       // bounds the time of each call
+	Others() []string    // their ids
+	Gone(id string) bool // whether a node is certainly no member any more
+}
+
+type alone struct{ transport.Link }
+
+func (alone) Others() []string { return nil }
+func (alone) Gone(string) bool { return false }
+
+// Calls returns what a node answers to the other nodes. keeper returns nil if records are off; the calls then fail.
+func Calls(keeper func() *Keeper) []feature.Call {
+	return []feature.Call{
+		serve(keeper, callUses, (*Keeper).serveUses),
+		serve(keeper, callQuestions, (*Keeper).serveQuestions),
+		serve(keeper, callLeave, (*Keeper).serveLeave),
+	}
+}
+
+func serve[Q, A any](keeper func() *Keeper, kind string, handle func(*Keeper, context.Context, Q) (A, error)) feature.Call {
+	return feature.Serve(kind, func(ctx context.Context, q Q) (none A, _ error) {
+		if k := keeper(); k != nil {
+			return handleOpen(ctx, k, handle, q)
+		}
+		return none, errClosed
+	})
+}
+
+func handleOpen[Q, A any](ctx context.Context, k *Keeper, handle func(*Keeper, context.Context, Q) (A, error), q Q) (none A, _ error) {
+	ctx, done, err := k.begin(ctx)
+	if err != nil {
+		return none, err
+	}
+	defer done()
+	return handle(k, ctx, q)
+}
+
+// call sends a call to a member, which may be this node.
+func call[Q, A any](ctx context.Context, k *Keeper, id, kind string, handle func(*Keeper, context.Context, Q) (A, error), q Q) (A, error) {
+	if id == k.cfg.Node {
+		return handleOpen(ctx, k, handle, q)
+	}
+	return transport.Ask[A](ctx, k.cfg.Members, id, kind, q)
+}
+
+// A summary says from when on a node's store has records that exist nowhere else. A store cannot report its own loss, so the other
+// members keep its last summary. They name that period as a gap while the node does not respond, and for good once the store is gone.
+type summary struct {
+	_       struct{} `cbor:",toarray"`
+	Node    string
+	Store   int64      // random, drawn when the store is created
+	Run     int64      // random, drawn when it is opened
+	Resumed uint64     // the Number that the run found on the disk
+	Number  uint64     // counts the store's summaries; each is durable before it is sent. 0: there is none
+	Made    trust.Time // the store has the records of all earlier verdicts, or gaps for them
+
+	Oldest map[trust.Province]trust.Time // of the rows, under the own province, and of each other province's queues; never changed
+	Next   trust.Time                    // records that arrive later are not older than this
+
+	Since    trust.Time // the cluster can account for its records only from then on; 0: since it was founded
+	Database bool       // some of the node's records may be in PostgreSQL
+}
+
+// from returns the time of the oldest record for a province that the store may have alone.
+func (s *summary) from(home trust.Province) trust.Time {
+	return min(cmp.Or(s.Oldest[home], s.Next), s.Next)
+}
+
+// saved is what a store keeps of its own and the members' summaries.
+type saved struct {
+	_      struct{} `cbor:",toarray"`
+	Own    summary
+	Others map[string]summary
+}
+
+const savedName = "summaries"
+
+func (k *Keeper) summary() summary {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.own
+}
+
+// note keeps a member's summary. If the member has another store than before, or an older copy of it, it notes the loss.
+func (k *Keeper) note(s summary) {
+	if s.Number == 0 || s.Node == k.cfg.Node || k.cfg.Members.Gone(s.Node) {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	was, known := k.others[s.Node]
+	if was.Run == s.Run && was.Number >= s.Number {
+		return
+	}
+	if known && was.Run != s.Run && (was.Store != s.Store || was.Number > s.Resumed) {
+		k.loseStore(&was)
+	}
+	k.changed = k.changed || was.Run != s.Run || s.Since < k.since || s.from(k.cfg.Own) < was.from(k.cfg.Own)
+	k.others[s.Node], k.since = s, min(k.since, s.Since)
+}
+
+// heard returns the ids of the nodes whose summaries this node has.
+func (k *Keeper) heard() []string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Collect(maps.Keys(k.others))
+}
+
+// otherIDs returns the other members that may have records. Members.Others omits some until they have started again after a restore.
+func (k *Keeper) otherIDs() []string {
+	ids := slices.Concat(k.cfg.Members.Others(), slices.DeleteFunc(k.heard(), k.cfg.Members.Gone))
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// noteRemovals notes the loss of the stores whose nodes have left the cluster.
+func (k *Keeper) noteRemovals() {
+	ids := slices.DeleteFunc(k.heard(), func(id string) bool { return !k.cfg.Members.Gone(id) })
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, id := range ids {
+		if was, known := k.others[id]; known {
+			k.loseStore(&was)
+			delete(k.others, id)
+			k.changed = true
+		}
+	}
+}
+
+// loseStore notes gaps for all that a store may have had alone. After a handover that is nothing. The caller holds mu.
+func (k *Keeper) loseStore(s *summary) {
+	for _, home := range k.homes() {
+		if p := (period{s.from(home), k.now()}); p.from <= p.until {
+			k.losses[loss{home, gapLost}] = k.losses[loss{home, gapLost}].with(p)
+			if home == k.cfg.Own {
+				k.cfg.Logger.Warn("a node's records of use are gone; answers name their period as a gap", "node", s.Node, "from", p.from)
+			}
+		}
+	}
+}
+
+// A usesRequest carries the caller's summary, so that a member knows of a lost store before it answers.
+type usesRequest struct {
+	_       struct{} `cbor:",toarray"`
+	Summary summary
+	Query   *wire.UseQuery // nil: only exchange summaries
+}
+
+type usesResponse struct {
+	_       struct{} `cbor:",toarray"`
+	Summary summary
+	Found   row.Found
+}
+
+func (k *Keeper) serveUses(ctx context.Context, r usesRequest) (response usesResponse, err error) {
+	if k.note(r.Summary); r.Query != nil {
+		response.Found, err = k.held(ctx, *r.Query)
+	}
+	response.Summary = k.summary()
+	return response, cmp.Or(err, k.store.Err())
+}
+
+// exchange sends this node's summary and a query, which may be nil, to all other members at once. It notes their summaries, and returns
+// their responses and the ids of those that gave none.
+func (k *Keeper) exchange(ctx context.Context, q *wire.UseQuery) (responses map[string]usesResponse, missing []string) {
+	request, ids := usesRequest{Summary: k.summary(), Query: q}, k.otherIDs()
+	all, errs := make([]usesResponse, len(ids)), make([]error, len(ids))
+	var group sync.WaitGroup
+	for i, id := range ids {
+		group.Go(func() { all[i], errs[i] = transport.Ask[usesResponse](ctx, k.cfg.Members, id, callUses, request) })
+	}
+	group.Wait()
+	responses = map[string]usesResponse{}
+	for i, id := range ids {
+		if err := cmp.Or(errs[i], wire.CheckUses(all[i].Found.Uses)); err != nil {
+			k.cfg.Logger.Debug("querying records of use", "store", id, "error", err)
+			missing = append(missing, id)
+			continue
+		}
+		k.note(all[i].Summary)
+		responses[id] = all[i]
+	}
+	return responses, missing
+}
+
+// announce writes a new summary and sends it to the members that respond within a second.
+func (k *Keeper) announce(ctx context.Context) {
+	k.flush(true)
+	ctx, cancel := context.WithTimeout(ctx, announceWithin)
+	defer cancel()
+	k.exchange(ctx, nil)
+}

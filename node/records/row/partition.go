@@ -1,0 +1,53 @@
+// Package row has what the stores of records of use share: their partitions, the encoding of a record, and the filter of a query.
+// See docs/formats/records.md.
+package row
+
+import "github.com/hutong-project/hutong/trust"
+
+// A Day counts UTC days since 1970.
+type Day uint32
+
+const daySeconds = 86400
+
+// DayOf returns the day of t.
+func DayOf(t trust.Time) Day { return Day(max(t, 0) / daySeconds) }
+
+// First returns the day's first second.
+func (d Day) First() trust.Time { return trust.Time(d) * daySeconds }
+
+// Last returns the day's last second.
+func (d Day) Last() trust.Time { return d.First() + daySeconds - 1 }
+
+// A Kind separates records that expire at different ages, or must not evict each other.
+type Kind byte
+
+// The kinds.
+const (
+	Gaps      Kind = 'g' // records that name a loss
+	Questions Kind = 'q'
+	Verdicts  Kind = 'v'
+)
+
+// Kinds lists all kinds. It must not be changed.
+var Kinds = []Kind{Gaps, Questions, Verdicts}
+
+// Days returns the length of the kind's partitions. A query reads once from each partition, so they are longer than a day. Inserts
+// spread over a whole partition and expiry reads one, so those of the numerous verdicts are the shortest.
+func (k Kind) Days() Day {
+	if k == Verdicts {
+		return 7
+	}
+	return 28
+}
+
+// A Partition has the records of one kind from Kind.Days consecutive days.
+type Partition struct {
+	Kind  Kind
+	First Day // a multiple of Kind.Days
+}
+
+// Partition returns the partition that has the kind's records of a day.
+func (k Kind) Partition(d Day) Partition { return Partition{k, d - d%k.Days()} }
+
+// Last returns the partition's last day.
+func (p Partition) Last() Day { return p.First + p.Kind.Days() - 1 }

@@ -1,0 +1,70 @@
+package row
+
+import (
+	"encoding/binary"
+	"errors"
+	"strings"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Sizes in bytes. Among a billion credentials, one query in 10^20 meets another's 12 bytes. The id only tells apart the records of one
+// credential and second.
+const (
+	SubjectSize = 12
+	timeSize    = 5
+	idSize      = 5
+	KeySize     = SubjectSize + timeSize + idSize
+)
+
+// ErrDamaged is returned when stored records cannot be read.
+var ErrDamaged = errors.New("stored records of use are damaged")
+
+// GapSubject is the subject of every record that names a loss. No credential has it.
+var GapSubject = trust.Subject([]byte("hutong/v1/gap-in-records-of-use."))
+
+// A Key identifies a record. It is subject ‖ inverted time ‖ inverted id, so it sorts by subject, and then the newest first.
+type Key [KeySize]byte
+
+// KeyAt returns the key of a subject's record at a position. Its time must be below 2^40 seconds.
+func KeyAt(subject trust.Subject, p wire.UsePosition) (k Key) {
+	copy(k[:SubjectSize], subject[:])
+	for i, b := range p[8-timeSize : 8+idSize] {
+		k[SubjectSize+i] = ^b
+	}
+	return k
+}
+
+// AppendValue appends what the key of a well-formed record does not contain.
+func AppendValue(b []byte, u *wire.Use) []byte {
+	b = append(b, byte(u.Result))
+	for _, text := range [...]string{u.Asker, u.Authority, string(u.Verifier), string(u.Home), strings.Join(u.Reasons, " "), u.Matter, u.Case, u.Purpose} {
+		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
+	}
+	return b
+}
+
+// Parse reverses KeyAt and AppendValue, and ignores padding after the value. The subject and the id end in zeros. Its only error is
+// ErrDamaged.
+func Parse(key Key, value []byte) (wire.Use, error) {
+	var texts [8]string
+	rest := value[min(1, len(value)):]
+	for i := range texts {
+		size, n := binary.Uvarint(rest)
+		if n <= 0 || size > uint64(len(rest)-n) {
+			return wire.Use{}, ErrDamaged
+		}
+		texts[i], rest = string(rest[n:][:size]), rest[n:][size:]
+	}
+	var p wire.UsePosition
+	for i, b := range key[SubjectSize:] {
+		p[8-timeSize+i] = ^b
+	}
+	u := wire.Use{
+		ID: [16]byte(p[8:]), Time: p.Time(), Result: wire.UseResult(value[0]), Asker: texts[0], Authority: texts[1],
+		Verifier: trust.Province(texts[2]), Home: trust.Province(texts[3]), Reasons: strings.Fields(texts[4]), Matter: texts[5], Case: texts[6], Purpose: texts[7],
+	}
+	copy(u.Subject[:], key[:SubjectSize])
+	return u, nil
+}
