@@ -88,7 +88,7 @@ func (n *Node) features() []feature.Feature {
 			Deadlines: n.deadlines, Certificate: &n.certificate, Pairs: n.pairDeadlines,
 			DoubtWarnings: reporter.DoubtWarnings, PairWarnings: n.pairWarnings, HolderWarning: s.HolderWarning, RecoveryWarning: peers.unlistedWarning,
 		}),
-		addresses.OfNode(addresses.NodeConfig{Listening: s.Addr, Ready: operated.Ready}),
+		addresses.OfNode(s.Addr),
 		overview.Feature(overview.Config{
 			Node: operated, Drafts: func() []api.NationalDraft { return listDrafts.Waiting().Drafts }, Warnings: listChanges.Recent,
 		}),
@@ -100,6 +100,7 @@ func (n *Node) features() []feature.Feature {
 
 		s.HTTPFeature(func(common *route.Config, c *httpapi.Config) {
 			common.Reader, common.Consistency, common.HeadKeys, common.SubjectKeys = s.Registry, s.Registry, s.Keys.Head, subjectKeys
+			common.Fresh = operated.Ready
 			signIn.Complete(c)
 		}),
 	}

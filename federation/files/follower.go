@@ -51,6 +51,7 @@ type Follower struct {
 	provinces map[trust.Province]*province
 	loaded    bool
 	synced    time.Time
+	confirmed time.Time
 }
 
 // maxFetching is how many provinces fetch parts at a time. Each holds a trust list and a run of leaves in memory. The sources share

@@ -20,6 +20,9 @@ import (
 // Path is where nodes and mirrors serve the files.
 const Path = "/v1/files/"
 
+// NotFreshHeader is present in the responses of a node or mirror that is not ready or is cut off.
+const NotFreshHeader = "Hutong-Not-Fresh"
+
 // MediaType is the type of every file.
 const MediaType = "application/octet-stream"
 
@@ -38,13 +41,14 @@ var errStalled = errors.New("the upstream answers too slowly")
 type httpSource struct {
 	base, token string
 	client      http.Client
-	date        atomic.Int64 // of the last response, in Unix seconds
+	last        atomic.Pointer[answer] // of the last response that came from no cache
 }
 
 // HTTP returns the Source at an address such as https://node.example:8100. client may be nil; its timeout is not used, and redirects
 // are not followed. token may be empty.
 func HTTP(base string, client *http.Client, token string) Source {
 	s := &httpSource{base: strings.TrimRight(base, "/"), token: token}
+	s.last.Store(new(answer))
 	if client != nil {
 		s.client.Transport = client.Transport
 	}
@@ -60,12 +64,7 @@ func (s *httpSource) String() string {
 	return u.Redacted()
 }
 
-func (s *httpSource) upstreamTime() time.Time {
-	if date := s.date.Load(); date != 0 {
-		return time.Unix(date, 0)
-	}
-	return time.Time{}
-}
+func (s *httpSource) lastAnswer() answer { return *s.last.Load() }
 
 func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 	n, err := delta.ParseName(name)
@@ -77,7 +76,9 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 		switch {
 		case err != nil || status == http.StatusOK:
 			return raw, err
-		case status == http.StatusNotFound || status == http.StatusNoContent:
+		case status == http.StatusNoContent:
+			return nil, ErrNotYet
+		case status == http.StatusNotFound:
 			return nil, ErrMissing
 		case status == http.StatusUnauthorized || status == http.StatusForbidden:
 			return nil, fmt.Errorf("status %d: the upstream must list this address in api.allow, and also in api.followers unless it gets a token", status)
@@ -108,8 +109,9 @@ func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status 
 		return nil, 0, err
 	}
 	defer response.Body.Close()
-	if date, err := http.ParseTime(response.Header.Get("Date")); err == nil && response.Header.Get("Age") == "" { // not from a cache
-		s.date.Store(date.Unix())
+	if response.Header.Get("Age") == "" { // not from a cache
+		date, _ := http.ParseTime(response.Header.Get("Date")) // zero if absent
+		s.last.Store(&answer{date, response.Header.Get(NotFreshHeader) != ""})
 	}
 	if response.StatusCode != http.StatusOK {
 		_, _ = io.CopyN(io.Discard, response.Body, 4<<10) // keeps the connection

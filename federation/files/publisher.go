@@ -22,7 +22,9 @@ const (
 	deltaInterval = 100 * time.Millisecond
 	// headDelay is how long a head that pins nothing new waits for others. Each delta costs a request of every follower.
 	headDelay = 2 * time.Second
-	// maxWait is how long a request waits for the next delta. It is below the timeouts of common proxies.
+	// deltaWait is how long a request waits for the next delta. It is short, so that a follower can tell a quiet publisher from one that hangs.
+	deltaWait = 4 * time.Second
+	// maxWait is how long a request waits for a description of the registry. It is below the timeouts of common proxies.
 	maxWait = 25 * time.Second
 
 	// A publisher keeps at most keptDeltas deltas of together keptBytes. A follower that is further behind takes a base.
@@ -112,7 +114,7 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 // String implements Source.
 func (p *Publisher) String() string { return "this process" }
 
-func (p *Publisher) upstreamTime() time.Time { return p.cfg.Clock() }
+func (p *Publisher) lastAnswer() answer { return answer{date: p.cfg.Clock()} }
 
 // Run makes deltas until ctx ends, and then returns nil. It must be called once.
 func (p *Publisher) Run(ctx context.Context) error {
@@ -244,7 +246,11 @@ func (p *Publisher) editions() (kept []*edition, changed <-chan struct{}, failur
 // await returns the kept editions once the one with this number exists.
 func (p *Publisher) await(ctx context.Context, number uint64) ([]*edition, error) {
 	p.want()
-	for timeout := time.After(maxWait); ; {
+	wait := deltaWait
+	if number == 0 { // the first edition, which may take long
+		wait = maxWait
+	}
+	for timeout := time.After(wait); ; {
 		kept, changed, failure := p.editions()
 		switch {
 		case len(kept) == 0 && failure != nil:
@@ -270,7 +276,7 @@ func (p *Publisher) await(ctx context.Context, number uint64) ([]*edition, error
 	}
 }
 
-// Fetch implements Source. It waits up to 25 s for the next delta. Errors: ErrMissing, ErrNotYet, ErrNotReady, and those of the Store.
+// Fetch implements Source. It waits up to 4 s for the next delta. Errors: ErrMissing, ErrNotYet, ErrNotReady, and those of the Store.
 func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	n, err := delta.ParseName(name)
 	manifest := n.Kind == delta.KindBase || n.Kind == delta.KindDelta

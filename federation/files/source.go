@@ -25,8 +25,13 @@ type Source interface {
 
 // A liveSource is a Source that answers from a running publisher: its pointer names the newest state, and it waits for the next delta.
 type liveSource interface {
-	// upstreamTime returns the publisher's time at its last answer, or zero.
-	upstreamTime() time.Time
+	lastAnswer() answer
+}
+
+// An answer is what a publisher has said about itself in a response.
+type answer struct {
+	date     time.Time // its clock; zero if unknown
+	notFresh bool      // it may lack new data itself
 }
 
 // ErrMissing is returned when a source does not have a file, or not yet.

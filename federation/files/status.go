@@ -13,6 +13,9 @@ import (
 // staleAfter is how many seconds a source's head may be older than the held one before the source is called stale.
 const staleAfter = 90
 
+// MaxSilence is the age that Status.Confirmed does not reach while a publisher responds. It allows one wait for a delta, and a slow link.
+const MaxSilence = deltaWait + 3*time.Second
+
 // Status is what a Follower knows of its sources. They can lie about all of it: only the signed heads say how old the data is.
 type Status struct {
 	Source  string    // the first of the sources in the best condition
@@ -21,6 +24,8 @@ type Status struct {
 	Loaded bool
 	// Synced is the last contact with a source after which the registry held all that it offered. It is zero before.
 	Synced time.Time
+	// Confirmed is like Synced, but leaves out a source while it says that it is not fresh itself.
+	Confirmed time.Time
 	// Error is that of Source, and ErrorAt is when it began.
 	Error   string
 	ErrorAt time.Time
@@ -51,7 +56,7 @@ func (f *Follower) Status() Status {
 	view := f.cfg.Registry.View()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := Status{Loaded: f.loaded, Synced: f.synced, Refused: map[trust.Province]string{}}
+	s := Status{Loaded: f.loaded, Synced: f.synced, Confirmed: f.confirmed, Refused: map[trust.Province]string{}}
 	for _, u := range f.upstreams {
 		one := UpstreamStatus{Name: u.source.String(), Contact: u.contact, Stale: u.stale(view), Clock: u.clock, ClockAt: u.clockAt}
 		if failure := u.failure(); failure != nil {
@@ -125,7 +130,7 @@ func (u *upstream) failure() *retry {
 	return nil
 }
 
-// settle updates Loaded and Synced. The caller holds mu.
+// settle updates Loaded, Synced and Confirmed. The caller holds mu.
 func (u *upstream) settle() {
 	tried, done := !u.contact.IsZero() && u.chain.err == nil, true
 	for _, o := range u.offers {
@@ -133,5 +138,8 @@ func (u *upstream) settle() {
 	}
 	if u.loaded = u.loaded || tried; tried && done && u.contact.After(u.synced) {
 		u.synced = u.contact
+	}
+	if tried && done && !u.notFresh && u.contact.After(u.confirmed) {
+		u.confirmed = u.contact
 	}
 }

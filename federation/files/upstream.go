@@ -44,15 +44,17 @@ type upstream struct {
 	reading        retry // of the pointer, bases and deltas
 	chain          retry // of the national lists
 	contact        time.Time
+	notFresh       bool      // by its own word at that contact
 	clock, clockAt time.Time // see UpstreamStatus
 }
 
 // follow reads the source until ctx ends. It calls offered after each manifest.
 func (u *upstream) follow(ctx context.Context, offered func()) {
 	for wait := time.Duration(0); delay.Sleep(ctx, wait) == nil; {
+		began := time.Now()
 		advanced, err := u.advance(ctx)
 		offered()
-		switch wait = minRetry; {
+		switch wait = max(minRetry-time.Since(began), 0); { // no pause if the source has already waited
 		case advanced && !u.last.Base:
 			wait = deltaPause
 		case err != nil:
@@ -110,7 +112,9 @@ func (u *upstream) next(ctx context.Context) (*delta.Manifest, error) {
 	var damage error
 	if u.last != nil {
 		m, err := fetchManifest(ctx, u.source, delta.DeltaName(u.last.Series, u.last.Number+1))
-		if errors.Is(err, errDamaged) {
+		if errors.Is(err, ErrNotYet) && !u.failing() {
+			return nil, nil // the publisher has nothing newer, so the pointer cannot help
+		} else if errors.Is(err, errDamaged) {
 			damage = err
 		} else if !errors.Is(err, ErrMissing) {
 			return m, err
@@ -144,9 +148,13 @@ func (u *upstream) wants(p *delta.Pointer) bool {
 	case p.Base > u.last.Number:
 		return true
 	}
+	return p.Base > u.pointer.Base && u.failing() // a later base may name parts that have arrived
+}
+
+func (u *upstream) failing() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return p.Base > u.pointer.Base && u.failure() != nil // a later base may name parts that have arrived
+	return u.failure() != nil
 }
 
 // offer passes the entries of m to their provinces. The caller holds mu.
@@ -185,9 +193,13 @@ func (u *upstream) withdraw(o *offer) {
 // note records the result of one reading. The caller holds mu.
 func (u *upstream) note(advanced bool, err error) {
 	now := u.cfg.Clock()
+	var said answer
 	live, isLive := u.source.(liveSource)
+	if isLive {
+		said = live.lastAnswer()
+	}
 	if advanced || isLive && err == nil {
-		u.contact = now // an old file in a directory is no sign of life
+		u.contact, u.notFresh = now, said.notFresh // an old file in a directory is no sign of life
 	}
 	if err != nil {
 		if u.reading.failed(err, time.Now(), now) {
@@ -199,8 +211,8 @@ func (u *upstream) note(advanced bool, err error) {
 	if u.reading.err != nil {
 		u.cfg.Logger.Info("an upstream can be read again", "upstream", u.source.String())
 	}
-	if u.reading = (retry{}); isLive && !live.upstreamTime().IsZero() {
-		u.clock, u.clockAt = live.upstreamTime().Round(0), now
+	if u.reading = (retry{}); !said.date.IsZero() {
+		u.clock, u.clockAt = said.date.Round(0), now
 	}
 	u.settle()
 }

@@ -22,8 +22,9 @@ type StatusRequest struct {
 // covers the issuer; a verdict checks that.
 type CredentialStatus struct {
 	Province trust.Province    `json:"province"`
-	Standing registry.Standing `json:"standing"`        // unless it is fresh, a revocation may be missing
-	Silent   []string          `json:"silent,omitzero"` // authorities that owe a sign of life; their revocations may be missing
+	Standing registry.Standing `json:"standing"`          // unless it is fresh, a revocation may be missing
+	NotFresh bool              `json:"notFresh,omitzero"` // the responder is not ready or is cut off; another may know more
+	Silent   []string          `json:"silent,omitzero"`   // authorities that owe a sign of life; their revocations may be missing
 	Log      LogState          `json:"log"`
 	Statuses []AuthorityStatus `json:"statuses"`
 	// Affirmations is present in a lookup by file. A file is in force only if its issuer's entry here is valid, and Statuses has nothing

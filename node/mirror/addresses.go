@@ -1,18 +1,13 @@
 package mirror
 
 import (
+	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/publish/addresses"
-	"github.com/hutong-project/hutong/node/server/feature"
 )
 
 // missedHeads is how many head intervals may pass without any new head before clients should prefer another address.
 const missedHeads = 3
-
-func (m *Mirror) addressesFeature() feature.Feature {
-	return addresses.OfMirror(addresses.MirrorConfig{Sources: m.addressSources, Fresh: m.fresh})
-}
 
 // addressSources returns the home nodes. Only a mirror without them takes the word of its upstreams.
 func (m *Mirror) addressSources() (all []*client.Client, _ error) {
@@ -37,8 +32,14 @@ func (m *Mirror) addressSources() (all []*client.Client, _ error) {
 	return all, nil
 }
 
-// fresh reports whether the mirror is ready and receives new data. The age of the data shows a break further up the chain.
+// fresh reports whether the mirror is ready and receives new data. Nothing else decides that: see route.Shared.Fresh.
+//
+// An upstream that hangs causes no error for a long time, so one must have confirmed the data within files.MaxSilence. A directory
+// confirms nothing between its files. There, only the age of the newest head shows a break.
 func (m *Mirror) fresh() bool {
+	if len(m.dirs) < len(m.cfg.Mirror.Upstreams) && m.server.Clock().Sub(m.follower.Status().Confirmed) > files.MaxSilence {
+		return false
+	}
 	state, national := m.State(), m.registry.View().National
 	return m.operate.Ready() && national != nil && state.LastError == "" && state.AgeSeconds <= missedHeads*int64(national.Policy.Clocks.HeadInterval)
 }

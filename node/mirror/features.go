@@ -10,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/coordinator/catalogue"
 	"github.com/hutong-project/hutong/node/coordinator/overview"
 	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/publish/addresses"
 	"github.com/hutong-project/hutong/node/publish/feed"
 	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/security/access/limit"
@@ -53,7 +54,7 @@ func (m *Mirror) list() []feature.Feature {
 		only(m.operate.Feature(operate.Config{Mirror: m, Deadlines: m.deadlines, Pairs: m.server.PairDeadlines, HolderWarning: m.server.HolderWarning}),
 			"GET /v1/node", "GET /livez", "GET /readyz", "GET /metrics", "GET /v1/trust-lists", "GET /v1/heads", "GET /v1/federation/evidence", "GET /v1/audit/checkpoint"),
 		overview.Feature(overview.Config{Node: &m.operate}),
-		m.addressesFeature(),
+		addresses.OfMirror(m.addressSources),
 		nodeOnlyFeature(),
 		m.server.HTTPFeature(m.completeHTTP),
 	)
@@ -92,7 +93,7 @@ func (m *Mirror) registryFeature() feature.Feature {
 
 func (m *Mirror) completeHTTP(common *route.Config, c *httpapi.Config) {
 	r := reader{m.registry, m}
-	common.Reader, common.Consistency, common.SubjectKeys = r, r, m.home
+	common.Reader, common.Consistency, common.SubjectKeys, common.Fresh = r, r, m.home, m.fresh
 	c.Connections = max(limit.Memory(4096*connectionMemory, 4)/connectionMemory, 64)
 }
 

@@ -137,6 +137,9 @@ func (w *writer) verdict(v *verdict.Verdict) {
 	w.time(`,"evaluatedAt":`, v.EvaluatedAt)
 	w.time(`,"validAt":`, v.ValidAt)
 	w.evidence(&v.Evidence)
+	if v.NotFresh {
+		w.raw(`,"notFresh":true`)
+	}
 	w.raw(`}`)
 }
 

@@ -31,6 +31,7 @@ type Verifier struct {
 	health    Health  // may be nil
 	Records   Records // may be nil
 	requester string  // the authority to name in records of use, if any
+	notFresh  bool    // the server was not fresh when View was taken
 	usage     *route.Usage
 	Trail     *route.Trail // may be nil
 }
@@ -51,6 +52,7 @@ func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr
 			v.Records.Judged(out, v.requester)
 		}
 	}
+	out.NotFresh = v.notFresh
 	v.Trail.Judged(c, out)
 	v.usage.Judged(out.Result, format, time.Since(start))
 	return out
@@ -167,7 +169,7 @@ func (h *Handler) judgeHere(r *http.Request, t *route.Trail, q inquiry) (*verdic
 
 func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.Trail) Verifier {
 	v := h.base
-	v.View, v.Status, v.requester, v.Trail = reading.View, reading, requester, t
+	v.View, v.Status, v.requester, v.Trail, v.notFresh = reading.View, reading, requester, t, !h.Fresh()
 	return v
 }
 

@@ -142,6 +142,7 @@ type Verdict struct {
 	EvaluatedAt   trust.Time  `json:"evaluatedAt"`
 	ValidAt       trust.Time  `json:"validAt"`
 	Evidence      Evidence    `json:"evidence"`
+	NotFresh      bool        `json:"notFresh,omitzero"` // set by a node or mirror that is not ready or is cut off; never affects the result
 
 	// Subject is the credential's subject in the status log, or zero if unknown. It serves records of use and is never sent to clients,
 	// because it would make uses of a credential linkable.

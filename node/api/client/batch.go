@@ -90,8 +90,9 @@ func (b *batch) run(ctx context.Context, lines io.Reader) error {
 // A line is a credential of the part that is being sent.
 type line struct {
 	text     []byte
-	response []byte // after the line's number; nil if there is none yet
-	final    bool   // no other address will be asked
+	response []byte  // after the line's number; nil if there is none yet
+	quality  quality // of response
+	final    bool    // no other address will be asked
 }
 
 // send sends one part and copies its responses, numbered as lines of the whole batch. It repeats the request while the node asks for
@@ -131,6 +132,7 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 	}
 	defer body.Close()
 	in := bufio.NewReaderSize(body, 64<<10)
+	var outcome error // errLacking if any line lacks data, or else errNotFresh if any is not final
 	for n, l := range asked {
 		response, err := readResponse(in)
 		if err != nil {
@@ -143,16 +145,19 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 		if cause := cutOff(response); cause != nil {
 			return cause
 		}
-		l.response, l.final = rest, b.client.book.single() || !lineLacks(response)
+		q := lineQuality(response)
+		if q.replaces(l.quality) {
+			l.response, l.quality, l.final = rest, q, b.client.book.single() || q.final()
+		}
+		if err := b.client.book.weigh(a, q); outcome == nil || q.grade == lacking {
+			outcome = err
+		}
 		if err := b.flush(false); err != nil {
 			return err
 		}
 	}
 	_, _ = in.Peek(1) // the end of the body frees the connection for the next part
-	if len(b.open) > 0 {
-		return errLacking
-	}
-	return nil
+	return outcome
 }
 
 // flush writes the responses that are next in order: the final ones, or all that there are.
@@ -166,10 +171,14 @@ func (b *batch) flush(all bool) error {
 	return nil
 }
 
-// lineLacks is lacks for a response. It parses only those that have a reason.
-func lineLacks(response []byte) bool {
+// lineQuality is verdictQuality for a response. It parses only those that have a reason or are not fresh.
+func lineQuality(response []byte) quality {
 	var r api.LineResponse
-	return bytes.Contains(response, []byte(`"advice"`)) && strictjson.Unmarshal(response, &r) == nil && lacks(r.Verdict)
+	plain := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))
+	if plain || strictjson.Unmarshal(response, &r) != nil {
+		return verdictQuality(nil)
+	}
+	return verdictQuality(r.Verdict)
 }
 
 // readResponse returns the next line with its newline. The end of the stream is io.ErrUnexpectedEOF.

@@ -18,9 +18,9 @@ var ErrNoNode = errors.New("this call needs a node, and found only mirrors")
 
 // The times of a book, as multiples of Config.Patience.
 const (
-	probeLimit   = 10 // a probe fails
-	recheckBad   = 10 // an address that is stale or down is probed again
-	recheckFresh = 60
+	probeLimit = 10 // a probe fails
+	recheckBad = 10 // an address that is stale or down is probed again
+	relist     = 60 // the address list is fetched again
 )
 
 // sameTrip is the step in which round trips are compared. Within one step the order of the addresses decides, so a client does not hop.
@@ -50,7 +50,7 @@ type address struct {
 	err       error         // why it is down, or has not said what it is
 	trip      time.Duration // 0 if unknown
 	checked   time.Time     // when health was set
-	due       time.Time     // of the next probe
+	due       time.Time     // of the next probe; zero if none is planned
 	probing   time.Time     // start of the running probe; zero if there is none
 }
 
@@ -69,7 +69,6 @@ type book struct {
 	all      []*address // the given ones, then the learnt ones
 	fromNode bool       // the source of the learnt ones
 	expires  time.Time  // of the learnt ones
-	used     bool       // a call has chosen an address
 	probes   map[*address]context.CancelFunc
 	changed  chan struct{} // closed and replaced when a probe ends
 }
@@ -82,24 +81,19 @@ type search struct {
 	patience  time.Duration // Config.Patience, or less if the deadline is near
 	answered  bool          // the call has a response, so it waits only briefly for addresses that were down
 	nodesNext bool          // a mirror lacked data
+	onlyFresh bool          // the call has a decision from an address that is not fresh, and another such address is no better
 }
 
 // pick returns the best address that s has not tried. It returns nil and the cause, if there is one, when none is left.
 func (b *book) pick(ctx context.Context, s *search) (*address, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// A program that verifies once shall not pay for probes that it does not need.
-	first := !b.used && s.to == anywhere
-	b.used = true
-	if first && b.region == "" && b.fence.empty() {
-		return b.given[0], nil
-	}
+	b.survey(s, time.Now())
 	for entered := time.Now(); ; {
 		now := time.Now()
-		b.survey(now, first)
 		a := b.best(s, now)
 		switch {
-		case a == nil && b.expires.Before(now) && len(b.probes) > 0 && !b.fence.empty(): // a list may be on its way
+		case a == nil && !s.onlyFresh && b.expires.Before(now) && len(b.probes) > 0 && !b.fence.empty(): // a list may be on its way
 		case a == nil:
 			return nil, nil
 		case s.answered && a.health == down && now.Sub(entered) > 2*s.patience:
@@ -122,17 +116,21 @@ func (a *address) usableFor(s *search) bool {
 	return a.health != down && (s.to == anywhere || a.isNode())
 }
 
-// survey forgets an expired list and starts the probes that are due.
-func (b *book) survey(now time.Time, onlyGiven bool) {
+// survey forgets an expired list and starts the probes that are due. An address that has not been tried needs one only if the client must
+// know where it is, or whether it is a node. Whether it is fresh comes with its response.
+func (b *book) survey(s *search, now time.Time) {
 	if now.After(b.expires) {
 		b.all = b.given
 	}
 	for _, a := range b.all {
-		if !now.Before(a.due) && (a.given || !onlyGiven) {
+		if !a.due.IsZero() && !now.Before(a.due) || a.checked.IsZero() && (b.locates() || s.to != anywhere) {
 			b.probe(a, now)
 		}
 	}
 }
+
+// locates reports whether the client looks for the nearest address. Otherwise it keeps the caller's order.
+func (b *book) locates() bool { return b.region != "" || !b.fence.empty() }
 
 func (b *book) probeFailed(s *search, now time.Time) {
 	for _, a := range b.all {
@@ -144,6 +142,9 @@ func (b *book) probeFailed(s *search, now time.Time) {
 
 // offers reports whether a may still serve s, as far as the book knows.
 func (b *book) offers(s *search, a *address) bool {
+	if s.onlyFresh && a.health != fresh && time.Since(a.probing) >= s.patience { // no probe runs, or it is late
+		return false
+	}
 	return !slices.Contains(s.tried, a) && (s.to == anywhere || !a.isMirror()) && (s.to != firstNode || a == b.first())
 }
 
@@ -189,7 +190,7 @@ func (b *book) rank(s *search, a *address, now time.Time) health {
 func (b *book) hasOther(s *search, a *address) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.survey(time.Now(), false)
+	b.survey(s, time.Now())
 	return slices.ContainsFunc(b.all, func(o *address) bool { return o != a && o.health != down && b.offers(s, o) })
 }
 

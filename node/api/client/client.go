@@ -76,7 +76,7 @@ type Client struct {
 // mix the two, or if cfg is malformed.
 //
 // With one address and no discovery, every call goes there once. Otherwise a call goes to the nearest fresh address that may have it, and
-// to the next if that fails and a repetition is safe (docs/integrate/nearest.md).
+// to the next if that fails or says that it is not fresh, and a repetition is safe (docs/integrate/nearest.md).
 func New(addresses string, cfg Config) (*Client, error) {
 	given, err := parseAddresses(addresses)
 	if err != nil {
@@ -129,7 +129,7 @@ func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdi
 // VerifyAs is like Verify, in the name of an asker. With in.Purpose, the node sends a province's own code to its home. The home may spend
 // the code, so do not repeat the call after an error: ask the holder for a fresh code.
 func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request) (*verdict.Verdict, error) {
-	out, err := callFor(ctx, c, verifyRequest("/v1/verify", token, in), lacks)
+	out, err := callFor(ctx, c, verifyRequest("/v1/verify", token, in), verdictQuality)
 	return &out, err
 }
 
@@ -137,7 +137,7 @@ func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request)
 // token names an asker in that record, and may be empty.
 func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request, number int) (*disclosure.Showing, error) {
 	r := verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in)
-	out, err := callFor(ctx, c, r, func(s *disclosure.Showing) bool { return lacks(s.Verdict) })
+	out, err := callFor(ctx, c, r, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })
 	return &out, err
 }
 
@@ -250,7 +250,7 @@ func (c *Client) Status(ctx context.Context, province trust.Province, handle str
 
 // LookupStatus looks up a credential by handle or, with an access token, by identifier.
 func (c *Client) LookupStatus(ctx context.Context, token string, in api.StatusRequest) (api.CredentialStatus, error) {
-	return callFor(ctx, c, request{path: "/v1/credentials/status", token: token, json: in, again: harmless}, isOld)
+	return callFor(ctx, c, request{path: "/v1/credentials/status", token: token, json: in, again: harmless}, statusQuality)
 }
 
 // Uses returns records of use from the credential's home province. It needs the token of the issuing authority or the holder platform.

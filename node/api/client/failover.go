@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // A target says which addresses may get a request.
@@ -44,28 +43,14 @@ func keyed(key string) repetition {
 var (
 	// errLacking is returned by an attempt that has a response, but one that an address with better data might improve.
 	errLacking = errors.New("the address lacks data")
-	errSilent  = errors.New("no response, not even to a probe")
-	errSlow    = errors.New("no response within half of the call's time")
+	// errNotFresh is errLacking for a response that decides the question, but from an address that may have missed a change.
+	errNotFresh = fmt.Errorf("%w: it is not fresh", errLacking)
+	errSilent   = errors.New("no response, not even to a probe")
+	errSlow     = errors.New("no response within half of the call's time")
 )
 
 // noEffect lists the problems with which an address says that it did nothing, and that another one may not have.
 var noEffect = []string{"no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable"}
-
-// lackCodes are the reasons that describe the data of the address that judged, and not the credential.
-var lackCodes = []verdict.Code{
-	verdict.StaleHead, verdict.StaleNationalList, verdict.StaleTrustList, verdict.StaleAccepted, verdict.PastGrace,
-	verdict.NationalListBehind, verdict.EvidenceUnavailable, verdict.NotConfigured, verdict.TrustListUnavailable,
-	verdict.IssuerUnknownInOldList, verdict.StatusUnavailable, verdict.StatusNotConfigured, verdict.CredentialSuspendedPastGrace,
-	verdict.CertificateSuspendedPastGrace, verdict.SealSuspendedPastGrace,
-	verdict.SubjectKeyMissing, verdict.ClockInDoubt, verdict.ClusterDisagrees, verdict.FormatNotRead,
-}
-
-// lacks reports whether an address with newer data or with subject keys might judge otherwise. Proof of a fork is final, because the next
-// address may only not have seen it.
-func lacks(v *verdict.Verdict) bool {
-	return v != nil && v.Result != verdict.Invalid && !v.Has(verdict.ProvinceEquivocating) && !v.Has(verdict.NationalListContested) &&
-		slices.ContainsFunc(lackCodes, v.Has)
-}
 
 // An attempt sends a request to one address and reads the whole response.
 type attempt func(context.Context, *address) error
@@ -148,6 +133,9 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 	}
 	p, refused := errors.AsType[*ProblemError](err)
 	switch {
+	case errors.Is(err, errNotFresh):
+		f.lacking, f.nodesNext, f.onlyFresh = true, true, true
+		return true
 	case errors.Is(err, errLacking):
 		if f.book.isNode(a) {
 			f.lackingNodes++

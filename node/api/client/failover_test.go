@@ -118,9 +118,8 @@ func TestPrefersNearAndFresh(t *testing.T) {
 			t.Error("the fresh address in the caller's city was not chosen")
 		}
 		far.with(func() { far.delay = 500 * time.Millisecond })
-		c := open(t, Config{}, far, city)
+		c := open(t, Config{Discover: loopback}, far, city)
 		settle(t, c)
-		c.book.used = true
 		if verifies(t, c, verdict.Valid); city.called() != 2 {
 			t.Error("the address with the shorter round trip was not chosen")
 		}
@@ -138,17 +137,57 @@ func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 	})
 }
 
-func TestFirstCallDoesNotProbe(t *testing.T) {
-	a, b := newNode(t), newNode(t)
-	if verifies(t, open(t, Config{}, a, b), verdict.Valid); a.contacts() != 1 || b.contacts() != 0 {
-		t.Errorf("the first call made %d and %d requests, want 1 and 0", a.contacts(), b.contacts())
+func TestFreshnessComesWithTheVerdict(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		mirror, node := newMirror(t), newNode(t).does(judges(verdict.Invalid))
+		running := open(t, Config{Patience: time.Second}, mirror, node)
+		verifies(t, running, verdict.Valid)
+		time.Sleep(time.Hour)
+		verifies(t, running, verdict.Valid)
+		mirror.does(says(200, notFresh(verdict.Valid)))
+		verifies(t, open(t, Config{}, mirror, node), verdict.Invalid)
+		verifies(t, running, verdict.Invalid)
+		verifies(t, running, verdict.Invalid)
+		if mirror.contacts() != 4 || node.contacts() != 3 {
+			t.Errorf("%d requests to the mirror and %d to the node, want 4 and 3: no probe, and no call to an address that is not fresh", mirror.contacts(), node.contacts())
+		}
+		mirror.does(judges(verdict.Valid))
+		time.Sleep(time.Minute)
+		verifies(t, running, verdict.Invalid) // starts the probe
+		time.Sleep(time.Second)
+		verifies(t, running, verdict.Valid)
+	})
+}
+
+func TestBestResponseIfNoneIsFresh(t *testing.T) {
+	valid, invalid := says(200, notFresh(verdict.Valid)), says(200, notFresh(verdict.Invalid))
+	for name, c := range map[string]struct {
+		sites []http.HandlerFunc
+		want  verdict.Result
+	}{
+		"one knows of a revocation": {[]http.HandlerFunc{valid, invalid, valid}, verdict.Invalid},
+		"a suspension has ended":    {[]http.HandlerFunc{invalid, valid, judges(verdict.Valid)}, verdict.Valid},
+		"the others cannot decide":  {[]http.HandlerFunc{valid, resets, judges(verdict.Indeterminate, verdict.SubjectKeyMissing)}, verdict.Valid},
+	} {
+		t.Run(name, func(t *testing.T) {
+			verifies(t, open(t, Config{}, newNode(t).does(c.sites[0]), newNode(t).does(c.sites[1]), newNode(t).does(c.sites[2])), c.want)
+		})
+	}
+}
+
+// While a whole province is cut off, a verification must not go to every mirror.
+func TestAddressThatIsKnownNotToBeFreshIsNotAskedNext(t *testing.T) {
+	a, b := newMirror(t).does(says(200, notFresh(verdict.Valid))), newMirror(t).does(says(200, notFresh(verdict.Valid)))
+	c := open(t, Config{}, a, b)
+	verifies(t, c, verdict.Valid)
+	if verifies(t, c, verdict.Valid); a.called() != 2 || b.called() != 1 {
+		t.Errorf("two verifications made %d and %d calls, want 2 and 1", a.called(), b.called())
 	}
 }
 
 func TestCloseEndsTheProbes(t *testing.T) {
 	hole := newNode(t)
-	c := open(t, Config{}, newNode(t), hole.with(func() { hole.hung = true }))
-	verifies(t, c, verdict.Valid)
+	c := open(t, Config{Region: "330100"}, newSite(t, api.Responder{Region: "330100", Fresh: true}), hole.with(func() { hole.hung = true }))
 	verifies(t, c, verdict.Valid)
 	running := func() int {
 		c.book.mu.Lock()
@@ -227,13 +266,15 @@ func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 }
 
 func TestBatchFailsOver(t *testing.T) {
-	// The site answers each line with its text as the id. It lacks data for "old", and dies at "fatal".
+	// The site answers each line with its text as the id. It lacks data for "old", is not fresh for "late", and dies at "fatal".
 	batchSite := func(weak bool) *site {
 		return newMirror(t).does(func(w http.ResponseWriter, r *http.Request) {
 			for n, text := range strings.Fields(string(trusttest.Must(io.ReadAll(r.Body)))) {
 				v := verdictJSON(verdict.Valid)
 				if weak && text == "old" {
 					v = verdictJSON(verdict.Indeterminate, verdict.StaleHead)
+				} else if weak && text == "late" {
+					v = []byte(notFresh(verdict.Valid))
 				} else if weak && text == "fatal" {
 					resets(w, r)
 				}
@@ -241,13 +282,13 @@ func TestBatchFailsOver(t *testing.T) {
 			}
 		})
 	}
-	good, texts, want := batchSite(false), []string{"a", "old", "b", "fatal", "c"}, ""
+	good, texts, want := batchSite(false), []string{"a", "old", "b", "late", "fatal", "c"}, ""
 	for n, text := range texts {
 		want += fmt.Sprintf(`{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, bytes.TrimSpace(verdictJSON(verdict.Valid)))
 	}
 	stream := trusttest.Must(near(t, Config{}, batchSite(true), good).VerifyBatch(t.Context(), verdict.Request{}, strings.NewReader(strings.Join(texts, "\n")+"\n")))
 	defer stream.Close()
-	if got, err := io.ReadAll(stream); err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nfatal\nc\n"}) {
-		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want five valid lines and only the open ones sent on", got, err, good.calls)
+	if got, err := io.ReadAll(stream); err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nlate\nfatal\nc\n"}) {
+		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want six valid lines and only the open ones sent on", got, err, good.calls)
 	}
 }

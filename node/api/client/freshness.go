@@ -34,9 +34,5 @@ func (c *Client) StatusAt(ctx context.Context, province trust.Province, handle s
 	if f.query == nil {
 		r.to = anywhere
 	}
-	return callFor(ctx, c, r, isOld)
-}
-
-func isOld(s *api.CredentialStatus) bool {
-	return s.Standing == "stale" || s.Standing == "expired" || s.Standing == "unavailable"
+	return callFor(ctx, c, r, statusQuality)
 }

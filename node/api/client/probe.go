@@ -49,7 +49,9 @@ func (b *book) record(a *address, list api.AddressList, trip time.Duration, err 
 	switch status := statusOf(err); {
 	case err == nil:
 		a.self, a.region = &list.Self, cmp.Or(list.Self.Region, a.region)
-		a.trip = min(trip, cmp.Or(a.trip+a.trip/2, trip)) // one slow probe does not make an address far
+		if b.locates() {
+			a.trip = min(trip, cmp.Or(a.trip+a.trip/2, trip)) // one slow probe does not make an address far
+		}
 		if list.Self.Fresh {
 			b.set(a, fresh, nil)
 		} else {
@@ -66,14 +68,15 @@ func (b *book) record(a *address, list api.AddressList, trip time.Duration, err 
 }
 
 func (b *book) set(a *address, h health, err error) {
-	a.health, a.err, a.checked = h, err, time.Now()
-	a.due = a.checked.Add(recheckBad * b.patience)
-	if h == fresh {
-		a.due = a.checked.Add(recheckFresh * b.patience)
+	a.health, a.err, a.checked, a.due = h, err, time.Now(), time.Time{}
+	if h != fresh {
+		a.due = a.checked.Add(recheckBad * b.patience)
+	} else if a.given && !b.fence.empty() {
+		a.due = a.checked.Add(relist * b.patience)
 	}
 }
 
-// demote records the failure of a call.
+// demote records that a call has failed, or that its response was not fresh.
 func (b *book) demote(a *address, h health, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -86,7 +89,7 @@ func (b *book) doubtAll() {
 	defer b.mu.Unlock()
 	for _, a := range b.all {
 		if time.Since(a.checked) > b.patience {
-			a.due = time.Time{}
+			a.due = time.Now()
 		}
 	}
 }

@@ -40,21 +40,26 @@ const (
 
 // call sends r and decodes its JSON response.
 func call[T any](ctx context.Context, c *Client, r request) (T, error) {
-	return callFor(ctx, c, r, func(*T) bool { return false })
+	return callFor(ctx, c, r, func(*T) quality { return quality{grade: decided} })
 }
 
-// callFor is like call, but tries further addresses while the response is lacking. If all are, it returns the last.
-func callFor[T any](ctx context.Context, c *Client, r request, lacking func(*T) bool) (out T, err error) {
+// callFor is like call, but tries further addresses while the response is not final. If none is, it returns the best.
+func callFor[T any](ctx context.Context, c *Client, r request, qualityOf func(*T) quality) (out T, err error) {
 	if r, err = r.encoded(); err != nil {
 		return out, err
 	}
+	var kept quality
 	err = c.do(ctx, r, func(ctx context.Context, a *address) error {
 		got, err := callAt[T](ctx, c, a, r)
 		if err != nil {
 			return err
 		}
-		if out = got; r.again == harmless && lacking(&out) {
-			return errLacking
+		q := qualityOf(&got)
+		if q.replaces(kept) {
+			out, kept = got, q
+		}
+		if err := c.book.weigh(a, q); r.again == harmless {
+			return err
 		}
 		return nil
 	})

@@ -150,6 +150,11 @@ func judges(result verdict.Result, codes ...verdict.Code) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(verdictJSON(result, codes...)) }
 }
 
+// notFresh returns a verdict in the words of an address that is cut off.
+func notFresh(result verdict.Result) string {
+	return strings.TrimSuffix(strings.TrimSpace(string(verdictJSON(result))), "}") + `,"notFresh":true}`
+}
+
 // unhurried is a Patience that no test uses up, so that a slow machine changes no choice.
 const unhurried = time.Minute
 
@@ -187,7 +192,8 @@ func settle(t *testing.T, c *Client) {
 	b := c.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for b.survey(time.Now(), false); len(b.probes) > 0; b.survey(time.Now(), false) {
+	all := &search{to: anyNode}
+	for b.survey(all, time.Now()); len(b.probes) > 0; b.survey(all, time.Now()) {
 		if err := b.wait(t.Context(), time.Second); err != nil {
 			t.Fatal(err)
 		}

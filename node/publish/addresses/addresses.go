@@ -10,9 +10,10 @@ import (
 )
 
 // routes returns the route that serves list. Clients use it as their probe, so list must not wait.
-func routes(list func() api.AddressList) []route.Route {
+func routes(shared *route.Shared, list func() api.AddressList) []route.Route {
 	serve := func(c *route.Call) error {
 		out := list()
+		out.Self.Fresh = shared.Fresh()
 		if out.Addresses == nil {
 			out.Addresses = []api.Address{}
 		}

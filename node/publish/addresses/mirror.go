@@ -25,14 +25,7 @@ const (
 	fetchLimit = 5 * time.Second
 )
 
-// A MirrorConfig holds what the feature needs from its mirror. The functions are called only after the earlier features have opened.
-type MirrorConfig struct {
-	Sources func() ([]*client.Client, error) // the nodes or mirrors that have the list; there may be none
-	Fresh   func() bool
-}
-
 type mirror struct {
-	MirrorConfig
 	host    *feature.Host
 	sources []*client.Client
 	held    atomic.Pointer[api.AddressList]
@@ -40,23 +33,27 @@ type mirror struct {
 }
 
 // OfMirror returns the feature of a mirror. It keeps the list on disk, and serves it until it expires.
-func OfMirror(cfg MirrorConfig) feature.Feature {
-	m := &mirror{MirrorConfig: cfg}
+// sources returns the nodes or mirrors that have the list, if any. It is called after the earlier features have opened.
+func OfMirror(sources func() ([]*client.Client, error)) feature.Feature {
+	m := new(mirror)
 	return feature.Feature{
-		Step: "setting up the address list", Open: m.open,
-		Routes: func(*route.Shared) []route.Route { return routes(m.list) },
+		Step: "setting up the address list",
+		Open: func(host *feature.Host) (err error) {
+			m.load(host)
+			m.sources, err = sources()
+			return err
+		},
+		Routes: func(s *route.Shared) []route.Route { return routes(s, m.list) },
 		Run:    func(ctx context.Context) error { return feature.Poll(ctx, refresh, m.fetch) },
 	}
 }
 
-func (m *mirror) open(host *feature.Host) (err error) {
+func (m *mirror) load(host *feature.Host) {
 	m.host = host
 	if raw, err := os.ReadFile(m.path()); err != nil || strictjson.Unmarshal(raw, &m.saved) != nil {
 		m.saved = api.AddressList{} // the next fetch replaces a damaged file
 	}
 	m.held.Store(new(m.saved))
-	m.sources, err = m.Sources()
-	return err
 }
 
 func (m *mirror) path() string { return filepath.Join(m.host.Config.DataDir, file) }
@@ -104,6 +101,6 @@ func (m *mirror) list() (list api.AddressList) {
 	if held := m.held.Load(); m.current(held) {
 		list = *held
 	}
-	list.Self = api.Responder{Mirror: true, Region: m.host.Config.API.Region, Fresh: m.Fresh()}
+	list.Self = api.Responder{Mirror: true, Region: m.host.Config.API.Region}
 	return list
 }

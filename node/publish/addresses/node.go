@@ -21,12 +21,6 @@ const callAddress = "address"
 // refresh is how often the members are asked, and how often a mirror fetches the list. Until that first succeeds, the pauses are shorter.
 const refresh = 30 * time.Second
 
-// A NodeConfig holds what the feature needs from its node. The functions are called only after the earlier features have opened.
-type NodeConfig struct {
-	Listening func() string // host:port of the API
-	Ready     func() bool
-}
-
 // A member is the response to callAddress.
 type member struct {
 	URL    string `cbor:"url"`
@@ -34,7 +28,6 @@ type member struct {
 }
 
 type node struct {
-	NodeConfig
 	host *feature.Host
 	own  member
 
@@ -42,15 +35,15 @@ type node struct {
 	others map[string]member // by id; a member that is down keeps its entry
 }
 
-// OfNode returns the feature of a node.
-func OfNode(cfg NodeConfig) feature.Feature {
-	n := &node{NodeConfig: cfg, others: map[string]member{}}
+// OfNode returns the feature of a node. listening returns the API's host:port, and is called after the earlier features have opened.
+func OfNode(listening func() string) feature.Feature {
+	n := &node{others: map[string]member{}}
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
-			n.host, n.own = host, member{ownURL(host.Config, cfg.Listening()), cmp.Or(host.Config.API.Region, host.Config.Province)}
+			n.host, n.own = host, member{ownURL(host.Config, listening()), cmp.Or(host.Config.API.Region, host.Config.Province)}
 			return nil
 		},
-		Routes: func(*route.Shared) []route.Route { return routes(n.list) },
+		Routes: func(s *route.Shared) []route.Route { return routes(s, n.list) },
 		Calls:  []feature.Call{feature.Serve(callAddress, func(context.Context, struct{}) (member, error) { return n.own, nil })},
 		Run:    func(ctx context.Context) error { return feature.Poll(ctx, refresh, n.askOthers) },
 	}
@@ -104,7 +97,7 @@ func (n *node) list() api.AddressList {
 		}
 	}
 	return api.AddressList{
-		Self:    api.Responder{Region: n.own.Region, Fresh: n.Ready()},
+		Self:    api.Responder{Region: n.own.Region},
 		Expires: trust.TimeOf(n.host.Clock().Add(api.AddressListLife)), Addresses: all,
 	}
 }

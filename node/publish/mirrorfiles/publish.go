@@ -110,6 +110,9 @@ func (h *handler) serve(c *route.Call) error {
 	if err := route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout))); err != nil {
 		return err
 	}
+	if !h.Fresh() {
+		c.W.Header().Set(files.NotFreshHeader, "true")
+	}
 	switch {
 	case errors.Is(err, files.ErrNotYet):
 		c.W.WriteHeader(http.StatusNoContent)

@@ -23,6 +23,7 @@ type Config struct {
 	Usage       *Usage // may be nil
 	Audit       Audit  // nil disables the audit log
 	Clock       func() time.Time
+	Fresh       func() bool // decides Shared.Fresh; nil means always
 }
 
 // Shared is what the handlers of one server share. They only read its fields.
@@ -45,13 +46,23 @@ type Shared struct {
 	stop     context.CancelFunc
 	draining atomic.Bool
 	clock    func() time.Time
+	isFresh  func() bool
+	fresh    atomic.Pointer[freshness]
 }
+
+// A freshness is a result of Config.Fresh. It is reused for freshnessLife, because every verdict asks.
+type freshness struct {
+	fresh bool
+	at    time.Time
+}
+
+const freshnessLife = 100 * time.Millisecond
 
 // NewShared returns the Shared of a new server.
 func NewShared(cfg Config) *Shared {
 	s := &Shared{
 		Node: cfg.Node, Province: cfg.Province, Source: Source{cfg.Reader, cfg.Consistency}, Keys: Keyring{cfg.SubjectKeys},
-		HeadKeys: cfg.HeadKeys, Gate: cfg.Gate, Usage: cfg.Usage, Audit: cfg.Audit, clock: cfg.Clock,
+		HeadKeys: cfg.HeadKeys, Gate: cfg.Gate, Usage: cfg.Usage, Audit: cfg.Audit, clock: cfg.Clock, isFresh: cfg.Fresh,
 		TokenBodies:  NewBodyQuota(maxTokenBodies, maxTokenBodies/4),
 		ListBodies:   NewBodyQuota(maxListBodies, maxListBodies/4),
 		VerifyBodies: QuotaWithinMemory(maxVerifyBodies),
@@ -62,6 +73,17 @@ func NewShared(cfg Config) *Shared {
 
 // Now returns the time of the node's clock.
 func (s *Shared) Now() trust.Time { return trust.TimeOf(s.clock()) }
+
+// Fresh reports whether this server is ready and receives new data. Verdicts, status lookups, the address list and the files for mirrors
+// all state it, so that their readers can prefer another server.
+func (s *Shared) Fresh() bool {
+	last := s.fresh.Load()
+	if last == nil || time.Since(last.at) >= freshnessLife {
+		last = &freshness{s.isFresh == nil || s.isFresh(), time.Now()}
+		s.fresh.Store(last)
+	}
+	return last.fresh
+}
 
 // Drain announces that the server will stop soon. Only the server calls it.
 func (s *Shared) Drain() { s.draining.Store(true) }

@@ -17,7 +17,7 @@ final class Address {
     IOException error; // why it is down, or has not said what it is
     long tripMillis = Integer.MAX_VALUE;
     long checked = -1;
-    long due; // of the next probe
+    long due = Long.MAX_VALUE; // of the next probe
     long probing = -1; // start of the running probe
 
     Address(String base, boolean given) {

@@ -19,7 +19,7 @@ final class AddressBook {
     private static final int SAME_TRIP_MILLIS = 5; // within one step the order of the addresses decides, so a client does not hop
     private static final int PROBE_LIMIT = 10; // these three are multiples of patience
     private static final int RECHECK_BAD = 10;
-    private static final int RECHECK_FRESH = 60;
+    private static final int RELIST = 60;
     private static final long EPOCH = System.nanoTime();
 
     /** What one call needs, and what it has tried. */
@@ -29,6 +29,7 @@ final class AddressBook {
         boolean anywhere;
         boolean answered; // the call has a response, so it waits only briefly for addresses that were down
         boolean nodesNext; // a mirror lacked data
+        boolean onlyFresh; // the call has a decision from an address that is not fresh, and another such address is no better
     }
 
     final int patience; // milliseconds
@@ -38,9 +39,9 @@ final class AddressBook {
     private final Map<String, Address> all = new LinkedHashMap<>(); // the given ones, then the learnt ones
     private final Address first;
     private final boolean single;
+    private final boolean locates; // the client looks for the nearest address; otherwise it keeps the caller's order
     private boolean fromNode; // the source of the learnt addresses
     private long expires = -1; // of the learnt addresses
-    private boolean used;
 
     AddressBook(String addresses, String region, String discover, int patience) {
         for (String part : addresses.split(",", -1)) {
@@ -62,6 +63,7 @@ final class AddressBook {
         fence = new Fence(discover);
         first = all.values().iterator().next();
         single = all.size() == 1 && fence.isEmpty();
+        locates = region != null || !fence.isEmpty();
     }
 
     /** Returns milliseconds that never go back. */
@@ -76,16 +78,11 @@ final class AddressBook {
 
     /** Returns the best address that s has not tried. If there is none by the deadline, it throws the cause. */
     synchronized Address pick(Search s, long deadline) throws IOException, InterruptedException {
-        boolean firstCall = !used && s.anywhere; // a program that verifies once shall not pay for probes that it does not need
-        used = true;
-        if (firstCall && region == null && fence.isEmpty()) {
-            return first;
-        }
+        survey(s);
         for (long entered = now(), now = entered; now < deadline; now = now()) {
-            survey(firstCall);
             Address a = all.values().stream().filter(x -> offers(s, x)).min(order(s, now)).orElse(null);
             if (a == null) {
-                boolean listOnItsWay = !fence.isEmpty() && expires < now && all.values().stream().anyMatch(x -> x.probing >= 0);
+                boolean listOnItsWay = !s.onlyFresh && !fence.isEmpty() && expires < now && all.values().stream().anyMatch(x -> x.probing >= 0);
                 if (!listOnItsWay) {
                     throw new IOException("this call needs a node, and found only mirrors");
                 }
@@ -103,7 +100,10 @@ final class AddressBook {
         throw new IOException("no address has responded in time");
     }
 
-    private static boolean offers(Search s, Address a) {
+    private boolean offers(Search s, Address a) {
+        if (s.onlyFresh && a.health != Health.FRESH && (a.probing < 0 || now() - a.probing >= patience)) {
+            return false;
+        }
         return !s.tried.contains(a) && (s.anywhere || !a.isMirror());
     }
 
@@ -126,10 +126,13 @@ final class AddressBook {
         return a.health == Health.DOWN || now - a.probing >= patience / 2 ? Health.AWAITED : a.health;
     }
 
-    /** Forgets an expired list and starts the probes that are due. */
-    private void survey(boolean onlyGiven) {
+    /**
+     * Forgets an expired list and starts the probes that are due. An address that has not been tried needs one only if the client must
+     * know where it is, or whether it is a node. Whether it is fresh comes with its response.
+     */
+    private void survey(Search s) {
         all.values().removeIf(a -> !a.given && expires < now());
-        all.values().stream().filter(a -> a.due <= now() && (a.given || !onlyGiven)).forEach(this::probe);
+        all.values().stream().filter(a -> a.due <= now() || a.checked < 0 && (locates || !s.anywhere)).forEach(this::probe);
     }
 
     /** Starts a probe, unless one is running. It carries nothing of the caller's. */
@@ -161,7 +164,9 @@ final class AddressBook {
                 Json self = list.object("self");
                 a.saysMirror = !Boolean.FALSE.equals(self.members.get("mirror"));
                 a.region = self.text("region") == null ? a.region : self.text("region");
-                a.tripMillis = Math.min(tripMillis, a.tripMillis * 3 / 2 + 1); // one slow probe does not make an address far
+                if (locates) {
+                    a.tripMillis = Math.min(tripMillis, a.tripMillis * 3 / 2 + 1); // one slow probe does not make an address far
+                }
                 set(a, self.flag("fresh") ? Health.FRESH : Health.STALE, null);
                 learn(a, list);
             } catch (RuntimeException malformed) { // a member has the wrong type
@@ -198,12 +203,16 @@ final class AddressBook {
         a.health = health;
         a.error = error;
         a.checked = now();
-        a.due = a.checked + (long) patience * (health == Health.FRESH ? RECHECK_FRESH : RECHECK_BAD);
+        if (health != Health.FRESH) {
+            a.due = a.checked + (long) patience * RECHECK_BAD;
+        } else {
+            a.due = a.given && !fence.isEmpty() ? a.checked + (long) patience * RELIST : Long.MAX_VALUE;
+        }
     }
 
     /** Has the next choice probe all addresses, because what has silenced one may have silenced others. */
     synchronized void doubtAll() {
-        all.values().stream().filter(a -> now() - a.checked > patience).forEach(a -> a.due = 0);
+        all.values().stream().filter(a -> a.checked < 0 || now() - a.checked > patience).forEach(a -> a.due = 0);
     }
 
     /** Reports whether a answers a probe within limit milliseconds. A recent answer counts. */
@@ -220,7 +229,7 @@ final class AddressBook {
 
     /** Reports whether s has an address besides a that is not known to be down. */
     synchronized boolean hasOther(Search s, Address a) {
-        survey(false);
+        survey(s);
         return all.values().stream().anyMatch(o -> o != a && o.health != Health.DOWN && offers(s, o));
     }
 

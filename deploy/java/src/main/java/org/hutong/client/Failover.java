@@ -9,6 +9,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.hutong.client.Address.Health;
 import org.hutong.client.Request.Again;
+import org.hutong.client.Request.Grade;
 
 /** One call of a client with several addresses (docs/integrate/nearest.md). */
 final class Failover {
@@ -22,7 +23,8 @@ final class Failover {
     private final long deadline;
     private long patience;
 
-    private Json fallback; // a response that lacks data
+    private Json fallback; // the best response so far
+    private Grade fallbackGrade = Grade.LACKING;
     private int lackingNodes;
     private IOException doubt; // of the first write whose outcome is unknown
     private ProblemException refusal; // the first problem
@@ -48,12 +50,9 @@ final class Failover {
             search.tried.add(a);
             Exchange exchange = new Exchange(a.base, request, Exchange.READ_MILLIS);
             try {
-                Json response = watched(a, exchange);
-                if (request.again != Again.HARMLESS || !lacks(response) || book.isNode(a) && ++lackingNodes == 2) {
-                    return response; // if two nodes lack it, the province does
+                if (settles(a, watched(a, exchange))) {
+                    return fallback;
                 }
-                fallback = response;
-                search.nodesNext = true;
             } catch (IOException e) {
                 if (!goesOn(a, exchange.withhold(), e)) {
                     return result(e);
@@ -62,9 +61,27 @@ final class Failover {
         }
     }
 
-    private boolean lacks(Json response) throws IOException {
+    /** Records a response, and reports whether no other address is worth asking. Later calls avoid an address that is not fresh. */
+    private boolean settles(Address a, Json response) throws IOException {
+        Grade grade = gradeOf(response);
+        boolean notFresh = response.flag("notFresh");
+        boolean isFinal = grade != Grade.LACKING && !notFresh;
+        if (notFresh) {
+            book.set(a, Health.STALE, null);
+        }
+        if (isFinal || grade.compareTo(fallbackGrade) >= 0) {
+            fallback = response;
+            fallbackGrade = grade;
+        }
+        search.nodesNext = true;
+        search.onlyFresh |= grade != Grade.LACKING;
+        return isFinal || request.again != Again.HARMLESS
+            || grade == Grade.LACKING && book.isNode(a) && ++lackingNodes == 2; // if two nodes lack it, the province does
+    }
+
+    private Grade gradeOf(Json response) throws IOException {
         try {
-            return request.lacking.test(response);
+            return request.grade.apply(response);
         } catch (RuntimeException malformed) { // a member has the wrong type
             throw new IOException("the response is not from a Hutong node", malformed);
         }

@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.StringJoiner;
 import java.util.stream.Collectors;
 import org.hutong.client.Request.Again;
+import org.hutong.client.Request.Grade;
 
 /**
  * Calls the nodes and mirrors of one province (docs/reference/http-api.md). It is safe for concurrent use.
@@ -74,7 +75,7 @@ public final class HutongClient implements AutoCloseable {
         if (!parameters.containsKey("purpose")) { // otherwise the home may spend a live code
             r.again = Again.HARMLESS;
             r.anywhere = !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
-            r.lacking = response -> new Verdict(response).lacks();
+            r.grade = response -> new Verdict(response).grade();
         }
         return new Verdict(call(r));
     }
@@ -129,7 +130,8 @@ public final class HutongClient implements AutoCloseable {
         Request r = new Request("/v1/credentials/status", "statuses").post("application/json", Json.write(body).getBytes(UTF_8));
         r.again = Again.HARMLESS;
         r.anywhere = anywhere;
-        r.lacking = response -> OLD_STANDINGS.contains(response.text("standing"));
+        r.grade = response -> OLD_STANDINGS.contains(response.text("standing")) ? Grade.LACKING
+            : response.objects("statuses").stream().allMatch(s -> "valid".equals(s.text("status"))) ? Grade.DECIDED : Grade.ADVERSE;
         return call(r);
     }
 

@@ -1,11 +1,17 @@
 package org.hutong.client;
 
-import java.util.function.Predicate;
+import java.util.function.Function;
 
 /** Describes a call. The defaults are the strictest. */
 final class Request {
     /** When a request may go to a second address. */
     enum Again { IF_UNSENT, IDEMPOTENT, HARMLESS }
+
+    /**
+     * Orders the responses that are not final. LACKING: an address with newer data or with subject keys might decide. Of two addresses
+     * that may be behind, the one that knows of a revocation wins.
+     */
+    enum Grade { LACKING, DECIDED, ADVERSE }
 
     final String path; // with the query
     final String required; // a member of the response, because gateways report their own errors with status 200
@@ -18,7 +24,7 @@ final class Request {
     int limit = 32 << 20; // bytes of the response
     boolean anywhere; // a mirror may get it, unless it has a token
     Again again = Again.IF_UNSENT;
-    Predicate<Json> lacking = response -> false; // an address with better data might improve the response
+    Function<Json, Grade> grade = response -> Grade.DECIDED;
 
     Request(String path, String required) {
         this.path = path;

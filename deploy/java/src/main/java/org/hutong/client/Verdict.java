@@ -2,6 +2,7 @@ package org.hutong.client;
 
 import java.util.Arrays;
 import java.util.List;
+import org.hutong.client.Request.Grade;
 
 /** The verdict on a credential 核验结论 (docs/reference/verdicts.md). */
 public final class Verdict extends Json {
@@ -14,7 +15,7 @@ public final class Verdict extends Json {
         "evidence-unavailable", "not-configured", "trust-list-unavailable", "issuer-unknown-in-old-list", "status-unavailable",
         "status-not-configured", "credential-suspended-past-grace", "certificate-suspended-past-grace", "seal-suspended-past-grace",
         "subject-key-missing", "clock-in-doubt", "cluster-disagrees", "format-not-read");
-    /** These are final, because the next address may only not have seen the fork. */
+    /** These count like invalid, because the next address may only not have seen the fork. */
     private static final List<String> FORKS = Arrays.asList("province-equivocating", "national-list-contested");
 
     Verdict(Json json) {
@@ -36,10 +37,11 @@ public final class Verdict extends Json {
         return objects("reasons");
     }
 
-    /** Reports whether an address with newer data or with subject keys might judge otherwise. */
-    boolean lacks() {
-        boolean unknown = result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result")); // a gateway's own "result"
-        return unknown || result() != Result.INVALID && has(LACKS) && !has(FORKS);
+    Grade grade() {
+        if (result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result"))) { // a gateway's own "result"
+            return Grade.LACKING;
+        }
+        return result() == Result.INVALID || has(FORKS) ? Grade.ADVERSE : has(LACKS) ? Grade.LACKING : Grade.DECIDED;
     }
 
     private boolean has(List<String> codes) {

@@ -29,6 +29,7 @@ final class NearestTest {
     public static void main(String[] args) {
         try {
             choice(); // first, because it has patience with a JVM that is still loading
+            freshness();
             failover();
             repetition();
             discovery();
@@ -88,8 +89,6 @@ final class NearestTest {
     private static void choice() throws Exception {
         Site far = node(FAR);
         Site city = mirror(HERE);
-        open(null, null, UNHURRIED, far, city).verify("x");
-        equal("probes of a first call", far.probes.get() + city.probes.get(), 0);
         open(null, "330106", UNHURRIED, far, new Site(true, "330106", false), city).verify("x");
         equal("the fresh address in the city", city.calls.get(), 1);
         Site decided = node(HERE).does(Site.undecided("issuer-not-enrolled"));
@@ -106,6 +105,22 @@ final class NearestTest {
             client.verify("x");
         }
         equal("a recovered address is used again", city.calls.get() > 0, true);
+    }
+
+    private static void freshness() throws Exception {
+        Site mirror = mirror(HERE);
+        Site node = node(FAR).does(Site.says(200, "{\"result\":\"invalid\"}"));
+        HutongClient running = open(null, null, UNHURRIED, mirror, node);
+        equal("a fresh mirror", running.verify("x").result(), Result.VALID);
+        mirror.does(Site.notFresh("valid"));
+        for (HutongClient client : Arrays.asList(open(null, null, UNHURRIED, mirror, node), running, running)) {
+            equal("past a mirror that is not fresh", client.verify("x").result(), Result.INVALID);
+        }
+        equal("calls of that mirror", mirror.calls.get(), 3);
+        equal("probes", mirror.probes.get() + node.probes.get(), 0);
+        Site knowing = node(FAR).does(Site.notFresh("invalid"));
+        equal("none is fresh", open(null, null, UNHURRIED, knowing, mirror).verify("x").result(), Result.INVALID);
+        equal("a suspension has ended", open(null, null, UNHURRIED, knowing, node(FAR)).verify("x").result(), Result.VALID);
     }
 
     private interface Call {

@@ -77,6 +77,10 @@ final class Site {
         return says(status, "{\"code\":\"" + code + "\"}");
     }
 
+    static HttpHandler notFresh(String result) {
+        return says(200, "{\"result\":\"" + result + "\",\"notFresh\":true}");
+    }
+
     static HttpHandler undecided(String reason) {
         return says(200, "{\"result\":\"indeterminate\",\"reasons\":[{\"code\":\"" + reason + "\"}]}");
     }

@@ -1,0 +1,74 @@
+package client
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A quality says whether another address might improve a verdict or a status, and which response to keep if none is final.
+type quality struct {
+	grade    grade
+	notFresh bool // by the address's own word
+}
+
+// A grade orders the responses that are not final. Of two addresses that may be behind, the one that knows of a revocation wins.
+type grade int
+
+const (
+	lacking grade = iota // an address with newer data or with subject keys might decide
+	decided
+	adverse // invalid, or proof of a fork, which the next address may only not have seen
+)
+
+func (q quality) final() bool { return q.grade != lacking && !q.notFresh }
+
+// replaces reports whether the caller should get a response of this quality instead of an earlier one.
+func (q quality) replaces(earlier quality) bool { return q.final() || q.grade >= earlier.grade }
+
+// weigh returns the error of an attempt that got a response of quality q from a. Later calls avoid an address that is not fresh.
+func (b *book) weigh(a *address, q quality) error {
+	if q.notFresh {
+		b.demote(a, stale, nil)
+	}
+	switch {
+	case q.grade == lacking:
+		return errLacking
+	case q.notFresh:
+		return errNotFresh
+	}
+	return nil
+}
+
+// lackCodes are the reasons that describe the data of the address that judged, and not the credential.
+var lackCodes = []verdict.Code{
+	verdict.StaleHead, verdict.StaleNationalList, verdict.StaleTrustList, verdict.StaleAccepted, verdict.PastGrace,
+	verdict.NationalListBehind, verdict.EvidenceUnavailable, verdict.NotConfigured, verdict.TrustListUnavailable,
+	verdict.IssuerUnknownInOldList, verdict.StatusUnavailable, verdict.StatusNotConfigured, verdict.CredentialSuspendedPastGrace,
+	verdict.CertificateSuspendedPastGrace, verdict.SealSuspendedPastGrace,
+	verdict.SubjectKeyMissing, verdict.ClockInDoubt, verdict.ClusterDisagrees, verdict.FormatNotRead,
+}
+
+func verdictQuality(v *verdict.Verdict) quality {
+	switch {
+	case v == nil:
+		return quality{grade: decided}
+	case v.Result == verdict.Invalid || v.Has(verdict.ProvinceEquivocating) || v.Has(verdict.NationalListContested):
+		return quality{adverse, v.NotFresh}
+	case slices.ContainsFunc(lackCodes, v.Has):
+		return quality{lacking, v.NotFresh}
+	}
+	return quality{decided, v.NotFresh}
+}
+
+func statusQuality(s *api.CredentialStatus) quality {
+	switch {
+	case s.Standing == "stale" || s.Standing == "expired" || s.Standing == "unavailable":
+		return quality{lacking, s.NotFresh}
+	case slices.ContainsFunc(s.Statuses, func(a api.AuthorityStatus) bool { return a.Status != statuslog.StatusValid }):
+		return quality{adverse, s.NotFresh}
+	}
+	return quality{decided, s.NotFresh}
+}
