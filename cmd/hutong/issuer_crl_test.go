@@ -35,7 +35,7 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 		name, value, given := strings.Cut(arg, "=")
 		switch {
 		case name == "delta":
-			t.Extra = []pkix.Extension{{Id: []int{2, 5, 29, 27}, Critical: true, Value: []byte{2, 1, 1}}}
+			t.Base = big.NewInt(1)
 		case name == "indirect":
 			t.Extra = []pkix.Extension{{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 3, 0x84, 1, 0xff}}}
 		case !given:

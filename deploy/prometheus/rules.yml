@@ -136,8 +136,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "A CRL cannot be fetched from any of its addresses."
-          summary_zh: "某份证书吊销列表的所有地址都获取不到。"
+          summary: "A CRL or its delta CRL cannot be fetched."
+          summary_zh: "某份证书吊销列表或其增量列表获取不到。"
           last_success: "{{ if $value }}{{ $value | humanizeTimestamp }}{{ else }}-{{ end }}"
           next_update: '{{ with printf "hutong_crl_next_update_timestamp_seconds{job=%q,address=%q}" $labels.job $labels.address | query }}{{ . | first | value | humanizeTimestamp }}{{ end }}'
 

@@ -152,8 +152,8 @@ tests:
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning, address: "ldap://ca.example/cn=crl1"}
             exp_annotations:
-              summary: "A CRL cannot be fetched from any of its addresses."
-              summary_zh: "某份证书吊销列表的所有地址都获取不到。"
+              summary: "A CRL or its delta CRL cannot be fetched."
+              summary_zh: "某份证书吊销列表或其增量列表获取不到。"
               last_success: "1970-01-01 00:30:00 +0000 UTC"
               next_update: "1970-01-02 00:00:00 +0000 UTC"
   - interval: 1m

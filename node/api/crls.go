@@ -1,6 +1,12 @@
 package api
 
-import "github.com/hutong-project/hutong/trust"
+import (
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
 
 // CRLs describes the CRLs that the own province fetches.
 type CRLs struct {
@@ -9,7 +15,7 @@ type CRLs struct {
 	Partitions []CRLPartition `json:"partitions"` // the worst first
 }
 
-// A CRLPartition is one CRL that the trust list names, with its alternative addresses.
+// A CRLPartition is one CRL that the trust list names, with the addresses of it and of its delta CRL.
 type CRLPartition struct {
 	Issuer     string       `json:"issuer"`  // the CA's name, for display
 	Anchors    []string     `json:"anchors"` // ids of those that it covers
@@ -18,6 +24,28 @@ type CRLPartition struct {
 	NextUpdate trust.Time   `json:"nextUpdate,omitzero"`
 	GraceEnds  trust.Time   `json:"graceEnds,omitzero"` // verdicts are indeterminate afterwards
 	Addresses  []CRLAddress `json:"addresses"`
+
+	DeltaNextUpdate trust.Time `json:"deltaNextUpdate,omitzero"` // of the last delta CRL in the log, if any
+	Unlisted        []string   `json:"unlisted,omitzero"`        // addresses that the certificates or the CRL name, and the trust list does not
+}
+
+// Gap returns what p lacks and the remedy, where the errors of its addresses do not tell it. ok is false if there is no such gap.
+func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
+	onlyDeltas := !slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return !a.Delta || a.Complete || a.Error != "" })
+	switch {
+	case onlyDeltas && p.Standing.Troubled():
+		return phrase.New("the addresses of anchor %s serve only delta CRLs", p.Anchors[0]),
+			phrase.New("Add the address of the complete CRL with `hutong province anchor change --add-crl`."), true
+	case p.Standing != CRLPartial || slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Pending }):
+		return symptom, remedy, false
+	case slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
+		remedy = phrase.New("Mend the address that fails, then run `hutong crl fetch`. Another address does not replace it (docs/operate/crls.md).")
+	case len(p.Unlisted) > 0:
+		remedy = phrase.New("Add %s with `hutong province anchor change --add-crl`. If no node can fetch it, ask the CA for the address of its delta CRL.", strings.Join(p.Unlisted, " "))
+	default:
+		remedy = phrase.New("Ask the CA for the address of its current delta CRL, and add it with `hutong province anchor change --add-crl`.")
+	}
+	return phrase.New("a delta CRL or a further distribution point of anchor %s is not read, so revocations since %s may be missing", p.Anchors[0], p.ThisUpdate), remedy, true
 }
 
 // A CRLAddress has the results of the present leader's fetches from one address.
@@ -25,8 +53,10 @@ type CRLAddress struct {
 	Address     string     `json:"address"`
 	LastSuccess trust.Time `json:"lastSuccess,omitzero"`
 	LastAttempt trust.Time `json:"lastAttempt,omitzero"`
-	Error       string     `json:"error,omitzero"`   // why the last attempt failed
-	Pending     bool       `json:"pending,omitzero"` // not tried yet, or not since an operator asked
+	Error       string     `json:"error,omitzero"`    // why the last attempt failed
+	Pending     bool       `json:"pending,omitzero"`  // not tried yet, or not since an operator asked
+	Complete    bool       `json:"complete,omitzero"` // the last attempt brought a complete CRL
+	Delta       bool       `json:"delta,omitzero"`    // the last attempt brought a delta CRL
 }
 
 // A CRLStanding says what a partition means for verdicts.
@@ -37,16 +67,17 @@ const (
 	CRLNotLoaded CRLStanding = "not-loaded" // no CRL has ever arrived; verdicts are indeterminate
 	CRLPastGrace CRLStanding = "past-grace" // verdicts are indeterminate
 	CRLStale     CRLStanding = "stale"      // overdue; verdicts pass with a warning
-	CRLFailing   CRLStanding = "failing"    // not overdue yet, but no address works
+	CRLPartial   CRLStanding = "partial"    // a delta CRL or a further distribution point is not read; verdicts pass with a warning
+	CRLFailing   CRLStanding = "failing"    // not overdue yet, but no address of the complete CRL works, or none of its delta CRL
 	CRLWaiting   CRLStanding = "waiting"    // for its first fetch; verdicts are indeterminate
 	CRLFresh     CRLStanding = "fresh"
 	CRLUnneeded  CRLStanding = "unneeded" // its certificates had expired when it was due
 )
 
 // CRLStandings lists all standings, the worst first.
-var CRLStandings = []CRLStanding{CRLNotLoaded, CRLPastGrace, CRLStale, CRLFailing, CRLWaiting, CRLFresh, CRLUnneeded}
+var CRLStandings = []CRLStanding{CRLNotLoaded, CRLPastGrace, CRLStale, CRLPartial, CRLFailing, CRLWaiting, CRLFresh, CRLUnneeded}
 
 // Troubled reports whether an operator must act.
 func (s CRLStanding) Troubled() bool {
-	return s == CRLNotLoaded || s == CRLPastGrace || s == CRLStale || s == CRLFailing
+	return s == CRLNotLoaded || s == CRLPastGrace || s == CRLStale || s == CRLPartial || s == CRLFailing
 }

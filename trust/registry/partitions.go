@@ -24,8 +24,20 @@ type Partition struct {
 }
 
 // Covers reports whether the issuingDistributionPoint of a CRL allows it to be the CRL of every anchor of p (RFC 5280, 6.3.3).
+// A delta CRL may also name a point of a certificate's freshestCRL.
 func (p *Partition) Covers(crl *certs.CRL) bool {
-	return crl.Issuer() == p.CA && !slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, p.points) })
+	points := slices.Clip(p.points)
+	if crl.Delta {
+		for _, address := range p.Certificate().CRLAddresses() {
+			points = append(points, crladdress.PointOf(address))
+		}
+	}
+	return crl.Issuer() == p.CA && !slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
+}
+
+// Certificate returns a certificate that stands for all anchors of p. They name the same points, but only some may name a delta CRL.
+func (p *Partition) Certificate() *certs.Certificate {
+	return p.Anchors[max(0, slices.IndexFunc(p.Anchors, func(a *list.Anchored) bool { return a.Certificate.NamesDelta() }))].Certificate
 }
 
 // A partitionID names a partition by its CA and its Point.
@@ -91,14 +103,14 @@ func findForeign(all []*Partition) {
 	for _, p := range all {
 		taken[partitionID{p.CA, p.Point}] = true
 		for _, address := range p.Addresses {
-			if point := list.PointOf(address); slices.Contains(p.points, point) {
+			if point := crladdress.PointOf(address); slices.Contains(p.points, point) {
 				taken[partitionID{p.CA, point}] = true
 			}
 		}
 	}
 	for _, p := range all {
 		for _, address := range p.Addresses {
-			point := list.PointOf(address)
+			point := crladdress.PointOf(address)
 			otherEntry := point.IsEntry() && slices.ContainsFunc(p.points, crladdress.Point.IsEntry)
 			if !slices.Contains(p.points, point) && (otherEntry || taken[partitionID{p.CA, point}]) {
 				p.Foreign = append(p.Foreign, address)
@@ -167,7 +179,7 @@ func (x *index) findPoints() map[partitionID]partitionID {
 			ids, points[id] = append(ids, id), a.CRLPoints()
 		}
 		for _, address := range a.CRLs {
-			addressed[[2]partitionID{id, {id.ca, list.PointOf(address)}}] = true
+			addressed[[2]partitionID{id, {id.ca, crladdress.PointOf(address)}}] = true
 		}
 	}
 	found := map[partitionID]partitionID{}

@@ -235,8 +235,8 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 	case newest == nil && partition != nil:
 		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL of its CA has arrived", i+1))
 	case newest == nil:
-		if i == 0 && c.NamesCRL() {
-			v.report(CRLNotChecked, "")
+		if (i == 0 || i+2 < len(use.path)) && c.NamesCRL() { // the national list has the revocations of the CAs below a root
+			v.once(CRLNotChecked, "")
 		}
 	case moment > newest.Expires && p.Entry.Status != national.Withdrawn:
 		code := CRLStale
@@ -244,5 +244,11 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 			code = CRLPastGrace
 		}
 		v.report(code, fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", i+1, newest.Expires))
+	case p.Entry.Status != national.Withdrawn:
+		if misses, err := use.log.MissesDelta(c, newest, moment); err != nil {
+			v.once(StatusUnavailable, "")
+		} else if misses {
+			v.once(CRLNotChecked, fmt.Sprintf("certificate %d of the path: a delta CRL or a further distribution point is not read, so revocations since %s may be missing", i+1, newest.Effective))
+		}
 	}
 }

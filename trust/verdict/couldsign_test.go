@@ -226,6 +226,12 @@ var keyRows = func() []row {
 
 		{"a CRL that nobody fetches", func(w *world) { w.carry(namingCRL()) }, verdict.Valid, codes{verdict.CRLNotChecked}},
 		{"the same, and the CA's complete CRL has arrived", func(w *world) { w.carry(namingCRL()); w.crl(keys().ca, now) }, verdict.Valid, nil},
+		{"an intermediate CA's CRL that nobody fetches", func(w *world) {
+			k := keys()
+			w.carry(k.deepLeaf, certify("test sub CA", k.subCAKey, k.ca, k.caKey, func(t *certs.Template) {
+				t.Organization, t.OrganizationCode, t.CA, t.CRLs = "Hutong test", "", true, []string{crlAddress}
+			}).Raw)
+		}, verdict.Valid, codes{verdict.CRLNotChecked}},
 
 		sealRow("China's time labelled as UTC", verdict.Indeterminate, unclear, signedAt(now+skew+zone)),
 		sealRow("further ahead than that", verdict.Invalid, codes{verdict.NotYetValid}, signedAt(now+skew+zone+1)),

@@ -126,7 +126,8 @@ var about = map[verdict.Step]string{
 		"- A final status at or before the time of issue fails.\n" +
 		"- A later final status passes with a note if it rules out key theft (all but 吊销), or if a time stamp or an earlier issuance in the log proves the credential older. Otherwise the step is unknown.\n" +
 		"- Once a [CRL](../formats/crl.md) of a CA has been imported, the next must arrive in time. Past its next update passes with a note; past grace is unknown. An expired certificate needs no further CRL.\n" +
-		"- If the trust list names the address of a certificate's CRL, only that CRL's age counts. Until it has arrived once, the CA's complete CRL counts. With neither, the step is unknown.\n\n" +
+		"- If the trust list names the address of a certificate's CRL, only that CRL's age counts. Until it has arrived once, the CA's complete CRL counts. With neither, the step is unknown.\n" +
+		"- A [delta CRL](../formats/crl.md#delta-crls) that may exist and is not read, or is overdue, gives the note `crl-not-checked`.\n\n" +
 		"For each [seal](../operate/seals.md) of a sealed document, and that of a copy's original:\n\n" +
 		"- Only the events of the issuer's authority, of the seal maker's, and of the authority that signed with an additional seal count. Each is judged alone.\n" +
 		"- A sealing fails if the seal was lost, ended or suspended at that time. A later reinstatement does not change that; a correction does.\n" +

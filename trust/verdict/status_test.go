@@ -135,6 +135,16 @@ func (w *world) crl(ca *certs.Certificate, nextUpdate trust.Time) {
 	})
 }
 
+// deltaUntil logs a complete CRL of the root from an hour ago, and a delta CRL with this next update.
+func deltaUntil(nextUpdate trust.Time) func(*world) {
+	return func(w *world) {
+		w.crl(keys().root, now+day-3600)
+		w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
+			Kind: statuslog.KindCRL, Subject: statuslog.DeltaSubject(statuslog.CRLSubject(keys().root, nil)), Status: statuslog.StatusValid, Effective: nextUpdate - 60, Expires: nextUpdate,
+		})
+	}
+}
+
 const crlAddress, crlPoint = "ldap://ca.example/cn=crl1", "cn=crl1"
 
 // partition gives an anchor an address, and logs a CRL from there.
@@ -285,6 +295,9 @@ var certificateStatusRows = []row{
 	}, verdict.Valid, nil},
 	{"partition never fetched", func(w *world) { w.police().CRLs = []string{crlAddress} }, verdict.Indeterminate, codes{verdict.CRLNotLoaded}},
 	{"partition never fetched, the complete CRL current", func(w *world) { w.police().CRLs = []string{crlAddress}; w.crl(keys().root, now) }, verdict.Valid, nil},
+	{"delta CRL current", deltaUntil(now), verdict.Valid, nil},
+	{"delta CRL overdue", deltaUntil(now - 1), verdict.Valid, codes{verdict.CRLNotChecked}},
+	{"delta CRLs ended before the complete CRL", deltaUntil(now - 3601), verdict.Valid, nil},
 	{"CRL past grace, and revoked", func(w *world) {
 		w.crl(keys().root, now-2*day)
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})

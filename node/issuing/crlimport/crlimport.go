@@ -48,9 +48,13 @@ func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.Intake, e
 	return revocation.CheckDelivered(crl, l.reading.View.National, l.Province, authority, l, l.now, l.skew)
 }
 
-// Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched.
-func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition) (*revocation.Intake, error) {
-	return revocation.CheckFetched(crl, l.reading.View.National, l.Province, part, l, l.now, l.skew)
+// Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched and Intake.ServedAt.
+func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition, address string) (*revocation.Intake, error) {
+	in, err := revocation.CheckFetched(crl, l.reading.View.National, l.Province, part, l, l.now, l.skew)
+	if err != nil {
+		return nil, err
+	}
+	return in, in.ServedAt(address, l)
 }
 
 // Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it with a new Log until the plan is

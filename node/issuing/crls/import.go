@@ -51,13 +51,39 @@ func prefer(all []found, good func(found) bool) []found {
 	return slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !good(f) })
 }
 
-// importFor imports the partition's CRLs and returns the newest that was accepted. It fails if none was.
-func (k *keeper) importFor(ctx context.Context, u use, all []found) (newest *certs.CRL, _ error) {
+// imported has the newest CRLs that were accepted from one address. Either may be nil.
+type imported struct{ complete, delta *certs.CRL }
+
+// importFor imports the partition's complete CRLs, and then its delta CRLs. It fails if the address has CRLs of a kind and none of them
+// was accepted. The result is valid in either case.
+func (k *keeper) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
+	complete := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.crl.Delta })
+	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.Delta })
+	foreign := false // a delta CRL often has an entry of its own
+	if len(complete) > 0 {
+		foreign = slices.Contains(u.partition.Foreign, u.address)
+		got.complete, err = k.importKind(ctx, u, complete, foreign)
+		own, _ := choose(u.partition, complete)
+		deltas = slices.DeleteFunc(deltas, func(f found) bool { // a search below a base also finds those of other partitions
+			return !u.partition.Covers(f.crl) || !f.crl.Scope.Named && (len(own) == 0 || f.entry != own[0].entry)
+		})
+	}
+	if len(deltas) > 0 {
+		var deltaErr error
+		got.delta, deltaErr = k.importKind(ctx, u, deltas, foreign)
+		err = cmp.Or(err, deltaErr)
+	}
+	return got, err
+}
+
+// importKind imports the partition's CRLs among all, and returns the newest that was accepted. It fails if none was. foreign means that
+// the address looks like another partition's.
+func (k *keeper) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
 	chosen, first := choose(u.partition, all)
 	for _, f := range chosen {
-		if !f.crl.Scope.Named && slices.Contains(u.partition.Foreign, u.address) {
+		if !f.crl.Scope.Named && foreign {
 			first = cmp.Or(first, errForeign)
-		} else if err := k.importOne(ctx, u.partition, f.crl); err != nil {
+		} else if err := k.importOne(ctx, u, f.crl); err != nil {
 			first = cmp.Or(first, err)
 		} else if newest == nil || f.crl.ThisUpdate > newest.ThisUpdate {
 			newest = f.crl
@@ -69,19 +95,20 @@ func (k *keeper) importFor(ctx context.Context, u use, all []found) (newest *cer
 	return newest, nil
 }
 
-func (k *keeper) importOne(ctx context.Context, p *registry.Partition, crl *certs.CRL) (err error) {
+func (k *keeper) importOne(ctx context.Context, u use, crl *certs.CRL) (err error) {
 	for complete := false; !complete && err == nil; {
 		err = k.withLog(ctx, func(log *crlimport.Log) error {
-			in, err := log.Fetched(crl, p)
-			if complete = err != nil || in.Again; complete {
+			in, err := log.Fetched(crl, u.partition, u.address)
+			if complete = err != nil || in.Done(); complete {
 				return err
 			}
 			plan, _, err := log.Import(ctx, k.host.Registry, in, maxEvents)
 			if err != nil {
 				return err
 			}
-			complete = plan.Complete
-			k.host.Log.Info("a fetched CRL was imported", "issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
+			if complete = plan.Complete; len(plan.Events) > 0 {
+				k.host.Log.Info("a fetched CRL was imported", "issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
+			}
 			return nil
 		})
 	}

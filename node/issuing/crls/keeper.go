@@ -1,6 +1,7 @@
 package crls
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -52,12 +53,14 @@ type use struct {
 
 // An attempt is the last fetch for a target.
 type attempt struct {
-	at, success trust.Time
-	fault       string
-	failures    int             // in a row
-	pauses      backoff.BackOff // after those failures
-	round       int             // of the keeper, at the start
-	next        time.Time       // by the system's clock, like all timers
+	at, success     trust.Time
+	fault           string
+	complete, delta bool            // which kinds of CRL were accepted
+	deltaAddresses  []string        // that the complete CRL names
+	failures        int             // in a row
+	pauses          backoff.BackOff // after those failures
+	round           int             // of the keeper, at the start
+	next            time.Time       // by the system's clock, like all timers
 }
 
 // A keeper schedules the fetches.
@@ -209,24 +212,27 @@ func (k *keeper) do(ctx context.Context, j *job) {
 	k.mu.Unlock()
 	found, fetchErr := k.fetcher.fetch(ctx, j.address)
 	for _, u := range j.uses {
-		crl, err := (*certs.CRL)(nil), fetchErr
+		got, err := imported{}, fetchErr
 		if err == nil {
-			crl, err = k.importFor(ctx, u, found)
+			got, err = k.importFor(ctx, u, found)
 		}
 		if ctx.Err() != nil || !k.leading() {
 			return
 		}
-		k.record(u, round, crl, err)
+		k.record(u, round, got, err)
 	}
 }
 
 // record stores the result of an attempt and schedules the next. It logs only the first of consecutive failures.
-func (k *keeper) record(u use, round int, crl *certs.CRL, err error) {
+func (k *keeper) record(u use, round int, got imported, err error) {
 	k.mu.Lock()
 	a, now := k.attempts[u.target], k.now()
+	if a.complete, a.delta = got.complete != nil, got.delta != nil; a.complete {
+		a.deltaAddresses = got.complete.DeltaAddresses
+	}
 	if a.at, a.round = now, round; err == nil {
 		a.success, a.fault, a.failures = now, "", 0
-		a.next = time.Now().Add(refreshAfter(crl, now, k.interval))
+		a.next = time.Now().Add(refreshAfter(cmp.Or(got.delta, got.complete), now, k.interval))
 	} else {
 		a.fault, a.next = faultText(err), time.Now().Add(a.failed(k.interval))
 	}
@@ -256,11 +262,13 @@ func (a *attempt) failed(interval time.Duration) time.Duration {
 }
 
 // faultText makes an error fit for display. It may quote a name from a certificate.
-func faultText(err error) string {
+func faultText(err error) string { return printable(fmt.Sprintf("%.200s", err)) }
+
+func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if characters.Printable(r) {
 			return r
 		}
 		return ' '
-	}, fmt.Sprintf("%.200s", err))
+	}, text)
 }

@@ -15,7 +15,10 @@ import (
 const maxEntries = 64
 
 // attributes have CRLs (RFC 4523). Some servers insist on the option binary, and others do not know it.
-var attributes = []string{"certificateRevocationList;binary", "certificateRevocationList", "authorityRevocationList;binary", "authorityRevocationList"}
+var attributes = []string{
+	"certificateRevocationList;binary", "certificateRevocationList", "authorityRevocationList;binary", "authorityRevocationList",
+	"deltaRevocationList;binary", "deltaRevocationList",
+}
 
 var (
 	errReferral = errors.New("the server refers to another one; list that server's address if it is the CA's")
@@ -45,7 +48,7 @@ func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, 
 	}()
 	all, err := read(conn, a.DN, ldap.ScopeBaseObject, "(objectClass=*)")
 	if errors.Is(err, errNoCRL) {
-		return read(conn, a.DN, ldap.ScopeWholeSubtree, "(|(certificateRevocationList=*)(authorityRevocationList=*))")
+		return read(conn, a.DN, ldap.ScopeWholeSubtree, "(|(certificateRevocationList=*)(authorityRevocationList=*)(deltaRevocationList=*))")
 	}
 	return all, err
 }
@@ -72,7 +75,7 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 	for _, entry := range result.Entries {
 		for _, attribute := range entry.Attributes {
 			name, _, _ := strings.Cut(strings.ToLower(attribute.Name), ";")
-			if ofCAs := name == "authorityrevocationlist"; ofCAs || name == "certificaterevocationlist" {
+			if ofCAs := name == "authorityrevocationlist"; ofCAs || name == "certificaterevocationlist" || name == "deltarevocationlist" {
 				for _, value := range attribute.ByteValues {
 					h.add(found{entry: entry.DN, ofCAs: ofCAs}, value)
 				}

@@ -25,6 +25,7 @@ type opensslCA struct {
 	certificate *certs.Certificate
 	issued      int       // CRLs
 	start       time.Time // each CRL is a second younger than the one before
+	extensions  string    // further lines of configuration for the next certificate or CRL
 }
 
 func newOpenSSLCA(t *testing.T, above *trusttest.CA) *opensslCA {
@@ -72,10 +73,20 @@ func pointSection(names []string) string {
 	return text + "[directory]\n" + directory
 }
 
-// certify issues a certificate that names one distribution point.
+// with sets further extensions for the next certificate or CRL.
+func (ca *opensslCA) with(extensions ...string) *opensslCA {
+	ca.extensions = strings.Join(extensions, "\n") + "\n"
+	return ca
+}
+
+// certify issues a certificate that names one distribution point, if point has names.
 func (ca *opensslCA) certify(name string, key *sm2sig.PublicKey, point ...string) *certs.Certificate {
 	ca.write("leaf.pub", string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: key.Bytes()})))
-	ca.write("leaf.cnf", "[leaf]\nkeyUsage = digitalSignature\ncrlDistributionPoints = point\n"+pointSection(point))
+	config := "[leaf]\nkeyUsage = digitalSignature\n" + ca.extensions
+	if ca.extensions = ""; len(point) > 0 {
+		config += "crlDistributionPoints = point\n" + pointSection(point)
+	}
+	ca.write("leaf.cnf", config)
 	return trusttest.Must(certs.Parse(ca.run("x509", "-new", "-subj", "/C=CN/CN="+name, "-force_pubkey", "leaf.pub", "-CA", "ca.pem", "-CAkey", "key.pem",
 		"-sm3", "-sigopt", "distid:1234567812345678", "-extfile", "leaf.cnf", "-extensions", "leaf", "-outform", "DER")))
 }
@@ -89,8 +100,8 @@ func (ca *opensslCA) crl(point string, number int, revoked map[*certs.Certificat
 	}
 	ca.write("index.txt", index)
 	ca.write("number", fmt.Sprintf("%04X\n", number))
-	config := "[ca]\ndefault_ca = c\n[c]\ndatabase = index.txt\ncrlnumber = number\ncrl_extensions = e\n[e]\nauthorityKeyIdentifier = keyid\n"
-	if point != "" {
+	config := "[ca]\ndefault_ca = c\n[c]\ndatabase = index.txt\ncrlnumber = number\ncrl_extensions = e\n[e]\nauthorityKeyIdentifier = keyid\n" + ca.extensions
+	if ca.extensions = ""; point != "" {
 		config += "issuingDistributionPoint = critical,@point\n" + pointSection([]string{point})
 	}
 	ca.write("ca.cnf", config)

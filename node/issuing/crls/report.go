@@ -10,7 +10,9 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
 // leaderResults is the response to callResults.
@@ -21,9 +23,11 @@ type leaderResults struct {
 
 // A result is what an attempt tells others.
 type result struct {
-	At, Success int64 // Unix times
-	Fault       string
-	Pending     bool // an operator has asked for another
+	At, Success     int64 // Unix times
+	Fault           string
+	Pending         bool // an operator has asked for another
+	Complete, Delta bool
+	DeltaAddresses  []string
 }
 
 func (k *keeper) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
@@ -37,7 +41,10 @@ func (k *keeper) serveResults(_ context.Context, fetchNow bool) (leaderResults, 
 		k.wakeUp()
 	}
 	for t, a := range k.attempts {
-		results[t] = result{At: int64(a.at), Success: int64(a.success), Fault: a.fault, Pending: a.round < k.round}
+		results[t] = result{
+			At: int64(a.at), Success: int64(a.success), Fault: a.fault, Pending: a.round < k.round,
+			Complete: a.complete, Delta: a.delta, DeltaAddresses: a.deltaAddresses,
+		}
 	}
 	k.mu.Unlock()
 	return leaderResults{Applied: k.host.Registry.View().Applied, Results: results}, nil
@@ -63,11 +70,14 @@ func (k *keeper) partitions(results map[target]result) ([]api.CRLPartition, erro
 		if err != nil {
 			return nil, err
 		}
-		state := describe(p, results)
+		state, misses := describe(p, results), false
 		if newest != nil {
 			state.ThisUpdate, state.NextUpdate, state.GraceEnds = newest.Effective, newest.Expires, newest.Expires.Add(grace)
+			if misses, err = describeDelta(&state, p, &log, newest); err != nil {
+				return nil, err
+			}
 		}
-		state.Standing = standing(p, &state, now)
+		state.Standing = standing(p, &state, misses, now)
 		all = append(all, state)
 	}
 	slices.SortStableFunc(all, func(a, b api.CRLPartition) int {
@@ -81,25 +91,49 @@ func describe(p *registry.Partition, results map[target]result) api.CRLPartition
 	for _, a := range p.Anchors {
 		state.Anchors = append(state.Anchors, a.ID)
 	}
+	named := p.Certificate().CRLAddresses()
 	for _, address := range p.Addresses {
 		r, tried := results[targetOf(p, address)]
 		state.Addresses = append(state.Addresses, api.CRLAddress{
 			Address: address, LastSuccess: trust.Time(r.Success), LastAttempt: trust.Time(r.At), Error: r.Fault,
-			Pending: r.Pending || !tried && results != nil,
+			Pending: r.Pending || !tried && results != nil, Complete: r.Complete, Delta: r.Delta,
 		})
+		named = append(named, r.DeltaAddresses...)
+	}
+	for _, address := range named {
+		listed := func(other string) bool { return crladdress.PointOf(other) == crladdress.PointOf(address) }
+		if !slices.ContainsFunc(p.Addresses, listed) && !slices.ContainsFunc(state.Unlisted, listed) {
+			state.Unlisted = append(state.Unlisted, printable(address))
+		}
 	}
 	return state
 }
 
+// describeDelta sets state.DeltaNextUpdate, and reports whether verdicts note a missing delta CRL.
+func describeDelta(state *api.CRLPartition, p *registry.Partition, log *registry.Log, complete *statuslog.Entry) (misses bool, _ error) {
+	delta, err := log.DeltaOf(complete)
+	if err != nil {
+		return false, err
+	}
+	if delta != nil {
+		state.DeltaNextUpdate = delta.Expires
+	}
+	return log.MissesDelta(p.Certificate(), complete, log.Now)
+}
+
 // standing follows the rule of verdicts: a certificate needs a first CRL, but no further one after it has expired.
-func standing(p *registry.Partition, state *api.CRLPartition, now trust.Time) api.CRLStanding {
+func standing(p *registry.Partition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLStanding {
 	var needed trust.Time
 	for _, a := range p.Anchors {
 		needed = max(needed, min(now, a.Certificate.NotAfter))
 	}
-	failing := !slices.ContainsFunc(state.Addresses, func(a api.CRLAddress) bool { return a.Error == "" })
+	some := func(is func(api.CRLAddress) bool) bool { return slices.ContainsFunc(state.Addresses, is) }
+	untried := some(func(a api.CRLAddress) bool { return a.LastAttempt.IsZero() })
+	deltaFails := now <= state.DeltaNextUpdate && some(func(a api.CRLAddress) bool { return a.Error != "" }) &&
+		!some(func(a api.CRLAddress) bool { return a.Delta })
+	failing := !untried && (deltaFails || !some(func(a api.CRLAddress) bool { return a.Complete }))
 	switch {
-	case state.ThisUpdate.IsZero() && slices.ContainsFunc(state.Addresses, func(a api.CRLAddress) bool { return a.Pending && a.Error == "" }):
+	case state.ThisUpdate.IsZero() && some(func(a api.CRLAddress) bool { return a.Pending && a.Error == "" }):
 		return api.CRLWaiting
 	case state.ThisUpdate.IsZero():
 		return api.CRLNotLoaded
@@ -109,6 +143,8 @@ func standing(p *registry.Partition, state *api.CRLPartition, now trust.Time) ap
 		return api.CRLStale
 	case needed < now:
 		return api.CRLUnneeded
+	case missesDelta:
+		return api.CRLPartial
 	case failing:
 		return api.CRLFailing
 	}

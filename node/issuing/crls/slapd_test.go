@@ -110,7 +110,7 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Code)
 	var last *verdict.Verdict
 	if err := nodetest.Until(w.ctx, "the verdict", func() (_ bool, err error) {
 		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
-		return err == nil && last.Result == result && (code == "" && !last.Has(verdict.CRLStale) || last.Has(code)), nil
+		return err == nil && last.Result == result && (code == "" && !last.Has(verdict.CRLStale) && !last.Has(verdict.CRLNotChecked) || last.Has(code)), nil
 	}); err != nil {
 		w.Fatalf("the verdict on %s = %+v, want %s %s", id, last, result, code)
 	}

@@ -340,7 +340,7 @@ var crlStatuses = map[certs.Reason]string{
 	certs.KeyCompromise: "revoked", certs.CessationOfOperation: "cancelled", certs.CertificateHold: "suspended", certs.RemoveFromCRL: "valid",
 }
 
-// crl has the CA list a certificate or lift its hold. The authority that lists the CA imports the CRL.
+// crl has the CA list a certificate or lift its hold, in a complete CRL or in a delta. The authority that lists the CA imports the CRL.
 func (w *world) crl() bool {
 	a := w.usedAnchor(func(a *anchor) bool { return !a.otherCA })
 	if a == nil {
@@ -358,18 +358,22 @@ func (w *world) crl() bool {
 	}
 	w.affected = p
 	p.crl = certs.CRLTemplate{Number: big.NewInt(int64(now())), ThisUpdate: now(), NextUpdate: now() + year, Entries: entries}
+	published, delta := p.crl, w.chance("a delta CRL", 30)
+	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
+	if delta { // it has only this certificate, and its removeFromCRL states nothing
+		same := func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }
+		published.Base, published.Entries, entries = big.NewInt(1), where(entries, same), where(published.Entries, same)
+	}
 	var stated []*model.Fact
 	for _, e := range entries {
 		i := slices.IndexFunc(p.anchors, func(a *anchor) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) })
 		stated = append(stated, w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.Revoked))
 		w.notef("the CA states: %s", describe(stated[len(stated)-1]))
 	}
-	published := p.crl
-	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
 	n := pick(w, "node", running(p.nodes))
 	r := w.write(n, request{route: "POST /v1/crls", token: p.authorities[0].Token, mediaType: api.CRLType, body: p.CA.CRL(published)}, nil)
 	for _, f := range w.truth.Facts() {
-		if r.ok() && f.Kind == model.CRL && f.Province == p.name() && !p.oldSession {
+		if r.ok() && !delta && f.Kind == model.CRL && f.Province == p.name() && !p.oldSession {
 			w.truth.Settle(f, true, int64(now())) // this CRL repeats or replaces what was lost
 		}
 	}

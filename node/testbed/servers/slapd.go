@@ -82,6 +82,11 @@ func (s *LDAP) PutCRL(dn string, der []byte) error {
 	return s.put(dn, "certificateRevocationList;binary", []string{string(der)})
 }
 
+// PutDeltaCRL is PutCRL for the entry's delta CRL.
+func (s *LDAP) PutDeltaCRL(dn string, der []byte) error {
+	return s.put(dn, "deltaRevocationList;binary", []string{string(der)})
+}
+
 // PutReferral makes a new entry refer to the LDAP URL of another server.
 func (s *LDAP) PutReferral(dn, url string) error { return s.put(dn, "ref", []string{url}) }
 

@@ -12,13 +12,18 @@ const maxCRLFindings = 5
 
 var mendCRL = advice{operator, "Check the network from the leader to the CA's server, then run `hutong crl fetch`. If the address is wrong, correct it with `hutong province anchor change` (docs/operate/crls.md)."}
 
-// crls reports the addresses that fail or whose CRL is overdue, the worst first.
+// crls reports the CRLs with a gap, and the addresses that fail or whose CRL is overdue, the worst first.
 func (r *Report) crls(all api.CRLs) {
 	n := 0
 	for _, p := range all.Partitions {
+		if symptom, remedy, ok := p.Gap(); ok {
+			if n++; n <= maxCRLFindings {
+				r.add(Problem, "crl", symptom.String(), advice{operator, remedy.String()})
+			}
+		}
 		overdue := p.Standing == api.CRLStale || p.Standing == api.CRLPastGrace || p.Standing == api.CRLNotLoaded
 		for _, a := range p.Addresses {
-			if !overdue && a.Error == "" || p.Standing == api.CRLUnneeded {
+			if a.Error == "" && (!overdue || a.Delta && !a.Complete) || p.Standing == api.CRLUnneeded {
 				continue
 			}
 			if n++; n <= maxCRLFindings {

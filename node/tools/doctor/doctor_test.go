@@ -40,7 +40,7 @@ func TestFindings(t *testing.T) {
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
 	crl := func(standing api.CRLStanding, fault string) func(*Report) {
 		return func(r *Report) {
-			r.crls(api.CRLs{Partitions: []api.CRLPartition{{Standing: standing, Addresses: []api.CRLAddress{{Error: fault}}}}})
+			r.crls(api.CRLs{Partitions: []api.CRLPartition{{Standing: standing, Anchors: []string{"police"}, Addresses: []api.CRLAddress{{Error: fault}}}}})
 		}
 	}
 	for name, c := range map[string]struct {
@@ -67,6 +67,7 @@ func TestFindings(t *testing.T) {
 		"nearly expired":     {deadline("national-list", 2, true), "problem national-list " + coordinator},
 		"fresh CRL":          {crl(api.CRLFresh, ""), ""},
 		"failing CRL":        {crl(api.CRLFailing, "refused"), "warning crl " + operator},
+		"unread delta CRL":   {crl(api.CRLPartial, ""), "problem crl " + operator},
 		"overdue CRL":        {crl(api.CRLStale, ""), "problem crl " + operator},
 		"CRL never fetched":  {crl(api.CRLNotLoaded, "refused"), "problem crl " + operator},
 		"unneeded CRL":       {crl(api.CRLUnneeded, "refused"), ""},

@@ -67,14 +67,15 @@ type Certificate struct {
 	otherCodes []string // see codeExtensions
 
 	envelope
-	key       publicKey
-	orgCode   string
-	critical  []string // critical extensions that this package does not understand
-	crlPoints []byte   // the value of cRLDistributionPoints
-	digest    trust.Digest
-	keyID     trust.KeyID
-	issuer    Name
-	subject   Name
+	key         publicKey
+	orgCode     string
+	critical    []string // critical extensions that this package does not understand
+	crlPoints   []byte   // the value of cRLDistributionPoints
+	deltaPoints []byte   // the value of freshestCRL
+	digest      trust.Digest
+	keyID       trust.KeyID
+	issuer      Name
+	subject     Name
 }
 
 // Digest returns the SM3 of the certificate's DER.

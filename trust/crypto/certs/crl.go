@@ -30,6 +30,12 @@ type CRL struct {
 	// Number is the decimal CRL number without leading zeros, or "" if absent.
 	Number string
 
+	// Delta is true for a delta CRL, which lists only the changes since a complete one (RFC 5280, 5.2.4).
+	Delta bool
+	// NamesDelta is true if the CRL has freshestCRL (5.2.6). DeltaAddresses are the URIs in it, as in Certificate.CRLAddresses.
+	NamesDelta     bool
+	DeltaAddresses []string
+
 	ThisUpdate     trust.Time // when the CA issued the CRL
 	NextUpdate     trust.Time // when the next CRL is due; always after ThisUpdate
 	AuthorityKeyID []byte     // nil if absent
@@ -53,7 +59,7 @@ func (c *CRL) Content() trust.Digest { return c.content }
 
 // ParseCRL parses a DER CRL. The error is a *trust.Refusal: TooLarge before parsing, or Malformed with the name of the field.
 //
-// It accepts full and partitioned CRLs for a CA's own certificates. It rejects delta CRLs, indirect CRLs and unknown critical
+// It accepts complete, partitioned and delta CRLs for a CA's own certificates. It rejects indirect CRLs and unknown critical
 // extensions. nextUpdate is required. The CRL number is optional, because some CAs omit it. Duplicate entries are merged into the most
 // severe one.
 //
@@ -137,7 +143,7 @@ func (c *CRL) parseTBS(tbs cryptobyte.String) (alg cryptobyte.String, err error)
 			c.Defects = append(c.Defects, "revokedCertificates is present but empty")
 		}
 	}
-	// Read the extensions before the entries, so that a delta or indirect CRL is reported as such.
+	// Read the extensions before the entries, so that an indirect CRL is reported as such.
 	if first && !tbs.Empty() {
 		return nil, errors.New("extensions in a list of version 1")
 	}

@@ -112,6 +112,9 @@ func (c *CRL) checkEntries() error {
 		if err != nil {
 			return fmt.Errorf("entry %d: %w", len(sums), err)
 		}
+		if c.Delta {
+			defects &^= removeInComplete
+		}
 		for i := range counts {
 			counts[i] += int(defects >> i & 1)
 		}

@@ -51,7 +51,7 @@ func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) error {
 	switch id {
 	case oidDeltaCRL:
-		return errors.New("a delta CRL (deltaCRLIndicator), want a complete one")
+		c.Delta = true // its entries are true whichever complete CRL they follow, so the base's number is not read
 	case oidDistributionPoint:
 		return c.readPart(value)
 	case oidCRLNumber:
@@ -68,7 +68,7 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 		}
 		c.AuthorityKeyID = bytes.Clone(keyID)
 	case oidFreshestCRL:
-		c.Defects = append(c.Defects, "names delta CRLs (freshestCRL), which are not supported")
+		c.NamesDelta, c.DeltaAddresses = true, readPoints(value, c.RawIssuer).uris
 	case oidIssuerAltName:
 	default:
 		if critical {

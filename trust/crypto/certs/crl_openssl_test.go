@@ -128,10 +128,11 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 					t.Errorf("signed without a user id: CheckSignatureFrom = %v, want ErrSignature and how the CA has to sign", err)
 				}
 			}
-			for section, rejected := range map[string]string{"delta": "a delta CRL", "indirect": "an indirect CRL"} {
-				if _, err := makeCRL("-crlexts", section); err == nil || !strings.Contains(err.Error(), rejected) {
-					t.Errorf("%s: ParseCRL = %v, want it rejected as %q", section, err, rejected)
-				}
+			if delta, err := makeCRL("-crlexts", "delta"); err != nil || !delta.Delta || crl.Delta {
+				t.Errorf("ParseCRL(a delta CRL) = %v, want that only it is a delta", err)
+			}
+			if _, err := makeCRL("-crlexts", "indirect"); err == nil || !strings.Contains(err.Error(), "an indirect CRL") {
+				t.Errorf("ParseCRL(an indirect CRL) = %v, want it rejected as such", err)
 			}
 		})
 	}

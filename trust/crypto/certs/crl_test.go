@@ -140,7 +140,11 @@ func TestParseCRL(t *testing.T) {
 		{"version 1", func(c *craftedCRL) { c.version, c.extensions = nil, nil }, nil, "", []string{"version 1", "no CRL number", "no authority key identifier"}},
 		{"freshest CRL, and one that nobody knows", func(c *craftedCRL) {
 			c.extensions = append(c.extensions, ext(46, false, sequence()), ext(99, false, nil))
-		}, nil, "7", []string{"freshestCRL"}},
+		}, nil, "7", nil},
+		{"removeFromCRL in a delta", func(c *craftedCRL) {
+			c.extensions = append(c.extensions, ext(27, true, element(2, []byte{6})))
+			c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 8}))}
+		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01"), Reason: certs.RemoveFromCRL}}, "7", nil},
 		{"the largest number", func(c *craftedCRL) {
 			c.extensions[1] = ext(20, false, element(2, append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 19)...)))
 		}, nil, "730750818665451459101842416358141509827966271487", nil},
@@ -196,8 +200,6 @@ func TestParseCRLRejects(t *testing.T) {
 		{"times in the other order", func(c *craftedCRL) { slices.Reverse(c.times) }, "is not after thisUpdate"},
 		{"equal times", func(c *craftedCRL) { c.times = [][]byte{thisUpdate, thisUpdate} }, "is not after thisUpdate"},
 		{"before 1970", func(c *craftedCRL) { c.times[0] = utcTime("690101000000Z") }, "not after 1970"},
-		{"delta", withExtension(ext(27, true, element(2, []byte{6}))), "a delta CRL"},
-		{"delta, not critical", withExtension(ext(27, false, element(2, []byte{6}))), "a delta CRL"},
 		{"indirect", withExtension(ext(28, true, sequence([]byte{0x84, 1, 0xff}))), "an indirect CRL"},
 		{"indirect with a name", withExtension(ext(28, true, sequence(element(0xa0, element(0xa0, element(0x86, []byte("http://a")))), []byte{0x84, 1, 0xff}))), "an indirect CRL"},
 		{"attribute certificates", withExtension(ext(28, true, sequence([]byte{0x85, 1, 0xff}))), "attribute certificates"},

@@ -93,6 +93,8 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 		c.AuthorityKeyID = keyID
 	case oidCRLPoints:
 		c.crlPoints = value
+	case oidFreshestCRL:
+		c.deltaPoints = value
 	case oidExtendedKeyUsage:
 		c.readExtendedKeyUsage(value)
 	case oidOrganizationCode:

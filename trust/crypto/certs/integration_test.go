@@ -3,7 +3,6 @@
 package certs_test
 
 import (
-	"crypto/x509/pkix"
 	"encoding/pem"
 	"math/big"
 	"os"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/emmansun/gmsm/smx509"
 
-	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
@@ -49,13 +47,13 @@ func TestMadeCRL(t *testing.T) {
 	if _, err := certs.MakeCRL(certs.CRLTemplate{}, ca.Certificate, newKey(t)); err == nil {
 		t.Error("MakeCRL with another key: no error")
 	}
-	delta := pkix.Extension{Id: []int{2, 5, 29, 27}, Critical: true, Value: []byte{2, 1, 1}}
-	der, err = certs.MakeCRL(certs.CRLTemplate{ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Extra: []pkix.Extension{delta}}, ca.Certificate, ca.key)
+	der, err = certs.MakeCRL(certs.CRLTemplate{Base: big.NewInt(1), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01")}, ca.Certificate, ca.key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = certs.ParseCRL(der)
-	wantRefused(t, "made delta", err, trust.Malformed, "delta")
+	if delta, err := certs.ParseCRL(der); err != nil || !delta.Delta {
+		t.Errorf("ParseCRL(a made delta) = %v, want a delta CRL", err)
+	}
 }
 
 // OpenSSL is an independent implementation.

@@ -16,6 +16,7 @@ import (
 // A CRLTemplate describes a CRL to create.
 type CRLTemplate struct {
 	Number                 *big.Int // nil: none
+	Base                   *big.Int // makes it a delta CRL to the complete one with this number
 	ThisUpdate, NextUpdate trust.Time
 	Entries                []RevokedEntry
 	Extra                  []pkix.Extension // appended to the key identifier and number; the OIDs must be valid
@@ -29,6 +30,9 @@ func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte
 	extensions := [][]byte{encodeExtension(idCE(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID)))}
 	if t.Number != nil {
 		extensions = append(extensions, encodeExtension(idCE(20), false, der.BigInt(t.Number)))
+	}
+	if t.Base != nil {
+		extensions = append(extensions, encodeExtension(idCE(27), true, der.BigInt(t.Base)))
 	}
 	for _, e := range t.Extra {
 		extensions = append(extensions, encodeExtension(der.OID(e.Id...), e.Critical, e.Value))

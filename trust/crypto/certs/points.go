@@ -16,24 +16,18 @@ import (
 const maxPointNames = 16
 
 // pointNames are the names of distribution points (RFC 5280, 4.2.1.13).
-type pointNames struct{ uris, dns []string }
+type pointNames struct {
+	uris, dns []string
+	ends      []int // for each point with URIs, the length of uris after it
+}
 
-// CRLAddresses returns the distinct URIs of cRLDistributionPoints, in order and as written, but in UTF-8. They may be unusable; see
-// crladdress.Parse. It omits points that serve only some reasons or another issuer's CRL.
+// CRLAddresses returns the distinct URIs of cRLDistributionPoints and then of freshestCRL (RFC 5280, 4.2.1.15), in order and as written,
+// but in UTF-8. They may be unusable; see crladdress.Parse. It omits points that serve only some reasons or another issuer's CRL.
 //
 // A directoryName has no server, so it is no address by itself. But if an LDAP URI names only a server and a base, such as
 // ldap://host/c=cn, and a directoryName lies below that base, the result has the address of that entry instead.
 func (c *Certificate) CRLAddresses() (addresses []string) {
-	names := c.pointNames()
-	for _, uri := range names.uris {
-		if a, err := crladdress.Parse(uri); err == nil {
-			for _, dn := range names.dns {
-				if entry, ok := a.Below(dn); ok {
-					uri = entry
-					break
-				}
-			}
-		}
+	for _, uri := range append(readPoints(c.crlPoints, c.RawIssuer).uris, readPoints(c.deltaPoints, c.RawIssuer).uris...) {
 		if !slices.Contains(addresses, uri) {
 			addresses = append(addresses, uri)
 		}
@@ -41,27 +35,57 @@ func (c *Certificate) CRLAddresses() (addresses []string) {
 	return addresses
 }
 
-// CRLPoints returns the distribution points that the certificate names, by URI or by directoryName.
+// CRLPoints returns the distribution points that cRLDistributionPoints names, by URI or by directoryName.
 func (c *Certificate) CRLPoints() []crladdress.Point {
-	return pointNames{c.CRLAddresses(), c.pointNames().dns}.points()
+	return readPoints(c.crlPoints, c.RawIssuer).points()
 }
 
-// NamesCRL reports whether c has the extension cRLDistributionPoints.
-func (c *Certificate) NamesCRL() bool { return len(c.crlPoints) > 0 }
+// CRLAlternatives returns the addresses of cRLDistributionPoints, grouped by DistributionPoint. Those of one group serve the same CRL
+// (RFC 5280, 4.2.1.13). Another group may serve a copy of it, or its delta CRL.
+func (c *Certificate) CRLAlternatives() (groups [][]string) {
+	names, start := readPoints(c.crlPoints, c.RawIssuer), 0
+	for _, end := range names.ends {
+		groups, start = append(groups, names.uris[start:end:end]), end
+	}
+	return groups
+}
 
-// pointNames reads cRLDistributionPoints up to the first malformed part.
-func (c *Certificate) pointNames() (names pointNames) {
+// NamesCRL reports whether c has the extension cRLDistributionPoints or freshestCRL.
+func (c *Certificate) NamesCRL() bool { return len(c.crlPoints) > 0 || c.NamesDelta() }
+
+// NamesDelta reports whether c has the extension freshestCRL.
+func (c *Certificate) NamesDelta() bool { return len(c.deltaPoints) > 0 }
+
+// readPoints reads the value of cRLDistributionPoints or freshestCRL up to the first malformed part.
+func readPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
 	var list, point, name cryptobyte.String
-	value := cryptobyte.String(c.crlPoints)
 	if !value.ReadASN1(&list, asn1.SEQUENCE) {
 		return names
 	}
 	for list.ReadASN1(&point, asn1.SEQUENCE) {
 		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() { // no reasons and no cRLIssuer
-			names.read(name, c.RawIssuer)
+			before := len(names.uris)
+			if names.read(name, issuer); len(names.uris) > before {
+				names.ends = append(names.ends, len(names.uris))
+			}
 		}
 	}
+	for i, uri := range names.uris {
+		names.uris[i] = entryBelow(uri, names.dns)
+	}
 	return names
+}
+
+// entryBelow returns the address of the first of dns that lies below the LDAP base uri, or else uri.
+func entryBelow(uri string, dns []string) string {
+	for _, dn := range dns {
+		if a, err := crladdress.Parse(uri); err == nil {
+			if entry, ok := a.Below(dn); ok {
+				return entry
+			}
+		}
+	}
+	return uri
 }
 
 // read adds the names of a DistributionPointName. issuer is the DER of the name to which a relative name is appended.
@@ -96,11 +120,7 @@ func (n *pointNames) addDN(raw []byte) {
 
 func (n pointNames) points() (points []crladdress.Point) {
 	for _, uri := range n.uris {
-		if a, err := crladdress.Parse(uri); err == nil {
-			points = append(points, a.Point())
-		} else {
-			points = append(points, crladdress.Point(uri))
-		}
+		points = append(points, crladdress.PointOf(uri))
 	}
 	for _, dn := range n.dns {
 		points = append(points, crladdress.PointOfDN(dn))

@@ -83,6 +83,15 @@ func (a Address) Point() Point {
 	return Point("//" + a.Host + "/" + string(unescape(rest, '%')))
 }
 
+// PointOf returns the distribution point of a URI. One that Parse refuses is its own point.
+func PointOf(uri string) Point {
+	a, err := Parse(uri)
+	if err != nil {
+		return Point(uri)
+	}
+	return a.Point()
+}
+
 // PointOfDN returns the distribution point with a distinguished name. CAs write the parts of a name in either order, so it sorts them.
 func PointOfDN(dn string) Point {
 	rdns := split(dn)

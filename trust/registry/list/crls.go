@@ -43,9 +43,9 @@ func (a *Anchored) CRLPoints() []crladdress.Point { return a.crlPoints(a.Certifi
 func (a *Anchor) crlPoints(c *certs.Certificate) []crladdress.Point {
 	points := c.CRLPoints()
 	if len(points) == 0 {
-		return []crladdress.Point{PointOf(a.CRLs[0])}
+		return []crladdress.Point{crladdress.PointOf(a.CRLs[0])}
 	}
-	for _, named := range c.CRLAddresses() {
+	for _, named := range slices.Concat(c.CRLAlternatives()...) {
 		base, err := crladdress.Parse(named)
 		for _, address := range a.CRLs {
 			entry, _ := crladdress.Parse(address)
@@ -64,10 +64,4 @@ func JoinPoints(points []crladdress.Point) crladdress.Point {
 		names = append(names, string(p))
 	}
 	return crladdress.Point(strings.Join(names, "\x00\x00"))
-}
-
-// PointOf returns the point of an address that a trust list names. Reading the list has validated it.
-func PointOf(address string) crladdress.Point {
-	a, _ := crladdress.Parse(address)
-	return a.Point()
 }

@@ -207,7 +207,7 @@ func (c comparison) partitionOf(all []*registry.Partition, x *certs.Certificate)
 		if p := first(func(p *registry.Partition) bool { return p.Point == point }); p != nil {
 			return p
 		}
-		addressed := func(address string) bool { return list.PointOf(address) == point }
+		addressed := func(address string) bool { return crladdress.PointOf(address) == point }
 		if p := first(func(p *registry.Partition) bool {
 			return slices.Contains(p.Anchors[0].CRLPoints(), point) && slices.ContainsFunc(p.Addresses, addressed)
 		}); p != nil {

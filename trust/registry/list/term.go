@@ -106,7 +106,7 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 		terms = append(terms, ByPartition(c.Issuer(), JoinPoints(a.crlPoints(c))))
 	}
 	for _, address := range a.CRLs {
-		terms = append(terms, ByCRLAddress(c.Issuer(), PointOf(address)))
+		terms = append(terms, ByCRLAddress(c.Issuer(), crladdress.PointOf(address)))
 	}
 	return terms
 }

@@ -58,11 +58,13 @@ var deviations = []deviation{
 		}
 		return !usableKey(c)
 	}},
-	{"indirect and delta lists", false, func(c *chainCase, _ []*x509.Certificate) bool {
-		return c.refusesList("indirect") || c.refusesList("delta")
-	}},
-	{"indirect and delta lists", true, func(c *chainCase, all []*x509.Certificate) bool {
-		return namesListIssuer(all[0]) || c.refusesList("delta")
+	{"indirect lists", false, func(c *chainCase, _ []*x509.Certificate) bool { return c.refusesList("indirect") }},
+	{"indirect lists", true, func(_ *chainCase, all []*x509.Certificate) bool { return namesListIssuer(all[0]) }},
+	{"delta lists", false, func(c *chainCase, _ []*x509.Certificate) bool {
+		return slices.ContainsFunc(c.crls, func(der []byte) bool {
+			crl, err := certs.ParseCRL(der)
+			return err == nil && crl.Delta && slices.ContainsFunc(slices.Collect(crl.Entries()), func(e certs.RevokedEntry) bool { return e.Reason == certs.RemoveFromCRL })
+		})
 	}},
 	{"lists for a part", true, func(c *chainCase, _ []*x509.Certificate) bool {
 		return slices.ContainsFunc(c.crls, func(der []byte) bool { crl, err := certs.ParseCRL(der); return err == nil && crl.Part != nil })

@@ -2,7 +2,7 @@
 //
 // It accepts only CRLs signed by a CA in the authority's certificate paths. CRL numbers and times never decrease. Applying a plan in
 // parts or repeatedly gives the same statuses. An import never improves a status, except by lifting a hold from an earlier CRL of the
-// same CA. The events belong to statuslog.CRLAuthority, so all authorities share one import.
+// same CA. A delta CRL only adds. The events belong to statuslog.CRLAuthority, so all authorities share one import.
 //
 // The package does no I/O and reads all state from the log. After a crash, import the same CRL again.
 package revocation

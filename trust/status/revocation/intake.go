@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
@@ -30,10 +31,12 @@ type Intake struct {
 	// Again is true if the log shows that this CRL was already imported.
 	Again bool
 
-	series  trust.Subject
-	tag     string
-	anchors []*list.Anchored
-	at      trust.Time // time at which the log is evaluated; late enough for all its events
+	series   trust.Subject // of the complete CRLs, also if CRL is a delta
+	tag      string
+	closing  []statuslog.Event // the crl events that the log lacks; that of CRL itself is last
+	outdated bool              // CRL is a delta, and the log has a newer complete CRL
+	anchors  []*list.Anchored
+	at       trust.Time // time at which the log is evaluated; late enough for all its events
 
 	partition *registry.Partition   // nil if the trust list does not name the CRL
 	listed    []*registry.Partition // all of the trust list
@@ -76,19 +79,58 @@ func (in *Intake) check(n *national.Document, authority string, log Log, now tru
 		in.series = statuslog.PartitionSubject(ca, in.partition.Point)
 	}
 	in.CA, in.tag, in.at = ca, tagOf(in.series), now.Add(skew)
-	taken, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, in.series)
-	if err != nil {
+	if err := in.findClosing(log); err != nil {
 		return nil, err
-	}
-	if len(taken) > 0 {
-		last, next := &taken[len(taken)-1].Event, in.Event()
-		if err := statuslog.CheckCRLFollows(last, &next); err != nil {
-			return nil, err
-		}
-		in.Again = last.Reason == next.Reason
 	}
 	return in, nil
 }
+
+// lastCRL returns the last crl event about a subject, or nil.
+func lastCRL(log Log, s trust.Subject) (*statuslog.Event, error) {
+	taken, err := log.Events(statuslog.CRLAuthority, statuslog.KindCRL, s)
+	if err != nil || len(taken) == 0 {
+		return nil, err
+	}
+	return &taken[len(taken)-1].Event, nil
+}
+
+// findClosing checks that the CRL may follow the last one of its kind, and sets Again, closing and outdated.
+func (in *Intake) findClosing(log Log) error {
+	own := in.Event()
+	last, err := lastCRL(log, own.Subject)
+	if last != nil {
+		err, in.Again = statuslog.CheckCRLFollows(last, &own), last.Reason == own.Reason
+	}
+	if err != nil {
+		return err
+	}
+	if !in.Again {
+		in.closing = []statuslog.Event{own}
+	}
+	if in.CRL.Delta {
+		last, err = lastCRL(log, in.series)
+		in.outdated = last != nil && last.Effective > in.CRL.ThisUpdate
+	} else if in.CRL.NamesDelta {
+		err = in.note(log, statuslog.DeltaNamedSubject(in.series), in.CRL.ThisUpdate)
+	}
+	return err
+}
+
+// note adds a copy of the CRL's event under another subject, unless the log has one of the time since or later. The copy has no number,
+// and comes first, so that no verdict sees the CRL without it.
+func (in *Intake) note(log Log, s trust.Subject, since trust.Time) error {
+	last, err := lastCRL(log, s)
+	if err == nil && (last == nil || last.Effective < since) {
+		e := in.Event()
+		e.Subject, e.SourceCode = s, ""
+		in.closing = slices.Insert(in.closing, 0, e)
+	}
+	return err
+}
+
+// Done reports whether a Plan would be empty, as far as that is known without one. The same delta CRL is planned again, because a
+// complete CRL that came late may have lifted a hold that the delta renews.
+func (in *Intake) Done() bool { return len(in.closing) == 0 && !in.CRL.Delta }
 
 // checkCAName rejects a CA if another key has its name closer to the root. A certificate's subject in the log names its issuer but not
 // the issuer's key, so the owner of a subordinate CA could otherwise create a namesake and revoke the certificates of the real CA.
@@ -169,15 +211,37 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 
 // Event returns the event that records the import.
 func (in *Intake) Event() statuslog.Event {
-	crl, number := in.CRL, in.CRL.Number
+	crl, number, subject := in.CRL, in.CRL.Number, in.series
+	if crl.Delta {
+		subject = statuslog.DeltaSubject(in.series)
+	}
 	if in.partition != nil && !crl.Scope.Named {
 		number = "" // it may be another partition, whose higher number would exclude the right one forever
 	}
 	return statuslog.Event{
-		Kind: statuslog.KindCRL, Subject: in.series, Status: statuslog.StatusValid,
+		Kind: statuslog.KindCRL, Subject: subject, Status: statuslog.StatusValid,
 		Effective: crl.ThisUpdate, Expires: crl.NextUpdate, SourceCode: number, Reason: "SM3 " + crl.Content().String(),
 	}
 }
 
-// tagOf returns the reason text of all certificate events from a series. A later CRL may lift only holds with its own tag.
+// tagOf starts the reason text of all certificate events from a series. A later CRL may lift only holds with its own tag.
 func tagOf(series trust.Subject) string { return fmt.Sprintf("CRL %x", series[:8]) }
+
+// byDelta follows the tag in the events from a delta CRL, and is followed by the delta's thisUpdate.
+const byDelta = " delta "
+
+// reason returns the reason text of the CRL's certificate events.
+func (in *Intake) reason() string {
+	if in.CRL.Delta {
+		return in.tag + byDelta + in.CRL.ThisUpdate.String()
+	}
+	return in.tag
+}
+
+// supersedes reports whether e is from the CRL's series, and the CA knew of it when it issued the CRL. A complete CRL may arrive after a
+// newer delta, and then says nothing about that delta's entries.
+func (in *Intake) supersedes(e *statuslog.Entry) bool {
+	tag, text, fromDelta := strings.Cut(e.Reason, byDelta)
+	issued, err := trust.ParseTime(text)
+	return tag == in.tag && (!fromDelta || err == nil && issued < in.CRL.ThisUpdate)
+}

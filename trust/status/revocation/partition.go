@@ -3,10 +3,12 @@ package revocation
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -50,10 +52,32 @@ func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, pa
 	return in, nil
 }
 
+// ServedAt makes the import of a fetched CRL record, once, that address serves complete CRLs: see registry.Log.MissesDelta. That also
+// counts for an LDAP base above address that the certificates name.
+func (in *Intake) ServedAt(address string, log Log) error {
+	if in.CRL.Delta {
+		return nil
+	}
+	entry, _ := crladdress.Parse(address) // reading the trust list has validated it
+	points := []crladdress.Point{entry.Point()}
+	for _, named := range in.partition.Certificate().CRLAddresses() {
+		base, err := crladdress.Parse(named)
+		if _, below := base.Below(entry.DN); err == nil && below && !slices.Contains(points, base.Point()) {
+			points = append(points, base.Point())
+		}
+	}
+	for _, point := range points {
+		if err := in.note(log, statuslog.ServedSubject(in.series, point), 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkKeepsRevoked recognizes another partition that has no name: it lacks an anchor that this series has revoked. A CA must keep the
 // entry until the certificate expires (RFC 5280, 3.3).
 func (in *Intake) checkKeepsRevoked(log Log) error {
-	if in.Again || in.CRL.Scope.Named {
+	if in.Again || in.CRL.Scope.Named || in.CRL.Delta {
 		return nil
 	}
 	for _, a := range in.partition.Anchors {
@@ -62,7 +86,7 @@ func (in *Intake) checkKeepsRevoked(log Log) error {
 		if err != nil {
 			return err
 		}
-		if have := statuslog.Fold(entries, in.at); have.Final && have.Entry.Reason == in.tag && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
+		if have := statuslog.Fold(entries, in.at); have.Final && in.supersedes(have.Entry) && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
 			return trust.Refuse(trust.Contradiction, "CRL: it lacks the revoked certificate of anchor %s, so it is that of another partition", a.ID)
 		}
 	}
@@ -96,6 +120,6 @@ func (in *Intake) inherits(hold *statuslog.Entry) bool {
 		return false
 	}
 	return !slices.ContainsFunc(in.listed, func(p *registry.Partition) bool {
-		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool { return tagOf(s) == hold.Reason })
+		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool { return strings.HasPrefix(hold.Reason, tagOf(s)) })
 	})
 }

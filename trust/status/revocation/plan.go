@@ -25,10 +25,15 @@ var errFull = errors.New("the plan is full")
 
 // Plan compares the CRL with the log and returns up to limit (at least 1) missing events. Apply them in order and repeat until the plan
 // is complete. The crl event is last; it completes the import and excludes older CRLs. Errors come from log.
+//
+// A delta CRL only adds. Its removeFromCRL waits for the next complete CRL, which lifts the hold by omitting it.
 func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 	p := &Plan{}
 	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
 	for e := range in.CRL.Entries() {
+		if in.CRL.Delta && (e.Reason == certs.RemoveFromCRL || e.Reason == certs.CertificateHold && in.outdated) {
+			continue
+		}
 		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)
 		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, subject)
 		if err != nil {
@@ -43,7 +48,22 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 		}
 		p.add(event, change)
 	}
-	err := log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
+	if !in.CRL.Delta {
+		switch err := in.liftOmitted(p, log, listed, limit); {
+		case errors.Is(err, errFull):
+			return p, nil
+		case err != nil:
+			return nil, err
+		}
+	}
+	room := min(limit-len(p.Events), len(in.closing))
+	p.Events, p.Complete = append(p.Events, in.closing[:room]...), room == len(in.closing)
+	return p, nil
+}
+
+// liftOmitted adds the events that lift the holds and doubts that are not listed. It returns errFull if they exceed limit.
+func (in *Intake) liftOmitted(p *Plan, log Log, listed map[trust.Subject]bool, limit int) error {
+	return log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
 		if listed[s] || !in.liftable(s, entries) {
 			return nil
 		}
@@ -53,17 +73,6 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 		p.add(in.lift(s), lifted)
 		return nil
 	})
-	switch {
-	case errors.Is(err, errFull), err == nil && len(p.Events) >= limit && !in.Again:
-		return p, nil
-	case err != nil:
-		return nil, err
-	}
-	if !in.Again {
-		p.Events = append(p.Events, in.Event())
-	}
-	p.Complete = true
-	return p, nil
 }
 
 // eventFor converts a CRL entry to an event.
@@ -73,7 +82,7 @@ func (in *Intake) eventFor(subject trust.Subject, e *certs.RevokedEntry) statusl
 	}
 	return statuslog.Event{
 		Kind: statuslog.KindCertificate, Subject: subject, Status: StatusOf(e.Reason),
-		Effective: in.since(e), SourceCode: e.Reason.String(), Reason: in.tag,
+		Effective: in.since(e), SourceCode: e.Reason.String(), Reason: in.reason(),
 	}
 }
 
@@ -186,7 +195,7 @@ func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (sta
 // onHold reports whether a CRL of this series put the certificate on hold, or the series inherits the hold.
 func (in *Intake) onHold(entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
-	return have.Status == statuslog.StatusSuspended && (have.Entry.Reason == in.tag || in.inherits(have.Entry))
+	return have.Status == statuslog.StatusSuspended && (in.supersedes(have.Entry) || in.inherits(have.Entry))
 }
 
 // liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in doubt and covered by this CRL. A
@@ -196,5 +205,5 @@ func (in *Intake) liftable(s trust.Subject, entries []statuslog.Entry) bool {
 	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate { // an older CRL cannot know of it
 		return in.onHold(entries)
 	}
-	return have.Entry.Reason == in.tag || in.covers(s)
+	return in.supersedes(have.Entry) || in.covers(s)
 }

@@ -64,6 +64,21 @@ func PartitionSubject(ca *certs.Certificate, point crladdress.Point) trust.Subje
 	return CRLSubject(ca, append([]byte{0}, point...)) // no DER element starts with 00
 }
 
+// DeltaSubject returns the subject of the delta CRLs that belong to a series of complete CRLs.
+func DeltaSubject(series trust.Subject) trust.Subject { return besideSeries(series, "delta", "") }
+
+// DeltaNamedSubject returns the subject of those complete CRLs of a series that name a delta CRL.
+func DeltaNamedSubject(series trust.Subject) trust.Subject { return besideSeries(series, "named", "") }
+
+// ServedSubject returns the subject of the first complete CRL of a series that was fetched from a distribution point.
+func ServedSubject(series trust.Subject, point crladdress.Point) trust.Subject {
+	return besideSeries(series, "point", point)
+}
+
+func besideSeries(series trust.Subject, word string, point crladdress.Point) trust.Subject {
+	return trust.Subject(sm3.Sum([]byte("hutong/crl-series/v1\x00"), series[:], []byte(word), []byte(point)))
+}
+
 // IssuanceSubject returns the subject of a credential's signed bytes and their raw signature. The signature makes it impossible to guess
 // the subject from the holder's data.
 func IssuanceSubject(message, signature []byte) trust.Subject {

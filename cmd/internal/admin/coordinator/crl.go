@@ -20,10 +20,10 @@ type CRLImport struct {
 }
 
 // ImportCRL verifies a CRL under a root of the draft, and merges it into the draft's revocations. A revocation never ends or becomes
-// milder. A hold ends when a newer CRL of its series omits it.
+// milder. A hold ends when a newer CRL of its series omits it. A delta CRL only adds.
 //
 // CRLs are ordered by thisUpdate alone, because the state's roots give every CRL the number 0. An expired CRL is accepted, because its
-// revocations remain true. Refusals: UnknownKey, BadSignature, FromFuture, Rollback, TooLarge.
+// revocations remain true. Refusals: UnknownKey, Contradiction, BadSignature, FromFuture, Rollback, TooLarge.
 func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -44,7 +44,9 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 	draft, series := c.Draft, trust.Digest(statuslog.CRLSubject(root, crl.Part))
 	draft.RevokedCertificates = slices.Clone(draft.RevokedCertificates)
 	at := slices.IndexFunc(draft.RevokedCertificates, func(held national.RootCRL) bool { return held.Series == series })
-	if at < 0 {
+	if at < 0 && crl.Delta {
+		return nil, trust.Refuse(trust.Contradiction, "this is a delta CRL; import the root's complete CRL first")
+	} else if at < 0 {
 		at = len(draft.RevokedCertificates)
 		draft.RevokedCertificates = append(draft.RevokedCertificates, national.RootCRL{Issuer: root.RawSubject, Series: series})
 	}
@@ -85,7 +87,7 @@ func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
 	for _, old := range held.Entries {
 		stated, still := listed[old.Serial]
 		switch {
-		case !still && old.Reason == certs.CertificateHold && crl.ThisUpdate > held.ThisUpdate:
+		case !still && old.Reason == certs.CertificateHold && !crl.Delta && crl.ThisUpdate > held.ThisUpdate:
 			done.Lifted++
 		case !still:
 			listed[old.Serial] = old

@@ -35,6 +35,12 @@ func TestImportCRL(t *testing.T) {
 	}
 	first := []national.Revocation{held("01", certs.Superseded, 20), held("02", certs.CertificateHold, 20), held("03", certs.CertificateHold, 20)}
 	last := []national.Revocation{held("01", certs.CACompromise, 30), held("03", certs.Superseded, 10)}
+	delta := func(made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
+		return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{Base: new(big.Int), ThisUpdate: made, NextUpdate: made + 1, Entries: entries})))
+	}
+	if _, err := c.ImportCRL(delta(now), now); codeOf(err) != trust.Contradiction {
+		t.Errorf("ImportCRL(a delta before any complete CRL) = %v, want %s", err, trust.Contradiction)
+	}
 	stolen := entry(1, certs.CACompromise, 10)
 	stolen.Invalid = now - 30*hour
 	for _, step := range []struct {
@@ -50,7 +56,8 @@ func TestImportCRL(t *testing.T) {
 		{"of a namesake", crlOf(newRoot(), now), trust.BadSignature, coordinator.CRLImport{}, first},
 		{"of a CA below", crlOf(root.Subordinate("CA"), now), trust.UnknownKey, coordinator.CRLImport{}, first},
 		{"from the future", crlOf(root, now+hour), trust.FromFuture, coordinator.CRLImport{}, first},
-		{"worse, and without a hold", crlOf(root, now-8*hour, stolen, entry(3, certs.Superseded, 10)), "", coordinator.CRLImport{Changed: 2, Lifted: 1}, last},
+		{"a delta", delta(now-9*hour+1, entry(2, certs.RemoveFromCRL, 10), entry(3, certs.Superseded, 10)), "", coordinator.CRLImport{Changed: 1, Kept: 2}, append(first[:2:2], last[1])},
+		{"worse, and without a hold", crlOf(root, now-8*hour, stolen, entry(3, certs.Superseded, 10)), "", coordinator.CRLImport{Changed: 1, Lifted: 1}, last},
 		{"milder", crlOf(root, now-7*hour, entry(1, certs.Superseded, 8), entry(3, certs.CertificateHold, 40)), "", coordinator.CRLImport{Kept: 2}, last},
 		{"empty", crlOf(root, now-6*hour), "", coordinator.CRLImport{Kept: 2}, last},
 	} {

@@ -54,6 +54,9 @@ func nationalImportCRL() *cobra.Command {
 			if out.NextUpdate <= now {
 				w.Printf("Its next update was due %s. Its revocations count, but the root may have made more: get the newest CRL.\n", out.NextUpdate)
 			}
+			if crl.NamesDelta {
+				w.Printf("It names a delta CRL, which may have further revocations: import that too.\n")
+			}
 			w.Printf("Sign the list and publish it to put this into force.\n")
 		})
 	})

@@ -97,7 +97,13 @@ func printCRLs(w words.Printer, state api.CRLs) {
 	t.Header("standing", "last success", "next update", "address")
 	for _, p := range state.Partitions {
 		for _, a := range p.Addresses {
-			t.Row(phrase.Word(p.Standing), timeOrDash(a.LastSuccess), timeOrDash(p.NextUpdate), a.Address)
+			standing, next := p.Standing, p.NextUpdate
+			if standing == api.CRLFresh && a.Error != "" { // the CRL is fresh through another address
+				standing = api.CRLFailing
+			} else if a.Delta && !a.Complete {
+				next = p.DeltaNextUpdate
+			}
+			t.Row(phrase.Word(standing), timeOrDash(a.LastSuccess), timeOrDash(next), a.Address)
 		}
 	}
 	t.Print(w)
@@ -106,6 +112,9 @@ func printCRLs(w words.Printer, state api.CRLs) {
 			if a.Error != "" {
 				w.Printf("%s (anchor %s): %s\n", a.Address, p.Anchors[0], phrase.Message(a.Error))
 			}
+		}
+		if symptom, remedy, ok := p.Gap(); ok {
+			w.Printf("%s\n  %s\n", symptom, remedy)
 		}
 	}
 	if slices.ContainsFunc(state.Partitions, func(p api.CRLPartition) bool { return p.ThisUpdate.IsZero() }) {

@@ -9,9 +9,9 @@ import { crumb } from "./parts.js";
 const title = t("证书吊销列表", "CRLs");
 const standings = {
   "not-loaded": t("从未取得", "never fetched"), "past-grace": t("已过宽限期", "past grace"), stale: t("已逾期", "overdue"), failing: t("获取失败", "failing"),
-  waiting: t("等待首次获取", "waiting"), fresh: t("及时", "fresh"), unneeded: t("证书已过期", "not needed"),
+  partial: t("未读全", "partly read"), waiting: t("等待首次获取", "waiting"), fresh: t("及时", "fresh"), unneeded: t("证书已过期", "not needed"),
 };
-const troubled = (p) => ["not-loaded", "past-grace", "stale", "failing"].includes(p.standing);
+const troubled = (p) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(p.standing);
 const moment = (time) => (time ? `${date(time)} ${clock(time)}` : "—");
 
 function summary(all) {
@@ -23,7 +23,9 @@ function summary(all) {
 export function crlTasks({ crls: { partitions } }) {
   if (!partitions.some(troubled)) return [];
   const urgent = ["not-loaded", "past-grace"].includes(partitions[0].standing);
-  const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.") : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are undecided.");
+  const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.")
+    : partitions[0].standing === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong crl status。", "Revocations in a delta CRL may be missed. hutong crl status has the remedy.")
+    : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are undecided.");
   return [{ title: summary(partitions), text, urgent, href: "#crls" }];
 }
 

@@ -1,0 +1,71 @@
+package revocation_test
+
+import (
+	"math/big"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/revocation"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// The CA issues its CRLs at full hours, and they arrive in the order of the steps.
+func TestDeltasOnlyAdd(t *testing.T) {
+	const complete, delta, omitted = false, true, certs.Unspecified
+	const valid, held, revoked = statuslog.StatusValid, statuslog.StatusSuspended, statuslog.StatusRevoked
+	type step struct {
+		delta  bool
+		hour   trust.Time
+		reason certs.Reason
+		want   statuslog.Status
+	}
+	for name, steps := range map[string][]step{
+		"a revocation, and a late complete CRL": {{complete, 1, omitted, 0}, {delta, 3, certs.KeyCompromise, revoked}, {complete, 2, omitted, revoked}},
+		"a revocation before any complete CRL":  {{delta, 2, certs.KeyCompromise, revoked}},
+		"a revocation in an outdated delta":     {{complete, 3, omitted, 0}, {delta, 2, certs.KeyCompromise, revoked}},
+		"removeFromCRL waits": {
+			{complete, 1, certs.CertificateHold, held}, {delta, 2, omitted, held}, {delta, 3, certs.RemoveFromCRL, held}, {complete, 4, omitted, valid},
+		},
+		"only a newer complete CRL lifts a delta's hold": {
+			{delta, 3, certs.CertificateHold, held}, {complete, 2, omitted, held}, {complete, 3, omitted, held}, {complete, 4, omitted, valid},
+			{delta, 3, certs.CertificateHold, valid},
+		},
+		"a hold that is lifted and renewed": {
+			{complete, 1, certs.CertificateHold, held}, {delta, 3, certs.CertificateHold, held}, {complete, 2, omitted, valid}, {delta, 3, certs.CertificateHold, held},
+		},
+	} {
+		w := newWorld(t)
+		p := w.listing([]string{first}, nil)
+		for i, s := range steps {
+			made := now - 10*hour + s.hour*hour
+			template := certs.CRLTemplate{Number: big.NewInt(int64(s.hour)), ThisUpdate: made, NextUpdate: now + hour}
+			if s.delta {
+				template.Base = big.NewInt(1)
+			}
+			if s.reason != omitted {
+				template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
+			}
+			if in := trusttest.Must(revocation.CheckFetched(w.make(template), &national.Document{}, p, p.Partitions()[0], w.log, now, skew)); !in.Done() {
+				w.apply(in, nil)
+			}
+			if got := statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(0))], now).Status; got != s.want {
+				t.Errorf("%s: status after step %d = %s, want %s", name, i, got, s.want)
+			}
+		}
+	}
+}
+
+func TestDeltasHaveTheirOwnOrder(t *testing.T) {
+	w := newWorld(t)
+	older, newer := w.template(now-2*hour), w.template(now-hour)
+	older.Base, newer.Base = big.NewInt(1), big.NewInt(1)
+	if events := w.take(w.make(newer), 1).Events; len(events) != 1 || events[0].Subject != statuslog.DeltaSubject(statuslog.CRLSubject(w.ca, nil)) {
+		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)
+	}
+	if _, err := w.check(w.make(older)); err == nil {
+		t.Error("Check accepts an older delta CRL")
+	}
+}
