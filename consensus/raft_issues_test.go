@@ -67,6 +67,67 @@ func TestRaft697DivergentTail(t *testing.T) {
 	})
 }
 
+// A fastPath is a transport in memory that, like Raft's TCP transport, accepts a handler for heartbeats.
+type fastPath struct {
+	*raft.InmemTransport
+	handler func(raft.RPC) // nil: heartbeats queue for the main loop
+}
+
+func (f *fastPath) SetHeartbeatHandler(handler func(raft.RPC)) { f.handler = handler }
+
+// hashicorp/raft#695: a paused leader wakes up to its successor's heartbeat while a write is under way. If the heartbeat changes the term
+// beside the main loop, the write gets the index and term of an entry of the successor, and replaces an acknowledged revocation.
+func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var path fastPath
+		c := startCluster(t, 3, func(cfg *Config) {
+			if cfg.NodeID == "n1" { // its lease outlasts the election of a successor, as if its process were paused
+				path.InmemTransport = cfg.Transport.(*raft.InmemTransport)
+				cfg.Transport, cfg.HeartbeatTimeout, cfg.Exit = &path, 30*time.Second, func(int) {}
+			}
+		})
+		c.begin()
+		paused := c.nodes[0]
+		if err := c.leader().Cluster().TransferLeader(t.Context(), paused.id); err != nil {
+			t.Fatal(err)
+		}
+		c.eventually("n1 to lead", func() bool { return paused.leader.Proposer.Ready() })
+		c.published()
+		c.settle()
+		c.cut(paused)
+		c.push(1, "acknowledged")
+		successor := c.leader()
+		if !paused.core.Leads() {
+			t.Fatal("the old leader has stepped down by itself: the situation is not the one of the issue")
+		}
+
+		if path.handler != nil {
+			from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(successor.id), Addr: []byte(successor.address())}
+			path.handler(raft.RPC{
+				Command: &raft.AppendEntriesRequest{RPCHeader: from, Term: successor.core.Raft().CurrentTerm()}, RespChan: make(chan raft.RPCResponse, 1),
+			})
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		write := &state.AppendBatches{Now: now(), Batches: [][]byte{c.world.Provinces[own].Batch(1, consensustest.Revoked("under way"))}}
+		if _, err := paused.leader.Proposer.Propose(ctx, write); err == nil {
+			t.Fatal("Propose() at a deposed leader = nil, want an error")
+		}
+		index := paused.core.Raft().LastIndex()
+		var theirs, ours raft.Log
+		if err := errors.Join(paused.logs.GetLog(index, &ours), successor.logs.GetLog(index, &theirs)); err != nil {
+			t.Fatal(err)
+		}
+		if ours.Term == theirs.Term {
+			t.Fatalf("two different entries %d have the term %d, so Raft takes one for the other", index, ours.Term)
+		}
+		c.join(paused)
+		c.checkEqual()
+		checkEvents(t, paused, own, consensustest.Revoked("acknowledged"), 1)
+		checkEvents(t, paused, own, consensustest.Revoked("under way"), 0)
+	})
+}
+
 // hungLogs is a Raft log whose writes block.
 type hungLogs struct {
 	replica.LogStore

@@ -1,23 +1,13 @@
 package replica
 
-import (
-	"sync"
+import "github.com/hashicorp/raft"
 
-	"github.com/hashicorp/raft"
-)
+// A serialTransport has Raft's main loop handle heartbeats like all other requests.
+//
+// hashicorp/raft v1.7.3 otherwise handles them on the transport's goroutines, where they change the term while the main loop still acts
+// as the leader (hashicorp/raft#695). A deposed leader then logs a write under its successor's term, and takes it for the entry that the
+// successor has committed at that index. The price is that a follower answers no heartbeat while it waits for its disk.
+type serialTransport struct{ fullTransport }
 
-// An awaitedTransport lets Close wait for the heartbeats that are being handled. Raft 1.7.3 handles them on the transport's goroutines,
-// and its Shutdown does not wait for those. One that has a new term writes to the log, and panics if that is closed.
-type awaitedTransport struct {
-	fullTransport
-	handling *sync.RWMutex // shared by each heartbeat
-}
-
-// SetHeartbeatHandler implements raft.Transport.
-func (t awaitedTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.fullTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		t.handling.RLock()
-		defer t.handling.RUnlock()
-		handle(rpc)
-	})
-}
+// SetHeartbeatHandler implements raft.Transport. It registers nothing.
+func (serialTransport) SetHeartbeatHandler(func(raft.RPC)) {}

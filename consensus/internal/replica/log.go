@@ -1,13 +1,11 @@
 package replica
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -198,7 +196,6 @@ type guardedLog struct {
 	LogStore
 	failed  func(error)
 	durable func() uint64 // the last index that is durable in the state
-	term    sync.Mutex    // serializes writes of the term
 	pins    *pins
 
 	installed atomic.Pointer[raft.Log] // index and term of a snapshot that replaced the log; nil after the next write
@@ -282,15 +279,7 @@ func (g *guardedLog) DeleteRange(low, high uint64) error {
 // Set implements raft.StableStore.
 func (g *guardedLog) Set(key, value []byte) error { return g.guard(g.LogStore.Set(key, value)) }
 
-// SetUint64 implements raft.StableStore. It never lowers the term, except to 0 for bootstrap. Raft writes the term from the election
-// goroutine and from the heartbeat handler, and on a slow disk the older term could be written last.
+// SetUint64 implements raft.StableStore.
 func (g *guardedLog) SetUint64(key []byte, value uint64) error {
-	if bytes.Equal(key, keyCurrentTerm) && value > 0 {
-		g.term.Lock()
-		defer g.term.Unlock()
-		if stored, err := g.LogStore.GetUint64(key); err == nil && stored > value {
-			return nil
-		}
-	}
 	return g.guard(g.LogStore.SetUint64(key, value))
 }

@@ -2,12 +2,10 @@ package replica
 
 import (
 	"log/slog"
-	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hutong-project/hutong/consensus/storage/raftlog"
 )
 
 // A node that may have voted, or on which Raft has run, does not bootstrap again.
@@ -25,28 +23,6 @@ func TestFoundingAgainNeedsAnUntouchedLog(t *testing.T) {
 		}
 		if has, err := hasMembers(logs, raft.NewInmemSnapshotStore()); !has || err != nil {
 			t.Errorf("hasMembers(%s) = %v, %v, want true", what, has, err)
-		}
-	}
-}
-
-// Raft v1.7.3 writes its term from the election goroutine and the heartbeat handler. The older term may be written last, and the node
-// must keep the newer one.
-func TestTermNeverGoesBack(t *testing.T) {
-	logs, err := raftlog.Open(filepath.Join(t.TempDir(), "log.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer logs.Close()
-	g := guardedLog{LogStore: logs, failed: func(err error) { t.Error(err) }}
-	for _, write := range []struct {
-		key         []byte
-		value, want uint64
-	}{{keyCurrentTerm, 4, 4}, {keyCurrentTerm, 6, 6}, {keyCurrentTerm, 5, 6}, {[]byte("LastVoteTerm"), 6, 6}, {[]byte("LastVoteTerm"), 5, 5}} {
-		if err := g.SetUint64(write.key, write.value); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := logs.GetUint64(write.key); err != nil || got != write.want {
-			t.Errorf("%s after %d was written = %d, %v, want %d", write.key, write.value, got, err, write.want)
 		}
 	}
 }

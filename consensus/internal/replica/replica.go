@@ -32,8 +32,6 @@ type Replica struct {
 	readings  *state.Publisher
 	agreement *Agreement
 
-	heartbeats sync.RWMutex // see awaitedTransport
-
 	// Set by Open.
 	dir       *datadir.Dir
 	store     *store.Store
@@ -155,7 +153,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
 	full = stampingTransport{full, r}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{awaitedTransport{full, &r.heartbeats}}, r})
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{serialTransport{full}}, r})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
@@ -179,9 +177,7 @@ func (r *Replica) Close(hangUp func()) (err error) {
 	r.life.disarm()
 	err = errors.Join(err, r.readings.Close())
 	if r.log != nil {
-		r.heartbeats.Lock() // Raft ignores those that start after its shutdown
 		err = errors.Join(err, r.log.Close())
-		r.heartbeats.Unlock()
 	}
 	if r.store != nil {
 		r.snapshots.replace(nil)
