@@ -1,5 +1,5 @@
 // Package chaos tests a province's cluster of real processes under faults. Clients write and read over HTTP while nodes are killed,
-// stopped, frozen, partitioned, given full disks or wrong clocks, attacked by another member, or restored from a backup. A single log
+// stopped, frozen, partitioned, given full or slow disks or wrong clocks, attacked by another member, or restored from a backup. A single log
 // that loses nothing must be able to explain everything that the clients observed.
 //
 // Run starts three nodes, applies load and faults, waits for recovery, stops the nodes and reads the log from their disks. Every

@@ -38,6 +38,8 @@ const (
 	lie  fault = "lie"  // an attacker with a node's certificate sends false handshakes, requests and responses
 	loss fault = "loss" // all nodes lose their data and are restored from a backup at other addresses
 	full fault = "full" // a node's disk fills up, so the node exits; it restarts after space is freed
+
+	slowSync fault = "slow-disk" // each sync of a node is delayed
 )
 
 const (

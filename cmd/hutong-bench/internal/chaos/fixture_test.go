@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"os/exec"
 	"os/signal"
 	"syscall"
 	"testing"
@@ -24,7 +25,7 @@ import (
 var (
 	long = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
 	seed = flag.Uint64("chaos.seed", 1, "the first seed")
-	cuts = flag.Bool("chaos.cuts", os.Getenv("CI") != "", "fail where the network cannot be cut or a disk not be filled, instead of skipping those faults")
+	cuts = flag.Bool("chaos.cuts", os.Getenv("CI") != "", "fail where the network cannot be cut or a disk not be filled or slowed, instead of skipping those faults")
 )
 
 const (
@@ -73,6 +74,7 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		o.For, o.Faults, o.Dense = longRun, longFaults, false
 	}
 	o.Cuts, o.FullDisk = may(t, "CUT THE NETWORK", tryLab), may(t, "FILL A DISK", tryMount)
+	slowDisks := may(t, "SLOW A DISK", tryTrace)
 	start := time.Now()
 	for runs := 0; *long > 0 && time.Since(start) < *long || *long == 0 && runs < shortRuns; runs++ {
 		dir, err := os.MkdirTemp("", "hutong-chaos-")
@@ -84,6 +86,7 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 			o.Dense = o.Seed/4%2 == 1
 		}
 		o.Clocks, o.Liar, o.Restore = "", o.Seed%4 == 2, o.Seed%4 == 3
+		o.SlowDisk = slowDisks && o.Seed%2 == 0
 		if o.Seed%4 == 1 {
 			o.Clocks = self
 		}
@@ -98,7 +101,7 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		o.Seed++
 	}
 	t.Logf("%d faults in %s", total, time.Since(start).Round(time.Second))
-	return total, o.Cuts && o.FullDisk
+	return total, o.Cuts && o.FullDisk && slowDisks
 }
 
 // may reports whether this machine supports a kind of fault, and logs the reason if it does not.
@@ -128,4 +131,11 @@ func tryMount(t *testing.T) error {
 		return err
 	}
 	return unmount()
+}
+
+func tryTrace(*testing.T) error {
+	if out, err := exec.Command("strace", "-e", "trace=none", "true").CombinedOutput(); err != nil {
+		return fmt.Errorf("running strace: %w %s", err, out)
+	}
+	return nil
 }

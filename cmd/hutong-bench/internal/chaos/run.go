@@ -37,6 +37,7 @@ type Options struct {
 
 	Cuts     bool   // inject network faults; may fail with netlab.ErrUnavailable
 	FullDisk bool   // fill one node's disk; may fail with netlab.ErrUnavailable
+	SlowDisk bool   // delay the syncs of up to two nodes at a time; needs strace
 	Restore  bool   // halfway through, delete all data and restore the cluster at other addresses
 	Liar     bool   // let one node lie to the others
 	Clocks   string // if set, inject clock jumps; this program runs the nodes instead of Binary and must follow ClockOf
@@ -214,6 +215,8 @@ func (c *cluster) inject(ctx context.Context, o Options, h *history, t *tally) e
 		{o.FullDisk, pause, 4 * pause, (*injector).fillDisk},
 		{o.Clocks != "", pause / 8, pause, (*injector).jumpClock},
 		{o.Liar, pause / 8, pause, (*injector).lie},
+		{o.SlowDisk, pause, 4 * pause, (*injector).slowDisk},
+		{o.SlowDisk, pause, 4 * pause, (*injector).slowDisk},
 	} {
 		if f.enabled {
 			group.Go(func() error { return newInjector(1000+i).repeat(ctx, f.least, f.most, f.inject) })
@@ -290,6 +293,8 @@ func (r Report) checkCoverage(o Options) error {
 		return fmt.Errorf("%w: no packet was lost", ErrVoid)
 	case o.FullDisk && r.Faults[string(full)] == 0:
 		return fmt.Errorf("%w: the disk was never full", ErrVoid)
+	case o.SlowDisk && r.Faults[string(slowSync)] == 0:
+		return fmt.Errorf("%w: no sync was delayed", ErrVoid)
 	case o.Liar && r.Faults[string(lie)] == 0:
 		return fmt.Errorf("%w: no lie was told", ErrVoid)
 	case o.Clocks != "" && r.Faults[string(jump)] == 0:

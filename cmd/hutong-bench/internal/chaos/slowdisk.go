@@ -1,0 +1,39 @@
+package chaos
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"time"
+)
+
+// slowDisk delays each sync of a node for a while, by up to twice the heartbeat timeout. strace holds the system calls back, which works
+// on every file system. The fault counts only if a sync was delayed.
+func (t *injector) slowDisk(ctx context.Context) error {
+	n, leads := t.victim(ctx)
+	if !n.busy.TryLock() {
+		return nil
+	}
+	defer n.busy.Unlock()
+	if err := n.Exited(); err != nil {
+		return err
+	}
+	delay := heartbeat/10 + time.Duration(t.rng.Int64N(int64(2*heartbeat)))
+	var trace bytes.Buffer
+	strace := exec.Command("strace", "-f", "-qq", "-p", strconv.Itoa(n.Process().Pid), "-e", "signal=none", "-e", "trace=fsync,fdatasync",
+		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))
+	strace.Stderr = &trace
+	if err := strace.Start(); err != nil {
+		return fmt.Errorf("slowing the disk of node %s: %w", n.Name, err)
+	}
+	sleep(ctx, t.rng, t.last, 2*t.last)
+	_ = strace.Process.Signal(os.Interrupt) // it detaches; an error shows as a trace without delays
+	_ = strace.Wait()
+	if bytes.Contains(trace.Bytes(), []byte("(DELAYED)")) {
+		t.count(slowSync, leads)
+	}
+	return nil
+}
