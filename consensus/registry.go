@@ -100,6 +100,9 @@ func (r *Registry) Run(ctx context.Context) error {
 // they are closed. Further calls wait for the first and return its result.
 func (r *Registry) Close() error { return r.close() }
 
+// StepDown transfers leadership if this node has it, and waits for at most about two election timeouts. The node may be elected again.
+func (r *Registry) StepDown() { r.core.StepDown() }
+
 // Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
 func (r *Registry) Leader() (id, address string, self bool) { return r.core.Leader() }
 

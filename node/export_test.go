@@ -4,7 +4,19 @@ import (
 	"context"
 
 	"github.com/hutong-project/hutong/consensus/transport"
+	"github.com/hutong-project/hutong/node/server/feature"
 )
+
+// AddFeature opens one more feature. Call it before Run.
+func (n *Node) AddFeature(f feature.Feature) error {
+	return n.server.OpenFeatures([]feature.Feature{f})
+}
+
+// Leads reports whether n leads its cluster.
+func (n *Node) Leads() bool {
+	_, _, self := n.server.Registry.Leader()
+	return self
+}
 
 // LinkFrom returns a link that delivers calls to n as if the node from had an open connection.
 func (n *Node) LinkFrom(from string) transport.Link { return openLink{n.calls, from} }

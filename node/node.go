@@ -2,8 +2,8 @@
 // (federation) and the HTTP interface.
 //
 // features.go lists its parts. Open opens them in order and closes them if one fails. Run serves until its context ends or a component
-// fails. It stops HTTP first, so that no new requests arrive. It then stops the federation, which writes to the registry. The registry
-// stops last: it transfers leadership and closes its stores.
+// fails. It first transfers leadership. It then stops HTTP, so that no new requests arrive, and the federation, which writes to the
+// registry. The registry stops last.
 package node
 
 import (

@@ -41,7 +41,8 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 	n := new(Node)
 	n.server = server.New(env, cfg, log, server.Owner{
-		Close: n.Close,
+		Close:    n.Close,
+		StepDown: func() { n.server.Registry.StepDown() },
 		Probe: func() {
 			reading := n.server.Registry.Reading()
 			defer reading.Close()

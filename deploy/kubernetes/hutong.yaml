@@ -20,7 +20,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 75 # api.drain, then 40 s to stop
+      terminationGracePeriodSeconds: 45 # api.drain, then 10 s to stop
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

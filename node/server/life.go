@@ -16,14 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 )
 
-// drainWithin bounds the wait for running requests at shutdown. stopWithin is the time requested from the service manager; it also
-// covers transferring leadership and closing the stores.
-const (
-	drainWithin = 5 * time.Second
-	stopWithin  = 40 * time.Second
-)
-
-// Run serves until ctx ends or a component fails, and then closes the owner. It returns nil after a clean shutdown.
+// Run serves until ctx ends or a component fails, and then stops in the order and by the deadlines of stop.go. It returns nil after a
+// clean shutdown.
 func (s *Server) Run(ctx context.Context) error {
 	// The components get their own context, so that they stop in order and their exit is not mistaken for a failure.
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -60,41 +54,44 @@ func (s *Server) Run(ctx context.Context) error {
 	unwatch()
 	notice := time.Duration(s.Config.API.Drain)
 	s.service.Stopping(notice + stopWithin)
-	if failure == nil && notice > 0 {
+	if failure != nil {
+		notice = 0
+	} else if notice > 0 {
 		s.api.Drain()
+	}
+	noticed := time.After(notice)
+	s.stop.begin(notice)
+	if s.owner.StepDown != nil {
+		if err := s.stop.await("transferring leadership", stepDownBy, func() error { s.owner.StepDown(); return nil }); err != nil {
+			s.Log.Warn("stopping as the leader", "error", err)
+		}
+	}
+	if notice > 0 {
 		select {
-		case <-time.After(notice):
+		case <-noticed:
 		case failure = <-ended:
 			running--
 		}
 	}
-	drain, stop := context.WithTimeout(context.WithoutCancel(ctx), drainWithin)
+	drain, stop := context.WithTimeout(context.WithoutCancel(ctx), s.stop.left(requestsBy))
 	defer stop()
 	if err := s.api.Shutdown(drain); err != nil {
 		s.Log.Warn("draining HTTP requests", "error", err)
 	}
 	cancel()
-	await := func() error { return awaitParts(ended, running, watching) }
+	await := func() error {
+		return s.stop.await("stopping the components", featuresBy, func() (all error) {
+			for range running {
+				all = errors.Join(all, <-ended)
+			}
+			<-watching
+			return all
+		})
+	}
 	if s.owner.CloseLast {
 		return errors.Join(failure, await(), s.owner.Close())
 	}
 	return errors.Join(failure, s.owner.Close(), await())
-}
-
-// awaitParts returns the errors of the parts that are still running, and then waits for the watchdog.
-func awaitParts(ended <-chan error, running int, watching <-chan struct{}) (failure error) {
-	late := time.NewTimer(drainWithin)
-	defer late.Stop()
-	for range running {
-		select {
-		case err := <-ended:
-			failure = errors.Join(failure, err)
-		case <-late.C: // the process is exiting; do not hang
-			return errors.Join(failure, fmt.Errorf("stopping: a component of the node did not stop within %s", drainWithin))
-		}
-	}
-	<-watching
-	return failure
 }
 
 // Reconfigure applies the settings that can change at run time. It reports whether other settings changed and need a restart.

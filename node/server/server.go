@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,12 +49,15 @@ type Server struct {
 	https     *apitls.Files // nil without api.tls
 	api       *httpapi.Server
 	service   *sdnotify.Service // nil without a service manager
+	stop      stopClock
 }
 
 // An Owner is the node or the mirror that a Server runs.
 type Owner struct {
 	// Close releases everything in the right order, and calls Server.Close for that. It must be idempotent.
 	Close func() error
+	// StepDown transfers the leadership of the cluster, if the owner has it. It may be nil.
+	StepDown func()
 	// CloseLast makes Run wait until the features have returned before it calls Close. None of them may need Close to return.
 	CloseLast bool
 	// Probe calls the parts whose hanging the watchdog must notice.
@@ -114,18 +116,4 @@ func (s *Server) KnownKeysFeature() feature.Feature {
 	})
 	f.Run = func(ctx context.Context) error { return s.known.Run(ctx) }
 	return f
-}
-
-// Close releases what the steps acquired, without waiting for requests. It is idempotent. The order is: the listeners; sources, which
-// stops whatever else calls the features; the audit log; the features, the last one first; and registry, which they all use.
-func (s *Server) Close(sources, registry func() error) error {
-	defer s.Guard.Close()
-	errs := []error{s.closeListeners(), sources()}
-	s.closeAudit()
-	for _, f := range slices.Backward(s.features) {
-		if f.Close != nil {
-			errs = append(errs, f.Close())
-		}
-	}
-	return errors.Join(append(errs, registry())...)
 }

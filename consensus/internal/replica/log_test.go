@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-
 )
 
 // A node that may have voted, or on which Raft has run, does not bootstrap again.

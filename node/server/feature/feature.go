@@ -26,7 +26,7 @@ type Feature struct {
 	// Run works until ctx ends, and then returns nil. If it returns earlier, the node stops.
 	Run func(ctx context.Context) error
 	// Close runs after HTTP and the federation have stopped, and before the registry closes. Later features close first.
-	// Run may still be returning. Close may run twice.
+	// Run may still be returning. Close may run twice. A stopping node waits only a few seconds for all of them together.
 	Close func() error
 }
 
