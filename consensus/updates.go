@@ -26,6 +26,8 @@ func (r *Registry) AdoptUpdate(ctx context.Context, u registry.Update) error {
 //
 // Staged leaves have no effect. They survive restarts and elections until an adopted head pins them or a different log. Leaves that are
 // already staged are skipped if equal, and rejected as RootMismatch otherwise. A call without leaves drops all staged ones.
+//
+// Leaves of the own province's MissingLog need neither head nor list. They join the log as soon as they reach the pinned root.
 func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
 	if _, err := r.submit(ctx, adopt.Leaves(adopt.UpdateOf(u))); err != nil {
 		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)

@@ -37,7 +37,7 @@ const (
 // head.
 type catchUp struct {
 	fetcher *fetcher
-	update  registry.Update // has the head and the list, but no leaves
+	update  registry.Update // has the head and the list, if any, but no leaves
 	log     national.LogState
 	held    registry.LogInfo // including staged leaves; the root is zero if unknown
 	plan    *plan

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -31,6 +32,7 @@ type fetcher struct {
 	claims   claimSet      // national lists of other chains that were already followed up
 	slots    chan struct{} // semaphore for the subtrees of all logs that are in flight or buffered
 	quotas   table[listQuota]
+	pinning  atomic.Bool // fetchPinned is running
 }
 
 // A listQuota limits the trust lists that are fetched for one province.

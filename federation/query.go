@@ -23,8 +23,9 @@ type Testimony struct {
 
 // QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx ends. If connected is false, it also
 // tries the other peers of each province until one responds that does not lag. The responses are processed in the background like any
-// exchange.
+// exchange. It also has the own log fetched, if the national list pins more of it than the cluster has.
 func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony) {
+	n.exchanger.fetcher.recoverPinned()
 	var mu sync.Mutex
 	slots := semaphore.NewWeighted(parallelExchanges)
 	query := func(code trust.Province, id peer.ID) bool {

@@ -49,7 +49,8 @@ type Adopter interface {
 	AdoptUpdate(ctx context.Context, update registry.Update) error
 	// StageLeaves stores part of the leaves of a large update. The update has the head, the list, and leaves that were verified against the
 	// pinned root. A call extends the staged leaves and skips duplicates; a call without leaves drops them all. Staged leaves have no
-	// effect until a head that pins them is adopted. The View reports their extent.
+	// effect until a head that pins them is adopted. The View reports their extent. Leaves of the own MissingLog come without a
+	// head, and join the log when they reach its root.
 	StageLeaves(ctx context.Context, update registry.Update) error
 	// AdoptProof stores a proof that another province equivocated in its current session. Further proofs for the session are ignored. A
 	// head of the province must be held.

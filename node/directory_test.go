@@ -18,13 +18,21 @@ import (
 	"github.com/hutong-project/hutong/node/mirror/folder"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A revocation is in no backup, and the only other province never answers. A memory stick gives it back to the restored cluster.
+// A revocation is in no backup, and the only other province never answers. A memory stick gives it back to the restored cluster, also
+// after the coordinator has ended the session of the stick's head.
 func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
+	t.Run("the same session", func(t *testing.T) { recoverFromADirectory(t, false) })
+	t.Run("a new session", func(t *testing.T) { recoverFromADirectory(t, true) })
+}
+
+func recoverFromADirectory(t *testing.T, renumber bool) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(errs ...error) {
@@ -56,15 +64,33 @@ func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
 			return held.Judge(code, verdict.Input{}).Has(verdict.CredentialRevoked), held.Close()
 		}))
 
-		check(here.Stop(), os.RemoveAll(here.DataDir()))
+		whole, _, err := here.ProvinceState(ctx, home)
+		check(err, here.Stop(), os.RemoveAll(here.DataDir()))
 		trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, here.Logger))
-		check(here.Start(), os.Rename(written, stick))
+		check(here.Start())
 		here.Client.Close()
+		if renumber {
+			n := f.NextNational(func(l *national.List) {
+				l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
+			})
+			check(f.Clusters[0].PublishNational(ctx, n.Raw))
+		}
+		check(os.Rename(written, stick))
 		check(nodetest.Until(ctx, "the cluster has its batch back", func() (bool, error) {
 			p, _, err := here.ProvinceState(ctx, home)
 			return err == nil && p.Log.Size == 1, nil
 		}))
-		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}), nodetest.WaitReady(ctx, here))
+		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}))
+		check(nodetest.Until(ctx, "the recovery has ended", func() (bool, error) {
+			state, err := here.Client.Node(ctx)
+			return state.Recovering == "", err
+		}))
+		if renumber {
+			first := f.Provinces[home].DraftList()
+			first.Session, first.Number, first.Previous = 2, 1, trust.Digest{}
+			check(f.Publish(ctx, first))
+		}
+		check(nodetest.WaitReady(ctx, here))
 		becomes(t, ctx, here, code, verdict.Invalid, verdict.CredentialRevoked)
 	})
 }

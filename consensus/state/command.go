@@ -102,7 +102,7 @@ type AdoptUpdate struct {
 	New        *NewList     // about List, set by the leader; nil: without List
 }
 
-// StageLeaves stores leaves of a foreign log ahead of the head that pins them. Without leaves, it drops staged ones.
+// StageLeaves stores leaves of a foreign or a lost log ahead of the head that pins them. Without leaves, it drops staged ones.
 type StageLeaves struct {
 	_          struct{} `cbor:",toarray"`
 	Now        trust.Time

@@ -13,7 +13,7 @@ type statusLog struct {
 	tree     *statuslog.Tree
 	end      logEnd
 	given    uint64 // positions below it are never assigned again; end may be higher
-	diverged bool   // the national list names a log state that this cluster's own log never had
+	diverged bool   // the national list names a log state that this cluster's own log lacks; see also missingLog
 	tally    tally
 	cut      uint64 // number of events in the table of cut events
 
@@ -123,8 +123,8 @@ func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error
 }
 
 // rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never
-// had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until the coordinator names a valid
-// state. The adverse events that leave a foreign log are kept as void entries.
+// had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until a recovery has completed it or
+// the coordinator names another state. The adverse events that leave a foreign log are kept as void entries.
 func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) error {
 	l.diverged = false
 	if own {

@@ -112,7 +112,7 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 			return err
 		}
 	}
-	return nil
+	return m.recoverMissingLog(b, c.Now)
 }
 
 func checkNational(last, d *national.Document, c *AdoptNational) error {
@@ -195,10 +195,15 @@ func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Prov
 		p.log.skipUnknown(m.newest)
 	}
 	if entry.LogState != nil {
+		if p.local {
+			if err := p.approach(b, *entry.LogState); err != nil {
+				return err
+			}
+		}
 		if err := p.log.rewind(b, *entry.LogState, p.local); err != nil {
 			return err
 		}
-		if p.local && !m.recovery.active() { // otherwise finishRecovery appends them
+		if p.local && !m.recovery.active() && !p.log.diverged { // otherwise finishRecovery appends them
 			// A leaf that kept a future time from a wrong clock would date the new session's heads in the future too.
 			if err := p.log.appendAside(b, p.publishedUntil(), m.newest); err != nil {
 				return err

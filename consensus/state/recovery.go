@@ -179,6 +179,9 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	if m.recovery.status.Stuck {
 		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Trouble)
 	}
+	if p := m.provinces[m.own]; p != nil && p.missingLog() != nil {
+		return trust.Refuse(trust.NotReady, "the log of %s that the national list pins has not been recovered", p.code)
+	}
 	for _, raw := range c.Floors {
 		h, err := head.Read(raw)
 		if err != nil {
@@ -194,6 +197,12 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	}
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
 		p.lives.lost = true
+		for done := false; !done; { // a source may have stopped halfway
+			var err error
+			if done, err = p.log.dropStaged(b); err != nil {
+				return err
+			}
+		}
 		if err := p.log.appendAside(b, p.publishedUntil(), math.MaxInt64); err != nil {
 			return err
 		}

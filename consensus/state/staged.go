@@ -17,13 +17,17 @@ func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
 	return l.staged, l.stagedEnd
 }
 
-// stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a head pins them or a different log.
+// stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a head pins them or a different log,
+// or until they complete the own log that the national list pins.
 func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
 	p, err := m.adoptable(c.Province)
 	if err != nil {
 		return err
 	}
-	return p.log.stage(b, c, p.earliestLeaf(), c.Now.Add(m.national.skew()))
+	if err := p.log.stage(b, c, p.earliestLeaf(), c.Now.Add(m.national.skew())); err != nil || p.missingLog() == nil {
+		return err
+	}
+	return p.log.reachPinned(b, *p.missingLog())
 }
 
 // stage stores the leaves of c, which must be recorded between notBefore and until.

@@ -53,7 +53,8 @@ func (p *province) view(before *registry.Province) *registry.Province {
 		q.Staged = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
 	q.Equivocation, q.NotCounting, q.Cut = p.evidence, p.log.tally.notCounting, p.log.cut
-	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged, p.shrunk, p.keyDropped, p.headEntry
+	q.MissingLog = p.missingLog()
+	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged && q.MissingLog == nil, p.shrunk, p.keyDropped, p.headEntry
 	q.BelowFloor = p.floor != nil && p.floor.Session == p.session && (p.head == nil || p.head.Session != p.session || p.head.Sequence < p.floor.Sequence)
 	return &q
 }

@@ -97,6 +97,9 @@ func (j *job) adopt(ctx context.Context) error {
 	}
 	j.seen, j.update = held, registry.Update{Province: j.code, Head: h.Raw}
 	isHeld := held.Head != nil && held.Head.Digest == h.Digest
+	if held.MissingLog != nil && h.Session < entry.Session {
+		return j.stagePinned(ctx, held)
+	}
 	if held.Local && view.Recovering == nil || h.Session < entry.Session {
 		return nil
 	}

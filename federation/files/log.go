@@ -92,6 +92,32 @@ func (j *job) stage(ctx context.Context, run *registry.Update) error {
 	return err
 }
 
+// stagePinned completes the own log that the national list pins, if the log of the step's head begins with it. That head is of an earlier
+// session and is not verified: it only says where the leaves are.
+func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
+	remote, want := j.remote(), *held.MissingLog
+	if j.head.Log.Size < want.Size {
+		return nil
+	}
+	for size, root := range map[uint64]trust.Digest{held.Log.Size: held.Log.Root, want.Size: want.Root} {
+		if tree, err := remote.nodes(ctx).Tree(0, size); err != nil || tree.Root() != root {
+			return err
+		}
+	}
+	for from := held.Log.Size; from < want.Size; {
+		leaves, err := remote.leavesFrom(ctx, from)
+		if err != nil {
+			return err
+		}
+		run := registry.Update{Province: j.code, From: from, Leaves: leaves[:min(uint64(len(leaves)), want.Size-from)]}
+		if err := j.cfg.Registry.StageLeaves(ctx, run); err != nil {
+			return err
+		}
+		from += uint64(len(run.Leaves))
+	}
+	return nil
+}
+
 // proveFork finds the first leaf in which the head's log differs from the held one, and has the registry adopt the proof.
 func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.Province) error {
 	log := held.Head.Log

@@ -83,7 +83,10 @@ type Province struct {
 	NotCounting Uncounted
 	// Cut is the number of adverse events that this cluster has kept from leaves that new sessions removed. It never falls.
 	Cut uint64
-	// Diverged is true if the local log lacks the state that the national list names for this session. The cluster accepts no batches and
+	// MissingLog is the state of the own log that the national list pins, while the log is shorter; otherwise nil. The cluster is then
+	// recovering, and fetches the rest.
+	MissingLog *national.LogState
+	// Diverged is true if the local log differs from the state that the national list names for this session. The cluster accepts no batches and
 	// signs no heads until a new session names a state that it has.
 	Diverged bool
 	// BelowFloor is true after a recovery until Head has reached the highest head that the peers presented.
@@ -164,7 +167,7 @@ func (e *Evidence) Proof() evidence.Proof {
 // that it pins, and the leaves up to the pinned size.
 type Update struct {
 	Province trust.Province
-	Head     []byte // the envelope
+	Head     []byte // the envelope; nil only to stage leaves of Province.MissingLog
 	// Verified is the result of this node's checks of Head, or nil. It is never sent to another node.
 	Verified *head.Verified
 	List     []byte // the envelope; nil means the stored list

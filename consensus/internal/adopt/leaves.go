@@ -23,7 +23,8 @@ type checkedLeaf struct {
 }
 
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
-// stored, within the quota, but do not count. A malformed leaf is a refusal.
+// stored, within the quota, but do not count. A malformed leaf is a refusal. h is nil for leaves that the national list pins, which
+// have no quota.
 func (a *Adopter) verifyLeaves(d *state.Reading, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
 	if len(leaves) == 0 {
 		return nil, nil
@@ -35,8 +36,10 @@ func (a *Adopter) verifyLeaves(d *state.Reading, p *registry.Province, h *head.D
 	if err != nil {
 		return nil, err
 	}
-	if err := a.checkQuota(d, p, h, checked); err != nil {
-		return nil, err
+	if h != nil {
+		if err := a.checkQuota(d, p, h, checked); err != nil {
+			return nil, err
+		}
 	}
 	var unverified []uint64
 	for i, leaf := range checked {

@@ -6,11 +6,22 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the leaves.
+// StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the leaves. Leaves of the own log that the
+// national list pins need no head.
 func (a *Adopter) StageLeaves(ctx context.Context, q Leaves) (state.Reply, error) {
-	return state.Reply{}, a.withUpdate(ctx, Update(q), nil, a.stageLeaves)
+	if len(q.Head) > 0 {
+		return state.Reply{}, a.withUpdate(ctx, Update(q), nil, a.stageLeaves)
+	}
+	unlock, err := a.Lock(ctx, q.Province)
+	if err != nil {
+		return state.Reply{}, err
+	}
+	defer unlock()
+	return state.Reply{}, a.stageLeaves(ctx, &parsedUpdate{Update: Update(q).value()})
 }
 
 func (a *Adopter) stageLeaves(ctx context.Context, u *parsedUpdate) error {
@@ -93,14 +104,7 @@ func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, r
 }
 
 func (a *Adopter) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
-	p, contradiction, err := a.verifyHead(d, u)
-	if err != nil {
-		return nil, err
-	}
-	if contradiction != nil {
-		return nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
-	}
-	pinned, err := a.verifyList(d, p, u.head, u.list)
+	p, pinned, err := a.verifyPin(d, u, from+uint64(len(leaves)))
 	if err != nil {
 		return nil, err
 	}
@@ -109,6 +113,32 @@ func (a *Adopter) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, le
 		return nil, err
 	}
 	return &state.StageLeaves{Now: a.cfg.Now(), Province: u.Province, List: pinned.Digest, From: from, Leaves: leaves, Unverified: unverified}, nil
+}
+
+// verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It returns the trust list under which to
+// verify them. Without a head that is the stored one, if any; the first list of the session then verifies the leaves that fail.
+func (a *Adopter) verifyPin(d *state.Reading, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
+	if u.head == nil {
+		_, p, err := d.View.Member(u.Province)
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case p.MissingLog == nil || size > p.MissingLog.Size:
+			return nil, nil, trust.Refuse(trust.Malformed, "leaves of %s without a head, and the national list does not pin them as missing", u.Province)
+		case p.List == nil:
+			return p, &pinnedList{brought: new(list.Document)}, nil
+		}
+		return p, &pinnedList{Digest: p.List.Digest, held: p.List}, nil
+	}
+	p, contradiction, err := a.verifyHead(d, u)
+	if err != nil {
+		return nil, nil, err
+	}
+	if contradiction != nil {
+		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
+	}
+	pinned, err := a.verifyList(d, p, u.head, u.list)
+	return p, pinned, err
 }
 
 // split divides documents into runs of at most limit bytes. A larger document gets a run of its own.

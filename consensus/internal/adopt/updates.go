@@ -44,7 +44,7 @@ func (a *Adopter) withUpdate(ctx context.Context, q Update, onHead func(context.
 // A parsedUpdate is an update on its way through the leader's checks. Verified accumulates the results for its head.
 type parsedUpdate struct {
 	registry.Update
-	head *head.Document
+	head *head.Document // nil: the national list pins the leaves
 	list *list.Document // nil: the update has no list
 }
 

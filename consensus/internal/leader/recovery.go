@@ -167,7 +167,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 				return f
 			}
 			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
-				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new session of the national list helps",
+				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new session from the log of that province helps",
 					t.Province, h.Sequence, h.Province)
 			}
 			if pinsCutLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
@@ -197,6 +197,10 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 	}
 	if f.Trouble == "" && !v.Recovering.NoOtherProvince {
 		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
+	}
+	if own := v.Provinces[v.Own]; f.Trouble == "" && own != nil && own.MissingLog != nil {
+		f.Trouble = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if nobody has them, or they do not continue the %d of this cluster, "+
+			"the coordinator must start a session from this cluster's log", own.MissingLog.Size, own.Log.Size)
 	}
 	return f
 }

@@ -257,7 +257,7 @@ func (c Config) Raft() *raft.Config {
 type Witnesses interface {
 	// QueryHeads asks peers of other provinces for their heads and returns the responses that arrive before ctx is done. It asks the
 	// connected peers and, unless connected is true, a peer of every other province. It also fetches missing data in the background and
-	// passes it to AdoptUpdate.
+	// passes it to AdoptUpdate or StageLeaves.
 	QueryHeads(ctx context.Context, connected bool) []Testimony
 }
 

@@ -179,9 +179,9 @@ func (w *world) newSession() bool {
 	return true
 }
 
-// beginSession signs the lists of a new session.
+// beginSession starts a session from a checkpoint, which cuts the later facts.
 func (w *world) beginSession(p *province, from checkpoint) {
-	p.checkpoints, p.oldSession, p.inCeremony = []checkpoint{from}, true, true
+	p.checkpoints = []checkpoint{from}
 	for _, f := range w.truth.Facts() {
 		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !from.facts[f] {
 			w.notef("cut: %s", describe(f))
@@ -190,8 +190,14 @@ func (w *world) beginSession(p *province, from checkpoint) {
 			}
 		}
 	}
-	w.signNational(p, func(e *national.Province) { e.Session, e.LogState = e.Session+1, &from.log })
-	w.notef("%s begins session %d from %d leaves", p.Code, w.entry(p).Session, from.log.Size)
+	w.signSession(p, from.log)
+}
+
+// signSession signs the lists of a new session.
+func (w *world) signSession(p *province, from national.LogState) {
+	p.oldSession, p.inCeremony = true, true
+	w.signNational(p, func(e *national.Province) { e.Session, e.LogState = e.Session+1, &from })
+	w.notef("%s begins session %d from %d leaves", p.Code, w.entry(p).Session, from.Size)
 	w.signFirstList(p)
 }
 

@@ -204,6 +204,32 @@ func (w *world) restore() bool {
 	return true
 }
 
+func (w *world) restoreAfterRenumbering() bool {
+	p := w.someProvince()
+	if !w.admitted(p) || len(p.backups) == 0 {
+		return false
+	}
+	w.meanwhile(p)
+	w.calm = false
+	w.heal() // it may replace the backups
+	if len(p.backups) > 0 {
+		w.renumberAndRestore(p, pick(w, "backup", p.backups))
+	}
+	return true
+}
+
+// renumberAndRestore loses the cluster of p. The coordinator starts a session from its whole log, and it is restored from an older backup.
+func (w *world) renumberAndRestore(p *province, b backup) {
+	w.heal()
+	w.lose(p)
+	w.beginSession(p, p.checkpoints[len(p.checkpoints)-1])
+	w.announce()
+	w.notef("%s is restored", p.Code)
+	w.restored, w.calm = p, false
+	w.restoreFrom(p, b)
+	w.touchProvince(p)
+}
+
 // restoreFrom restores and starts a cluster that is lost.
 func (w *world) restoreFrom(p *province, b backup) {
 	p.loss.period.Since = b.made

@@ -50,7 +50,7 @@ func (w *world) heal() {
 	start := time.Now()
 	w.await(func() string {
 		if p := w.restored; p != nil && p.inCeremony && time.Since(start) > time.Minute {
-			w.giveUpLog(p)
+			w.renumberAfterKeyChange(p)
 			start = time.Now()
 		}
 		return w.disagreement(admitted, logs)
@@ -74,15 +74,22 @@ func (w *world) heal() {
 	w.calm, w.restored, w.expelled = true, nil, false
 }
 
-// giveUpLog begins a session from the log that a restored cluster has, if the cluster asks for that. It cannot fetch its leaves if it was
-// lost between a change of its national entry and its next head: see docs/operate/backup.md.
-func (w *world) giveUpLog(p *province) {
-	s, _ := w.stateOf(p.nodes[0])
-	if own := provinceIn(s, p); own.Diverged || strings.Contains(s.Recovering, "only a new session") {
-		w.tally.add("operations", "new session after a restore in a ceremony", "run")
-		w.beginSession(p, checkpoint{log: national.LogState{Size: own.Log.Size, Root: own.Log.Root}})
-		p.checkpoints = nil
+// renumberAfterKeyChange has the coordinator pin the longest log that another province has, if the restored cluster of p asks for a new
+// session. It cannot verify its last head if the head key or the list keys have been replaced since. No fact is lost by that.
+func (w *world) renumberAfterKeyChange(p *province) {
+	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new session") {
+		return
 	}
+	var longest api.LogState
+	for _, other := range where(w.provinces, func(other *province) bool { return other != p && w.admitted(other) }) {
+		s, _ := w.stateOf(other.nodes[0])
+		if log := provinceIn(s, p).Log; log.Size >= longest.Size {
+			longest = log
+		}
+	}
+	w.tally.add("operations", "new session after a restore and a change of keys", "run")
+	w.signSession(p, national.LogState{Size: longest.Size, Root: longest.Root})
+	p.checkpoints = nil
 }
 
 // giveUpCutLeaves accepts the loss of what a new session has cut. The cluster was restored before it could append that again.

@@ -96,6 +96,7 @@ var operations = []operation{
 	{"reconnect", 15, (*world).reconnect},
 	{"backup", 8, (*world).backup},
 	{"restore", 14, (*world).restore},
+	{"renumber-and-restore", 5, (*world).restoreAfterRenumbering},
 	{"recover", 3, (*world).recoverNode},
 	{"restart-mirror", 12, (*world).restartMirror},
 	{"mirror-away", 10, (*world).mirrorAway},

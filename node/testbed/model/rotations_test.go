@@ -61,10 +61,14 @@ func (w *world) rotateHeadKey() bool {
 	if !w.admitted(p) {
 		return false
 	}
-	keys := w.newHeadKey(p)
-	w.signNational(p, func(e *national.Province) { e.HeadKeys = keys })
+	w.replaceHeadKey(p)
 	w.announce()
 	return true
+}
+
+func (w *world) replaceHeadKey(p *province) {
+	keys := w.newHeadKey(p)
+	w.signNational(p, func(e *national.Province) { e.HeadKeys = keys })
 }
 
 // newHeadKey gives the nodes of p another head key, and returns it for the national list.

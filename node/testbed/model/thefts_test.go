@@ -42,13 +42,17 @@ func (w *world) steal(l *licence) {
 	})
 }
 
-// stealProvince has a thief with a province's keys list a backdated anchor, issue under it, and declare a licence valid. It returns the
-// province and the thief's statements, or nil.
+// stealProvince is stealKeysOf for some province. It returns nil if one is not admitted.
 func (w *world) stealProvince() (*province, []*model.Fact) {
 	if w.outcast() != nil {
 		return nil, nil
 	}
-	p := w.someProvince()
+	return w.stealKeysOf(w.someProvince())
+}
+
+// stealKeysOf has a thief with a province's keys list a backdated anchor, issue under it, and declare a licence valid. It returns the
+// province and the thief's statements.
+func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 	w.heal()
 	honest := len(w.truth.Facts())
 	time.Sleep(time.Second)
@@ -78,12 +82,23 @@ func (w *world) provinceTheft() bool {
 	return p != nil
 }
 
-// compromised has the coordinator answer a theft by pinning the last head with an honest trust list.
+// compromised has the coordinator answer a theft with a pin. Sometimes the thief also destroys the cluster.
 func (w *world) compromised() bool {
 	p, stolen := w.stealProvince()
 	if p == nil {
 		return false
 	}
+	if w.pinHonestHead(p, stolen); len(p.backups) > 0 && w.chance("ransomware", 40) {
+		w.notef("%s is lost and restored", p.Code)
+		w.lose(p)
+		w.restoreFrom(p, pick(w, "backup", p.backups))
+		w.replaceStolenKeys(p)
+	}
+	return true
+}
+
+// pinHonestHead has the coordinator pin the last head of p with an honest trust list.
+func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 	w.meanwhile(p) // the pin cuts it for good
 	time.Sleep(time.Second)
 	var history struct{ Heads [][]byte }
@@ -112,7 +127,6 @@ func (w *world) compromised() bool {
 	w.setMembership(p, national.Suspended, func(e *national.Province) {
 		e.Compromised = &national.Compromise{Head: *refOf(last), TrustList: last.TrustList.Digest, Log: last.Log}
 	})
-	return true
 }
 
 // replaceStolenKeys brings a compromised province back: with new keys, in a session that continues the pinned list and log.

@@ -1,0 +1,117 @@
+package consensus
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// The coordinator pins the whole published log, and the cluster is restored from an older backup. It takes exactly the pinned leaves,
+// without a head, and only then signs again.
+func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
+	for name, test := range map[string]struct{ stolen, ended bool }{
+		"a new session": {}, "stolen keys": {stolen: true}, "a new session after the recovery has ended": {ended: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := startCluster(t, 1, nil)
+				c.begin()
+				p := c.world.Provinces[own]
+				c.push(1, "in the backup")
+				saved := backupOf(t, c.published())
+				c.push(2, "second")
+				c.push(3, "third")
+				last := c.published().View().Provinces[own].Head
+				leaves := consensustest.Must(c.leader().Leaves(own, 0, 3, 1<<20))
+				c.stop(c.nodes[0])
+
+				d := c.twin(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: test.ended}, func(cfg *Config) {
+					cfg.HeadKeys = append(cfg.HeadKeys, consensustest.Key("new head"))
+					cfg.Witnesses = &others{}
+					if !test.ended {
+						cfg.Witnesses = &others{silent: true}
+					}
+				})
+				m := d.leader()
+				stage := func(from uint64, leaves ...[]byte) error {
+					return d.follower().StageLeaves(t.Context(), registry.Update{Province: own, From: from, Leaves: leaves})
+				}
+				wantCode(t, "leaves that nothing pins", stage(1, leaves[1]), trust.Malformed)
+				if test.ended {
+					d.awaitRecovery()
+				}
+				var first *list.Document
+				if test.stolen {
+					d.mustAdopt(d.compromised(last))
+					n, l := d.afterCompromise(p.Lists[0])
+					d.mustAdopt(n)
+					first = l
+				} else {
+					d.newSession(own, last.Log)
+					first = p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+				}
+				if err := m.Cluster().GiveUp(t.Context(), foreign); err != nil {
+					t.Fatal(err)
+				}
+
+				other := consensustest.Must(statuslog.ReadLeaf(leaves[2]))
+				other.Signed = p.Batch(3, consensustest.Revoked("not pinned"))
+				if err := stage(1, leaves[1], other.Marshal()); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(time.Minute)
+				v := m.View()
+				if v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "3 leaves that the national list pins") || v.Provinces[own].Diverged ||
+					v.Provinces[own].Log.Size != 1 || v.CheckLog(own, now()) == nil {
+					t.Fatalf("after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status", v.Recovering, v.Provinces[own].Log)
+				}
+				for _, err := range []error{stage(0), stage(1, leaves[1]), stage(2, leaves[2])} {
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				d.awaitRecovery()
+				d.stop(d.follower())
+				if err := m.PublishList(t.Context(), first.Raw); err != nil {
+					t.Fatal(err)
+				}
+				if h := d.published().View().Provinces[own].Head; h.Session != 2 || h.Log != last.Log {
+					t.Errorf("the next head is of session %d with the log %+v, want 2 and %+v", h.Session, h.Log, last.Log)
+				}
+				checkStatus(t, m, own, "third", statuslog.StatusRevoked)
+				d.push(4, "afterwards")
+				for _, n := range d.nodes {
+					if n.Registry == nil {
+						d.start(n)
+					}
+				}
+				d.checkEqual()
+			})
+		})
+	}
+}
+
+// A recovery has set a leaf aside when the coordinator starts a session with that leaf. The cluster needs no other copy.
+func TestSessionKeepsLeavesThatWereSetAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, nil)
+		c.begin()
+		saved := unpublishedBackup(c, c.world.Provinces[own].Batch(1, consensustest.Revoked("x")))
+		c.stop(c.nodes[0])
+		whole := c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head.Log
+		d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = &others{silent: true} })
+		d.eventually("a leaf set aside", func() bool { return logOf(d.leader(), own).Size == 0 })
+		d.newSession(own, whole)
+		if p := d.leader().View().Provinces[own]; logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.Diverged {
+			t.Errorf("state in the new session = %+v, want the pinned log %+v", p, whole)
+		}
+	})
+}

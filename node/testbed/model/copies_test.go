@@ -1,0 +1,87 @@
+//go:build integration
+
+package model_test
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/model"
+)
+
+// A revocation is in no backup, and its cluster is lost. Whoever else has it, it must end as invalid at every node and mirror.
+func TestRecoveryUsesEveryCopy(t *testing.T) {
+	for name, history := range map[string]func(w *world, p *province, revoke func()){
+		"a new session": func(w *world, p *province, revoke func()) {
+			revoke()
+			w.renumberAndRestore(p, p.backups[0])
+		},
+		"stolen keys": func(w *world, p *province, revoke func()) {
+			old := p.backups[0]
+			revoke()
+			time.Sleep(election)
+			w.calm = false
+			w.pinHonestHead(w.stealKeysOf(p))
+			w.lose(p)
+			w.restoreFrom(p, old)
+			w.replaceStolenKeys(p)
+		},
+		"a replaced head key": func(w *world, p *province, revoke func()) {
+			revoke()
+			w.heal()
+			w.lose(p)
+			w.restored = p
+			w.restoreFrom(p, p.backups[0])
+			w.stop(p.nodes...)
+			w.replaceHeadKey(p)
+			for _, other := range w.provinces {
+				w.sendNational(other.nodes[0])
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			checkOnce(t)
+			rapid.Check(t, func(r *rapid.T) {
+				w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+				if failure := w.live(t, func() { w.loseRevocation(history) }); failure != nil {
+					t.Error(failure)
+				}
+			})
+		})
+	}
+}
+
+func (w *world) loseRevocation(history func(w *world, p *province, revoke func())) {
+	p := w.mirrors[0].home
+	l := w.newLicence(p.anchors[0], now(), true, false)
+	l.sign()
+	w.calm = false
+	w.heal()
+	history(w, p, func() {
+		d := &draft{by: l.authority(), licence: l, name: l.name(false)}
+		f := w.truth.State(model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())})
+		d.fact, w.calm = *f, false
+		q := request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}
+		r := w.write(p.nodes[0], q, nil)
+		if r.problem.Code == "approval-required" {
+			w.approve(p.nodes[0], w.propose(p.nodes[0], d, f))
+			return
+		}
+		if !r.ok() {
+			w.failf("the revocation is refused: %s %s", r, r.problem.Detail)
+		}
+		w.logged(p.nodes[0], d, f, api.Position{}, false)
+	})
+	w.calm = false
+	w.heal()
+	w.expect(l)
+	for _, v := range w.ask(l, cheapDoors[:1]) {
+		if v.Says != model.Invalid {
+			w.failf("the revocation is lost:%v", v)
+		}
+	}
+}
