@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -22,19 +23,19 @@ import (
 const compactionDelay = time.Second
 
 // registryFeature has no Close: Node.Close closes the registry last. tokens identifies the clients whose requests other nodes forward.
-func (n *Node) registryFeature(tokens access.Authenticator) feature.Feature {
+func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*registry.View) []string) feature.Feature {
 	s := n.server
 	f := feature.Step("opening the registry", func() error {
 		c := registryConfig(s.Config, s.Keys, &n.peers.witnesses, s.Log)
 		c.CompactionDelay, c.Network, c.Clock = compactionDelay, s.Network, s.Clock
-		c.Permit, c.OfficerOf, c.Calls = permit(tokens), officerOf(tokens), n.calls
+		c.Permit, c.OfficerOf, c.Calls, c.Mirrors = permit(tokens), officerOf(tokens), n.calls, mirrors
 		n.certificate.protect(&c)
-		registry, err := consensus.Open(c)
+		opened, err := consensus.Open(c)
 		if err != nil {
 			return err
 		}
-		s.SetRegistry(registry)
-		return s.Metrics.Register(registry.Collector())
+		s.SetRegistry(opened)
+		return s.Metrics.Register(opened.Collector())
 	})
 	f.Run = func(ctx context.Context) error { return s.Registry.Run(ctx) }
 	return f

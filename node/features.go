@@ -64,7 +64,7 @@ func (n *Node) features() []feature.Feature {
 		feature.Step("setting up cluster.tls or cluster.tlcp", n.openClusterCertificate),
 		feature.Step("setting up federation.tlcp", n.openFederationTLCP),
 		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", s.OpenListeners),
-		n.registryFeature(signIn),
+		n.registryFeature(signIn, mirrored.Awaited),
 		feature.Step("opening the audit log", func() error { return s.OpenAudit(s.Registry) }),
 
 		subjectKeys.Feature(verify.SubjectKeysConfig{Federation: peers}),

@@ -207,7 +207,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 			return err
 		}
 	}
-	m.reportLoss(b)
+	m.reportLoss(b, c.Mirrors)
 	m.recovery.status = nil
 	b.Delete(recoveryKey)
 	return nil

@@ -21,6 +21,7 @@ func HasCredential(r *http.Request) bool {
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.
 type MirrorReport struct {
 	Heads          []HeldHead `json:"heads"`
+	NationalList   uint64     `json:"nationalList"`   // number of the list in force
 	WaitingSeconds int64      `json:"waitingSeconds"` // age of the oldest undelivered record of use
 	RecordsLost    uint64     `json:"recordsLost"`    // since the mirror started
 }
@@ -33,9 +34,10 @@ type HeldHead struct {
 	Issued   trust.Time     `json:"issued"`
 }
 
-// A MirrorGrant answers a MirrorReport.
+// A MirrorGrant answers a MirrorReport or a MirrorCopy.
 type MirrorGrant struct {
-	SubjectKeys bool `json:"subjectKeys"` // if false, the mirror deletes those that it holds
+	SubjectKeys bool       `json:"subjectKeys"`        // if false, the mirror deletes those that it holds
+	Recovered   *Recovered `json:"recovered,omitzero"` // present while the cluster is recovering
 }
 
 // KeptUses answers a mirror's records of use.

@@ -41,5 +41,17 @@ func (m *Mirror) fresh() bool {
 		return false
 	}
 	state, national := m.State(), m.registry.View().National
-	return m.operate.Ready() && national != nil && state.LastError == "" && state.AgeSeconds <= missedHeads*int64(national.Policy.Clocks.HeadInterval)
+	return m.operate.Ready() && national != nil && state.LastError == "" && state.AgeSeconds <= missedHeads*int64(national.Policy.Clocks.HeadInterval) &&
+		!m.homeContradicted()
+}
+
+// homeContradicted reports whether the mirror has proof that its province contradicted itself; without the setting province, that any did.
+// A mirror that a recovery has missed gets such a proof, and takes no further head, while the nodes work on.
+func (m *Mirror) homeContradicted() bool {
+	for code, p := range m.registry.View().Provinces {
+		if p.Equivocation != nil && (m.cfg.Province == "" || code == m.cfg.Code()) {
+			return true
+		}
+	}
+	return false
 }

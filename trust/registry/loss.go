@@ -15,6 +15,7 @@ type Loss struct {
 	From             Extent           `json:"from"`             // when the recovery began
 	To               Extent           `json:"to"`               // when it ended
 	Without          []trust.Province `json:"without,omitzero"` // were given up, and may have more
+	Mirrors          []string         `json:"mirrors,omitzero"` // did not report, or did not deliver what they reported
 	Acknowledged     trust.Time       `json:"acknowledged,omitzero"`
 	By               string           `json:"by,omitzero"` // the operator who acknowledged it
 }

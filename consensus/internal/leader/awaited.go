@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -39,6 +40,36 @@ func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool,
 		return "the national list names no other admitted province; restore with --no-other-province to state that there is none"
 	}
 	return ""
+}
+
+// mirrorTimeout is how long a recovery that makes no progress waits for mirrors. They report every ten seconds by default. The wait needs
+// no operator to end it: no write was acknowledged because a mirror had it, and one behind a one-way gate never reports.
+const mirrorTimeout = 30 * time.Second
+
+// progress is how far a recovery has come.
+type progress struct {
+	since                    trust.Time
+	national, leaves, staged uint64
+	head                     trust.Digest
+}
+
+// awaitedMirrors returns the mirrors that may have more than the cluster, and a description if the recovery must still wait for them.
+func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting string) {
+	own := v.Provinces[v.Own]
+	if s.cfg.Mirrors == nil || own == nil {
+		return nil, ""
+	}
+	now := progress{since: v.Recovering.Since, national: v.National.Sequence, leaves: own.Log.Size, staged: own.Staged.Size}
+	if own.Head != nil {
+		now.head = own.Head.Digest
+	}
+	if now != s.progress {
+		s.progress, s.progressAt = now, time.Now()
+	}
+	if names = s.cfg.Mirrors(v); len(names) > 0 && time.Since(s.progressAt) < mirrorTimeout {
+		waiting = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the last changes", mirrorTimeout, strings.Join(names, ", "))
+	}
+	return names, waiting
 }
 
 // nationalList returns the list with a number, or nil if it cannot be read.

@@ -29,11 +29,15 @@ type Recoverer struct {
 	cfg      replica.Config
 	source   *state.Source
 	proposer *Proposer
+
+	// Owned by step.
+	progress   progress
+	progressAt time.Time
 }
 
 // NewRecoverer returns a Recoverer. Evaluate needs no Proposer.
 func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recoverer {
-	return &Recoverer{cfg, source, p}
+	return &Recoverer{cfg: cfg, source: source, proposer: p}
 }
 
 // checkPeers starts a recovery if a connected peer has an own head that the state lacks. Every new leader calls it first.
@@ -106,13 +110,16 @@ func (s *Recoverer) step(ctx context.Context, d *state.Reading) time.Duration {
 		cancel()
 	}
 	found := s.Evaluate(d.View, responses)
+	mirrors, waiting := s.awaitedMirrors(d.View)
+	found.Trouble = cmp.Or(found.Trouble, waiting)
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 	var err error
 	switch {
 	case u.Stuck:
 	case found.Trouble == "" && !hasUnpublishedLeaves(d.View):
-		if _, err = s.proposer.Commit(ctx, &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors}); err == nil {
+		finish := &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors, Mirrors: mirrors}
+		if _, err = s.proposer.Commit(ctx, finish); err == nil {
 			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors), "without", u.Without)
 		}
 	case found.Trouble != u.Trouble || found.Stuck || hasUnpublishedLeaves(d.View):

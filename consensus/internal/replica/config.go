@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // MaxLag is how many entries a node may lag behind the leader when it is promoted.
@@ -65,6 +66,9 @@ type Config struct {
 	// Witnesses report which of this province's heads the other provinces have. If it is nil, a recovery finishes only if an operator
 	// stated that there is no other province.
 	Witnesses Witnesses
+	// Mirrors names the mirrors that may have own data that the recovering cluster lacks: they have not reported during this recovery, or
+	// have reported more. They pass it to AdoptUpdate themselves. Only Run calls it, and it may be nil.
+	Mirrors func(*registry.View) []string
 
 	// TLS protects the traffic between the nodes. It may be nil only if all members are on this machine.
 	TLS transport.Credentials

@@ -1,8 +1,8 @@
 // Package home is a mirror's link to the nodes of its province. Package mirrors is the node's side.
 //
 // It passes on questions and live codes with the office's own credential, and keeps nothing of them. Under the mirror's token it
-// delivers records of use, reports the mirror's heads, and fetches subject keys if the operator chose so. It never talks to an upstream,
-// and no verdict waits for a node. See docs/operate/mirror.md and docs/decisions/0112.
+// delivers records of use, reports the mirror's heads, gives a recovering cluster its data back, and fetches subject keys if the operator
+// chose so. It never talks to an upstream, and no verdict waits for a node. See docs/operate/mirror.md and docs/decisions/0112.
 package home
 
 import (
@@ -39,6 +39,7 @@ type Config struct {
 	Guard    keyfile.Guard
 	Records  *records.Keeper // with an empty Own; nil if the mirror keeps none
 	Registry subjectkeys.Registry
+	Store    Store
 	Every    time.Duration // interval between reports
 	Logger   *slog.Logger
 }
@@ -99,6 +100,9 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 		if err == nil || errors.Is(err, errNotAdmitted) { // a mirror that is only cut off keeps its keys
 			keys.set(ctx, grant.SubjectKeys)
 		}
+		if err := l.sendCopies(ctx, grant.Recovered); err != nil && ctx.Err() == nil {
+			l.cfg.Logger.Warn("the recovering cluster does not take the mirror's copy", "error", err)
+		}
 		if delay.Sleep(ctx, l.cfg.Every) != nil {
 			return nil
 		}
@@ -106,7 +110,11 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 }
 
 func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
-	r := api.MirrorReport{Heads: mirrors.Heads(l.cfg.Registry.View())}
+	v := l.cfg.Registry.View()
+	r := api.MirrorReport{Heads: mirrors.Heads(v)}
+	if v.National != nil {
+		r.NationalList = v.National.Sequence
+	}
 	if l.cfg.Records != nil {
 		r.WaitingSeconds, r.RecordsLost = l.cfg.Records.Backlog()
 	}

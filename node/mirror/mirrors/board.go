@@ -1,5 +1,5 @@
-// Package mirrors is a node's side of the link to the mirrors of its province. It takes their reports and records of use, and gives
-// subject keys to those that the operator chose. Package home is the mirror's side.
+// Package mirrors is a node's side of the link to the mirrors of its province. It takes their reports, their records of use and,
+// during a recovery, their copy of the cluster's data. It gives subject keys to those that the operator chose. Package home is the mirror's side.
 //
 // The token file says which mirrors exist. A mirror reports to one node, and the nodes copy the reports from each other, so each can
 // show every mirror's lag. Reports are no part of the registry, and no verdict depends on one. See docs/decisions/0112.
@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -34,6 +36,7 @@ type Config struct {
 	File     string                    // keeps the last reports
 	Admitted func() []access.Principal // the mirrors, ordered by name
 	View     func() *registry.View
+	Registry Registry
 	// Others returns the result of Marshal at each other member that responds.
 	Others func(context.Context) [][]byte
 	Every  time.Duration // interval between calls of Others
@@ -46,7 +49,17 @@ type Board struct {
 	cfg Config
 
 	mu   sync.Mutex
-	last map[string]api.AdmittedMirror // by name; without Name, Region and Standing
+	last map[string]report // by name
+}
+
+// A report is what a node has noted of an api.MirrorReport.
+type report struct {
+	api.AdmittedMirror // without Name, Region and Standing
+
+	// These are set if the report arrived during a recovery.
+	Recovery     trust.Time   `json:",omitzero"` // its Since
+	NationalList uint64       `json:",omitzero"`
+	Own          api.HeldHead `json:",omitzero"` // the mirror's head of the node's province
 }
 
 // Open reads the reports in cfg.File. A missing or damaged file counts as none.
@@ -57,7 +70,7 @@ func Open(cfg Config) *Board {
 }
 
 func (b *Board) open(cfg Config) {
-	b.cfg, b.last = cfg, map[string]api.AdmittedMirror{}
+	b.cfg, b.last = cfg, map[string]report{}
 	if data, err := os.ReadFile(cfg.File); err == nil {
 		b.merge(data)
 	}
@@ -65,8 +78,15 @@ func (b *Board) open(cfg Config) {
 
 // Note stores a report of the mirror with a name.
 func (b *Board) Note(name string, r *api.MirrorReport) {
-	m := api.AdmittedMirror{Heard: b.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}
-	m.LagSeconds, m.Lacking = lag(Heads(b.cfg.View()), r.Heads, m.Heard)
+	v := b.cfg.View()
+	m := report{AdmittedMirror: api.AdmittedMirror{Heard: b.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
+	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.Heard)
+	if v.Recovering != nil {
+		m.Recovery, m.NationalList = v.Recovering.Since, r.NationalList
+		if i := slices.IndexFunc(r.Heads, func(h api.HeldHead) bool { return h.Province == v.Own }); i >= 0 {
+			m.Own = r.Heads[i]
+		}
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.last[name] = m
@@ -77,11 +97,15 @@ func Heads(v *registry.View) []api.HeldHead {
 	heads := []api.HeldHead{}
 	for _, code := range v.Codes() {
 		if p := v.Provinces[code]; p.Head != nil && p.Entry != nil && p.Entry.Status == national.Admitted {
-			h := p.Head.Head
-			heads = append(heads, api.HeldHead{Province: code, Session: h.Session, Sequence: h.Sequence, Issued: h.Issued})
+			heads = append(heads, HeadOf(p.Head))
 		}
 	}
 	return heads
+}
+
+// HeadOf names a head.
+func HeadOf(h *head.Document) api.HeldHead {
+	return api.HeldHead{Province: h.Province, Session: h.Session, Sequence: h.Sequence, Issued: h.Issued}
 }
 
 // lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags since that was issued. The node keeps no
@@ -123,7 +147,7 @@ func (b *Board) States() (all []api.AdmittedMirror) {
 		default:
 			m.Standing = api.MirrorCurrent
 		}
-		all = append(all, m)
+		all = append(all, m.AdmittedMirror)
 	}
 	return all
 }
@@ -137,15 +161,15 @@ func (b *Board) Marshal() ([]byte, error) {
 
 // merge keeps the newer report of each admitted mirror, and forgets all others. A report from a clock that is ahead would hide later ones.
 func (b *Board) merge(data []byte) {
-	var theirs map[string]api.AdmittedMirror
+	var theirs map[string]report
 	if json.Unmarshal(data, &theirs) != nil {
 		return
 	}
-	admitted, latest, merged := b.cfg.Admitted(), b.cfg.Now()+patience, map[string]api.AdmittedMirror{}
+	admitted, latest, merged := b.cfg.Admitted(), b.cfg.Now()+patience, map[string]report{}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, p := range admitted {
-		for _, m := range []api.AdmittedMirror{b.last[p.Name], theirs[p.Name]} {
+		for _, m := range []report{b.last[p.Name], theirs[p.Name]} {
 			if m.Heard > merged[p.Name].Heard && m.Heard <= latest {
 				merged[p.Name] = m
 			}

@@ -27,8 +27,9 @@ func (b *Board) Feature(cfg FeatureConfig) feature.Feature {
 		Open: func(h *feature.Host) error {
 			b.open(Config{
 				File: filepath.Join(h.Config.DataDir, "mirrors.json"), Admitted: h.Tokens.Mirrors, View: h.Published.View, Now: h.Now, Logger: h.Log,
-				Others: func(ctx context.Context) [][]byte { return reportsOf(ctx, h.Members) },
-				Every:  min(time.Duration(h.Config.Federation.Exchange), 5*time.Second),
+				Registry: h.Registry,
+				Others:   func(ctx context.Context) [][]byte { return reportsOf(ctx, h.Members) },
+				Every:    min(time.Duration(h.Config.Federation.Exchange), 5*time.Second),
 			})
 			return h.Metrics.Register(b)
 		},

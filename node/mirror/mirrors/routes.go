@@ -11,12 +11,14 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
 )
 
 // The paths that a mirror calls.
 const (
 	ReportPath = "/v1/mirrors/report"
 	UsesPath   = "/v1/mirrors/uses"
+	CopyPath   = "/v1/mirrors/copy"
 	KeyPath    = "/v1/mirrors/subject-keys/" // and the key's SM3
 )
 
@@ -47,6 +49,10 @@ func (b *Board) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
 			ZH: "镜像节点提交用证记录", EN: "Deliver a mirror's records of use", Token: "mirror", Media: BytesType, Out: api.KeptUses{},
 		},
 		{
+			Pattern: "POST " + CopyPath, Policy: route.MirrorsOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.copy,
+			ZH: "镜像节点向恢复中的集群交还数据", EN: "Give a recovering cluster a mirror's copy of its data", Token: "mirror", In: api.MirrorCopy{}, Out: api.MirrorGrant{},
+		},
+		{
 			Pattern: "GET " + KeyPath + "{id}", Policy: chosenMirrors, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.subjectKey,
 			ZH: "镜像节点获取主体密钥", EN: "Fetch a subject key for a mirror", Token: "mirror", Answer: BytesType,
 		},
@@ -66,7 +72,11 @@ func (h handler) report(c *route.Call) error {
 	}
 	h.board.Note(c.Principal.Name, &in)
 	c.Trail.Routine()
-	return c.WritePrivateJSON(api.MirrorGrant{SubjectKeys: c.Principal.SubjectKeys})
+	return h.grant(c, h.board.cfg.View())
+}
+
+func (handler) grant(c *route.Call, v *registry.View) error {
+	return c.WritePrivateJSON(api.MirrorGrant{SubjectKeys: c.Principal.SubjectKeys, Recovered: recovered(v)})
 }
 
 func (h handler) uses(c *route.Call) error {

@@ -20,6 +20,7 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 			revoke()
 			w.renumberAndRestore(p, p.backups[0])
 		},
+		"only the mirrors have it": func(w *world, p *province, revoke func()) { w.restoreBehindMirror(p.backups[0], revoke) },
 		"stolen keys": func(w *world, p *province, revoke func()) {
 			old := p.backups[0]
 			revoke()

@@ -113,7 +113,8 @@ func (w *world) renew(n *member) {
 }
 
 // healMirrors starts the mirrors that are not away, after the nodes have agreed on logs. It waits for those that have a way to an
-// admitted province, and returns their names. A mirror may have heads that its restored home has lost: see docs/operate/backup.md.
+// admitted province, and returns their names. A mirror that a recovery has missed may have heads that its home has lost. It is
+// renewed only if the report of that recovery names a mirror: see docs/operate/backup.md.
 func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogState) (names []string) {
 	linked := w.admitted(w.mirrors[0].home)
 	for _, n := range w.mirrors {
@@ -135,7 +136,7 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 			if why == "" {
 				return ""
 			}
-			if w.restored == n.home && time.Since(start) > time.Minute {
+			if w.restored == n.home && time.Since(start) > time.Minute && w.missedMirrors(n.home) {
 				w.tally.add("operations", "renew a mirror after a restore", "run")
 				w.renew(n)
 				start = time.Now()
@@ -145,6 +146,50 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 		names = append(names, n.name)
 	}
 	return names
+}
+
+// missedMirrors reports whether the last recovery of p has ended without some mirror.
+func (w *world) missedMirrors(p *province) bool {
+	var report struct{ Mirrors []string }
+	w.call(p.nodes[0], request{route: "GET /v1/cluster/loss", token: p.operatorToken}, &report)
+	return len(report.Mirrors) > 0
+}
+
+func (w *world) mirrorAhead() bool {
+	p := w.mirrors[0].home
+	if !w.admitted(p) {
+		return false
+	}
+	if w.heal(); w.mirrors[0].mirror.current && len(p.backups) > 0 {
+		w.restoreBehindMirror(pick(w, "backup", p.backups), func() { w.meanwhile(p) })
+	}
+	return true
+}
+
+// restoreBehindMirror cuts the mirrors and their home off from the other provinces, calls write, and restores the home. The home must get
+// back all that the first mirror has. The federation must be healed.
+func (w *world) restoreBehindMirror(b backup, write func()) {
+	mirror, p := w.mirrors[0], w.mirrors[0].home
+	w.notef("%s reaches only its mirrors, and is restored", p.Code)
+	w.divide(func(n *member) int {
+		if n.home == p {
+			return 2
+		}
+		return 1
+	})
+	write()
+	time.Sleep(election)
+	w.lose(p)
+	before, _ := w.stateOf(mirror)
+	w.reconnect()
+	w.restored, w.calm = p, false
+	w.restoreFrom(p, b)
+	w.heal()
+	after, _ := w.stateOf(p.nodes[0])
+	if had, has := provinceIn(before, p), provinceIn(after, p); has.Log.Size < had.Log.Size || has.Sequence < had.Sequence {
+		w.failf("%s had %+v, and its restored home has %+v", mirror.name, had, has)
+	}
+	w.touchProvince(p)
 }
 
 // lostDoubt returns the visit of a current mirror that says valid although a node that it follows has the status in doubt, or nil. The

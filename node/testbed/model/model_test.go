@@ -100,6 +100,7 @@ var operations = []operation{
 	{"recover", 3, (*world).recoverNode},
 	{"restart-mirror", 12, (*world).restartMirror},
 	{"mirror-away", 10, (*world).mirrorAway},
+	{"mirror-ahead", 5, (*world).mirrorAhead},
 	{"replace-mirror", 8, (*world).replaceMirror},
 }
 

@@ -90,6 +90,9 @@ func (o lossOutput) print(w words.Printer) {
 	for _, code := range o.Without {
 		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)
 	}
+	for _, name := range o.Mirrors {
+		cli.Hanging(w, 0, "The mirror %s may have changes that are missing here. If it says that this province contradicts itself, stop it, delete the directory `registry` in its folder, and start it.", name)
+	}
 	if o.LostList > 0 {
 		cli.Hanging(w, 0, "LOST: trust list %d of the key directory. Run `hutong province list publish` now: it may close a stolen key.", o.LostList)
 	} else {

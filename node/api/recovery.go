@@ -1,0 +1,33 @@
+package api
+
+import "github.com/hutong-project/hutong/trust"
+
+// A Recovered tells a mirror how much of its own data a recovering cluster has. The mirror answers with a MirrorCopy if it has more.
+type Recovered struct {
+	Province     trust.Province `json:"province"`
+	NationalList uint64         `json:"nationalList"`       // number of the list in force; 0 without one
+	Session      uint64         `json:"session"`            // in that list; 0 if no head can be taken, as after a compromise
+	Head         uint64         `json:"head"`               // sequence of the last head of that session; 0 without one
+	TrustList    trust.Digest   `json:"trustList,omitzero"` // of the stored list
+	Leaves       uint64         `json:"leaves"`             // index of the next leaf that the cluster needs
+	Pinned       uint64         `json:"pinned,omitzero"`    // size of the log that the national list pins, while the cluster has less
+}
+
+// Lacks reports whether the cluster would take a head of its province.
+func (r *Recovered) Lacks(h HeldHead) bool {
+	return h.Province == r.Province && h.Session == r.Session && h.Sequence > r.Head
+}
+
+// A MirrorCopy is the next piece of what a recovering cluster lacks: a national list, or else a head or leaves or both. All of it is signed
+// or proven, so the cluster need not trust the mirror.
+type MirrorCopy struct {
+	NationalList []byte `json:"nationalList,omitzero"` // envelope
+	Head         []byte `json:"head,omitzero"`         // envelope; absent for leaves that the national list pins
+	TrustList    []byte `json:"trustList,omitzero"`    // envelope of the list that Head pins, unless the cluster has it
+
+	// Leaves are the subtree with this level and index. Path is its inclusion path in the pinned log (RFC 6962, section 2.1.1).
+	Level  uint64         `json:"level"`
+	Index  uint64         `json:"index"`
+	Leaves [][]byte       `json:"leaves,omitzero"`
+	Path   []trust.Digest `json:"path,omitzero"`
+}

@@ -1,0 +1,134 @@
+package mirrors
+
+import (
+	"context"
+
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A province may be cut off from the others before its cluster is lost. Its mirrors then have the only copy of its last heads, and the
+// restored cluster would contradict them. So the answer to each report says how far a recovery has come, and a mirror that has more sends
+// it. The mirror calls, because the nodes have neither a route to it nor a reason to trust its certificate.
+
+// Registry takes the copies. The methods are those of consensus.Registry.
+type Registry interface {
+	View() *registry.View
+	Linearize(context.Context) error
+	AdoptNational(ctx context.Context, chain [][]byte) error
+	AdoptUpdate(context.Context, registry.Update) error
+	StageLeaves(context.Context, registry.Update) error
+}
+
+// recovered returns how far the recovery in v has come, or nil if there is none.
+func recovered(v *registry.View) *api.Recovered {
+	if v.Recovering == nil {
+		return nil
+	}
+	r := &api.Recovered{Province: v.Own}
+	if v.National != nil {
+		r.NationalList = v.National.Sequence
+	}
+	entry, own, err := v.Member(v.Own)
+	if err != nil {
+		return r
+	}
+	if r.Leaves = storedLog(own).Size; !entry.InCompromisedSession() {
+		r.Session = entry.Session
+	}
+	if own.Head != nil && own.Head.Session == r.Session {
+		r.Head = own.Head.Sequence
+	}
+	if own.List != nil {
+		r.TrustList = own.List.Digest
+	}
+	if own.MissingLog != nil {
+		r.Pinned = own.MissingLog.Size
+	}
+	return r
+}
+
+// storedLog returns the log of p with its staged leaves.
+func storedLog(p *registry.Province) registry.LogInfo {
+	if p.Staged.Size > 0 {
+		return p.Staged
+	}
+	return p.Log
+}
+
+// Awaited implements consensus.Config.Mirrors.
+func (b *Board) Awaited(v *registry.View) (names []string) {
+	has, admitted := recovered(v), b.cfg.Admitted()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range admitted {
+		if r := b.last[p.Name]; r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+func (h handler) copy(c *route.Call) error {
+	var in api.MirrorCopy
+	if err := c.ReadJSON(h.ListBodies, list.MaxBytes, &in); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.R.Context(), route.ProposeTimeout)
+	defer cancel()
+	r := h.board.cfg.Registry
+	if err := takeCopy(ctx, r, &in); err != nil {
+		return err
+	}
+	if err := r.Linearize(ctx); err != nil { // a follower may not show the copy yet
+		return err
+	}
+	return h.grant(c, r.View())
+}
+
+// takeCopy has the registry adopt or stage a copy. It stages only leaves that provably continue the stored ones, so a mirror cannot
+// obstruct the fetch from another source.
+func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
+	v := r.View()
+	if v.Recovering == nil {
+		return trust.Refuse(state.Conflict, "the cluster is not recovering")
+	}
+	if len(in.NationalList) > 0 {
+		return r.AdoptNational(ctx, [][]byte{in.NationalList})
+	}
+	_, own, err := v.Member(v.Own)
+	if err != nil {
+		return err
+	}
+	u, log := registry.Update{Province: v.Own, Head: in.Head, List: in.TrustList}, own.MissingLog
+	if len(in.Head) > 0 || log == nil {
+		h, err := head.Read(in.Head)
+		if err != nil {
+			return err
+		}
+		if log, u.From = &h.Log, h.Log.Size; len(in.Leaves) == 0 {
+			return r.AdoptUpdate(ctx, u)
+		}
+	}
+	s := statuslog.Subtree{Level: uint(min(in.Level, statuslog.MaxLevel+1)), Index: in.Index, Leaves: in.Leaves, Path: in.Path}
+	before, err := s.Verify(log.Size, log.Root)
+	if err != nil {
+		return err
+	}
+	switch stored := storedLog(own); {
+	case stored.Size != s.Start(): // another source was faster
+		return nil
+	case stored.Root != before.Root():
+		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves", v.Own, stored.Size)
+	}
+	if u.From, u.Leaves = s.Start(), s.Leaves; len(in.Head) > 0 && s.End() == log.Size {
+		return r.AdoptUpdate(ctx, u)
+	}
+	return r.StageLeaves(ctx, u)
+}
