@@ -44,7 +44,7 @@ func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
 // restore restores the node, and returns the mirrors that the report of its recovery names.
 func (w *loneWorld) restore() []string {
 	w.must(errors.Join(w.node.Stop(), os.RemoveAll(w.node.DataDir())))
-	trusttest.Must(node.Restore(trusttest.Must(config.Load(w.node.ConfigFile)), &w.backup, repair.RestoreOptions{NoOtherProvince: true}, w.node.Logger))
+	trusttest.Must(node.Restore(trusttest.Must(config.Load(w.node.ConfigFile)), bytes.NewReader(w.backup.Bytes()), repair.RestoreOptions{NoOtherProvince: true}, w.node.Logger))
 	w.must(w.node.Start())
 	w.awaitState(w.node, "the recovery has ended", func(s api.NodeState) bool { return s.Loss != nil })
 	w.must(nodetest.WaitReady(w.ctx, w.node))

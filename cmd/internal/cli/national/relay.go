@@ -193,8 +193,9 @@ type relayedList struct {
 	Number  uint64        `json:"number"`
 	Digest  trust.Digest  `json:"digest"`
 	Changes []phrase.Text `json:"changes"`
-	Missing int           `json:"missing"` // signatures
-	InForce bool          `json:"inForce"` // by the node's word
+	Missing int           `json:"missing"`         // signatures
+	InForce bool          `json:"inForce"`         // by the node's word
+	Spread  spread        `json:"spread,omitzero"` // of the last list in force
 }
 
 // sign shows d, asks, signs it and posts it. own may be nil.
@@ -236,9 +237,19 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node", d.Sequence, err)
 			}
 		}
-		out = append(out, relayedList{d.Sequence, d.Digest, previews[i].Changes, d.Missing(), inForce})
+		out = append(out, relayedList{Number: d.Sequence, Digest: d.Digest, Changes: previews[i].Changes, Missing: d.Missing(), InForce: inForce})
+	}
+	for i, l := range slices.Backward(out) {
+		if l.InForce {
+			out[i].Spread = awaitSpread(r.c.Context(), r.country, l.Number)
+			break
+		}
 	}
 	return cli.Emit(r.c, out, func(w words.Printer) { printRelayed(w, out, r.node) })
+}
+
+func (r *relay) country() (api.Country, error) {
+	return cli.CallNode(r.node, func(n *client.Client) (api.Country, error) { return n.Country(r.c.Context()) })
 }
 
 func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (previews []*signing.Preview, _ error) {
@@ -290,6 +301,7 @@ func printRelayed(w words.Printer, out []relayedList, node string) {
 		switch {
 		case l.InForce:
 			w.Printf("national list %d is in force at the node, which passes it on\n", l.Number)
+			l.Spread.print(w)
 		case l.Missing > 0:
 			w.Printf("national list %d waits at the node; missing signatures: %d\n", l.Number, l.Missing)
 		default:

@@ -18,6 +18,7 @@ import (
 
 type lossOutput struct {
 	registry.Loss
+	NationalList uint64 `json:"nationalList"` // number of the one in force at the cluster
 	// LostList is the newest published trust list in the key directory, if the cluster lacks it.
 	LostList uint64 `json:"lostList,omitzero"`
 }
@@ -39,6 +40,9 @@ func clusterLoss() *cobra.Command {
 			return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s", state.Province, p.Code)
 		}
 		out := lossOutput{LostList: lostList(p, &state)}
+		if state.National != nil {
+			out.NationalList = state.National.Sequence
+		}
 		if out.Loss, err = n.Loss(c.Context(), token); err != nil {
 			return err
 		}
@@ -86,6 +90,7 @@ func (o lossOutput) print(w words.Printer) {
 	t.Print(w)
 	w.Printf("\n")
 	cli.Hanging(w, 0, "MAY BE LOST: status changes and trust lists since %s. Each authority runs `hutong issuer resend`, or submits its changes again.", o.UnpublishedSince)
+	cli.Hanging(w, 0, "MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; its last signer repeats `hutong national sign`.", o.NationalList)
 	cli.Hanging(w, 0, "LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.", o.Since)
 	for _, code := range o.Without {
 		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)

@@ -1,0 +1,44 @@
+package national
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/registry"
+)
+
+// The last signer of list 2 learns whether it exists outside the node's cluster.
+func TestAwaitSpread(t *testing.T) {
+	own := api.Member{Province: "310000", Local: true, Issued: 1, NationalList: 2}
+	behind := api.Member{Province: "330000", Issued: 1, NationalList: 1}
+	has, rival, suspended := behind, behind, behind
+	has.NationalList, suspended.Standing = 2, registry.StandingSuspended
+	rival.NationalList, rival.Holds = 2, registry.HoldsRival
+	for name, test := range map[string]struct {
+		later api.Member // replaces behind after a second
+		err   error
+		want  spread
+	}{
+		"it gets the list":     {later: has, want: spread{AlsoAt: "330000"}},
+		"it is down":           {later: behind, want: spread{OnlyHere: true}},
+		"it has a rival":       {later: rival, want: spread{OnlyHere: true}},
+		"it is not admitted":   {later: suspended},
+		"the node falls quiet": {err: errors.New("connection refused"), want: spread{OnlyHere: true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			got := awaitSpread(t.Context(), func() (api.Country, error) {
+				if time.Since(start) < time.Second {
+					return api.Country{Members: []api.Member{own, behind}}, nil
+				}
+				return api.Country{Members: []api.Member{own, test.later}}, test.err
+			}, 2)
+			if got != test.want {
+				t.Errorf("%s: awaitSpread() = %+v, want %+v", name, got, test.want)
+			}
+		})
+	}
+}
