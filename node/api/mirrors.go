@@ -21,9 +21,9 @@ func HasCredential(r *http.Request) bool {
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.
 type MirrorReport struct {
 	Heads          []HeldHead `json:"heads"`
-	NationalList   uint64     `json:"nationalList"`   // number of the list in force
-	WaitingSeconds int64      `json:"waitingSeconds"` // age of the oldest undelivered record of use
-	RecordsLost    uint64     `json:"recordsLost"`    // since the mirror started
+	NationalList   uint64     `json:"nationalList,omitzero"` // number of the list in force
+	WaitingSeconds int64      `json:"waitingSeconds"`        // age of the oldest undelivered record of use
+	RecordsLost    uint64     `json:"recordsLost"`           // since the mirror started
 }
 
 // A HeldHead names the newest head that a mirror holds of a province.
