@@ -166,7 +166,7 @@ func TestBestResponseIfNoneIsFresh(t *testing.T) {
 		want  verdict.Result
 	}{
 		"one knows of a revocation": {[]http.HandlerFunc{valid, invalid, valid}, verdict.Invalid},
-		"a suspension has ended":    {[]http.HandlerFunc{invalid, valid, judges(verdict.Valid)}, verdict.Valid},
+		"a fresh one lags":          {[]http.HandlerFunc{invalid, valid, judges(verdict.Valid)}, verdict.Invalid},
 		"the others cannot decide":  {[]http.HandlerFunc{valid, resets, judges(verdict.Indeterminate, verdict.SubjectKeyMissing)}, verdict.Valid},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -14,16 +14,17 @@ type quality struct {
 	notFresh bool // by the address's own word
 }
 
-// A grade orders the responses that are not final. Of two addresses that may be behind, the one that knows of a revocation wins.
+// A grade orders the responses that are not final.
 type grade int
 
 const (
 	lacking grade = iota // an address with newer data or with subject keys might decide
 	decided
-	adverse // invalid, or proof of a fork, which the next address may only not have seen
+	forked  // proof of a fork. A mirror that a recovery has missed has one that the nodes lack, and is not fresh
+	adverse // always final: the next address may call itself fresh and still lack a revocation of the last seconds
 )
 
-func (q quality) final() bool { return q.grade != lacking && !q.notFresh }
+func (q quality) final() bool { return q.grade == adverse || q.grade != lacking && !q.notFresh }
 
 // replaces reports whether the caller should get a response of this quality instead of an earlier one.
 func (q quality) replaces(earlier quality) bool { return q.final() || q.grade >= earlier.grade }
@@ -36,7 +37,7 @@ func (b *book) weigh(a *address, q quality) error {
 	switch {
 	case q.grade == lacking:
 		return errLacking
-	case q.notFresh:
+	case !q.final():
 		return errNotFresh
 	}
 	return nil
@@ -55,8 +56,10 @@ func verdictQuality(v *verdict.Verdict) quality {
 	switch {
 	case v == nil:
 		return quality{grade: decided}
-	case v.Result == verdict.Invalid || v.Has(verdict.ProvinceEquivocating) || v.Has(verdict.NationalListContested):
+	case v.Result == verdict.Invalid:
 		return quality{adverse, v.NotFresh}
+	case v.Has(verdict.ProvinceEquivocating) || v.Has(verdict.NationalListContested):
+		return quality{forked, v.NotFresh}
 	case slices.ContainsFunc(lackCodes, v.Has):
 		return quality{lacking, v.NotFresh}
 	}

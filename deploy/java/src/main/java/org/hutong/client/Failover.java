@@ -65,7 +65,7 @@ final class Failover {
     private boolean settles(Address a, Json response) throws IOException {
         Grade grade = gradeOf(response);
         boolean notFresh = response.flag("notFresh");
-        boolean isFinal = grade != Grade.LACKING && !notFresh;
+        boolean isFinal = grade == Grade.ADVERSE || grade != Grade.LACKING && !notFresh;
         if (notFresh) {
             book.set(a, Health.STALE, null);
         }

@@ -8,10 +8,10 @@ final class Request {
     enum Again { IF_UNSENT, IDEMPOTENT, HARMLESS }
 
     /**
-     * Orders the responses that are not final. LACKING: an address with newer data or with subject keys might decide. Of two addresses
-     * that may be behind, the one that knows of a revocation wins.
+     * Orders the responses that are not final. LACKING: an address with newer data or with subject keys might decide. FORKED: proof of a
+     * fork. ADVERSE is always final: the next address may call itself fresh and still lack a revocation of the last seconds.
      */
-    enum Grade { LACKING, DECIDED, ADVERSE }
+    enum Grade { LACKING, DECIDED, FORKED, ADVERSE }
 
     final String path; // with the query
     final String required; // a member of the response, because gateways report their own errors with status 200

@@ -15,7 +15,7 @@ public final class Verdict extends Json {
         "evidence-unavailable", "not-configured", "trust-list-unavailable", "issuer-unknown-in-old-list", "status-unavailable",
         "status-not-configured", "credential-suspended-past-grace", "certificate-suspended-past-grace", "seal-suspended-past-grace",
         "subject-key-missing", "clock-in-doubt", "cluster-disagrees", "format-not-read");
-    /** These count like invalid, because the next address may only not have seen the fork. */
+    /** These are final at a fresh address, because the next address may only not have seen the fork. */
     private static final List<String> FORKS = Arrays.asList("province-equivocating", "national-list-contested");
 
     Verdict(Json json) {
@@ -41,7 +41,7 @@ public final class Verdict extends Json {
         if (result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result"))) { // a gateway's own "result"
             return Grade.LACKING;
         }
-        return result() == Result.INVALID || has(FORKS) ? Grade.ADVERSE : has(LACKS) ? Grade.LACKING : Grade.DECIDED;
+        return result() == Result.INVALID ? Grade.ADVERSE : has(FORKS) ? Grade.FORKED : has(LACKS) ? Grade.LACKING : Grade.DECIDED;
     }
 
     private boolean has(List<String> codes) {

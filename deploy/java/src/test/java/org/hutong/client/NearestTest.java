@@ -120,7 +120,7 @@ final class NearestTest {
         equal("probes", mirror.probes.get() + node.probes.get(), 0);
         Site knowing = node(FAR).does(Site.notFresh("invalid"));
         equal("none is fresh", open(null, null, UNHURRIED, knowing, mirror).verify("x").result(), Result.INVALID);
-        equal("a suspension has ended", open(null, null, UNHURRIED, knowing, node(FAR)).verify("x").result(), Result.VALID);
+        equal("a fresh one lags", open(null, null, UNHURRIED, knowing, node(FAR)).verify("x").result(), Result.INVALID);
     }
 
     private interface Call {
