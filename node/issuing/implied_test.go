@@ -90,7 +90,10 @@ func TestImpliedEvents(t *testing.T) {
 
 	t.Run("a file with both names", func(t *testing.T) {
 		file, local := trust.Digest{8}, identifier.LocalName(kind, k.Operated.Code, "N3")
-		push("", of(api.Event{Kind: "affirmation", File: file, Identifier: id("E", 1), LocalNumber: "N3", Status: "valid"}))
+		push("", of(
+			api.Event{Kind: "affirmation", File: trust.Digest{7}, Identifier: id("E", 1), Status: "valid"}, // its pin has no link
+			api.Event{Kind: "affirmation", File: file, Identifier: id("E", 1), LocalNumber: "N3", Status: "valid"},
+		))
 		for _, step := range []struct {
 			event api.Event
 			want  string

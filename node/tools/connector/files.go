@@ -203,8 +203,12 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: mark, Expires: r.expires}
 	if r.other != nil {
 		licence := v.historyOf(statuslog.KindCredential, r.other...).subject
-		if s.Licence == nil || *s.Licence != licence && !statement.Binds(new(v.historyOf(statuslog.KindCredential, *s.Licence)).state().Status) {
+		if s.Licence == nil {
 			e.Licence = &licence
+		} else if *s.Licence != licence {
+			if before := new(v.historyOf(statuslog.KindCredential, *s.Licence)).state(); !statement.Binds(before.Status) && !v.boundByLocal(before) {
+				e.Licence = &licence
+			}
 		}
 	}
 	if r.expires.IsZero() && s.Entry != nil && !marked(s.Entry) { // a table without that column must not undo a person's date

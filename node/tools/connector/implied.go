@@ -177,10 +177,15 @@ func (v *view) pin(r *row, h history) *statuslog.Event {
 		return nil
 	}
 	var local *trust.Subject
-	if r.other != nil && !r.local {
+	if r.other != nil && !r.local && !v.boundByLocal(h.state()) {
 		local = new(v.historyOf(statuslog.KindCredential, r.other...).subject)
 	}
 	return statement.Pin(h.subject, h.state(), local)
+}
+
+// boundByLocal reports whether a licence in state s is linked to a local name whose status its files would lose with that link.
+func (v *view) boundByLocal(s statuslog.State) bool {
+	return s.Licence != nil && statement.BindsLocal(new(v.historyOf(statuslog.KindCredential, *s.Licence)).state())
 }
 
 // overruled returns the line in the report for a row that a person's end is about to contradict, or 0.

@@ -104,6 +104,8 @@ func (x *expansion) add(e statuslog.Event) {
 	case !x.events[i].Status.Final() && (e.Status.Final() || x.events[i].Status == statuslog.StatusValid && adverse(e.Status)):
 		e.Corrects = x.events[i].Corrects
 		x.events[i] = e
+	case e.Licence != nil && x.events[i].Status == statuslog.StatusValid: // two pins
+		x.events[i].Licence = e.Licence
 	}
 }
 
@@ -166,6 +168,9 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 		if Binds(before.Status) {
 			return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", before.Status)
 		}
+		if err := x.checkUnbound(before); err != nil {
+			return err
+		}
 	}
 	x.events[i].Licence = &licence
 	var local *trust.Subject
@@ -174,11 +179,28 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 		if err != nil {
 			return err
 		}
+		if own.Licence != nil && *own.Licence != subject {
+			if err := x.checkUnbound(own); err != nil {
+				return err
+			}
+		}
 		local = &subject
 		x.pin(subject, state, nil)
 	}
 	x.pin(licence, own, local)
 	return nil
+}
+
+// checkUnbound refuses to move a link away from the local name of a licence, if that would lift a status from its files.
+func (x *expansion) checkUnbound(licence statuslog.State) error {
+	if licence.Licence == nil {
+		return nil
+	}
+	local, err := x.log.State(*licence.Licence)
+	if err == nil && BindsLocal(local) {
+		return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", local.Status)
+	}
+	return err
 }
 
 func (x *expansion) pin(subject trust.Subject, s statuslog.State, local *trust.Subject) {

@@ -32,6 +32,7 @@ func version(n int) string {
 // names has the names of one licence. F is its file.
 var names = map[string]string{
 	"1": version(1), "2": version(2), "3": version(3), "L": identifier.LocalName(licenceType, issuer, "N1"), "F": "file",
+	"M": identifier.LocalName(licenceType, issuer, "N2"),
 	"X": identifier.Verbatim + strings.Replace(version(2), ".1.002", ".1-1.002", 1),
 }
 
@@ -60,15 +61,13 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 	return trust.Subject{}, statuslog.State{}, errors.New("an unknown name")
 }
 
-// read reads NAME=VERB. "+L" after the name adds the local name. The verb is a status, or affirm, issue, correct or future.
+// read reads NAME=VERB. "+L" or "+M" after the name adds a local name. The verb is a status, or affirm, issue, correct or future.
 // The verbs late and correct-late state valid from two requests before.
 func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
-	name, both := strings.CutSuffix(name, "+L")
+	name, local, _ := strings.Cut(name, "+")
 	s.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: subjectOf(name), Status: statuslog.StatusValid, Effective: now}
-	if s.Name = names[name]; both {
-		s.Local = names["L"]
-	}
+	s.Name, s.Local = names[name], names[local]
 	s.Own, s.Linked = l.fold(statuslog.KindFile, subjectOf("F")), l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
 	if name == "F" {
 		s.Kind, s.Name = statuslog.KindFile, ""
@@ -173,6 +172,9 @@ func TestExpand(t *testing.T) {
 		{"1+L=affirm F=revoked 2+L=valid", "1=revoked 2=valid L=valid", ""},
 		{"1+L=affirm 2+L=valid F=revoked", "1=superseded 2=valid L=valid", ""},
 		{"1=affirm F=superseded F=revoked", "1=valid", ""},
+		{"1+L=affirm L=revoked 1+M=affirm", "1=valid L=revoked", "refused"},
+		{"1+L=affirm L=revoked 2=affirm", "1=valid L=revoked", "refused"},
+		{"1+L=affirm 1+M=affirm F=revoked", "1=revoked L=valid", ""},
 		{"1=affirm 1=revoked 2=affirm", "1=revoked", "refused"},
 	} {
 		if got, told := play(t, c.story); got != c.want || strings.Join(told, "\n") != c.told {

@@ -135,6 +135,10 @@ func Binds(status statuslog.Status) bool {
 	return adverse(status) && status != statuslog.StatusSuperseded && status != statuslog.StatusOther
 }
 
+// BindsLocal is Binds for the state of the local name to which a 证照标识 is linked. The copy of an event about some 证照标识 binds nothing,
+// because the files do not have that status.
+func BindsLocal(local statuslog.State) bool { return Binds(local.Status) && !OfVersion(*local.Entry) }
+
 func adverse(s statuslog.Status) bool { return s != 0 && s != statuslog.StatusValid }
 
 // The warnings of Expand. They say where a statement has no effect.
