@@ -32,6 +32,7 @@ type CRL struct {
 
 	// Delta is true for a delta CRL, which lists only the changes since a complete one (RFC 5280, 5.2.4).
 	Delta bool
+	Base  string // of a delta: the Number of that complete CRL
 	// NamesDelta is true if the CRL has freshestCRL (5.2.6). DeltaAddresses are the URIs in it, as in Certificate.CRLAddresses.
 	NamesDelta     bool
 	DeltaAddresses []string

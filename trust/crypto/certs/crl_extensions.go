@@ -48,18 +48,25 @@ func (c *CRL) readExtensions(tbs cryptobyte.String) error {
 	return nil
 }
 
+// readCRLNumber reads a CRLNumber (RFC 5280, 5.2.3) as decimal digits.
+func readCRLNumber(value cryptobyte.String, digits *string) error {
+	number := new(big.Int)
+	if !value.ReadASN1Integer(number) || !value.Empty() || number.Sign() < 0 || len(number.Bytes()) > maxCRLNumber {
+		return fmt.Errorf("malformed CRL number, want 0 or more in at most %d bytes", maxCRLNumber)
+	}
+	*digits = number.String()
+	return nil
+}
+
 func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) error {
 	switch id {
 	case oidDeltaCRL:
-		c.Delta = true // its entries are true whichever complete CRL they follow, so the base's number is not read
+		c.Delta = true
+		return readCRLNumber(value, &c.Base)
 	case oidDistributionPoint:
 		return c.readPart(value)
 	case oidCRLNumber:
-		number := new(big.Int)
-		if !value.ReadASN1Integer(number) || !value.Empty() || number.Sign() < 0 || len(number.Bytes()) > maxCRLNumber {
-			return fmt.Errorf("malformed CRL number, want 0 or more in at most %d bytes", maxCRLNumber)
-		}
-		c.Number = number.String()
+		return readCRLNumber(value, &c.Number)
 	case oidAuthorityKeyID:
 		var sequence, keyID cryptobyte.String
 		var present bool

@@ -69,3 +69,21 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 		t.Error("Check accepts an older delta CRL")
 	}
 }
+
+// A cache serves complete CRL 1 while the CA has issued 2. The delta to 2 does not list the revocations of 2.
+func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
+	w := newWorld(t)
+	p := w.listing([]string{first}, nil)
+	fetch := func(number int64, base *big.Int, entries ...certs.RevokedEntry) int {
+		crl := w.make(certs.CRLTemplate{Number: big.NewInt(number), Base: base, ThisUpdate: now - trust.Time(5-number)*hour, NextUpdate: now + hour, Entries: entries})
+		return len(w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.Partitions()[0], w.log, now, skew)).Events)
+	}
+	fetch(1, nil)
+	if got := fetch(3, big.NewInt(2), entry(0, certs.KeyCompromise, now-3*hour)); got != 1 {
+		t.Errorf("a delta without its base gives %d events, want only its revocation", got)
+	}
+	fetch(2, nil)
+	if got := fetch(4, big.NewInt(2)); got != 1 {
+		t.Errorf("a delta with its base gives %d events, want its own", got)
+	}
+}

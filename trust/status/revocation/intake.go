@@ -110,6 +110,9 @@ func (in *Intake) findClosing(log Log) error {
 	if in.CRL.Delta {
 		last, err = lastCRL(log, in.series)
 		in.outdated = last != nil && last.Effective > in.CRL.ThisUpdate
+		if number := numberOf(last); number != "" && statuslog.CompareCRLNumbers(number, in.CRL.Base) < 0 {
+			in.closing = nil // its entries count, but it does not cover the time since the log's complete CRL (RFC 5280, 5.2.4)
+		}
 	} else if in.CRL.NamesDelta {
 		err = in.note(log, statuslog.DeltaNamedSubject(in.series), in.CRL.ThisUpdate)
 	}
@@ -211,17 +214,31 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 
 // Event returns the event that records the import.
 func (in *Intake) Event() statuslog.Event {
-	crl, number, subject := in.CRL, in.CRL.Number, in.series
+	crl, number, subject, reason := in.CRL, in.CRL.Number, in.series, "SM3 "+in.CRL.Content().String()
 	if crl.Delta {
 		subject = statuslog.DeltaSubject(in.series)
+	}
+	if number != "" {
+		reason += beforeNumber + number
 	}
 	if in.partition != nil && !crl.Scope.Named {
 		number = "" // it may be another partition, whose higher number would exclude the right one forever
 	}
 	return statuslog.Event{
 		Kind: statuslog.KindCRL, Subject: subject, Status: statuslog.StatusValid,
-		Effective: crl.ThisUpdate, Expires: crl.NextUpdate, SourceCode: number, Reason: "SM3 " + crl.Content().String(),
+		Effective: crl.ThisUpdate, Expires: crl.NextUpdate, SourceCode: number, Reason: reason,
 	}
+}
+
+// beforeNumber precedes the CRL's number in the reason of its event. Unlike the source code, the reason always has that number.
+const beforeNumber = " number "
+
+// numberOf returns the number of the CRL that e records, or "". e may be nil.
+func numberOf(e *statuslog.Event) (number string) {
+	if e != nil {
+		_, number, _ = strings.Cut(e.Reason, beforeNumber)
+	}
+	return number
 }
 
 // tagOf starts the reason text of all certificate events from a series. A later CRL may lift only holds with its own tag.

@@ -26,7 +26,7 @@ func (b *Batch) checkCRLAuthority(i int) error {
 // lower number, no number after a numbered CRL, or an earlier this-update) and Equivocation (a different CRL with the same number or,
 // without numbers, the same time). The number 0 may repeat, because the national roots give it to all their CRLs.
 func CheckCRLFollows(before, next *Event) error {
-	number := compareNumbers(before.SourceCode, next.SourceCode)
+	number := CompareCRLNumbers(before.SourceCode, next.SourceCode)
 	same := before.Reason == next.Reason && before.Effective == next.Effective && before.Expires == next.Expires
 	switch {
 	case number > 0:
@@ -39,8 +39,8 @@ func CheckCRLFollows(before, next *Event) error {
 	return nil
 }
 
-// compareNumbers compares decimal CRL numbers. The empty string is the lowest.
-func compareNumbers(a, b string) int {
+// CompareCRLNumbers compares decimal CRL numbers. The empty string is the lowest.
+func CompareCRLNumbers(a, b string) int {
 	x, y := strings.TrimLeft(a, "0"), strings.TrimLeft(b, "0")
 	return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y), cmp.Compare(min(len(a), 1), min(len(b), 1)))
 }
