@@ -32,6 +32,7 @@ func (k *Keeper) serveQuestions(_ context.Context, cursor []byte) (p page, err e
 
 // Backup returns the part of a backup that has the records of questions of all members that respond now. It returns nil with PostgreSQL,
 // which has a backup of its own. A member that is down must not prevent the backup of the registry, so it is only named.
+// One that fails halfway fails the backup, whose label has already called it complete.
 func (k *Keeper) Backup(ctx context.Context) *backup.Records {
 	if k.cfg.Database != nil {
 		return nil
