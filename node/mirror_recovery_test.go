@@ -13,10 +13,12 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror/mirrors"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -42,12 +44,14 @@ func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
 }
 
 // restore restores the node, and returns the mirrors that the report of its recovery names.
-func (w *loneWorld) restore() []string {
+func (w *loneWorld) restore(afterStart ...func() error) []string {
 	w.must(errors.Join(w.node.Stop(), os.RemoveAll(w.node.DataDir())))
 	trusttest.Must(node.Restore(trusttest.Must(config.Load(w.node.ConfigFile)), bytes.NewReader(w.backup.Bytes()), repair.RestoreOptions{NoOtherProvince: true}, w.node.Logger))
 	w.must(w.node.Start())
+	for _, step := range afterStart {
+		w.must(step())
+	}
 	w.awaitState(w.node, "the recovery has ended", func(s api.NodeState) bool { return s.Loss != nil })
-	w.must(nodetest.WaitReady(w.ctx, w.node))
 	return trusttest.Must(w.node.Client.Loss(w.ctx, w.token)).Mirrors
 }
 
@@ -57,7 +61,7 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		w := newLoneWorld(t, ctx)
 		good, _ := w.police.Issue()
-		national := w.NextNational(nil)
+		next := w.NextNational(nil)
 		w.must(errors.Join(w.PublishNational(ctx), w.PublishAll(ctx)))
 		lost := []string{w.revoked(), w.revoked(), w.revoked()} // two subtrees
 		w.await(w.city, lost[2], verdict.CredentialRevoked)
@@ -65,9 +69,10 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		if missed := w.restore(); len(missed) > 0 {
 			t.Errorf("the report names the mirrors %v, want none", missed)
 		}
+		w.must(nodetest.WaitReady(ctx, w.node))
 		w.must(w.WaitLists(ctx, w.node))
-		if got := trusttest.Must(w.node.Client.Node(ctx)).National; got.Digest != national.Digest {
-			t.Errorf("the restored node has national list %d, want %d", got.Sequence, national.Sequence)
+		if got := trusttest.Must(w.node.Client.Node(ctx)).National; got.Digest != next.Digest {
+			t.Errorf("the restored node has national list %d, want %d", got.Sequence, next.Sequence)
 		}
 		for _, code := range lost {
 			if v := w.judge(w.node, code); !v.Has(verdict.CredentialRevoked) {
@@ -97,7 +102,8 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		w := newLoneWorld(t, ctx)
 		good, _ := w.police.Issue()
-		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
+		lost := w.revoked()
+		w.await(w.city, lost, verdict.CredentialRevoked)
 		w.must(w.city.Stop())
 		if missed := w.restore(); !slices.Equal(missed, []string{"city"}) {
 			t.Errorf("the report names the mirrors %v, want city", missed)
@@ -107,6 +113,34 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 		state := trusttest.Must(w.city.Client.Node(ctx))
 		if trusttest.Must(w.city.Client.Addresses(ctx)).Self.Fresh {
 			t.Errorf("the mirror calls itself fresh in the state %+v", state.Mirror)
+		}
+		for code, want := range map[string]verdict.Result{good: verdict.Valid, lost: verdict.Invalid} {
+			both := trusttest.Must(client.New(w.city.URL()+","+w.node.URL(), client.Config{HTTP: w.node.HTTP}))
+			if v, err := both.Verify(ctx, verdict.Request{Credential: code}); err != nil || v.Result != want {
+				t.Errorf("a client of the mirror and the node gets %s, %v, want %s", v.Result, err, want)
+			}
+			both.Close()
+		}
+	})
+}
+
+// The coordinator starts a session from the log that it knows, and a mirror has one more revocation. The report must name that mirror.
+func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newLoneWorld(t, ctx)
+		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
+		pinned := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log
+		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
+		w.must(w.city.Stop()) // until the cluster has the national list
+		w.NextNational(func(l *national.List) {
+			l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Size: pinned.Size, Root: pinned.Root}
+		})
+		if missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start); !slices.Equal(missed, []string{"city"}) {
+			t.Errorf("the report names the mirrors %v, want city", missed)
+		}
+		if got := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log.Root; got != pinned.Root {
+			t.Errorf("the log has the root %s, want the pinned %s", got, pinned.Root)
 		}
 	})
 }

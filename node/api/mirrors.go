@@ -32,6 +32,7 @@ type HeldHead struct {
 	Session  uint64         `json:"session"`
 	Sequence uint64         `json:"sequence"`
 	Issued   trust.Time     `json:"issued"`
+	Leaves   uint64         `json:"leaves"` // size of the log that it pins
 }
 
 // A MirrorGrant answers a MirrorReport or a MirrorCopy.

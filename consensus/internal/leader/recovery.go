@@ -206,8 +206,8 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
 	}
 	if own := v.Provinces[v.Own]; f.Trouble == "" && own != nil && own.MissingLog != nil {
-		f.Trouble = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if nobody has them, or they do not continue the %d of this cluster, "+
-			"the coordinator must start a session from this cluster's log", own.MissingLog.Size, own.Log.Size)
+		f.Trouble = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
+			"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start a session from a shorter log", own.MissingLog.Size, own.Log.Size)
 	}
 	return f
 }

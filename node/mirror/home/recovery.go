@@ -56,9 +56,9 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 	}
 	p, size := v.Provinces[has.Province], has.Pinned
 	switch {
-	case p == nil || p.Head == nil:
+	case p == nil:
 		return nil, nil
-	case p.Equivocation == nil && has.Lacks(mirrors.HeadOf(p.Head)):
+	case p.Head != nil && p.Equivocation == nil && has.Lacks(mirrors.HeadOf(p.Head)):
 		if next.Head, size = p.Head.Raw, p.Head.Log.Size; p.Head.TrustList.Digest != has.TrustList {
 			next.TrustList, err = s.ListRaw(p.Code, p.Head.TrustList.Digest)
 		}

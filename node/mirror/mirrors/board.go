@@ -105,7 +105,7 @@ func Heads(v *registry.View) []api.HeldHead {
 
 // HeadOf names a head.
 func HeadOf(h *head.Document) api.HeldHead {
-	return api.HeldHead{Province: h.Province, Session: h.Session, Sequence: h.Sequence, Issued: h.Issued}
+	return api.HeldHead{Province: h.Province, Session: h.Session, Sequence: h.Sequence, Issued: h.Issued, Leaves: h.Log.Size}
 }
 
 // lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags since that was issued. The node keeps no

@@ -62,13 +62,14 @@ func storedLog(p *registry.Province) registry.LogInfo {
 	return p.Log
 }
 
-// Awaited implements consensus.Config.Mirrors.
+// Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new session pins. The cluster cannot take
+// those, so that mirror stays awaited, and the report names it.
 func (b *Board) Awaited(v *registry.View) (names []string) {
 	has, admitted := recovered(v), b.cfg.Admitted()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, p := range admitted {
-		if r := b.last[p.Name]; r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) {
+		if r := b.last[p.Name]; r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) || r.Own.Leaves > has.Leaves {
 			names = append(names, p.Name)
 		}
 	}
