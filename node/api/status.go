@@ -127,7 +127,7 @@ type RecordsState struct {
 	RoomDays          int64 `json:"roomDays,omitzero"` // that fit at the present rate; absent without records, and with a database
 
 	Database       bool   `json:"database"`   // records.postgres is set
-	DaysToMove     int    `json:"daysToMove"` // of which this node has records, older than a minute, that wait for the database
+	DaysToMove     int    `json:"daysToMove"` // of which this node has records that wait for the database; once it is reached, only those older than a minute
 	DatabaseError  string `json:"databaseError,omitzero"`
 	FailingSeconds int64  `json:"failingSeconds,omitzero"`
 }

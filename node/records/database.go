@@ -33,6 +33,7 @@ const movedName = "moved"
 type databaseState struct {
 	err     error
 	failing time.Time // since when there has been an err
+	reached bool      // some attempt of this run has succeeded
 }
 
 // moveAndReport calls move, and keeps its error for State.
@@ -44,7 +45,8 @@ func (k *Keeper) moveAndReport(ctx context.Context) {
 		k.database.failing = time.Now()
 		k.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
 	}
-	k.database.err = err
+	k.changed = k.changed || err == nil && !k.database.reached // the flush updates State
+	k.database.err, k.database.reached = err, k.database.reached || err == nil
 }
 
 // move writes this node's rows to the database and deletes them here, the newest partition first. It starts no further partition after

@@ -88,6 +88,9 @@ func (k *Keeper) measure() (oldest map[trust.Province]trust.Time, _ error) {
 	for q, t := range queues {
 		note(q.Home, t)
 	}
+	k.mu.Lock()
+	reached := k.database.reached
+	k.mu.Unlock()
 	var s api.RecordsState
 	now, busiest, daily, toMove := k.now(), int64(0), map[row.Day]int64{}, map[row.Day]bool{}
 	for share, usage := range k.store.Usage() {
@@ -97,7 +100,7 @@ func (k *Keeper) measure() (oldest map[trust.Province]trust.Time, _ error) {
 			daily[share.Day] += usage.Bytes
 			busiest = max(busiest, daily[share.Day])
 		}
-		if k.cfg.Database != nil && usage.Oldest < now.Add(-lateness) { // under load, the database is always some seconds behind
+		if k.cfg.Database != nil && (!reached || usage.Oldest < now.Add(-lateness)) { // under load, the database is always some seconds behind
 			toMove[share.Day] = true
 		}
 	}

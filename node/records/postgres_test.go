@@ -68,6 +68,12 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 	"full": refusing(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
 		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
 		`DROP FUNCTION refuse CASCADE`, "53100"),
+	"a new record waits until the database is reached": func(t *testing.T, s suite) {
+		s.receive(told(zj, one, 1, present()))
+		if s.flush(true); s.State().DaysToMove != 1 {
+			t.Errorf("before the first move the state is %+v, want one day to move", s.State())
+		}
+	},
 	"existing days move, and leave the node": func(t *testing.T, s suite) {
 		subject := trust.Subject([]byte("the subject of one credential..."))
 		s.receive(told(zj, subject, 1, present()-9*aDay), told(zj, subject, 2, present()-aDay))

@@ -87,7 +87,7 @@ func parseWords(pairs []string) (map[string]statuslog.Status, error) {
 		word, name, _ := strings.Cut(pair, "=")
 		status, err := statuslog.ParseStatus(strings.TrimSpace(name))
 		if word = strings.TrimSpace(word); err != nil || all[word] != 0 && all[word] != status {
-			return nil, fmt.Errorf("--map %.40q: want each word once, with a status such as valid, suspended or revoked", pair)
+			return nil, fmt.Errorf("--map %.40q: want each word once, with a status such as valid, suspended, lapsed or revoked", pair)
 		}
 		all[word] = status
 	}
@@ -206,6 +206,9 @@ func (f *syncFlags) print(w words.Printer, out *connector.Outcome, report string
 			w.Printf("Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
 		}
 	} else if h != nil {
+		if h.Rows == 0 {
+			w.Printf("The source has no rows. Check the query or the file before you confirm.\n")
+		}
 		w.Printf("A mass change is held. No longer valid: %d; valid again: %d; missing: %d; bad rows: %d.\n", h.Adverse, h.Lifted, h.Missing, h.Flawed)
 		if !f.DryRun {
 			w.Printf("If it is right, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)

@@ -78,7 +78,7 @@ func crlsFetched(state api.CRLs) error {
 	}
 	switch {
 	case troubled > 0:
-		return fmt.Errorf("%d of %d CRLs could not be fetched", troubled, len(state.Partitions))
+		return fmt.Errorf("%d of %d CRLs are not current or not complete", troubled, len(state.Partitions))
 	case state.Leader == "":
 		return errors.New("the leader no longer responds; run the command again")
 	}

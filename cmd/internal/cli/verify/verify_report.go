@@ -26,6 +26,9 @@ func printVerdict(w words.Printer, v *verdict.Verdict) {
 	if since := v.DisputedSince; !since.IsZero() {
 		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
+	if v.NotFresh && v.Result != verdict.Invalid {
+		cli.Indented(w, 2, "The address that answered is not fresh, and may have missed a recent revocation. Ask another address too.")
+	}
 	var about cli.Table
 	if c := v.Credential; c != nil && (c.Format == pdf.Format || c.Format == ofd.Format) && c.Type == "" && c.Copy == nil {
 		describeFile(&about, c)

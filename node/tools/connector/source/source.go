@@ -79,13 +79,13 @@ func columnOf(name string) (Column, bool) {
 	return Column(i), true
 }
 
-// knownNames lists the columns that every source may have.
+// knownNames lists the columns that every source may have. It has no punctuation of prose, or a translation would change the names.
 func knownNames() string {
 	var all []string
 	for _, n := range names[:Kind] {
-		all = append(all, n[0]+" ("+n[1]+")")
+		all = append(all, n[0]+"/"+n[1])
 	}
-	return strings.Join(all, ", ")
+	return strings.Join(all, " ")
 }
 
 // readHeader returns the meaning of each column. It refuses an unknown name, which is a typing mistake or data that is not needed. The
