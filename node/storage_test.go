@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -66,7 +67,7 @@ func TestEncryptingACluster(t *testing.T) {
 		code, handle := police.Issue()
 		var h api.History
 		o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
-		subject, records := string(h.Subject[:]), filepath.Join(first.DataDir(), "records")
+		subject, records := string(h.Subject[:row.SubjectSize]), filepath.Join(first.DataDir(), "records")
 		work := func() string {
 			o.li.until("a verdict", func() bool {
 				v, err := first.Client.Verify(ctx, verdict.Request{Credential: code})

@@ -144,7 +144,7 @@ func Test512QuestionsReachAStoreAtOnce(t *testing.T) {
 			a, err := f.Nodes()[1].Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Info, Identifier: id, Purpose: purpose})
 			return a.Outcome == ask.NotFound, err
 		}
-		if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("") })); err != nil {
+		if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("alone") })); err != nil {
 			t.Fatal(err)
 		}
 		var group sync.WaitGroup

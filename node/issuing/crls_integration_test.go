@@ -104,7 +104,7 @@ func TestImportCRL(t *testing.T) {
 		{"cut off", cut, 400, "malformed"},
 		{"ten million entries announced", huge, 400, "malformed"},
 		{"bad signature", bad, 403, "bad-signature"},
-		{"delta", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(27, []byte{2, 1, 1})), 400, "malformed"},
+		{"a delta with a negative base", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(27, []byte{2, 1, 0xff})), 400, "malformed"},
 		{"indirect", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(28, []byte{0x30, 3, 0x84, 1, 0xff})), 400, "malformed"},
 		{"expired", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, expired), 422, "expired"},
 		{"from the future", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now.Add(time.Hour))), 422, "from-future"},
