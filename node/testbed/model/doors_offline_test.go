@@ -72,17 +72,20 @@ func askFeed(v *visit) {
 	if l.truth.File {
 		kind = "file"
 	}
-	var linked feedChange
+	var linked, local feedChange
 	for _, s := range v.subjects(reader.keys) {
 		if licence := reader.rows[feedRow{l.authority().Code, "affirmation", s}].Licence; licence != nil {
 			linked = reader.rows[feedRow{l.authority().Code, "credential", *licence}]
+		}
+		if linked.Licence != nil {
+			local = reader.rows[feedRow{l.authority().Code, "credential", *linked.Licence}]
 		}
 		if c, ok := reader.rows[feedRow{l.authority().Code, kind, s}]; ok && c.Position >= last.Position {
 			last = c
 		}
 	}
 	v.detail += page.Standing
-	status := gravest(withEnd(last.Status, last.Expires), withEnd(linked.Status, linked.Expires))
+	status := gravest(withEnd(last.Status, last.Expires), gravest(withEnd(linked.Status, linked.Expires), withEnd(local.Status, local.Expires)))
 	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
 }
 
