@@ -40,7 +40,7 @@ type Change struct {
 	Since      trust.Time       `json:"since,omitzero"`
 	Expires    trust.Time       `json:"expires,omitzero"`
 	Successor  *Replacement     `json:"successor,omitzero"`
-	Licence    *trust.Subject   `json:"licence,omitzero"` // of an affirmation: the file also has the status of this credential
+	Licence    *trust.Subject   `json:"licence,omitzero"` // of an affirmation, or of the credential that one names: the file also has the status of this credential
 }
 
 // A Replacement is the credential that replaces a transferred or superseded one.

@@ -89,11 +89,14 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 		}
 	}
 	v.must(f.Close())
+	records := filepath.Join(v.home.DataDir(), "records")
 	for path, found := range secrets.InDir(t, dir) {
-		t.Errorf("%s contains %q", path, found)
+		if filepath.Dir(path) != records || !slices.Equal(found, []string{purpose}) { // the record of a question must state its purpose
+			t.Errorf("%s contains %q", path, found)
+		}
 	}
-	if len(search.For(v.asker.Code).InDir(t, filepath.Join(v.home.DataDir(), "records"))) == 0 {
-		t.Error("the search misses the asker in the records of use")
+	if len(search.For(v.asker.Code).InDir(t, records)) == 0 || len(search.For(purpose).InDir(t, records)) == 0 {
+		t.Error("the search misses the asker or the purpose in the records of use")
 	}
 }
 
