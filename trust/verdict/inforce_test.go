@@ -58,7 +58,9 @@ var nameRows = func() []row {
 	copied := func(s statuslog.Status) func(*world) {
 		return fileEvent(police, trust.Digest{}, statuslog.Event{Subject: one.Subject(local), Status: s, SourceCode: "sync:" + statement.SourceCode(1)})
 	}
-	pinned := func(w *world) { w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}, nil)) }
+	pinned := func(w *world) {
+		w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}, nil))
+	}
 	offline := func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }
 	return []row{
 		{"a file with both names", file, verdict.Valid, nil},
