@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"strconv"
+	"syscall"
 	"time"
 )
 
@@ -25,12 +25,13 @@ func (t *injector) slowDisk(ctx context.Context) error {
 	var trace bytes.Buffer
 	strace := exec.Command("strace", "-f", "-qq", "-p", strconv.Itoa(n.Process().Pid), "-e", "signal=none", "-e", "trace=fsync,fdatasync",
 		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))
-	strace.Stderr = &trace
+	// At its start strace forks a child that probes the kernel. An early signal must end that too, or Wait never sees the end of the trace.
+	strace.Stderr, strace.SysProcAttr = &trace, &syscall.SysProcAttr{Setpgid: true}
 	if err := strace.Start(); err != nil {
 		return fmt.Errorf("slowing the disk of node %s: %w", n.Name, err)
 	}
 	sleep(ctx, t.rng, t.last, 2*t.last)
-	_ = strace.Process.Signal(os.Interrupt) // it detaches; an error shows as a trace without delays
+	_ = syscall.Kill(-strace.Process.Pid, syscall.SIGTERM) // it detaches; an error shows as a trace without delays
 	_ = strace.Wait()
 	if bytes.Contains(trace.Bytes(), []byte("(DELAYED)")) {
 		t.count(slowSync, leads)
