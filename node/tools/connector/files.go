@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,15 +119,15 @@ func (p *parser) file(in *source.Row) (f namedFile, err error) {
 }
 
 // decodeContent accepts a file as it is, in base64, or as PostgreSQL writes a bytea.
-func decodeContent(text string) []byte {
+func decodeContent(text string) string {
 	decode := base64.StdEncoding.DecodeString
 	if strings.HasPrefix(text, `\x`) {
 		decode = func(text string) ([]byte, error) { return hex.DecodeString(text[2:]) }
 	}
 	if data, err := decode(text); err == nil {
-		return data
+		return string(data)
 	}
-	return []byte(text)
+	return text
 }
 
 // A fileNote is what the connector has read at one path. It saves reading the file again, and lets a revocation reach a file that is gone.
@@ -163,8 +164,7 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 		f.bad = false
 		return nil
 	}
-	data, _ := os.ReadFile(path) // what an error leaves is no sealed file
-	found, err := p.files.Read(data)
+	found, err := p.files.Read(contentOf(path, info.Size()))
 	switch {
 	case err != nil:
 		return nil
@@ -180,6 +180,20 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 		return err
 	}
 	return p.store.db.Set(at, value, pebble.NoSync)
+}
+
+// contentOf returns at most size bytes of a file. What an error leaves is no sealed file. It reads into the string that the parser takes,
+// because a second buffer for each file would double the work of the garbage collector.
+func contentOf(path string, size int64) string {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	var content strings.Builder
+	content.Grow(int(size))
+	_, _ = io.CopyN(&content, f, size)
+	return content.String()
 }
 
 // union returns a, and then the digests of b that a lacks.

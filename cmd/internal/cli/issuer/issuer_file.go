@@ -112,7 +112,7 @@ func (s *sender) readFile(ctx context.Context, data string) (none ownfiles.File,
 	if err != nil {
 		return none, err
 	}
-	return ownfiles.NewReader(d.Anchors, s.authority.Authority).Read([]byte(data))
+	return ownfiles.NewReader(d.Anchors, s.authority.Authority).Read(data)
 }
 
 // A signedRange has the authority's own statements about one range of a file.

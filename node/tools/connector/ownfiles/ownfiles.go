@@ -63,9 +63,9 @@ func NewReader(anchors []list.Anchor, authority string) *Reader {
 }
 
 // Read returns a File with at least one range, or an error.
-func (r *Reader) Read(data []byte) (f File, _ error) {
+func (r *Reader) Read(data string) (f File, _ error) {
 	work := budget.New(maxWork, nil)
-	first, err := formats.Read(string(data), work)
+	first, err := formats.Read(data, work)
 	if err == nil && first.File != nil {
 		err = first.File.Flaw
 	}
