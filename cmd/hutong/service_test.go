@@ -24,7 +24,7 @@ code 0 hutong province init --dir shanghai --code 310000 --nodes 1 --base-port $
 code 0 hutong national admit --dir national shanghai/request.json
 code 0 hutong national sign --dir national --key national/keys/national-1.pem --yes
 code 0 hutong national sign --dir national --key national/keys/national-2.pem --yes
-code 0 hutong province nodes --dir shanghai --national national/national.json --ca national/certificates/310000-ca.pem
+code 0 hutong province nodes --dir shanghai --national national/national.json
 mkdir etc var run
 cd shanghai
 exec bash -e ../pack.sh

@@ -79,7 +79,7 @@ func TestKubernetes(t *testing.T) {
 		"national admit --dir national shanghai/request.json",
 		"national sign --dir national --key national/keys/national-1.pem --yes",
 		"national sign --dir national --key national/keys/national-2.pem --yes",
-		"province nodes --dir shanghai --national national/national.json --ca national/certificates/310000-ca.pem",
+		"province nodes --dir shanghai --national national/national.json",
 		"province list sign --dir shanghai --key shanghai/keys/list-1.pem --yes",
 		"province pack --dir shanghai --out out --allow 0.0.0.0/0 --kubernetes hutong.yaml",
 		"province pack --dir shanghai --out compose --allow 0.0.0.0/0 --container --cluster-host 10.0.0.1,10.0.0.2,10.0.0.3", // as in up.sh

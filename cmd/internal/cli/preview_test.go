@@ -33,7 +33,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	for i := range 2 {
 		trusttest.Must(c.Sign(c.KeyFile(i), guard, now, 30))
 	}
-	trusttest.Must(p.ImportNational(trusttest.Must(c.ToPublish()).Raw, trusttest.Must(keydir.Read(c.CertificateFile("310000")))))
+	trusttest.Must(p.ImportNational(trusttest.Must(c.ToPublish()).Raw))
 
 	root, key := trusttest.NewWorld(trusttest.Config{}).Root, trusttest.NewKey().Public()
 	p.National.Roots = append(p.National.Roots, root.Certificate)

@@ -135,6 +135,7 @@ func (c *changes) entry(old, new *Province) {
 	c.value("list threshold", ofKeys(old.ListThreshold, old.ListKeys), ofKeys(new.ListThreshold, new.ListKeys))
 	c.keys("head key", old.HeadKeys, new.HeadKeys)
 	c.keys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
+	c.value("CA certificate", fingerprint(old.CACertificate), fingerprint(new.CACertificate))
 	c.value("session", old.Session, new.Session)
 	c.value("log state", logLine(old.LogState), logLine(new.LogState))
 	c.peers(old.Peers, new.Peers)
@@ -153,6 +154,13 @@ func (c *changes) peers(old, new []Peer) {
 		return lines
 	}
 	c.add(phrase.SetChanges("peer", lines(old), lines(new))...)
+}
+
+func fingerprint(der []byte) string {
+	if len(der) == 0 {
+		return ""
+	}
+	return fmt.Sprint(sm3.Sum(der))
 }
 
 func statusLine(p *Province) phrase.Text {

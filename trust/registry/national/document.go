@@ -3,6 +3,8 @@ package national
 import (
 	"bytes"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -105,4 +107,13 @@ func (l *List) Sign(keys ...*sm2sig.PrivateKey) ([]byte, error) {
 func (d *Document) Province(code trust.Province) (*Province, bool) {
 	p, ok := d.provinces[code]
 	return p, ok
+}
+
+// TrialRootName is part of the common name of every root that a coordinator makes for itself.
+const TrialRootName = "试用根证书"
+
+// HasTrialRoot reports whether the list has a root that the coordinator made for itself. 电子签名法 demands a licensed CA, so such a root
+// serves only for trials.
+func (d *Document) HasTrialRoot() bool {
+	return slices.ContainsFunc(d.Roots, func(c *certs.Certificate) bool { return strings.Contains(c.CommonName(), TrialRootName) })
 }

@@ -92,6 +92,8 @@ type Province struct {
 	Clocks        *Clocks        `json:"clocks,omitzero"`      // instead of the policy's
 	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root under which to certify that key.
 	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
+	// CACertificate is the DER of its CA's certificate under the coordinator's own root. Only the province's key directory uses it.
+	CACertificate []byte `json:"caCertificate,omitzero"`
 	// CodeStarts are the starts of the codes for which its trust list may have patterns, in ascending order.
 	CodeStarts []pattern.Grant `json:"codeStarts,omitzero"`
 }

@@ -50,7 +50,7 @@ func (h *machines) found() {
 	for _, key := range []string{"1", "2"} {
 		h.on(1, "national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
 	}
-	h.on(1, "province", "nodes", "--dir", "sh", "--national", "national/national.json", "--ca", "national/certificates/310000-ca.pem")
+	h.on(1, "province", "nodes", "--dir", "sh", "--national", "national/national.json")
 	h.token = h.on(1, "province", "token", "add", "--dir", "sh", "--operator", "--name", "operator")
 }
 

@@ -4,15 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/rand"
-	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
-	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/federation/admission"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -35,11 +31,9 @@ type Terms struct {
 
 // An Admission is the result of Admit.
 type Admission struct {
-	Entry           national.Province
-	Digest          trust.Digest // of the request; compare it with the province over a separate channel
-	Certificate     []byte       // DER of the province's CA certificate, or nil
-	CertificateFile string
-	Replaced        bool // the province was already in the draft
+	Entry    national.Province
+	Digest   trust.Digest // of the request; compare it with the province over a separate channel
+	Replaced bool         // the province was already in the draft
 }
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
@@ -60,25 +54,20 @@ func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now tr
 		return nil, err
 	}
 	t.Since = cmp.Or(t.Since, now)
-	a := &Admission{Digest: digest, CertificateFile: c.CertificateFile(r.Code)}
+	a := &Admission{Digest: digest}
 	old := c.entry(r.Code)
 	a.Replaced = old != nil
 	a.Entry = entryOf(r, old, t)
-	if a.Entry.CAKey = nil; !c.HasOwnRoot() {
-		a.Entry.CAKey = r.CAKey
-	}
-	draft := c.Draft.with(a.Entry)
-	if _, err := c.next(draft, now, signing.DefaultDays); err != nil {
-		return nil, err
-	}
+	held := a.Entry.CACertificate
+	a.Entry.CAKey, a.Entry.CACertificate = r.CAKey, nil
 	if !c.HasOwnRoot() {
-		a.CertificateFile = ""
-		return a, c.saveDraft(draft, now)
+		return a, c.saveDraft(c.Draft.with(a.Entry), now)
 	}
-	if a.Certificate, err = c.caCertificate(r, guard, t.Since, now); err != nil {
+	a.Entry.CAKey = nil
+	if a.Entry.CACertificate, err = c.caCertificate(r, held, guard, t.Since, now); err != nil {
 		return nil, err
 	}
-	if err := c.saveDraft(draft, now); err != nil {
+	if err := c.saveDraft(c.Draft.with(a.Entry), now); err != nil {
 		return nil, err
 	}
 	return a, c.renewRoot(guard, now)
@@ -128,34 +117,18 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	return e
 }
 
-// caCertificate returns the certificate of the province's CA key and issues it if necessary.
-func (c *Coordinator) caCertificate(r *province.Request, guard keyfile.Guard, since, now trust.Time) ([]byte, error) {
-	path := c.CertificateFile(r.Code)
-	if keydir.Exists(path) {
-		held, err := keydir.Parse(path, certs.ParsePEM)
-		if err != nil {
-			return nil, err
-		}
-		if bytes.Equal(held[0].RawSPKI, r.CAKey.Bytes()) && held[0].Issuer() == c.root.Subject() && !due(held[0], now) {
-			return held[0].Raw, nil
-		}
-		// The key or the root has changed, or the certificate is due. Keep the old certificate, because past lists need it.
-		aside := filepath.Join(c.dir, "certificates", fmt.Sprintf("%s-ca.%s.pem", r.Code, held[0].SerialText))
-		if err := os.Rename(path, aside); err != nil {
-			return nil, err
-		}
+// caCertificate returns the certificate of the province's CA key: held, unless the key or the root has changed or it is due.
+func (c *Coordinator) caCertificate(r *province.Request, held []byte, guard keyfile.Guard, since, now trust.Time) ([]byte, error) {
+	if ca, err := certs.Parse(held); err == nil && bytes.Equal(ca.RawSPKI, r.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !due(ca, now) {
+		return held, nil
 	}
 	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), guard)
 	if err != nil {
 		return nil, err
 	}
 	from := start(since, now)
-	der, err := certs.Issue(rand.Reader, certs.Template{
+	return certs.Issue(rand.Reader, certs.Template{
 		CommonName: r.NameZH + "证照签发机构认证中心", Organization: r.NameZH, CA: true, PathLen: 0,
 		NotBefore: from, NotAfter: from.Add(certs.MaxValidity),
 	}, r.CAKey, c.root, key)
-	if err != nil {
-		return nil, err
-	}
-	return der, keydir.WriteCertificate(path, der)
 }

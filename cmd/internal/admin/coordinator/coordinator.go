@@ -7,7 +7,6 @@
 //	pending.json                the list that is being signed
 //	national.json               the newest fully signed list, for the provinces
 //	published/                  the published lists
-//	certificates/310000-ca.pem  the CA certificate of each admitted province, under that root
 //
 // Keys are never overwritten, and every completed list follows the last published one. Changes to the draft fail with
 // signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.
@@ -91,7 +90,7 @@ func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordi
 	}
 	o.Policy = cmp.Or(o.Policy, national.DefaultPolicy())
 	o.Since = start(cmp.Or(o.Since, now), now)
-	if err := keydir.Create(dir, "keys", "published", "certificates"); err != nil {
+	if err := keydir.Create(dir, "keys", "published"); err != nil {
 		return nil, err
 	}
 	if err := populate(dir, guard, o); err != nil {
@@ -115,7 +114,7 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 	if err != nil {
 		return err
 	}
-	der, err := rootFor(o.Operator+"根证书", o.Operator, root, o.Since)
+	der, err := rootFor(o.Operator+national.TrialRootName, o.Operator, root, o.Since)
 	if err != nil {
 		return err
 	}
@@ -128,11 +127,6 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 
 // KeyFile returns the path of the i-th key of the national list, counted from 0.
 func (c *Coordinator) KeyFile(i int) string { return filepath.Join(c.dir, fmt.Sprintf(keyFile, i+1)) }
-
-// CertificateFile returns the path of a province's CA certificate.
-func (c *Coordinator) CertificateFile(code trust.Province) string {
-	return filepath.Join(c.dir, "certificates", string(code)+"-ca.pem")
-}
 
 // Load reads the key directory dir. It decrypts no key.
 func Load(dir string) (*Coordinator, error) {

@@ -2,7 +2,6 @@ package coordinator_test
 
 import (
 	"math/big"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -82,20 +81,20 @@ func TestImportCRL(t *testing.T) {
 func TestOwnRootIsRemoved(t *testing.T) {
 	c, _ := create(t)
 	dir, request := provinceFolder(t, "310000")
-	ca := trusttest.Must(os.ReadFile(admit(t, c, request).CertificateFile))
-	take := func(ca []byte) {
+	admit(t, c, request)
+	take := func() {
 		sign(t, c, 2, now)
 		trusttest.Must(0, c.Published())
-		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNational(c.Last().Raw, ca))
+		trusttest.Must(trusttest.Must(province.Load(dir)).ImportNational(c.Last().Raw))
 	}
-	take(ca)
+	take()
 	own := c.Last().Roots[0]
 	if err := c.RemoveRoot(own, now); codeOf(err) != trust.Contradiction {
 		t.Errorf("RemoveRoot(the only one) = %v, want %s", err, trust.Contradiction)
 	}
 	trusttest.Must(0, c.AddRoots([]*certs.Certificate{newRoot().Certificate}, now))
 	trusttest.Must(0, c.RemoveRoot(own, now))
-	take(nil)
+	take()
 	enable := func() error {
 		_, err := trusttest.Must(province.Load(dir)).Cluster.TLCP().Enable([]province.Wire{province.FederationWire}, nil, guard, now.Std())
 		return err
@@ -103,10 +102,10 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	if err := enable(); err == nil || !strings.Contains(err.Error(), "admit request.json again") {
 		t.Errorf("Enable() = %v, want the remedy", err)
 	}
-	if a := admit(t, c, request); a.Certificate != nil || a.Entry.CAKey == nil {
+	if a := admit(t, c, request); a.Entry.CACertificate != nil || a.Entry.CAKey == nil {
 		t.Errorf("Admit() = %+v, want the CA key in the entry and no certificate", a)
 	}
-	take(nil)
+	take()
 	if err := enable(); err != nil {
 		t.Errorf("Enable() = %v, want nil", err)
 	}

@@ -53,7 +53,7 @@ func TestReplaceRoot(t *testing.T) {
 	shanghai := request(t, "310000")
 	admit(t, c, shanghai)
 	root := trusttest.Must(c.ReplaceRoot(guard, now))
-	ca := trusttest.Must(certs.Parse(admit(t, c, shanghai).Certificate))
+	ca := trusttest.Must(certs.Parse(admit(t, c, shanghai).Entry.CACertificate))
 	if err := ca.CheckSignatureFrom(root); err != nil || len(c.Draft.Roots) != 2 {
 		t.Errorf("the new root has not issued the CA certificate (%v), or the draft has %d roots, want 2", err, len(c.Draft.Roots))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 // The own root and the provinces' CAs last certs.MaxValidity, ten years. A renewal keeps the name and the key, so the certificates below
@@ -71,7 +72,7 @@ func (c *Coordinator) ReplaceRoot(guard keyfile.Guard, now trust.Time) (*certs.C
 	if err != nil {
 		return nil, err
 	}
-	der, err := rootFor(c.Draft.Operator+"根证书 "+key.Public().ID().Short(), c.Draft.Operator, key, start(now, now))
+	der, err := rootFor(c.Draft.Operator+national.TrialRootName+" "+key.Public().ID().Short(), c.Draft.Operator, key, start(now, now))
 	if err == nil {
 		err = c.useRoot(der, now)
 	}

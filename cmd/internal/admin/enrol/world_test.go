@@ -38,7 +38,7 @@ func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	p := must(province.Create(filepath.Join(dir, "province"), guard, province.Options{Code: "310000", Nodes: must(province.Layout([]string{"127.0.0.1"}, 7100, 1))}))
 	must(c.Admit(must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, guard, now()))
 	must(c.Sign(c.KeyFile(0), guard, now(), 30))
-	must(p.ImportNational(must(c.ToPublish()).Raw, nil))
+	must(p.ImportNational(must(c.ToPublish()).Raw))
 	return p
 }
 

@@ -80,13 +80,9 @@ func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 	return signed.Raw, c.Published()
 }
 
-// Deliver gives p the last national list and its CA certificate. It returns the configuration files of the nodes.
+// Deliver gives p the last national list. It returns the configuration files of the nodes.
 func (c *Coordinator) Deliver(p *Province) (configurations []string, err error) {
-	ca, err := os.ReadFile(c.CertificateFile(p.Code))
-	if err != nil {
-		return nil, err
-	}
-	return p.ImportNational(c.Last().Raw, ca)
+	return p.ImportNational(c.Last().Raw)
 }
 
 // A Province is a province whose keys are all at hand.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
@@ -22,59 +21,24 @@ import (
 var errNoCA = errors.New("the province has no CA certificate under a national root, so it certifies no authority; " +
 	"the authority asks a licensed CA with `hutong issuer request-certificate`, and you list the result with `hutong province anchor import`")
 
-// readCA parses the CA certificate and checks that it certifies the province's CA key.
-func (e *Enrollment) readCA(caPEM []byte) (*certs.Certificate, error) {
-	chain, err := certs.ParsePEM(caPEM)
-	if err != nil {
-		return nil, fmt.Errorf("reading the CA certificate: %w", err)
-	}
-	c := chain[0]
-	if !bytes.Equal(c.RawSPKI, e.Request.CAKey.Bytes()) {
-		return nil, fmt.Errorf("the CA certificate is for key %s, want %s of %s", c.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
-	}
-	return c, nil
-}
-
-func (e *Enrollment) checkChained(ca *certs.Certificate) error {
-	if _, err := certs.NewPool(e.National.Roots, nil).Path(ca, certs.PathOptions{Issuer: true}, nil); err != nil {
-		return trust.Refuse(trust.NotChained, "checking the CA certificate against the national list: %v", err)
-	}
-	return nil
-}
-
-// loadCA reads the stored CA certificate. It ignores one whose root the coordinator has removed.
+// loadCA takes the CA certificate from the province's entry. It ignores one whose root the coordinator has removed.
 func (e *Enrollment) loadCA() error {
 	e.ca = nil
-	path := filepath.Join(e.dir, caCertificate)
-	if e.Entry().CAKey != nil && !keydir.Exists(path) {
+	der := e.Entry().CACertificate
+	if der == nil {
 		return nil
 	}
-	ca, err := keydir.Parse(path, e.readCA)
-	if err == nil && e.checkChained(ca) == nil {
+	ca, err := certs.Parse(der)
+	if err != nil {
+		return fmt.Errorf("reading the CA certificate: %w", err)
+	}
+	if !bytes.Equal(ca.RawSPKI, e.Request.CAKey.Bytes()) {
+		return fmt.Errorf("the CA certificate is for key %s, want %s of %s", ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
+	}
+	if _, err := certs.NewPool(e.National.Roots, nil).Path(ca, certs.PathOptions{Issuer: true}, nil); err == nil {
 		e.ca = ca
 	}
-	return err
-}
-
-// saveCA stores the CA certificate from the coordinator. Without caPEM it keeps the stored one. A province whose CA key the
-// national list names needs none.
-func (e *Enrollment) saveCA(caPEM []byte) error {
-	path := filepath.Join(e.dir, caCertificate)
-	switch {
-	case len(caPEM) > 0:
-		ca, err := e.readCA(caPEM)
-		if err != nil {
-			return err
-		}
-		if err := e.checkChained(ca); err != nil {
-			return err
-		}
-		e.ca = ca
-		return keydir.Write(path, caPEM)
-	case e.Entry().CAKey == nil && !keydir.Exists(path):
-		return errors.New("the CA certificate is missing; pass the one from the coordinator with --ca")
-	}
-	return e.loadCA()
+	return nil
 }
 
 // nodesCA opens the CA that certifies the province's nodes to other provinces. If the national list names its key, it needs no root.

@@ -180,10 +180,15 @@ func (e *Enrollment) signRequest(r Request, guard keyfile.Guard) (headFiles []st
 }
 
 // saveNational stores the national list and the CA certificate, if the province has one.
-func (e *Enrollment) saveNational(d *national.Document, caPEM []byte) error {
+func (e *Enrollment) saveNational(d *national.Document) error {
 	e.National = d
-	if err := e.saveCA(caPEM); err != nil {
+	if err := e.loadCA(); err != nil {
 		return err
+	}
+	if e.ca != nil { // for the authorities' own software
+		if err := keydir.WriteCertificate(filepath.Join(e.dir, caCertificate), e.ca.Raw); err != nil {
+			return err
+		}
 	}
 	return keydir.Write(filepath.Join(e.dir, NationalFile), d.Raw)
 }

@@ -27,11 +27,7 @@ func TestImportWhileKeysChange(t *testing.T) {
 				t.Fatalf("Load after the key of the national list was dropped = %v, want no error", err)
 			}
 			w.province = p
-			ca, err := os.ReadFile(w.coordinator.CertificateFile(shanghai))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if _, err := p.ImportNational(p.National.Raw, ca); err != nil {
+			if _, err := p.ImportNational(p.National.Raw); err != nil {
 				t.Errorf("Nodes with the list of before the change = %v, want no error", err)
 			}
 		})

@@ -95,8 +95,8 @@ func TestRepin(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.admit("a*")
-	list, ca := w.signed()
-	if _, err := w.province.ImportNational(list, ca); codeOf(err) != trust.NotPinned {
+	list := w.signed()
+	if _, err := w.province.ImportNational(list); codeOf(err) != trust.NotPinned {
 		t.Errorf("Nodes(a list in place of the pinned one) = %v, want %s", err, trust.NotPinned)
 	}
 	edit := func(old, new string) {
@@ -124,7 +124,7 @@ func TestRepin(t *testing.T) {
 	if changed, err := w.province.Cluster.Repin(list); err != nil || !slices.Equal(changed, configs) {
 		t.Fatalf("Repin() = %q, %v, want %q", changed, err, configs)
 	}
-	if written, err := w.province.ImportNational(list, ca); err != nil || len(written) > 0 {
+	if written, err := w.province.ImportNational(list); err != nil || len(written) > 0 {
 		t.Errorf("Nodes() after Repin() = %q, %v, want no file and no error", written, err)
 	}
 	for i, file := range configs {
@@ -142,7 +142,7 @@ func TestRepin(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.admit("b*")
-	list, _ = w.signed()
+	list = w.signed()
 	if changed, err := w.province.Cluster.Repin(list); err != nil || len(changed) > 0 {
 		t.Errorf("Repin(the next list) = %q, %v, want no change", changed, err)
 	}

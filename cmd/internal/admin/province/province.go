@@ -129,12 +129,12 @@ func (p *Province) Dir() string { return p.dir }
 
 func (s *State) save(dir string) error { return keydir.WriteJSON(filepath.Join(dir, stateFile), s) }
 
-// ImportNational stores the national list and the CA certificate (PEM) from the coordinator. It writes
+// ImportNational stores the national list from the coordinator, which has the province's CA certificate, if any. It writes
 // the missing node configurations, pinned to the first imported list, and returns their files. Call it again for each newer list.
 //
 // It rejects a list that misses its own threshold, lacks this province, has none of its keys, or replaces the pinned list (NotPinned;
-// see Cluster.Repin). It also rejects a certificate for another key or under another root.
-func (p *Province) ImportNational(nationalList, caPEM []byte) (written []string, err error) {
+// see Cluster.Repin). It also rejects a certificate for another key.
+func (p *Province) ImportNational(nationalList []byte) (written []string, err error) {
 	d, err := p.readNewer(nationalList)
 	if err != nil {
 		return nil, err
@@ -142,7 +142,7 @@ func (p *Province) ImportNational(nationalList, caPEM []byte) (written []string,
 	if err := p.Cluster.checkPin(d); err != nil {
 		return nil, err
 	}
-	if err := p.saveNational(d, caPEM); err != nil {
+	if err := p.saveNational(d); err != nil {
 		return nil, err
 	}
 	if err := p.State.save(p.dir); err != nil {

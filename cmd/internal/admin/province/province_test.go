@@ -75,15 +75,15 @@ func TestNodesCanBeLoaded(t *testing.T) {
 func TestNodesRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
-	ca, err := os.ReadFile(w.coordinator.CertificateFile(shanghai))
-	if err != nil {
-		t.Fatal(err)
-	}
 	other := newWorld(t, province.Options{})
 	other.join()
-	foreign, err := os.ReadFile(other.coordinator.CertificateFile(shanghai))
-	if err != nil {
-		t.Fatal(err)
+	withCA := func(der []byte) []byte {
+		w.coordinator.Draft.Provinces[0].CACertificate = der
+		raw := w.signed()
+		if err := w.coordinator.Discard(true); err != nil {
+			t.Fatal(err)
+		}
+		return raw
 	}
 	unsigned, err := w.province.National.List.Sign()
 	if err != nil {
@@ -92,19 +92,18 @@ func TestNodesRefuses(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		national []byte
-		ca       []byte
 		want     string
 	}{
-		{"a list without signatures", unsigned, ca, string(trust.ThresholdMissed)},
-		{"another country's list", other.province.National.Raw, ca, "other keys"},
-		{"another province's certificate", w.province.National.Raw, foreign, "is for key"},
-		{"no certificate", w.province.National.Raw, []byte("x"), "no certificate"},
+		{"a list without signatures", unsigned, string(trust.ThresholdMissed)},
+		{"another country's list", other.province.National.Raw, "other keys"},
+		{"another province's certificate", withCA(other.province.Entry().CACertificate), "is for key"},
+		{"no certificate", withCA([]byte("x")), "reading the CA certificate"},
 	} {
 		p, err := province.Load(w.province.Dir())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := p.ImportNational(test.national, test.ca); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := p.ImportNational(test.national); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("Nodes(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}

@@ -16,11 +16,11 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.join()
 	request := trusttest.Must(os.ReadFile(filepath.Join(w.province.Dir(), province.RequestFile)))
-	first := w.admit().Certificate
+	first := w.admit().Entry.CACertificate
 
 	for range 2 { // the second time nothing is due
 		c := trusttest.Must(coordinator.Load(filepath.Join(w.dir, "national")))
-		renewed := trusttest.Must(certs.Parse(trusttest.Must(c.Admit(request, coordinator.Terms{}, guard, now+5*year)).Certificate))
+		renewed := trusttest.Must(certs.Parse(trusttest.Must(c.Admit(request, coordinator.Terms{}, guard, now+5*year)).Entry.CACertificate))
 		if len(c.Draft.Roots) != 2 {
 			t.Fatalf("the draft has %d roots, want the old certificate and the new", len(c.Draft.Roots))
 		}

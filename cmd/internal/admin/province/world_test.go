@@ -89,8 +89,8 @@ func (w *world) take() []string {
 	return written
 }
 
-// signed returns the next national list with all signatures, and the province's CA certificate.
-func (w *world) signed() (nationalList, ca []byte) {
+// signed returns the next national list with all signatures.
+func (w *world) signed() []byte {
 	w.t.Helper()
 	for i := range 2 {
 		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), guard, now, 30); err != nil {
@@ -101,10 +101,7 @@ func (w *world) signed() (nationalList, ca []byte) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if ca, err = os.ReadFile(w.coordinator.CertificateFile(shanghai)); err != nil {
-		w.t.Fatal(err)
-	}
-	return d.Raw, ca
+	return d.Raw
 }
 
 func (w *world) issuer(id string) ([]byte, *authority.Authority) {

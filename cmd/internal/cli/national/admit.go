@@ -14,15 +14,14 @@ import (
 )
 
 type admitOutput struct {
-	Province    trust.Province `json:"province"`
-	NameZH      string         `json:"nameZh"`
-	NameEN      string         `json:"nameEn"`
-	Request     trust.Digest   `json:"request"` // digest: the province's `init` printed the same one
-	Replaced    bool           `json:"replaced"`
-	Types       []string       `json:"types"`
-	Algorithms  []string       `json:"algorithms"`
-	Peers       int            `json:"peers"`
-	Certificate string         `json:"certificate,omitzero"` // absent without a root of the coordinator's own
+	Province   trust.Province `json:"province"`
+	NameZH     string         `json:"nameZh"`
+	NameEN     string         `json:"nameEn"`
+	Request    trust.Digest   `json:"request"` // digest: the province's `init` printed the same one
+	Replaced   bool           `json:"replaced"`
+	Types      []string       `json:"types"`
+	Algorithms []string       `json:"algorithms"`
+	Peers      int            `json:"peers"`
 }
 
 func nationalAdmit() *cobra.Command {
@@ -46,7 +45,7 @@ func nationalAdmit() *cobra.Command {
 			return err
 		}
 		e := &done.Entry
-		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers), done.CertificateFile}
+		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers)}
 		return cli.Emit(c, out, func(w words.Printer) { printAdmitted(w, out) })
 	})
 }
@@ -63,9 +62,6 @@ func printAdmitted(w words.Printer, out admitOutput) {
 		t.Field("may grant", pattern)
 	}
 	t.Field("algorithms", strings.Join(out.Algorithms, " "))
-	if out.Certificate != "" {
-		t.Field("certificate", out.Certificate)
-	}
 	t.Print(w)
 	w.Printf("Have the province read out its request's digest before anyone signs.\n")
 }

@@ -23,12 +23,10 @@ type nodesOutput struct {
 
 func provinceNodes() *cobra.Command {
 	var nationalFile string
-	var ca []byte
 	var repin bool
-	c := cli.Command("nodes --dir DIR --national LIST.json [--ca CERT.pem]", cobra.NoArgs,
+	c := cli.Command("nodes --dir DIR --national LIST.json", cobra.NoArgs,
 		"Import the national list and the CA certificate, and write the nodes' configurations")
 	c.Flags().StringVar(&nationalFile, "national", "", "the signed national list")
-	cli.ParsedFlag(c, &ca, keydir.Read, "ca", "", "the province's CA certificate, if the coordinator has issued one")
 	c.Flags().BoolVar(&repin, "repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
 	cli.Require(c, "national")
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
@@ -42,7 +40,7 @@ func provinceNodes() *cobra.Command {
 				return err
 			}
 		}
-		written, err := p.ImportNational(list, ca)
+		written, err := p.ImportNational(list)
 		if err != nil {
 			return err
 		}
