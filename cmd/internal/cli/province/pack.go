@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/packing"
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
@@ -23,7 +23,7 @@ type provincePackOutput struct {
 }
 
 func provincePack() *cobra.Command {
-	var o packing.Options
+	var o bundle.Options
 	c := cli.Command("pack --dir DIR --out DIR", cobra.NoArgs, "Collect each node's configuration and keys for its machine, container or pod")
 	c.Long = `Writes a directory for each node with node.yaml and the files that it names. Copy its content to /etc/hutong.
 The list keys and CA keys stay behind. No passphrase is written: the nodes need a key holder, or the output of node-passphrase.`
@@ -32,9 +32,9 @@ The list keys and CA keys stay behind. No passphrase is written: the nodes need 
 	c.Flags().BoolVar(&o.Container, "container", false, "listen on all addresses, with HTTP on port 8100")
 	c.Flags().StringSliceVar(&o.ClusterHosts, "cluster-host", nil, "the host of each node in the cluster's private network")
 	c.Flags().StringVar(&o.PassphraseFile, "node-passphrase-file", "", "where a node reads its passphrase")
-	c.Flag("node-passphrase-file").DefValue = packing.DefaultPassphraseFile // for the help; with a key holder there is no default
-	c.Flags().StringVar(&o.Holder, "node-key-holder", packing.DefaultHolder, "where a node finds its key holder, with --key-holder")
-	c.Flags().StringVar(&o.DataDir, "node-data-dir", packing.DefaultDataDir, "where a node stores its data")
+	c.Flag("node-passphrase-file").DefValue = bundle.DefaultPassphraseFile // for the help; with a key holder there is no default
+	c.Flags().StringVar(&o.Holder, "node-key-holder", bundle.DefaultHolder, "where a node finds its key holder, with --key-holder")
+	c.Flags().StringVar(&o.DataDir, "node-data-dir", bundle.DefaultDataDir, "where a node stores its data")
 	manifest := c.Flags().String("kubernetes", "", "check this manifest, and write secrets.json for it instead of directories")
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
 	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) (err error) {
@@ -62,15 +62,15 @@ The list keys and CA keys stay behind. No passphrase is written: the nodes need 
 				w.Printf("wrote %s\n", path)
 			}
 			if guard.Holder == nil {
-				w.Printf("Each node needs the output of `hutong province node-passphrase` in %s.\n", cmp.Or(o.PassphraseFile, packing.DefaultPassphraseFile))
+				w.Printf("Each node needs the output of `hutong province node-passphrase` in %s.\n", cmp.Or(o.PassphraseFile, bundle.DefaultPassphraseFile))
 			}
 		})
 	})
 }
 
-func packDirectories(files []string, o packing.Options, out string) (written []string, err error) {
+func packDirectories(files []string, o bundle.Options, out string) (written []string, err error) {
 	for _, file := range files {
-		n, err := packing.Pack(file, o)
+		n, err := bundle.Pack(file, o)
 		if err != nil {
 			return nil, err
 		}
@@ -83,8 +83,8 @@ func packDirectories(files []string, o packing.Options, out string) (written []s
 	return written, nil
 }
 
-func packSecrets(files []string, o packing.Options, manifest, out string) (written []string, err error) {
-	m, err := keydir.Parse(manifest, packing.ReadManifest)
+func packSecrets(files []string, o bundle.Options, manifest, out string) (written []string, err error) {
+	m, err := keydir.Parse(manifest, bundle.ReadDeployment)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func provinceNodePassphrase() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		passphrase, err := packing.NodePassphrase(cfg, guard.Passphrase)
+		passphrase, err := bundle.NodePassphrase(cfg, guard.Passphrase)
 		if err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package packing
+package bundle
 
 import (
 	"os"
@@ -14,19 +14,19 @@ var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/
 func TestManifestWithoutKeyHolder(t *testing.T) {
 	n := &Node{Name: "node-1"}
 	n.Config.Keys.Holder, n.Config.Federation.Listen = DefaultHolder, "0.0.0.0:7201"
-	if err := trusttest.Must(ReadManifest([]byte(manifest))).check(n); err == nil || !strings.Contains(err.Error(), DefaultHolder) {
+	if err := trusttest.Must(ReadDeployment([]byte(manifest))).check(n); err == nil || !strings.Contains(err.Error(), DefaultHolder) {
 		t.Errorf("check() = %v, want a refusal that names the socket", err)
 	}
 	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)
-	if err := trusttest.Must(ReadManifest([]byte(mounted))).check(n); err != nil {
+	if err := trusttest.Must(ReadDeployment([]byte(mounted))).check(n); err != nil {
 		t.Errorf("check() with a volume for the socket = %v", err)
 	}
 }
 
-func FuzzReadManifest(f *testing.F) {
+func FuzzReadDeployment(f *testing.F) {
 	f.Add([]byte(manifest))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if m, err := ReadManifest(text); err == nil && m.set.Spec.Replicas < 3 {
+		if m, err := ReadDeployment(text); err == nil && m.set.Spec.Replicas < 3 {
 			t.Errorf("accepted %d replicas", m.set.Spec.Replicas)
 		}
 	})

@@ -1,4 +1,4 @@
-package packing
+package bundle
 
 import (
 	"bytes"
@@ -66,15 +66,15 @@ type podVolume struct {
 	}
 }
 
-// A Manifest is a province's copy of deploy/kubernetes/hutong.yaml.
-type Manifest struct {
+// A Deployment is a province's copy of deploy/kubernetes/hutong.yaml.
+type Deployment struct {
 	set      object
 	services []object
 	nodes    []string // by ordinal
 }
 
-// ReadManifest parses a manifest with one StatefulSet. It returns a refusal unless that has three or five replicas.
-func ReadManifest(text []byte) (*Manifest, error) {
+// ReadDeployment parses a manifest with one StatefulSet. It returns a refusal unless that has three or five replicas.
+func ReadDeployment(text []byte) (*Deployment, error) {
 	if len(text) > config.MaxBytes {
 		return nil, fmt.Errorf("the file is over %d bytes", config.MaxBytes)
 	}
@@ -91,7 +91,7 @@ func ReadManifest(text []byte) (*Manifest, error) {
 	if n := len(kinds["StatefulSet"]); n != 1 {
 		return nil, trust.Refuse(trust.Malformed, "%d StatefulSets, want one", n)
 	}
-	m := &Manifest{set: kinds["StatefulSet"][0], services: kinds["Service"]}
+	m := &Deployment{set: kinds["StatefulSet"][0], services: kinds["Service"]}
 	m.nodes = strings.Fields(m.set.Metadata.Annotations[nodesAnnotation])
 	if n := m.set.Spec.Replicas; n != 3 && n != 5 {
 		return nil, trust.Refuse(trust.NoQuorum, "%d replicas, want 3 or 5: two nodes survive no failure, and four no more than three do", n)
@@ -99,13 +99,13 @@ func ReadManifest(text []byte) (*Manifest, error) {
 	return m, nil
 }
 
-func (m *Manifest) pod(node string) string {
+func (m *Deployment) pod(node string) string {
 	return fmt.Sprint(m.set.Metadata.Name, "-", slices.Index(m.nodes, node))
 }
 
 // Secrets packs the nodes with the given configuration files, and returns a JSON list with a Secret for each pod. It returns a refusal
 // unless the manifest has a pod, a volume and a Service for each node, and a volume for the passphrase or the key holder's socket.
-func (m *Manifest) Secrets(files []string, o Options) ([]byte, error) {
+func (m *Deployment) Secrets(files []string, o Options) ([]byte, error) {
 	o.Container, o.ClusterHosts = true, nil
 	var names []string
 	for _, file := range files {
@@ -131,7 +131,7 @@ func (m *Manifest) Secrets(files []string, o Options) ([]byte, error) {
 	return json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": secrets}, "", " ")
 }
 
-func (m *Manifest) check(n *Node) error {
+func (m *Deployment) check(n *Node) error {
 	pod := m.pod(n.Name)
 	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)

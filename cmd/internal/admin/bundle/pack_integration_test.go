@@ -1,6 +1,6 @@
 //go:build integration
 
-package packing
+package bundle
 
 import (
 	"maps"
@@ -39,7 +39,7 @@ func TestPack(t *testing.T) {
 		{"mountPath: /run/hutong,", "mountPath: /run/hut,", "no volume for /run/hutong/passphrase"},
 		{"kind: StatefulSet", "kind: Deployment", "0 StatefulSets"},
 	} {
-		m, err := ReadManifest([]byte(strings.Replace(manifest, c.from, c.to, 1)))
+		m, err := ReadDeployment([]byte(strings.Replace(manifest, c.from, c.to, 1)))
 		if err == nil {
 			_, err = m.Secrets(files, o)
 		}

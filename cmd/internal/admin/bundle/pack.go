@@ -1,6 +1,4 @@
-// Package packing collects the files that each node needs from a province's key directory, for a machine, a container or a Kubernetes
-// Secret. It copies only the files that the node's configuration names, so the list keys and CA keys stay behind.
-package packing
+package bundle
 
 import (
 	"cmp"
