@@ -30,6 +30,8 @@ type NodeState struct {
 	Missing []MissingNode `json:"missing,omitzero"`
 	// Mirrors are the mirrors that the province has admitted.
 	Mirrors []AdmittedMirror `json:"mirrors,omitzero"`
+	// Settings names the province settings in force here, and at the other members and joined mirrors.
+	Settings *SettingsState `json:"settings,omitzero"`
 	// Installing is present while this node installs a snapshot.
 	Installing *InstallingState `json:"installing,omitzero"`
 	// CertificateExpires is the expiry of this node's cluster certificate, if it has one.

@@ -2,6 +2,7 @@ package access
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -69,6 +70,7 @@ func (t *Tokens) usable(p Principal) (Principal, error) {
 // one name, so that nobody becomes their own second officer.
 func Enrol(path string, who Principal, c *certs.Certificate) error {
 	who.Digest, who.Certificate = c.Digest().String(), base64.StdEncoding.EncodeToString(c.Raw)
+	who.Enrolment = rand.Text()[:8]
 	file, err := readTokens(path, nil)
 	if err := cmp.Or(err, who.parseCertificate()); err != nil {
 		return err

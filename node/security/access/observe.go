@@ -25,7 +25,7 @@ func (t *Tokens) report(earlier map[string]Principal) {
 
 func without(all, others map[string]Principal) (rest []Principal) {
 	for digest, p := range all {
-		if others[digest] != p {
+		if !others[digest].Equal(p) {
 			rest = append(rest, p)
 		}
 	}

@@ -47,20 +47,21 @@ const (
 
 // A Principal is the owner of a token or a certificate. Only an authority may push status events, and only its own.
 type Principal struct {
-	Name      string `yaml:"name"`                // for logs
-	Role      string `yaml:"role,omitempty"`      // authority (default), operator, holders, asker or mirror
-	Authority string `yaml:"authority,omitempty"` // 统一社会信用代码; empty for other roles
-	Office    string `yaml:"office,omitempty"`    // 统一社会信用代码; only with the role asker
-	Digest    string `yaml:"digest"`              // SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
+	Name      string `yaml:"name" json:"name"`                              // for logs
+	Role      string `yaml:"role,omitempty" json:"role,omitzero"`           // authority (default), operator, holders, asker or mirror
+	Authority string `yaml:"authority,omitempty" json:"authority,omitzero"` // 统一社会信用代码; empty for other roles
+	Office    string `yaml:"office,omitempty" json:"office,omitzero"`       // 统一社会信用代码; only with the role asker
+	Digest    string `yaml:"digest" json:"digest"`                          // SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
 
-	Certificate string `yaml:"certificate,omitempty"` // DER in base64; empty for a token
-	Machine     bool   `yaml:"machine,omitempty"`     // a program: it cannot sign in to the console or decide proposals
-	Person      string `yaml:"person,omitempty"`      // another name of the owner, such as the account at the identity provider
+	Certificate string `yaml:"certificate,omitempty" json:"certificate,omitzero"` // DER in base64; empty for a token
+	Enrolment   string `yaml:"enrolment,omitempty" json:"enrolment,omitzero"`     // random; tells a new enrolment of a certificate from one that was removed
+	Machine     bool   `yaml:"machine,omitempty" json:"machine,omitzero"`         // a program: it cannot sign in to the console or decide proposals
+	Person      string `yaml:"person,omitempty" json:"person,omitzero"`           // another name of the owner, such as the account at the identity provider
 
 	// Only with the role mirror.
-	Region      string `yaml:"region,omitempty"`      // GB/T 2260 code of its city
-	Address     string `yaml:"address,omitempty"`     // the URL that the address list publishes; may be empty
-	SubjectKeys bool   `yaml:"subjectKeys,omitempty"` // it may fetch the subject keys of all provinces
+	Region      string `yaml:"region,omitempty" json:"region,omitzero"`           // GB/T 2260 code of its city
+	Address     string `yaml:"address,omitempty" json:"address,omitzero"`         // the URL that the address list publishes; may be empty
+	SubjectKeys bool   `yaml:"subjectKeys,omitempty" json:"subjectKeys,omitzero"` // it may fetch the subject keys of all provinces
 
 	enrolled *certs.Certificate
 }
@@ -90,6 +91,40 @@ func (p Principal) complete() bool {
 		return p.Authority == ""
 	}
 	return false
+}
+
+// Entry identifies the entry across edits of its name or rights. A removal names it.
+func (p Principal) Entry() string { return strings.TrimSuffix(p.Digest+"/"+p.Enrolment, "/") }
+
+// Equal reports whether two entries have the same fields. The operator == also compares the addresses of parsed certificates.
+func (p Principal) Equal(other Principal) bool {
+	p.enrolled, other.enrolled = nil, nil
+	return p == other
+}
+
+// maxEnrolment bounds Principal.Enrolment, in bytes.
+const maxEnrolment = 32
+
+// Check parses the certificates of all in place. It fails at the first entry that is incomplete or repeats a digest. The error starts
+// with its index in brackets.
+func Check(all []Principal) error {
+	seen := map[string]bool{}
+	for i, p := range all {
+		if !p.complete() || len(p.Enrolment) > maxEnrolment {
+			return fmt.Errorf("[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: asker with an office", i)
+		}
+		if seen[p.Digest] {
+			return fmt.Errorf("[%d] has the digest of an earlier entry; delete one of them", i)
+		}
+		seen[p.Digest] = true
+		if err := p.CheckMirror(); err != nil {
+			return fmt.Errorf("[%d]: %w", i, err)
+		}
+		if err := all[i].parseCertificate(); err != nil {
+			return fmt.Errorf("[%d].certificate: %w", i, err)
+		}
+	}
+	return nil
 }
 
 // An Authenticator returns the holder of a bearer token, or an error if the token is not valid now.
@@ -250,6 +285,7 @@ func readTokens(path string, signed *signedfile.Verifier) (*tokenFile, error) {
 	if err := signed.Check(path, signedfile.Access, data); err != nil {
 		return nil, err
 	}
+	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
 	if text := bytes.TrimSpace(signedfile.Body(data)); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
 		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was cut off; copy it again, or add that line", path)
 	}
@@ -258,16 +294,8 @@ func readTokens(path string, signed *signedfile.Verifier) (*tokenFile, error) {
 	if err := dec.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("reading the access tokens in %s: %w", path, err)
 	}
-	for i, p := range file.Tokens {
-		if !p.complete() {
-			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: asker with an office", path, i)
-		}
-		if err := p.CheckMirror(); err != nil {
-			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d]: %w", path, i, err)
-		}
-		if err := file.Tokens[i].parseCertificate(); err != nil {
-			return nil, fmt.Errorf("reading the access tokens in %s: tokens[%d].certificate: %w", path, i, err)
-		}
+	if err := Check(file.Tokens); err != nil {
+		return nil, fmt.Errorf("reading the access tokens in %s: tokens%w", path, err)
 	}
 	file.digest = sm3.Sum(data)
 	return &file, nil

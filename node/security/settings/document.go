@@ -1,0 +1,121 @@
+// Package settings defines the province settings: one signed, numbered document with the access entries and the settings that must be
+// equal on all nodes. docs/formats/settings.md specifies it.
+//
+// A document authenticates itself, so anybody may deliver it. The package does not interpret Document.Shared; package config does.
+package settings
+
+import (
+	"slices"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// The version, the DSSE payload type and the size limit of an envelope, which holds about 8,000 tokens or 1,000 certificates.
+const (
+	Version     = 1
+	PayloadType = "application/vnd.hutong.settings+json"
+	MaxBytes    = 2 << 20
+)
+
+var format = dsse.Format{Name: "province settings", PayloadType: PayloadType, MaxBytes: MaxBytes}
+
+// A Document is the content of the province settings.
+type Document struct {
+	Version  int                `json:"version"`
+	Province trust.Province     `json:"province"`
+	Cluster  string             `json:"cluster"` // the cluster's id, as in node.yaml
+	Number   uint64             `json:"number"`  // starts at 1 and rises; it may skip
+	Issued   trust.Time         `json:"issued"`
+	Access   []access.Principal `json:"access"`
+	Shared   string             `json:"shared"` // YAML; see config.ParseShared
+}
+
+// Signed is a Document with its envelope. It must not be changed.
+type Signed struct {
+	Document
+	Digest trust.Digest // SM3 of the payload
+	Raw    []byte       // the envelope
+
+}
+
+// Sign returns the envelope of d. It sets the version, and refuses what Read refuses.
+func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
+	d.Version = Version
+	payload, err := dsse.Payload(format, d, readPayload)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := format.Sign(payload, key)
+	if err == nil {
+		_, err = format.Parse(raw) // the size limit is that of the envelope
+	}
+	return raw, err
+}
+
+// Read parses an envelope. It does not verify the signature. Refusals: TooLarge, Malformed.
+func Read(raw []byte) (*Signed, error) {
+	d, envelope, err := dsse.Read(format, raw, readPayload)
+	if err != nil {
+		return nil, err
+	}
+	return &Signed{*d, envelope.Digest(), raw}, nil
+}
+
+func readPayload(payload []byte) (*Document, error) {
+	d := new(Document)
+	switch err := strictjson.Unmarshal(payload, d); {
+	case err != nil:
+		return nil, trust.BadField(format.Name, "%v", err)
+	case d.Version != Version:
+		return nil, trust.BadField(format.Name, "version %d, want %d", d.Version, Version)
+	case !d.Province.Valid() || d.Number == 0:
+		return nil, trust.BadField(format.Name, "want a province and a number from 1")
+	}
+	if err := access.Check(d.Access); err != nil {
+		return nil, trust.BadField(format.Name, "access%v", err)
+	}
+	return d, nil
+}
+
+// A Pin says whose documents a node or a mirror accepts.
+type Pin struct {
+	Key      *sm2sig.PublicKey
+	Province trust.Province
+	Cluster  string
+}
+
+// Verify is Read for a document that pin.Key has signed for the pinned province and cluster. Refusals: TooLarge, Malformed, BadSignature.
+func Verify(raw []byte, pin Pin) (*Signed, error) {
+	envelope, err := format.Parse(raw)
+	if err != nil {
+		return nil, err
+	}
+	// The signature comes first, so that a stranger cannot make a node parse certificates.
+	if _, err := envelope.Verify(PayloadType, []*sm2sig.PublicKey{pin.Key}, 1); err != nil {
+		return nil, trust.Refuse(trust.BadSignature, "the province settings are not signed by the key that settingsKey names; "+
+			"publish from this cluster's key directory, or install the bundles of `hutong province pack`")
+	}
+	d, err := readPayload(envelope.Payload)
+	if err != nil {
+		return nil, err
+	}
+	if d.Province != pin.Province || d.Cluster != pin.Cluster {
+		return nil, trust.Refuse(trust.BadSignature, "the province settings are for cluster %.64q of %s, not for %q of %s; "+
+			"publish from this cluster's key directory", d.Cluster, d.Province, pin.Cluster, pin.Province)
+	}
+	return &Signed{*d, envelope.Digest(), raw}, nil
+}
+
+// Remaining returns the entries that no removal names.
+func Remaining(entries []access.Principal, removals []api.Removal) []access.Principal {
+	removed := make(map[string]bool, len(removals))
+	for _, r := range removals {
+		removed[r.Entry] = true
+	}
+	return slices.DeleteFunc(slices.Clone(entries), func(p access.Principal) bool { return removed[p.Entry()] })
+}
