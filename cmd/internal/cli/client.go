@@ -27,6 +27,9 @@ func WithNode(c *cobra.Command, tokenKind string, action func(n *client.Client, 
 			return err
 		}
 		defer n.Close()
+		if changes(c) {
+			SayNode(c, *address)
+		}
 		return action(n, token, args)
 	})
 }
@@ -57,6 +60,19 @@ func NationalListOf(ctx context.Context, n *client.Client, query string) (*natio
 		return nil, err
 	}
 	return &d.List, nil
+}
+
+// TypeCode returns the code of the credential type that text names: see national.Catalogue.Resolve. It asks n for the catalogue only if
+// text is a name. An empty text stays empty.
+func TypeCode(ctx context.Context, n *client.Client, text string) (string, error) {
+	if text == "" || national.ValidType(text) {
+		return text, nil
+	}
+	l, err := NationalListOf(ctx, n, "")
+	if err != nil {
+		return "", err
+	}
+	return l.Catalogue.Resolve(text)
 }
 
 // TrustListAt fetches the trust list with a digest from a node.

@@ -9,6 +9,15 @@ import (
 
 const isGroup = "group" // an annotation
 
+// annotate sets an annotation of c and returns c.
+func annotate(c *cobra.Command, name string) *cobra.Command {
+	if c.Annotations == nil {
+		c.Annotations = map[string]string{}
+	}
+	c.Annotations[name] = "yes"
+	return c
+}
+
 // misspelled reports whether the command line names a subcommand that the Group c lacks.
 func misspelled(c *cobra.Command) bool { return c.Annotations[isGroup] != "" && c.Flags().NArg() > 0 }
 

@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 )
@@ -38,37 +36,13 @@ func ExactlyOne(c *cobra.Command, flags ...string) {
 	c.MarkFlagsMutuallyExclusive(flags...)
 }
 
-// NodeFlag adds the required flag --node.
-func NodeFlag(c *cobra.Command) *string {
-	addresses := new(string)
-	nodeclient.Flag(c.Flags(), addresses, "address of a node, such as http://127.0.0.1:8101")
-	Require(c, "node")
-	return addresses
-}
-
-// caFlag adds --cacert and --tlcp-cert to c and its subcommands. They override the variables that every client reads.
-func caFlag(c *cobra.Command) {
-	c.PersistentFlags().Func("cacert", "PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, or the system's CAs)",
-		func(file string) error { return os.Setenv(nodeclient.CAVariable, file) })
-	c.PersistentFlags().Func("tlcp-cert", "PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT)",
-		func(file string) error { return os.Setenv(nodeclient.CertificateVariable, file) })
-}
-
-// nearestFlags adds --region and --discover to c and its subcommands. They too override variables.
-func nearestFlags(c *cobra.Command) {
-	c.PersistentFlags().Func("region", "among several --node addresses, prefer those in this region, such as 330100 (default: $HUTONG_REGION)",
-		func(code string) error { return os.Setenv(nodeclient.RegionVariable, code) })
-	c.PersistentFlags().Func("discover", "also use the province's other nodes and mirrors in these domains or IP ranges, with commas (default: $HUTONG_DISCOVER)",
-		func(where string) error { return os.Setenv(nodeclient.DiscoverVariable, where) })
-}
-
 // OperatorToken is the kind of token that operators have, for TokenFlag and WithNode.
 const OperatorToken = "an operator's access token"
 
 // TokenFlag adds --token-file and the LoginFlags. kind appears in the help. Pass the result to ReadToken.
 func TokenFlag(c *cobra.Command, kind string) *string {
 	LoginFlags(c)
-	return c.Flags().String("token-file", "", "file with "+kind+" (default: $"+TokenVariable+")")
+	return c.Flags().String("token-file", "", "file with "+kind+" (default: $"+TokenVariable+", or the profile)")
 }
 
 // ParsedFlag adds a flag whose text is parsed into *p. If the text is empty, the default applies; if that is empty too, *p stays zero.
@@ -119,20 +93,4 @@ func OneOf[T ~string](words ...T) func(string) (T, error) {
 		}
 		return T(text), nil
 	}
-}
-
-// NodeVariable is the environment variable that supplies a required --node.
-const NodeVariable = "HUTONG_NODE"
-
-// defaultNode sets --node from the environment if the flag is required, or if verify has no --registry.
-func defaultNode(c *cobra.Command) error {
-	usual, node := os.Getenv(NodeVariable), c.Flags().Lookup("node")
-	if usual == "" || node == nil || node.Changed {
-		return nil
-	}
-	registry := c.Flags().Lookup("registry")
-	if node.Annotations[cobra.BashCompOneRequiredFlag] == nil && (registry == nil || registry.Changed) {
-		return nil
-	}
-	return c.Flags().Set("node", usual)
 }

@@ -15,8 +15,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
@@ -27,31 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// TokenVariable is the environment variable that supplies the access token by default.
-const TokenVariable = "HUTONG_TOKEN"
-
 // maxCredential is the largest credential, text or file. A node has limits of its own.
 const maxCredential = formats.MaxFile
-
-// ReadToken returns the access token from file, which only its owner may read, or from the environment. If there is only a
-// certificate, it returns client.ByCertificate.
-func ReadToken(file string) (string, error) {
-	text := os.Getenv(TokenVariable)
-	if text == "" && cmp.Or(os.Getenv(loginVariable), os.Getenv(nodeclient.CertificateVariable)) != "" {
-		text = client.ByCertificate
-	}
-	if file != "" {
-		data, err := keyfile.LoadSecret(file, HolderGuard())
-		if err != nil {
-			return "", err
-		}
-		text = string(data)
-	}
-	if text = strings.TrimSpace(text); text == "" {
-		return "", errors.New("no access token: set " + TokenVariable + " or pass --token-file; `hutong province token add` creates one")
-	}
-	return text, nil
-}
 
 // CredentialText returns the credential in an argument, which is a text, a file name, or - for standard input. It trims only trailing
 // line breaks, because spaces are significant in some codes.
@@ -68,9 +43,6 @@ func CredentialText(c *cobra.Command, argument string) (string, error) {
 		return argument, nil
 	}
 	if !IsFileName(argument) { // it may be a live code
-		argument = "…"
-	}
-	if !IsFileName(argument) {
 		argument = "…"
 	}
 	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input", argument)

@@ -19,6 +19,9 @@ type KeyDir[T any] struct {
 // ProvinceDir is the key directory of a province. Its commands renew the signatures of the files that they change.
 var ProvinceDir = KeyDir[*province.Province]{Usage: "the province's key directory", Load: province.Load, around: KeepSigned}
 
+// DirFlag adds --dir, whose default is the current directory. A profile in that directory is the command's profile.
+func DirFlag(c *cobra.Command, usage string) *string { return c.Flags().String("dir", ".", usage) }
+
 // Change locks and loads dir, and calls action.
 func (k KeyDir[T]) Change(dir string, action func(T) error) error {
 	if !keydir.Exists(dir) {
@@ -39,6 +42,9 @@ func (k KeyDir[T]) Change(dir string, action func(T) error) error {
 
 // run is Change, with action inside k.around.
 func (k KeyDir[T]) run(c *cobra.Command, dir string, guard func() (keyfile.Guard, error), action func(T) error) error {
+	if changes(c) && keydir.Exists(dir) {
+		SayDir(c, dir)
+	}
 	if k.around == nil {
 		return k.Change(dir, action)
 	}
@@ -47,7 +53,7 @@ func (k KeyDir[T]) run(c *cobra.Command, dir string, guard func() (keyfile.Guard
 
 // With adds --dir and runs action while that directory is locked.
 func (k KeyDir[T]) With(c *cobra.Command, action func(loaded T, args []string) error) *cobra.Command {
-	dir := RequiredFlag(c, "dir", k.Usage)
+	dir := DirFlag(c, k.Usage)
 	return Does(c, func(args []string) error {
 		return k.run(c, *dir, func() (keyfile.Guard, error) { return ReadGuard(c) }, func(loaded T) error { return action(loaded, args) })
 	})
@@ -55,7 +61,7 @@ func (k KeyDir[T]) With(c *cobra.Command, action func(loaded T, args []string) e
 
 // WithKeys is like With. It reads the passphrase before it takes the lock.
 func (k KeyDir[T]) WithKeys(c *cobra.Command, action func(loaded T, guard keyfile.Guard, args []string) error) *cobra.Command {
-	dir := RequiredFlag(c, "dir", k.Usage)
+	dir := DirFlag(c, k.Usage)
 	return Does(c, func(args []string) error {
 		guard, err := ReadGuard(c)
 		if err != nil {

@@ -1,36 +1,99 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The environment variables that supply --login and --login-province.
-const (
-	loginVariable    = "HUTONG_LOGIN"
-	audienceVariable = "HUTONG_LOGIN_PROVINCE"
-)
+// ErrNoToken is returned, possibly wrapped, when the command has neither a token nor a certificate for its nodes.
+var ErrNoToken = errors.New("no access token")
 
-// LoginFlags adds the flags for signed requests to a command that has --token-file, and opens the key before the command runs. A flag
-// overrides the environment. Within the environment, a token wins.
+// An identity is how a command authenticates: by the first of token and login that is set, or else by its TLCP certificate.
+type identity struct {
+	token    string // a key holder may have wrapped it
+	login    string // a certificate's file
+	audience string // of signed requests
+	tlcp     bool
+}
+
+// identity returns what applies without --token-file. In the environment and in the profile, a token wins over a certificate, unless the
+// command takes no token. The profile counts only if the command's nodes are its own.
+func (in *invocation) identity() identity {
+	c, p := in.c, cmp.Or(in.ownProfile(), new(profile.Profile))
+	id := identity{
+		login: given(c, "login"), audience: cmp.Or(given(c, "login-province"), string(p.Province)),
+		tlcp: cmp.Or(given(c, "tlcp-cert"), p.TLCPCertificate) != "",
+	}
+	if !c.Flags().Changed("login") {
+		id.token = os.Getenv(TokenVariable)
+	}
+	if id.token == "" && id.login == "" {
+		id.token, id.login = p.Token, p.Login
+		// The profile knows a mirror that --node names without the prefix, which would keep the token from it.
+		if nodes, _ := Nodes(c); slices.ContainsFunc(nodes, func(a string) bool { return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix) }) {
+			id.token = ""
+		}
+	}
+	if c.Annotations[onlyLogin] != "" {
+		id.token, id.login = "", cmp.Or(id.login, p.Login)
+	}
+	return id
+}
+
+// ReadToken returns the running command's access token: from file, which only its owner may read, from the environment, or from the
+// profile if the command's Nodes are its own. Send it to no other address. If there is only a certificate, it returns client.ByCertificate.
+func ReadToken(file string) (string, error) {
+	if file != "" {
+		data, err := keyfile.LoadSecret(file, HolderGuard())
+		if text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); err != nil || text != "" {
+			return text, err
+		}
+		return "", fmt.Errorf("%s is empty; name a file with an access token", file)
+	}
+	in := running.Load()
+	switch id := in.identity(); {
+	case strings.TrimSpace(id.token) != "":
+		data, err := keyfile.NewSecret(profile.File, HolderGuard()).Open([]byte(id.token))
+		return strings.TrimSpace(string(data)), err
+	case id.login != "" || id.tlcp:
+		return client.ByCertificate, nil
+	case in.usable() != nil && in.usable().Token != "":
+		return "", fmt.Errorf("%w: that of the profile %s goes only to its own nodes; pass --token-file", ErrNoToken, in.usable().Name)
+	}
+	return "", fmt.Errorf("%w: run `hutong use FILE` with a profile from `hutong province access add`, pass --token-file or set HUTONG_TOKEN", ErrNoToken)
+}
+
+const onlyLogin = "only-login" // an annotation
+
+// OnlyLoginFlags is LoginFlags for a command that takes no token, so that one in the environment or the profile is ignored.
+func OnlyLoginFlags(c *cobra.Command) { LoginFlags(annotate(c, onlyLogin)) }
+
+// LoginFlags adds the flags for signed requests to a command that has --token-file, and opens the key before the command runs, if it has
+// a node.
 func LoginFlags(c *cobra.Command) {
-	c.Flags().Func("login", "sign requests with this certificate instead of sending a token (default: $HUTONG_LOGIN)",
-		func(file string) error {
-			return errors.Join(os.Unsetenv(TokenVariable), os.Setenv(loginVariable, file))
-		})
-	c.Flags().Func("login-province", "code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE)",
-		func(code string) error { return os.Setenv(audienceVariable, code) })
+	c.Flags().String("login", "", "sign requests with this certificate instead of sending a token (default: $HUTONG_LOGIN, or the profile)")
+	c.Flags().String("login-province", "", "code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE, or the profile)")
 	c.PreRunE = func(*cobra.Command, []string) error {
-		if os.Getenv(loginVariable) == "" || os.Getenv(TokenVariable) != "" || c.Flags().Changed("token-file") {
+		if nodes, _ := Nodes(c); len(nodes) == 0 || c.Flags().Changed("token-file") {
 			return nil
 		}
-		audience, err := trust.ParseProvince(os.Getenv(audienceVariable))
+		id := running.Load().identity()
+		if id.token != "" || id.login == "" {
+			return nil
+		}
+		audience, err := trust.ParseProvince(id.audience)
 		if err != nil {
 			return errors.New("--login needs the code of the node's province in --login-province")
 		}
@@ -38,7 +101,7 @@ func LoginFlags(c *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		signer, err := login.Load(os.Getenv(loginVariable), audience, guard)
+		signer, err := login.Load(id.login, audience, guard)
 		c.SetContext(client.WithSigner(c.Context(), signer))
 		return err
 	}

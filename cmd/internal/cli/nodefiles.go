@@ -2,6 +2,8 @@ package cli
 
 import (
 	"errors"
+	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -14,12 +16,38 @@ import (
 // InstalledConfig is the configuration that the systemd unit uses.
 const InstalledConfig = "/etc/hutong/node.yaml"
 
+// ConfigFlag adds --config. Pass the result to ConfigFile.
+func ConfigFlag(c *cobra.Command) *string {
+	return c.Flags().String("config", "", "the node's configuration (default: ./node.yaml, or /etc/hutong/node.yaml)")
+}
+
+// ErrNoConfig is returned when no configuration is named and there is none in the usual places.
+var ErrNoConfig = errors.New("there is no node.yaml here or in /etc/hutong; name the node's configuration with --config, or run `hutong node install BUNDLE` first")
+
+// ConfigFile returns given unless it is empty, and otherwise ./node.yaml or InstalledConfig, whichever exists first, or ErrNoConfig.
+func ConfigFile(given string) (string, error) {
+	if given != "" {
+		return given, nil
+	}
+	if _, err := os.Lstat("node.yaml"); err == nil {
+		return "node.yaml", nil
+	}
+	if _, err := os.Lstat(InstalledConfig); !errors.Is(err, fs.ErrNotExist) { // loading reports a lack of permission
+		return InstalledConfig, nil
+	}
+	return "", ErrNoConfig
+}
+
 // WithStoppedNode adds --config for a command that works on a stopped node's data directory. The node must own every file there,
 // so the command refuses to run as root if the directory belongs to another user.
 func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
-	file := RequiredFlag(c, "config", "the stopped node's configuration (YAML)")
+	file := ConfigFlag(c)
 	return Does(c, func(args []string) error {
-		cfg, err := config.LoadChecked(*file)
+		path, err := ConfigFile(*file)
+		if err != nil {
+			return err
+		}
+		cfg, err := config.LoadChecked(path)
 		if err != nil {
 			return err
 		}
@@ -31,6 +59,9 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 		}
 		if err := unlockStorage(c, cfg); err != nil {
 			return err
+		}
+		if changes(c) {
+			SayDir(c, cfg.DataDir)
 		}
 		return action(cfg, args)
 	})

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -41,8 +40,7 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 func Root(commands ...*cobra.Command) *cobra.Command {
 	cobra.EnableCommandSorting = false // the lists are in the order of use
 	root := Group("hutong", "Verify electronic credentials of every province, and run a province's node", commands...)
-	caFlag(root)
-	nearestFlags(root)
+	connectionFlags(root)
 	installHelp(root)
 	show := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
@@ -57,11 +55,10 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	flags.Func("key-holder", "the `socket` of a key holder that makes and uses the keys (default: $"+keyfile.HolderVariable+")",
 		func(socket string) error { return os.Setenv(keyfile.HolderVariable, socket) })
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		nodeclient.SetGuard(func() (keyfile.Guard, error) { return ReadGuard(c) })
 		if *output != "table" && *output != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", *output)
 		}
-		return defaultNode(c)
+		return begin(c)
 	}
 	return root
 }

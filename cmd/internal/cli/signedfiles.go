@@ -14,8 +14,7 @@ const signsAnnotation = "signs-files"
 
 // SignsFiles marks a command that always changes a signed file, so that it fails before the change if the key is unavailable.
 func SignsFiles(c *cobra.Command) *cobra.Command {
-	c.Annotations = map[string]string{signsAnnotation: "yes"}
-	return c
+	return annotate(c, signsAnnotation)
 }
 
 // KeepSigned runs a command's action on a province's directory and signs the files that it changes.

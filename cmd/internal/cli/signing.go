@@ -164,11 +164,11 @@ func PublishList[D any](c *cobra.Command, l *signing.Lifecycle[D], nodes []strin
 // DiscardCommand returns the discard command of a list. entry is the placeholder for one entry of the draft.
 // revert resets the entry named in args, or the whole draft, and returns the line to print.
 func DiscardCommand[T any](dir KeyDir[T], entry string, discard func(T, bool) error, revert func(T, []string) (phrase.Text, error)) *cobra.Command {
-	c := Command("discard --dir DIR [--draft ["+entry+"]]", cobra.MaximumNArgs(1), "Drop the list that is being signed, or revert changes to the draft")
+	c := Command("discard [--draft ["+entry+"]]", cobra.MaximumNArgs(1), "Drop the list that is being signed, or revert changes to the draft")
 	never := c.Flags().Bool("never-published", false, "also drop a fully signed list; no node may ever have received it")
 	draft := c.Flags().Bool("draft", false, "reset one entry of the draft, or all, to the last published list")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published")
-	return dir.With(c, func(loaded T, args []string) (err error) {
+	return dir.With(Changes(c), func(loaded T, args []string) (err error) {
 		done := phrase.New("dropped; the draft is unchanged")
 		switch {
 		case *draft:

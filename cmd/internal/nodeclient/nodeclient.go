@@ -1,17 +1,16 @@
-// Package nodeclient gives a command the client that its environment describes: whom to trust, and which TLCP certificate to present.
+// Package nodeclient gives a command the client that its flags, its environment and its profile describe: whom to trust, and which TLCP
+// certificate to present.
 //
 // Its settings hold for the whole process, which is why only commands may import it. Its functions are safe for concurrent use.
 package nodeclient
 
 import (
-	"os"
-	"strings"
-	"sync"
+	"cmp"
 	"sync/atomic"
 
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/connect"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
 // The environment variables that supply the fields of a connect.Config.
@@ -22,24 +21,49 @@ const (
 	DiscoverVariable    = "HUTONG_DISCOVER" // with commas
 )
 
-var guardSource atomic.Pointer[func() (keyfile.Guard, error)]
+type settings struct {
+	given   connect.Config
+	profile func() *profile.Profile
+}
 
-// SetGuard tells later clients of the process how to open the keys of CertificateVariable. They call source at most once, and only if
-// they need the keys, so it may prompt.
-func SetGuard(source func() (keyfile.Guard, error)) { guardSource.Store(new(sync.OnceValues(source))) }
+var current atomic.Pointer[settings]
 
-// Config returns the current settings of the process.
-func Config() connect.Config {
-	cfg := connect.Config{CAFile: os.Getenv(CAVariable), Certificate: os.Getenv(CertificateVariable)}
-	if source := guardSource.Load(); source != nil {
-		cfg.Guard = *source
+func init() { Set(connect.Config{}, func() *profile.Profile { return nil }) }
+
+// Set gives later clients of the process the settings from flags and environment. They call inEffect for the profile, which may be nil.
+func Set(given connect.Config, inEffect func() *profile.Profile) {
+	current.Store(&settings{given, inEffect})
+}
+
+// Config returns the settings from flags and environment, for a connection that no profile is meant for.
+func Config() connect.Config { return current.Load().given }
+
+// ConfigFor is Config, completed from the profile if addresses are all its own. Other nodes are therefore never judged by its CA.
+func ConfigFor(addresses string) connect.Config {
+	s := current.Load()
+	return complete(s.given, s.profile(), addresses)
+}
+
+func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.Config {
+	if !p.Owns(addresses) {
+		return cfg
 	}
+	if cfg.CAFile == "" {
+		cfg.CA = []byte(p.CA)
+	}
+	if len(cfg.Discover) == 0 {
+		cfg.Discover = p.Discover
+	}
+	cfg.Certificate, cfg.Region = cmp.Or(cfg.Certificate, p.TLCPCertificate), cmp.Or(cfg.Region, p.Region)
 	return cfg
 }
 
-// Open returns a client of one address or several, with the current settings. It fails like connect.Open.
+// Open returns a client of one address or several, with the settings of ConfigFor. It fails like connect.Open.
 func Open(addresses string) (*client.Client, error) {
-	cfg := Config()
-	cfg.Region, cfg.Discover = os.Getenv(RegionVariable), strings.Fields(strings.ReplaceAll(os.Getenv(DiscoverVariable), ",", " "))
-	return connect.Open(addresses, cfg)
+	return OpenWith(current.Load().profile(), addresses)
+}
+
+// OpenWith is Open with p, which may be nil, in place of the profile in effect.
+func OpenWith(p *profile.Profile, addresses string) (*client.Client, error) {
+	return connect.Open(addresses, complete(Config(), p, addresses))
 }

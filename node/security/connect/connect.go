@@ -4,6 +4,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -31,6 +32,8 @@ type Config struct {
 	// CAFile is a PEM file with the only certificates to trust. Empty selects the system's CAs. A file with only SM2 certificates selects
 	// TLCP.
 	CAFile string
+	// CA is the content of such a file. It applies if CAFile is empty.
+	CA []byte
 	// Certificate is the client's TLCP certificate pair. The keys lie beside it: see tlcpcert.Beside.
 	Certificate string
 	// Guard opens those keys. It is called for each key that is loaded, and never otherwise, so it may prompt.
@@ -81,7 +84,7 @@ func (cfg Config) secure(transport *http.Transport, u *url.URL) error {
 	case err != nil:
 	case config != nil:
 		useTLCP(transport, config)
-	case cfg.CAFile != "" && u.Scheme == "https":
+	case (cfg.CAFile != "" || len(cfg.CA) > 0) && u.Scheme == "https":
 		transport.TLSClientConfig, err = cfg.tls()
 	}
 	return err
@@ -100,16 +103,19 @@ func useTLCP(t *http.Transport, config *tlcp.Config) {
 }
 
 func (cfg Config) tls() (*tls.Config, error) {
-	text, err := os.ReadFile(cfg.CAFile)
-	if err == nil {
-		err = cfg.Verifier.CheckCovered(cfg.CAFile, text)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading the trusted certificates: %w", err)
+	text := cfg.CA
+	if cfg.CAFile != "" {
+		var err error
+		if text, err = os.ReadFile(cfg.CAFile); err == nil {
+			err = cfg.Verifier.CheckCovered(cfg.CAFile, text)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("reading the trusted certificates: %w", err)
+		}
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(text) {
-		return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", cfg.CAFile)
+		return nil, fmt.Errorf("%s has no PEM certificate that HTTPS can use", cmp.Or(cfg.CAFile, "hutong.profile"))
 	}
 	return &tls.Config{RootCAs: roots}, nil
 }
@@ -120,14 +126,19 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 	if u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()) {
 		return nil, nil
 	}
-	roots, err := tlcpcert.Read(cfg.CAFile)
-	if err != nil || slices.ContainsFunc(roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
+	trusted, err := tlcpcert.ParseTrusted(cfg.CA)
+	if cfg.CAFile != "" {
+		trusted, err = tlcpcert.ReadTrusted(cfg.CAFile)
+	}
+	if err != nil || len(trusted.Roots) == 0 || slices.ContainsFunc(trusted.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
 		if cfg.Certificate != "" {
 			return nil, errors.New("a TLCP client certificate needs a readable file with only SM2 CAs in --cacert or HUTONG_CACERT")
 		}
 		return nil, nil // crypto/x509 reads the file by its own rules
 	}
-	files, err := tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Beside(cfg.Certificate, cfg.CAFile), LoadKey: cfg.loadKey, Signed: cfg.Verifier})
+	files, err := tlcpcert.Open(tlcpcert.Config{
+		Paths: tlcpcert.Beside(cfg.Certificate, cfg.CAFile), Trusted: trusted, LoadKey: cfg.loadKey, Signed: cfg.Verifier,
+	})
 	if err != nil {
 		return nil, err
 	}

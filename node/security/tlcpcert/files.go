@@ -56,7 +56,8 @@ func (p *Paths) Files() []*string {
 // Config configures Files.
 type Config struct {
 	Paths
-	Setting string // for messages, such as "api.tlcp"
+	Trusted Trusted // in place of the file, if CA is empty
+	Setting string  // for messages, such as "api.tlcp"
 	LoadKey func(path string) (*sm2sig.PrivateKey, error)
 	// Check can refuse a pair, at the start and at each reload. It may be nil.
 	Check  func(*tlcp.Identity, *tlcp.Authorities) error
@@ -173,11 +174,13 @@ func (f *Files) unsigned() bool {
 }
 
 func (f *Files) load() (err error) {
-	old, c := f.content.Load(), new(content)
+	old, c := f.content.Load(), &content{Trusted: f.cfg.Trusted}
 	if f.cfg.CA != "" {
 		if c.Trusted, err = read(f.cfg.CA, f.cfg.Signed); err != nil {
 			return err
 		}
+	}
+	if f.cfg.CA != "" || len(c.Roots) > 0 {
 		c.authorities = tlcp.NewAuthorities(c.Roots, c.Revoked...)
 	}
 	if old != nil && len(c.Revoked) > 0 { // a fault in the own pair or a slow key holder must not keep a thief connected

@@ -32,7 +32,7 @@ func ReadTrusted(path string) (Trusted, error) { return read(path, nil) }
 
 // Revoke returns the text of a CA file with keys added. It skips those that are there, and fails if the result would be unreadable.
 func Revoke(text []byte, keys []trust.KeyID) ([]byte, error) {
-	t, err := parseTrusted(text)
+	t, err := ParseTrusted(text)
 	if err != nil {
 		return nil, err
 	}
@@ -45,11 +45,12 @@ func Revoke(text []byte, keys []trust.KeyID) ([]byte, error) {
 			text, t.Revoked = fmt.Appendf(text, revokedBlock, key), append(t.Revoked, key)
 		}
 	}
-	_, err = parseTrusted(text)
+	_, err = ParseTrusted(text)
 	return text, err
 }
 
-func parseTrusted(text []byte) (t Trusted, err error) {
+// ParseTrusted is ReadTrusted for the content of a file.
+func ParseTrusted(text []byte) (t Trusted, err error) {
 	if len(text) > maxBytes {
 		return t, fmt.Errorf("over %d bytes", maxBytes)
 	}
@@ -80,7 +81,7 @@ func read(path string, signed *signedfile.Verifier) (t Trusted, err error) {
 	if err := signed.CheckCovered(path, data); err != nil {
 		return t, err
 	}
-	if t, err = parseTrusted(data); err != nil {
+	if t, err = ParseTrusted(data); err != nil {
 		return t, fmt.Errorf("reading %s: %w", path, err)
 	}
 	return t, nil

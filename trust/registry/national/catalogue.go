@@ -67,6 +67,35 @@ func (c Catalogue) Find(code string) (CredentialType, bool) {
 	return c[at], true
 }
 
+// Resolve returns the code that a person means by text. A text that can be a code is one, even if the catalogue lacks it. Any other must be
+// the Chinese or English name of exactly one entry; spaces, case and a leading 中华人民共和国 do not matter. The error names the candidates.
+func (c Catalogue) Resolve(text string) (string, error) {
+	if ValidType(text) {
+		return text, nil
+	}
+	var same, similar []string
+	code, key := "", nameKey(text)
+	for _, t := range c {
+		switch zh, en := nameKey(t.NameZH), nameKey(t.NameEN); {
+		case key == "":
+		case zh == key || en == key:
+			code, same = t.Code, append(same, c.Label(t.Code))
+		case strings.Contains(zh, key) || strings.Contains(en, key):
+			similar = append(similar, c.Label(t.Code))
+		}
+	}
+	const shown = 5
+	switch {
+	case len(same) == 1:
+		return code, nil
+	case len(same) > 1:
+		return "", fmt.Errorf("several credential types are named %.80q; give the code of one: %s", text, strings.Join(same[:min(len(same), shown)], ", "))
+	case len(similar) > 0:
+		return "", fmt.Errorf("no credential type is named %.80q; did you mean %s?", text, strings.Join(similar[:min(len(similar), shown)], ", "))
+	}
+	return "", fmt.Errorf("no credential type is named %.80q; give its code, or a name that `hutong national types` lists", text)
+}
+
 // Label returns the Chinese name and the code, such as "机动车驾驶证 (code)", for a person who may have to type the code. It returns only the
 // code if the catalogue lacks it.
 func (c Catalogue) Label(code string) string {

@@ -37,7 +37,7 @@ func loginNew() *cobra.Command {
 func loginCode() *cobra.Command {
 	c := cli.Command("code --node URL --login FILE", cobra.NoArgs, "Print a code that signs in to the console once, within two minutes")
 	node := cli.NodeFlag(c)
-	cli.LoginFlags(c)
+	cli.OnlyLoginFlags(c)
 	return cli.Does(c, func([]string) error {
 		code, err := cli.CallNode(*node, func(n *client.Client) (string, error) { return client.ConsoleCode(c.Context(), n) })
 		if err != nil {

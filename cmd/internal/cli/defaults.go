@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/security/connect"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+)
+
+// The environment variables that supply --node and the access token.
+const (
+	NodeVariable  = "HUTONG_NODE"
+	TokenVariable = "HUTONG_TOKEN"
+)
+
+// variables maps a flag to the environment variable that supplies it. The order is always flag, environment, profile.
+var variables = map[string]string{
+	"node": NodeVariable, "cacert": nodeclient.CAVariable, "tlcp-cert": nodeclient.CertificateVariable, "region": nodeclient.RegionVariable,
+	"discover": nodeclient.DiscoverVariable, "login": "HUTONG_LOGIN", "login-province": "HUTONG_LOGIN_PROVINCE",
+}
+
+// given returns the value of a flag on the command line, or else that of its variable. c need not have the flag.
+func given(c *cobra.Command, name string) string {
+	f := c.Flag(name)
+	if f == nil || !f.Changed {
+		return os.Getenv(variables[name])
+	}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return strings.Join(list.GetSlice(), ",")
+	}
+	return f.Value.String()
+}
+
+func splitList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
+
+// connectionFlags adds the flags of every client to c and its subcommands.
+func connectionFlags(c *cobra.Command) {
+	f := c.PersistentFlags()
+	f.String("cacert", "", "PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, the profile, or the system's CAs)")
+	f.String("tlcp-cert", "", "PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT, or the profile)")
+	f.String("region", "", "among several --node addresses, prefer those in this region, such as 330100 (default: $HUTONG_REGION, or the profile)")
+	f.String("discover", "", "also use the province's other nodes and mirrors in these domains or IP ranges, with commas (default: $HUTONG_DISCOVER, or the profile)")
+}
+
+// An invocation is the command that this process runs. It reads the profile at the first need, so that a faulty profile cannot stop a
+// command that calls no node.
+type invocation struct {
+	c    *cobra.Command
+	find func() (found, error)
+	// usable is for a command whose nodes are named otherwise. It warns about a faulty profile and returns nil.
+	usable func() *profile.Profile
+}
+
+type found struct {
+	*profile.Profile
+	path string
+}
+
+var running atomic.Pointer[invocation]
+
+// begin makes c the running command, and fills its --node if that is required or an OptionalNodeFlag.
+func begin(c *cobra.Command) error {
+	in := &invocation{c: c, find: sync.OnceValues(func() (f found, err error) {
+		dirs := []string{"."}
+		if dir := c.Flags().Lookup("dir"); dir != nil && dir.Changed {
+			dirs = []string{dir.Value.String(), "."}
+		}
+		f.Profile, f.path, err = profile.Find(dirs...)
+		return f, err
+	})}
+	in.usable = sync.OnceValue(func() *profile.Profile {
+		f, err := in.find()
+		if err != nil {
+			Stderr(c).Printf("warning: %s\n", Stderr(c).Message(Message(err), f.path))
+		}
+		return f.Profile
+	})
+	running.Store(in)
+	nodeclient.Set(connect.Config{
+		CAFile: given(c, "cacert"), Certificate: given(c, "tlcp-cert"), Region: given(c, "region"), Discover: splitList(given(c, "discover")),
+		Guard: sync.OnceValues(func() (keyfile.Guard, error) { return ReadGuard(c) }),
+	}, in.usable)
+
+	node := c.Flags().Lookup("node")
+	if node == nil || node.Changed || !required(node) && node.Annotations[takesDefault] == nil {
+		return nil
+	}
+	nodes, err := Nodes(c)
+	switch {
+	case err != nil:
+		return err
+	case len(nodes) == 0 && required(node):
+		return ErrNoNode
+	case len(nodes) == 0:
+		return nil
+	}
+	node.Changed = required(node) // cobra checks it next
+	return node.Value.Set(strings.Join(nodes, ","))
+}
+
+func required(f *pflag.Flag) bool { return f.Annotations[cobra.BashCompOneRequiredFlag] != nil }
+
+// ErrNoNode is returned when a command needs a node, and no flag, variable or profile names one.
+var ErrNoNode = errors.New("no node is known; run `hutong use FILE` with a profile from the province's operator, or `hutong use URL`, or pass --node URL")
+
+// Profile returns the profile in effect for the running command and its file, or nil if there is none. It fails like profile.Find.
+func Profile() (p *profile.Profile, path string, err error) {
+	f, err := running.Load().find()
+	return f.Profile, f.path, err
+}
+
+// Nodes returns the addresses of the running command c: those of --node, $HUTONG_NODE or the profile, or none. c need not have the flag.
+// Joined with commas they suit CallNode and nodeclient.Open. It fails if it needs the profile and that is faulty.
+func Nodes(c *cobra.Command) ([]string, error) {
+	if nodes := splitList(given(c, "node")); len(nodes) > 0 {
+		return nodes, nil
+	}
+	p, _, err := Profile()
+	if p == nil {
+		return nil, err
+	}
+	return p.Nodes, nil
+}
+
+// ownProfile returns the profile if all nodes of the running command are its own, and otherwise nil.
+func (in *invocation) ownProfile() *profile.Profile {
+	if nodes, err := Nodes(in.c); err == nil && in.usable().Owns(strings.Join(nodes, ",")) {
+		return in.usable()
+	}
+	return nil
+}
+
+const takesDefault = "takes-default" // an annotation of --node
+
+// NodeFlag adds --node. The result has commas between several addresses, and is never empty when the action runs: see Nodes and ErrNoNode.
+func NodeFlag(c *cobra.Command) *string {
+	addresses := OptionalNodeFlag(c)
+	Require(c, "node")
+	return addresses
+}
+
+// OptionalNodeFlag is like NodeFlag, but the result is empty if no node is known. The flag is Changed only if the user typed it.
+func OptionalNodeFlag(c *cobra.Command) *string {
+	addresses := new(string)
+	nodeclient.Flag(c.Flags(), addresses, "address of a node; may be repeated (default: $HUTONG_NODE, or the profile)")
+	c.Flag("node").Annotations = map[string][]string{takesDefault: {"yes"}}
+	return addresses
+}
+
+const changesAnnotation = "changes"
+
+// Changes marks a command that changes something, and returns it. WithNode, WithStoppedNode and KeyDir then say where.
+func Changes(c *cobra.Command) *cobra.Command { return annotate(c, changesAnnotation) }
+
+func changes(c *cobra.Command) bool { return c.Annotations[changesAnnotation] != "" }
+
+// SayNode tells standard error at which nodes the running command c is about to change something, and the profile that they belong to.
+func SayNode(c *cobra.Command, addresses string) {
+	if p := running.Load().usable(); p.Owns(addresses) {
+		Stderr(c).Printf("at %s (profile %s)\n", addresses, p.Name)
+	} else {
+		Stderr(c).Printf("at node %s\n", addresses)
+	}
+}
+
+// SayDir tells standard error in which directory c is about to change something.
+func SayDir(c *cobra.Command, dir string) {
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute
+	}
+	Stderr(c).Printf("in directory %s\n", dir)
+}

@@ -1,0 +1,78 @@
+package profile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+)
+
+// Remembered returns the path of the profile that `hutong use` keeps, whether or not it exists. $XDG_CONFIG_HOME moves it on every system.
+func Remembered() (string, error) {
+	dir := os.Getenv("XDG_CONFIG_HOME")
+	if !filepath.IsAbs(dir) {
+		var err error
+		if dir, err = os.UserConfigDir(); err != nil {
+			return "", errors.New("this user has no directory for settings; set HOME, or XDG_CONFIG_HOME to an absolute path")
+		}
+	}
+	return filepath.Join(dir, "hutong", File), nil
+}
+
+// Remember stores p as the user's profile, and returns its path.
+func Remember(p *Profile) (string, error) {
+	path, err := Remembered()
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return "", err
+	}
+	return path, Write(path, p)
+}
+
+// Forget removes the user's profile durably, and reports whether there was one.
+func Forget() (bool, error) {
+	path, err := Remembered()
+	if err != nil {
+		return false, err
+	}
+	atomicfile.RemoveTemporary(path) // an interrupted Remember may have left a token there
+	if err := os.Remove(path); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	return true, atomicfile.SyncDir(filepath.Dir(path))
+}
+
+// Find returns the first File in dirs, or else the remembered profile, with its absolute path. It returns nil if there is none.
+//
+// It fails if that first file is unusable, and does not try the next, which may be for another province. A file that another user could
+// have written is unusable: it would decide where tokens and personal data are sent.
+func Find(dirs ...string) (*Profile, string, error) {
+	if path, err := Remembered(); err == nil {
+		dirs = append(dirs[:len(dirs):len(dirs)], filepath.Dir(path))
+	}
+	for _, dir := range dirs {
+		path, err := filepath.Abs(filepath.Join(dir, File))
+		if err != nil {
+			continue // the current directory was removed
+		}
+		if _, err := os.Lstat(path); err != nil {
+			continue // also in a directory that this user cannot search, as after runuser
+		}
+		p, err := read(path, func(info os.FileInfo) error {
+			if othersCanWrite(info) {
+				return fmt.Errorf("%s belongs to another user or others can write to it, so it is not used; "+
+					"if you trust it, make it yours with mode 600, or run `hutong use` on it and work in another directory", path)
+			}
+			return nil
+		})
+		return p, path, err
+	}
+	return nil, "", nil
+}

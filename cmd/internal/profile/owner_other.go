@@ -1,0 +1,8 @@
+//go:build !unix
+
+package profile
+
+import "os"
+
+// othersCanWrite is always false here, where a file's mode does not say who may write.
+func othersCanWrite(os.FileInfo) bool { return false }
