@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"time"
 
@@ -28,7 +29,7 @@ const (
 	certificateType = "CERTIFICATE"
 )
 
-// An Authority is the CA of one cluster.
+// An Authority is the CA of one cluster, or of a province's HTTPS servers.
 type Authority struct {
 	Key         *ecdsa.PrivateKey
 	Certificate *x509.Certificate
@@ -39,16 +40,25 @@ func NewKey() (*ecdsa.PrivateKey, error) { return ecdsa.GenerateKey(elliptic.P25
 
 // NewAuthority creates the CA of a province's cluster, with a new key.
 func NewAuthority(p trust.Province, now time.Time) (*Authority, error) {
+	return newAuthority("Hutong cluster "+string(p), now)
+}
+
+// NewServerAuthority creates the CA of a province's HTTPS servers. It is never the cluster's CA, because mirrors get its certificates.
+func NewServerAuthority(p trust.Province, now time.Time) (*Authority, error) {
+	return newAuthority("Hutong HTTPS "+string(p), now)
+}
+
+func newAuthority(name string, now time.Time) (*Authority, error) {
 	key, err := NewKey()
 	if err != nil {
-		return nil, fmt.Errorf("creating the cluster CA: %w", err)
+		return nil, fmt.Errorf("creating a CA: %w", err)
 	}
-	t := template("Hutong cluster "+string(p), now, now.AddDate(authorityYears, 0, 0))
+	t := template(name, now, now.AddDate(authorityYears, 0, 0))
 	t.IsCA, t.BasicConstraintsValid, t.MaxPathLenZero = true, true, true
 	t.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("creating the cluster CA: %w", err)
+		return nil, fmt.Errorf("creating a CA: %w", err)
 	}
 	c, err := x509.ParseCertificate(der)
 	return &Authority{Key: key, Certificate: c}, err
@@ -63,6 +73,25 @@ func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, 
 	der, err := x509.CreateCertificate(rand.Reader, t, a.Certificate, public, a.Key)
 	if err != nil {
 		return nil, fmt.Errorf("issuing the certificate of node %s: %w", id, err)
+	}
+	return encode(der), nil
+}
+
+// IssueServer returns a PEM certificate for an HTTPS server under the hosts, which are DNS names or IP addresses. It names no node and
+// does not authenticate a client, so no cluster accepts it.
+func (a *Authority) IssueServer(name string, hosts []string, public *ecdsa.PublicKey, now, until time.Time) ([]byte, error) {
+	t := template(name, now, until)
+	t.KeyUsage, t.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			t.IPAddresses = append(t.IPAddresses, ip)
+		} else {
+			t.DNSNames = append(t.DNSNames, host)
+		}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, t, a.Certificate, public, a.Key)
+	if err != nil {
+		return nil, fmt.Errorf("issuing the certificate of node %s: %w", name, err)
 	}
 	return encode(der), nil
 }

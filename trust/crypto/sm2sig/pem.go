@@ -67,7 +67,7 @@ func (k *PrivateKey) EncryptPEM(passphrase []byte) ([]byte, error) {
 	return k.EncryptPEMRounds(passphrase, Rounds)
 }
 
-// EncryptPEMRounds is EncryptPEM with another number of rounds, for tests.
+// EncryptPEMRounds is EncryptPEM with another number of rounds, for tests and random passphrases.
 func (k *PrivateKey) EncryptPEMRounds(passphrase []byte, rounds int) ([]byte, error) {
 	if err := k.checkExport(passphrase); err != nil {
 		return nil, err

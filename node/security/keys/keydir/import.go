@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
@@ -25,6 +26,7 @@ var roles = []struct {
 	{"root.pem", "", keyholder.RoleRoot},
 	{"list-*.pem", "", keyholder.RoleList},
 	{"cluster-ca.pem", "", keyholder.RoleOfflineSecret},
+	{"https-ca.pem", "", keyholder.RoleOfflineSecret},
 	{"ca.pem", "", keyholder.RoleCA},
 	{"*-ca.pem", "", keyholder.RoleCA},
 	{"head*.pem", "", keyholder.RoleHead},
@@ -34,12 +36,14 @@ var roles = []struct {
 	{"secret*.pem", "", keyholder.RoleClusterSecret},
 	{"audit-*.pem", "", keyholder.RoleAudit},
 	{"auditor.pem", "", keyholder.RoleAuditReader},
-	{"config.pem", "", keyholder.RoleConfig},
+	{"config*.pem", "", keyholder.RoleConfig},
 	{"credential.pem", "", keyholder.RoleCredential},
 	{"status*.pem", "credential.pem", keyholder.RoleStatus},
 	{"subject*.pem", "", keyholder.RoleSecret},
 	{"peer*.pem", "", keyholder.RoleSecret},
 	{"cluster-key.pem", "", keyholder.RoleSecret},
+	{"https-key.pem", "", keyholder.RoleSecret},
+	{"*token*", "", keyholder.RoleSecret},
 }
 
 func roleOf(path string) keyholder.Role {
@@ -62,7 +66,7 @@ type Move struct {
 	Encrypted bool           `json:"-"` // with a passphrase
 }
 
-// PlanImport lists the files that are not held yet: path itself, or the .pem files below it that a passphrase protects. Roles follow
+// PlanImport lists the files that are not held yet: path itself, or the .pem and token files below it that a passphrase protects. Roles follow
 // from the names. role overrides that for a single file, and is required for one in clear.
 func PlanImport(path string, role keyholder.Role) (moves []Move, err error) {
 	if path, err = filepath.EvalSymlinks(path); err != nil {
@@ -74,7 +78,7 @@ func PlanImport(path string, role keyholder.Role) (moves []Move, err error) {
 			return err
 		case entry.IsDir() && role != "":
 			return errors.New("--role applies to one file, not to a directory")
-		case entry.IsDir(), file != path && filepath.Ext(file) != ".pem":
+		case entry.IsDir(), file != path && filepath.Ext(file) != ".pem" && !strings.HasSuffix(file, "token"):
 			return nil
 		}
 		data, err := Read(file)

@@ -27,7 +27,7 @@ func ProtectionOf(file []byte) Protection {
 	switch {
 	case keyholder.IsFile(file):
 		return ByHolder
-	case bytes.Contains(file, []byte("-----BEGIN "+pemType)), bytes.Contains(file, []byte("-----BEGIN "+subjectType)):
+	case bytes.Contains(file, []byte("-----BEGIN "+pemType)), bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isSealed(file):
 		return ByPassphrase
 	}
 	return InClear
@@ -47,6 +47,13 @@ func Convert(path string, role keyholder.Role, from, to Guard) ([]byte, error) {
 		return to.sealSecret(path, wrapAs, file)
 	}
 	return load(path, from, func(file []byte) ([]byte, error) {
+		if isSealed(file) {
+			content, err := from.unseal(file)
+			if err != nil {
+				return nil, err
+			}
+			return to.sealSecret(path, wrapAs, content)
+		}
 		if block, _ := pem.Decode(file); block != nil && block.Type == subjectType {
 			key, err := from.openSubjectKey(file)
 			if err != nil {

@@ -20,7 +20,7 @@ var ErrNoHolder = errors.New("it needs its key holder: pass --key-holder, or set
 type Guard struct {
 	Passphrase []byte
 	Holder     *keyholder.Client
-	Rounds     int // of the key derivation for new files; only tests set it, and 0 means sm2sig.Rounds
+	Rounds     int // of the key derivation for new files; 0 means sm2sig.Rounds; fewer suit only a random passphrase
 }
 
 func (g Guard) rounds() int { return cmp.Or(g.Rounds, sm2sig.Rounds) }

@@ -2,13 +2,23 @@ package keyfile
 
 import (
 	"bytes"
+	"crypto/rand"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"sync/atomic"
+
+	"github.com/emmansun/gmsm/pkcs"
 
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 )
 
-// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in clear unless a holder has wrapped it.
+// secretType is the PEM type of a Secret under a passphrase.
+const secretType = "ENCRYPTED HUTONG SECRET"
+
+// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in clear, or encrypted by Guard.Seal.
 // It is safe for concurrent use.
 type Secret struct {
 	path  string
@@ -21,7 +31,7 @@ type unwrapped struct{ file, content []byte }
 // NewSecret returns the secret at path. It reads nothing.
 func NewSecret(path string, guard Guard) *Secret { return &Secret{path: path, guard: guard} }
 
-// Load returns the content, which is read-only. It asks the holder only if the file has changed.
+// Load returns the content, which is read-only. It decrypts only if the file has changed.
 func (s *Secret) Load() ([]byte, error) {
 	file, err := Read(s.path)
 	if err != nil {
@@ -32,14 +42,14 @@ func (s *Secret) Load() ([]byte, error) {
 
 // Open is Load for a file that the caller has read.
 func (s *Secret) Open(file []byte) (content []byte, err error) {
-	if !keyholder.IsFile(file) {
+	if !keyholder.IsFile(file) && !isSealed(file) {
 		return file, nil
 	}
 	if last := s.last.Load(); last != nil && bytes.Equal(last.file, file) {
 		return last.content, nil
 	}
 	if err = s.guard.opens(file); err == nil {
-		content, err = s.guard.Holder.Unwrap(file)
+		content, err = s.guard.unseal(file)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
@@ -53,13 +63,72 @@ func LoadSecret(path string, guard Guard) ([]byte, error) { return NewSecret(pat
 
 // SaveSecret stores a Secret in a new file. Without a holder it is in clear.
 func SaveSecret(path string, content []byte, guard Guard) error {
-	data, err := guard.sealSecret(path, keyholder.RoleSecret, content)
+	if guard.Holder == nil {
+		return Write(path, content)
+	}
+	data, err := guard.Seal(path, content)
 	return save(path, data, err)
+}
+
+// Seal returns the file of a Secret, which the holder or else the passphrase protects. path only names it in the holder's register.
+func (g Guard) Seal(path string, content []byte) ([]byte, error) {
+	return g.sealSecret(path, keyholder.RoleSecret, content)
 }
 
 func (g Guard) sealSecret(path string, role keyholder.Role, content []byte) ([]byte, error) {
 	if g.Holder == nil {
-		return content, nil
+		return g.encrypt(secretType, content)
 	}
 	return g.Holder.Wrap(role, label(path), content)
+}
+
+func isSealed(file []byte) bool { return bytes.HasPrefix(file, []byte("-----BEGIN "+secretType)) }
+
+func (g Guard) unseal(file []byte) ([]byte, error) {
+	if keyholder.IsFile(file) {
+		return g.Holder.Unwrap(file)
+	}
+	if block, _ := pem.Decode(file); block != nil {
+		if content, ok := decrypt(block, g.Passphrase); ok {
+			return content, nil
+		}
+	}
+	return nil, errors.New("wrong passphrase or damaged file")
+}
+
+// encrypted is an EncryptedPrivateKeyInfo (RFC 5958).
+type encrypted struct {
+	Algorithm pkix.AlgorithmIdentifier
+	Data      []byte
+}
+
+// encrypt returns a PEM block with content under PBES2 with SM4-GCM, which detects a wrong passphrase.
+func (g Guard) encrypt(blockType string, content []byte) ([]byte, error) {
+	if len(g.Passphrase) == 0 {
+		return nil, ErrNoPassphrase
+	}
+	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
+	algorithm, data, err := encrypter.Encrypt(rand.Reader, g.Passphrase, content)
+	if err != nil {
+		return nil, err
+	}
+	der, err := asn1.Marshal(encrypted{*algorithm, data})
+	if err != nil {
+		return nil, err
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}), nil
+}
+
+// decrypt reverses encrypt. It reports no cause, which would reveal details of the decryption.
+func decrypt(block *pem.Block, passphrase []byte) (content []byte, ok bool) {
+	var info encrypted
+	if rest, err := asn1.Unmarshal(block.Bytes, &info); err != nil || len(rest) != 0 || !pkcs.IsPBES2(info.Algorithm) {
+		return nil, false
+	}
+	var scheme pkcs.PBES2Params
+	if rest, err := asn1.Unmarshal(info.Algorithm.Parameters.FullBytes, &scheme); err != nil || len(rest) != 0 {
+		return nil, false
+	}
+	content, _, err := scheme.Decrypt(passphrase, info.Data)
+	return content, err == nil
 }

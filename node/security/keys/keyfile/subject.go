@@ -2,13 +2,9 @@ package keyfile
 
 import (
 	"crypto/rand"
-	"crypto/x509/pkix"
-	"encoding/asn1"
 	"encoding/pem"
 	"errors"
 	"fmt"
-
-	"github.com/emmansun/gmsm/pkcs"
 
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -16,12 +12,6 @@ import (
 
 // subjectType is the PEM type of a subject key. It keeps other programs from reading the file as a private key.
 const subjectType = "ENCRYPTED HUTONG SUBJECT KEY"
-
-// encryptedSubject is an EncryptedPrivateKeyInfo (RFC 5958).
-type encryptedSubject struct {
-	Algorithm pkix.AlgorithmIdentifier
-	Data      []byte
-}
 
 var errSubject = errors.New("wrong passphrase, damaged file, or not a subject key")
 
@@ -47,21 +37,8 @@ func (g Guard) sealSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, e
 	return g.encryptSubjectKey(key)
 }
 
-// encryptSubjectKey returns the file content for a key: its 32 bytes under PBES2 with SM4-GCM, which detects a wrong passphrase.
 func (g Guard) encryptSubjectKey(key *statuslog.SubjectKey) ([]byte, error) {
-	if len(g.Passphrase) == 0 {
-		return nil, ErrNoPassphrase
-	}
-	encrypter := pkcs.NewPBESEncrypter(pkcs.SM4GCM, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, g.rounds()))
-	algorithm, encrypted, err := encrypter.Encrypt(rand.Reader, g.Passphrase, key.Bytes())
-	if err != nil {
-		return nil, err
-	}
-	der, err := asn1.Marshal(encryptedSubject{*algorithm, encrypted})
-	if err != nil {
-		return nil, err
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: subjectType, Bytes: der}), nil
+	return g.encrypt(subjectType, key.Bytes())
 }
 
 // LoadSubjectKey opens a province's subject key.
@@ -85,16 +62,8 @@ func decryptSubjectKey(data, passphrase []byte) (*statuslog.SubjectKey, error) {
 	if block == nil || block.Type != subjectType || len(rest) != 0 {
 		return nil, fmt.Errorf("want one PEM block %q", subjectType)
 	}
-	var info encryptedSubject
-	if rest, err := asn1.Unmarshal(block.Bytes, &info); err != nil || len(rest) != 0 || !pkcs.IsPBES2(info.Algorithm) {
-		return nil, errSubject
-	}
-	var scheme pkcs.PBES2Params
-	if rest, err := asn1.Unmarshal(info.Algorithm.Parameters.FullBytes, &scheme); err != nil || len(rest) != 0 {
-		return nil, errSubject
-	}
-	secret, _, err := scheme.Decrypt(passphrase, info.Data)
-	if err != nil { // the cause would reveal details of the decryption
+	secret, ok := decrypt(block, passphrase)
+	if !ok {
 		return nil, errSubject
 	}
 	key, err := statuslog.ReadSubjectKey(secret)
