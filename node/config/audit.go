@@ -9,14 +9,14 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Audit configures the audit log, which keys.audit switches on; see docs/secure/audit.md.
+// Audit configures the audit log, which an audit key switches on; see docs/secure/audit.md.
 type Audit struct {
-	Readers      []string `yaml:"readers,omitempty"`      // SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
-	Dir          string   `yaml:"dir,omitempty"`          // default: dataDir with -audit appended, so that it outlasts a restore
-	Checkpoint   string   `yaml:"checkpoint,omitempty"`   // file with the latest seal; default: Dir with .checkpoint appended
-	KeepDays     int      `yaml:"keepDays,omitempty"`     // default and minimum 180
-	AnonymousMiB int      `yaml:"anonymousMiB,omitempty"` // a day, for the entries of anonymous clients; default 64
-	MinFreeMiB   int      `yaml:"minFreeMiB,omitempty"`   // free space below which look-ups are only counted; default 512
+	Readers      []string `yaml:"readers,omitempty" scope:"shared"`  // SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
+	Dir          string   `yaml:"dir,omitempty"`                     // default: dataDir with -audit appended, so that it outlasts a restore
+	Checkpoint   string   `yaml:"checkpoint,omitempty"`              // file with the latest seal; default: Dir with .checkpoint appended
+	KeepDays     int      `yaml:"keepDays,omitempty" scope:"shared"` // default and minimum 180
+	AnonymousMiB int      `yaml:"-"`                                 // a day, for the entries of anonymous clients; default 64
+	MinFreeMiB   int      `yaml:"-"`                                 // free space below which look-ups are only counted; default 512
 }
 
 // ReaderKeys returns Readers in parsed form.
@@ -40,20 +40,24 @@ func (c *Config) AuditSettings() Audit {
 	return a
 }
 
-func (c *Config) checkAudit(p *problems) {
+func (c *Config) checkAuditReaders(p *problems) {
 	a := c.AuditSettings()
-	switch n := len(a.Readers); {
-	case c.Keys.Audit == "" && n > 0:
-		p.add("keys.audit", "missing: name the key that signs the audit log")
-	case c.Keys.Audit != "" && (n < 1 || n > 8 || len(a.ReaderKeys()) != n):
+	if n := len(a.Readers); n > 8 || len(a.ReaderKeys()) != n {
 		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
 	}
-	if inside, err := filepath.Rel(a.Dir, a.Checkpoint); err == nil && filepath.IsLocal(inside) {
-		p.add("audit.checkpoint", "want a file outside audit.dir")
-	}
 	within(p, "audit.keepDays", a.KeepDays, 180, 3650, "180 to 3650")
-	within(p, "audit.anonymousMiB", a.AnonymousMiB, 1, 1<<20, "1 to 1048576")
-	within(p, "audit.minFreeMiB", a.MinFreeMiB, 1, 1<<20, "1 to 1048576")
+}
+
+// CheckAudit returns an error unless the audit log has both its key and its readers, or neither. Call it after Apply.
+func (c *Config) CheckAudit() error {
+	p := new(problems)
+	switch n := len(c.Audit.Readers); {
+	case c.Keys.Audit == "" && n > 0:
+		p.add("audit.readers", "%s has no audit key; write a new bundle with `hutong province pack`, and install it", c.Dir)
+	case c.Keys.Audit != "" && n == 0:
+		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
+	}
+	return p.err()
 }
 
 // SetAudit replaces keys.audit and audit.readers in the file at path.

@@ -1,73 +1,69 @@
-// Package config reads and edits a node's configuration file.
+// Package config reads the directory of a node or a mirror: node.yaml, and the files with fixed names beside it (layout.go).
 //
-// Unknown and repeated keys are rejected with line and column. All other problems are reported together, each with the key, its value
-// and the expected value. The package does not open the key and token files that a configuration names.
+// A field with the tag yaml:"-" is not a setting: it is the path of such a file, a constant or derived. A field with the tag scope:"shared"
+// is equal on all nodes and comes from the province's signed settings (Shared).
+//
+// Unknown and repeated keys are rejected with their line. All other problems are reported together, each with the key, its value and the
+// expected value. The package does not open keys and tokens.
 package config
 
 import (
-	"bytes"
-	"cmp"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net/netip"
-	"os"
-	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 )
-
-// MaxBytes bounds a configuration file.
-const MaxBytes = 1 << 20
 
 // A Config is the configuration of one node or mirror. Paths are relative to the directory of the file.
 type Config struct {
 	Province   string     `yaml:"province"`         // GB/T 2260 code of the cluster, such as "310000"
 	Node       string     `yaml:"node"`             // this node's id in the cluster
-	DataDir    string     `yaml:"dataDir"`          // created when absent, mode 0700
+	DataDir    string     `yaml:"dataDir"`          // created when absent, mode 0700; default: InstallDataDir, or data beside the file
 	Mirror     *Mirror    `yaml:"mirror,omitempty"` // nil for a node
 	Cluster    Cluster    `yaml:"cluster,omitzero"`
 	Disk       Disk       `yaml:"disk,omitempty"`
 	Federation Federation `yaml:"federation,omitzero"`
 	API        API        `yaml:"api"`
-	Verify     Verify     `yaml:"verify,omitempty"`
-	Services   Services   `yaml:"services,omitempty"`
-	Stores     []Store    `yaml:"stores,omitempty"`
-	Objections Objections `yaml:"objections,omitempty"`
+	Verify     Verify     `yaml:"-"`
+	Services   Services   `yaml:"services,omitempty" scope:"shared"`
+	Stores     []Store    `yaml:"stores,omitempty" scope:"shared"`
+	Objections Objections `yaml:"objections,omitempty" scope:"shared"`
 	Records    Records    `yaml:"records,omitempty"`
 	Audit      Audit      `yaml:"audit,omitempty"`
-	CRLs       CRLs       `yaml:"crls,omitempty"`
+	CRLs       CRLs       `yaml:"crls,omitempty" scope:"shared"`
 	Keys       Keys       `yaml:"keys"`
 	Log        Log        `yaml:"log"`
+
+	// SettingsKey pins the key that signs the province's settings.
+	SettingsKey string `yaml:"settingsKey,omitempty"`
 
 	// NationalPin is the SM3 of the payload of the national list to start from. It is required, has a fixed length and is written last, so
 	// a truncated file is always rejected.
 	NationalPin string `yaml:"nationalPin"`
 
-	// Source is set by Load.
+	// Dir and Source are set by Load. Dir is absolute.
+	Dir    string `yaml:"-"`
 	Source Source `yaml:"-" json:"-"`
 
 	// Reads sets consensus.Config.Reads in tests. It is not read from the file.
 	Reads int `yaml:"-"`
+
+	storeOptions TLCP `yaml:"-"` // of the tlcp section, for the stores that Apply adds
 }
 
 // Cluster configures Raft.
 type Cluster struct {
-	Bootstrap bool     `yaml:"bootstrap"`     // if the data directory is empty, form a cluster of the Members that are not Joined
-	ID        string   `yaml:"id,omitempty"`  // 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
-	Members   []Member `yaml:"members"`       // the nodes of the cluster when this was written, this one included
-	TLS       *TLS     `yaml:"tls,omitempty"` // this or TLCP is required unless all members are on this machine
-	TLCP      *TLCP    `yaml:"tlcp,omitempty"`
+	Bootstrap bool     `yaml:"-"`            // unless this node is Joined: if the data directory is empty, form a cluster of the Members that are not Joined
+	ID        string   `yaml:"id,omitempty"` // 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
+	Members   []Member `yaml:"members"`      // the nodes of the cluster when this was written, this one included
+	TLS       *TLS     `yaml:"-"`            // this or TLCP is required unless all members are on this machine
+	TLCP      *TLCP    `yaml:"-"`
 	// Listen is the local host:port behind a gateway or in a container. The default is the node's address in Members.
 	Listen    string   `yaml:"listen,omitempty"`
-	Heartbeat Duration `yaml:"heartbeat"` // Raft heartbeat and election timeout; default 1s
+	Heartbeat Duration `yaml:"-"` // Raft heartbeat and election timeout
 
 	Autopilot Autopilot `yaml:"autopilot,omitempty"`
 }
@@ -75,25 +71,25 @@ type Cluster struct {
 // Autopilot defines when a node is healthy and whether healthy new nodes are promoted automatically. The leader's settings apply. Nodes
 // are never removed automatically.
 type Autopilot struct {
-	Off           bool     `yaml:"off,omitempty"`           // only `hutong cluster promote` promotes
-	LastContact   Duration `yaml:"lastContact,omitempty"`   // maximum time since contact with the leader; default 10s
-	MaxTrailing   uint64   `yaml:"maxTrailing,omitempty"`   // entries that a healthy node may lack; default 1000
-	Stabilization Duration `yaml:"stabilization,omitempty"` // how long a node must have been healthy to get a vote; default 10s
+	Off           bool     `yaml:"off,omitempty" scope:"shared"` // only `hutong cluster role` promotes
+	LastContact   Duration `yaml:"-"`                            // maximum time since contact with the leader; default 10s
+	MaxTrailing   uint64   `yaml:"-"`                            // entries that a healthy node may lack; default 1000
+	Stabilization Duration `yaml:"-"`                            // how long a node must have been healthy to get a vote; default 10s
 }
 
 // TLS names the files for mutual authentication of the members. They are reloaded when they change.
 type TLS struct {
-	Certificate string `yaml:"certificate"` // PEM, with the node's id
-	Key         string `yaml:"key"`         // encrypted PEM, mode 0600
-	CA          string `yaml:"ca"`          // PEM
+	Certificate string `yaml:"-"` // PEM, with the node's id
+	Key         string `yaml:"-"` // encrypted PEM, mode 0600
+	CA          string `yaml:"-"` // PEM
 }
 
 // Disk configures the use and monitoring of the disk under DataDir.
 type Disk struct {
-	Limit      Duration `yaml:"limit,omitempty"`      // how long it may hang or fail before the node exits; default 5s
+	Limit      Duration `yaml:"-"`                    // how long it may hang or fail before the node exits; default 5s
 	ReserveMiB *int     `yaml:"reserveMiB,omitempty"` // emergency space; default 64, 0 for none; opening the state may need 40
 	CacheMiB   int      `yaml:"cacheMiB,omitempty"`   // read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state above 2.6 GiB
-	AuditShare float64  `yaml:"auditShare,omitempty"` // share of one core for re-verifying stored data; default 0.03
+	AuditShare float64  `yaml:"-"`                    // share of one core for re-verifying stored data; default 0.03
 }
 
 // Reserve returns ReserveMiB in bytes.
@@ -108,14 +104,14 @@ type Member struct {
 
 // Federation configures the connections to other provinces.
 type Federation struct {
-	Identity string   `yaml:"identity"`        // encrypted PEM file of the node's Ed25519 key
-	Exchange Duration `yaml:"exchange"`        // interval of the exchange with random peers; default 10s
-	Listen   string   `yaml:"listen"`          // host:port on which other provinces connect
-	Allow    []string `yaml:"allow,omitempty"` // address ranges for inbound and outbound connections; default: all
+	Identity string   `yaml:"-"`                              // encrypted PEM file of the node's Ed25519 key
+	Exchange Duration `yaml:"-"`                              // interval of the exchange with random peers; default 10s
+	Listen   string   `yaml:"listen"`                         // host:port on which other provinces connect
+	Allow    []string `yaml:"allow,omitempty" scope:"shared"` // address ranges for inbound and outbound connections; default: all
 	// NetworkKey is the file of a key that all nodes of the federation share. A peer without it cannot start a handshake.
-	NetworkKey string `yaml:"networkKey,omitempty"`
+	NetworkKey string `yaml:"-"`
 	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the national roots.
-	TLCP *TLCP `yaml:"tlcp,omitempty"`
+	TLCP *TLCP `yaml:"-"`
 	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
 	Via map[string]string `yaml:"via,omitempty"`
 	// Directory has files of signed data that the node follows beside its peers; see docs/operate/gate.md.
@@ -145,10 +141,10 @@ func (a API) FollowerRanges() []netip.Prefix {
 
 // API configures the HTTP interface.
 type API struct {
-	Listen string   `yaml:"listen"`          // host:port
-	Allow  []string `yaml:"allow,omitempty"` // address ranges of clients; default: loopback only
-	Tokens string   `yaml:"tokens"`          // file of access token digests (SM3); required for pushing events
-	Rate   Rate     `yaml:"rate"`
+	Listen string   `yaml:"listen"`                         // host:port
+	Allow  []string `yaml:"allow,omitempty" scope:"shared"` // address ranges of clients; default: DefaultAllow
+	Tokens string   `yaml:"-"`                              // file of access token digests (SM3); required for pushing events
+	Rate   Rate     `yaml:"rate" scope:"shared"`
 	// URL is the address of this node in the province's address list. The default has the host of its cluster address and Listen's port.
 	URL string `yaml:"url,omitempty"`
 	// Region is the GB/T 2260 code of the city where this node or mirror stands. A node's default is its province.
@@ -156,23 +152,23 @@ type API struct {
 	// Drain is how long a stopping node keeps serving while /readyz fails, so that a load balancer can withdraw it; default 0.
 	Drain Duration `yaml:"drain,omitempty"`
 	// Followers lists the address ranges that may read the files for mirrors without a token; default: loopback and private ranges.
-	Followers *[]string `yaml:"followers,omitempty"`
+	Followers *[]string `yaml:"followers,omitempty" scope:"shared"`
 	// TrustedProxies lists the address ranges of reverse proxies. Allow and the limits then apply to the client in X-Forwarded-For.
-	TrustedProxies []string `yaml:"trustedProxies,omitempty"`
-	TLS            *HTTPS   `yaml:"tls,omitempty"`  // nil means plain HTTP
-	OIDC           *OIDC    `yaml:"oidc,omitempty"` // nil means that people sign in only with tokens
+	TrustedProxies []string `yaml:"trustedProxies,omitempty" scope:"shared"`
+	TLS            *HTTPS   `yaml:"-"`                             // nil means plain HTTP
+	OIDC           *OIDC    `yaml:"oidc,omitempty" scope:"shared"` // nil means that people sign in only with tokens
 	// MachineTokensOnly refuses tokens that are not marked as a machine's, so that people must use certificates. It must be the same on
 	// all nodes.
-	MachineTokensOnly bool `yaml:"machineTokensOnly,omitempty"`
+	MachineTokensOnly bool `yaml:"machineTokensOnly,omitempty" scope:"shared"`
 
 	// TLCP makes Listen speak only TLCP. Its CA, if any, verifies client certificates. The console's pages then need Console.
-	TLCP                     *TLCP    `yaml:"tlcp,omitempty"`
-	RequireClientCertificate bool     `yaml:"requireClientCertificate,omitempty"`
-	Console                  *Console `yaml:"console,omitempty"`
+	TLCP                     *TLCP    `yaml:"-"`
+	RequireClientCertificate bool     `yaml:"-"`
+	Console                  *Console `yaml:"-"`
 	// Monitor is a loopback host:port that serves only the probes, the metrics and the node's state, over plain HTTP.
 	Monitor string `yaml:"monitor,omitempty"`
 
-	Sharing *Sharing `yaml:"sharing,omitempty"` // nil disables GB/T 36906 and CertShare
+	Sharing *Sharing `yaml:"sharing,omitempty" scope:"shared"` // nil disables GB/T 36906 and CertShare
 }
 
 // Rate limits requests by client address. Zero PerSecond switches it off.
@@ -185,7 +181,7 @@ type Rate struct {
 type Verify struct {
 	// TablesMiB bounds the precomputed tables that speed up verification under the keys of the trust lists. One MiB holds 4 keys. The
 	// default is 64; 0 disables the tables.
-	TablesMiB *int `yaml:"tablesMiB,omitempty"`
+	TablesMiB *int `yaml:"-"`
 }
 
 // Tables returns TablesMiB in bytes.
@@ -193,14 +189,14 @@ func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
 
 // Records configures records of use; see docs/integrate/records.md.
 type Records struct {
-	Off    bool     `yaml:"off,omitempty"`    // create, store and send none; must be the same on all nodes
-	Keep   Duration `yaml:"keep,omitempty"`   // retention of the records of verdicts; default 4320h (180 days)
-	MaxMiB int      `yaml:"maxMiB,omitempty"` // approximate limit on disk; default: a quarter of the disk
+	Off    bool     `yaml:"off,omitempty" scope:"shared"`  // create, store and send none; must be the same on all nodes
+	Keep   Duration `yaml:"keep,omitempty" scope:"shared"` // retention of the records of verdicts; default 4320h (180 days)
+	MaxMiB int      `yaml:"maxMiB,omitempty"`              // approximate limit on disk; default: a quarter of the disk
 	// KeepQuestions is the retention of the records of questions, unless Keep is longer. The default is 26304h, three years
 	// (网络数据安全管理条例, article 12).
-	KeepQuestions Duration `yaml:"keepQuestions,omitempty"`
+	KeepQuestions Duration `yaml:"keepQuestions,omitempty" scope:"shared"`
 	// Postgres is the URL of a PostgreSQL database that keeps the records; must be the same on all nodes. It can name a passfile.
-	Postgres string `yaml:"postgres,omitempty"`
+	Postgres string `yaml:"postgres,omitempty" scope:"shared"`
 }
 
 // Bytes returns MaxMiB in bytes.
@@ -215,21 +211,21 @@ type CRLs struct {
 // Ranges returns Allow in parsed form.
 func (c CRLs) Ranges() []netip.Prefix { return ranges(c.Allow) }
 
-// Keys names the files of the signing keys that the cluster holds online.
+// Keys has the paths of the keys that the cluster holds online, and says what opens them.
 type Keys struct {
-	Head     []string `yaml:"head,omitempty"`    // several only while a head key is being replaced
-	Subject  []string `yaml:"subject,omitempty"` // subject keys of the province, the present one and earlier ones
-	Operator string   `yaml:"operator"`          // operator status key; none: operator-signed events are refused
+	Head     []string `yaml:"-"` // several only while a head key is being replaced
+	Subject  []string `yaml:"-"` // subject keys of the province, the present one and earlier ones
+	Operator string   `yaml:"-"` // operator status key; none: operator-signed events are refused
 	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and objections derive. All nodes have the same.
-	Secret         string   `yaml:"secret"`
-	EarlierSecrets []string `yaml:"earlierSecrets,omitempty"` // for stored objections and the key of records.postgres, until they are encrypted for Secret
+	Secret         string   `yaml:"-"`
+	EarlierSecrets []string `yaml:"-"` // for stored objections and the key of records.postgres, until they are encrypted for Secret
 	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
-	Storage []string `yaml:"storage,omitempty"`
-	Audit   string   `yaml:"audit,omitempty"` // signs the audit log; none: there is no audit log
+	Storage []string `yaml:"-"`
+	Audit   string   `yaml:"-"` // signs the audit log; none: there is no audit log
 	// Encryption lists the keys that decrypt questions and answers: the one in the trust list, and its neighbors during a rotation.
-	Encryption     []string `yaml:"encryption,omitempty"`
-	PassphraseFile string   `yaml:"passphraseFile"` // else the environment's HUTONG_PASSPHRASE
-	// Holder is the socket of the key holder. The default is the environment's HUTONG_KEY_HOLDER.
+	Encryption     []string `yaml:"-"`
+	PassphraseFile string   `yaml:"passphraseFile"` // default: HUTONG_PASSPHRASE, or the constant PassphraseFile if it exists
+	// Holder is the socket of the key holder. The default is HUTONG_KEY_HOLDER, or HolderSocket if it exists.
 	Holder string `yaml:"holder,omitempty"`
 	// Passphrase is set by a command that has already read or prompted for it. It is never part of the file.
 	Passphrase []byte `yaml:"-" json:"-"`
@@ -262,77 +258,6 @@ func (d Duration) MarshalYAML() ([]byte, error) {
 	return []byte(time.Duration(d).String()), nil
 }
 
-// Load reads and checks the file at path. It fills in defaults and resolves paths against the file's directory.
-// It leaves the signature to CheckSignature.
-func Load(path string) (*Config, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) {
-			err = fmt.Errorf("%w; `hutong province nodes` writes the configurations of a province's nodes", err)
-		}
-		return nil, fmt.Errorf("opening the configuration: %w", err)
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
-	if err != nil {
-		return nil, fmt.Errorf("reading the configuration: %w", err)
-	}
-	cfg, err := Parse(data)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, err)
-	}
-	dir, err := filepath.Abs(filepath.Dir(path))
-	if err != nil {
-		return nil, err
-	}
-	cfg.resolve(dir)
-	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
-	return cfg, nil
-}
-
-// Write atomically creates or replaces the file at path. It fails if Load would reject text.
-func Write(path string, text []byte) error {
-	return atomicfile.Replace(path, text, func(path string) error {
-		_, err := Load(path)
-		return err
-	})
-}
-
-// Parse reads and checks a configuration. Paths stay as written.
-func Parse(data []byte) (*Config, error) {
-	if len(data) > MaxBytes {
-		return nil, fmt.Errorf("the file is over %d bytes", MaxBytes)
-	}
-	dec := yaml.NewDecoder(bytes.NewReader(data), yaml.Strict())
-	var cfg Config
-	if err := dec.Decode(&cfg); err != nil {
-		if errors.Is(err, io.EOF) {
-			return nil, errors.New("the file is empty")
-		}
-		if bytes.Contains(data, []byte("postgres")) { // the quoted lines may have a password
-			err = errors.New(yaml.FormatError(err, false, false))
-		}
-		return nil, err
-	}
-	// A second document after "---" would be silently ignored.
-	if err := dec.Decode(new(Config)); !errors.Is(err, io.EOF) {
-		return nil, errors.New("the file holds more than one YAML document")
-	}
-	if err := cfg.Complete(); err != nil {
-		return nil, err
-	}
-	return &cfg, nil
-}
-
-// Complete fills in the defaults and checks a configuration that was not read from a file. It must be called only once.
-func (c *Config) Complete() error {
-	if c.Mirror != nil {
-		return c.completeMirror()
-	}
-	c.fill()
-	return c.check()
-}
-
 // Code returns the province's code.
 func (c *Config) Code() trust.Province { return trust.Province(c.Province) }
 
@@ -356,67 +281,4 @@ func (c *Config) Self() Member {
 		}
 	}
 	return Member{}
-}
-
-func (c *Config) fill() {
-	setDefault(&c.Cluster.Heartbeat, Duration(time.Second))
-	setDefault(&c.Cluster.Autopilot.LastContact, Duration(10*time.Second))
-	setDefault(&c.Cluster.Autopilot.Stabilization, Duration(10*time.Second))
-	setDefault(&c.Cluster.Autopilot.MaxTrailing, 1000)
-	setDefault(&c.Disk.Limit, Duration(5*time.Second))
-	setDefault(&c.Disk.AuditShare, 0.03)
-	setDefault(&c.Disk.ReserveMiB, new(64))
-	setDefault(&c.Verify.TablesMiB, new(64))
-	setDefault(&c.Federation.Exchange, Duration(10*time.Second))
-	setDefault(&c.Records.Keep, Duration(180*24*time.Hour))
-	setDefault(&c.Records.KeepQuestions, Duration((3*365+1)*24*time.Hour))
-	setDefault(&c.CRLs.Interval, Duration(time.Minute))
-	setDefault(&c.Log.Level, "info")
-	if c.API.Allow == nil {
-		c.API.Allow = []string{"127.0.0.0/8", "::1/128"}
-	}
-}
-
-func setDefault[T comparable](field *T, value T) { *field = cmp.Or(*field, value) }
-
-func (c *Config) resolve(dir string) {
-	for _, p := range slices.Concat(c.Files(), c.Mirror.directories(), []*string{&c.DataDir, &c.Federation.Directory, &c.Keys.Holder, &c.Audit.Dir, &c.Audit.Checkpoint}) {
-		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Join(dir, *p)
-		}
-	}
-}
-
-// Files returns the settings that name a file. It omits empty ones.
-func (c *Config) Files() []*string {
-	all := []*string{
-		&c.Federation.Identity, &c.Federation.NetworkKey, &c.API.Tokens, &c.Keys.Operator, &c.Keys.PassphraseFile,
-		&c.Keys.Audit, &c.Keys.Secret,
-	}
-	all = slices.Concat(all, c.Cluster.TLCP.Files(), c.Federation.TLCP.Files())
-	if t := c.Cluster.TLS; t != nil {
-		all = append(all, &t.Certificate, &t.Key, &t.CA)
-	}
-	if m := c.Mirror; m != nil {
-		all = append(all, &m.CA, &m.UpstreamTokenFile, &m.TokenFile, &m.TLCPCertificate)
-	}
-	if t := c.API.TLS; t != nil {
-		all = append(all, &t.Certificate, &t.Key)
-	}
-	for i := range c.Stores {
-		s := &c.Stores[i]
-		all = append(all, &s.TokenFile, &s.Key, &s.CA)
-	}
-	for _, s := range c.HTTPOverTLCP() {
-		all = append(all, s.Files()...)
-	}
-	if o := c.API.OIDC; o != nil {
-		all = append(all, &o.ClientSecretFile, &o.CA)
-	}
-	for _, keys := range [][]string{c.Keys.Head, c.Keys.EarlierSecrets, c.Keys.Encryption, c.Keys.Storage, c.Keys.Subject} {
-		for i := range keys {
-			all = append(all, &keys[i])
-		}
-	}
-	return slices.DeleteFunc(all, func(p *string) bool { return *p == "" })
 }

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 )
 
 // ValidHome reports whether a mirror may send credentials and questions to an address: https, or http on this machine.
@@ -15,7 +14,12 @@ func ValidHome(address string) bool {
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
 		return false
 	}
-	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+	return u.Scheme == "https" || u.Scheme == "http" && onThisMachine(address)
+}
+
+func onThisMachine(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
 }
 
 func (m *Mirror) checkHome(p *problems) {
@@ -24,7 +28,6 @@ func (m *Mirror) checkHome(p *problems) {
 			p.add(fmt.Sprintf("mirror.home[%d]", i), "want an address such as https://node.example:8101; questions and tokens travel there, so http is allowed only on this machine")
 		}
 	}
-	within(p, "mirror.reportEvery", time.Duration(m.ReportEvery), 100*time.Millisecond, 30*time.Second, "100ms to 30s")
 	if m.TokenFile != "" && len(m.Home) == 0 {
 		p.add("mirror.home", "missing: name the nodes that the mirror's token is for")
 	}

@@ -6,27 +6,27 @@ import (
 	"strings"
 )
 
-// Console is the listener for browsers on a node with api.tlcp. It serves the pages and the API that they call. api.allow and api.rate
+// Console is the listener for browsers on a node whose API speaks TLCP. It serves the pages and the API that they call. api.allow and api.rate
 // apply to it too.
 type Console struct {
-	Listen                   string `yaml:"listen"` // host:port
-	TLCP                     *TLCP  `yaml:"tlcp"`   // may name the files of api.tlcp
-	RequireClientCertificate bool   `yaml:"requireClientCertificate,omitempty"`
+	Listen                   string `yaml:"-"` // host:port
+	TLCP                     *TLCP  `yaml:"-"`
+	RequireClientCertificate bool   `yaml:"-"`
 }
 
-// The settings that switch an HTTP connection to TLCP.
+// The names of the HTTP listeners that can speak TLCP, for messages.
 const (
-	APITLCP     = "api.tlcp"
-	ConsoleTLCP = "api.console.tlcp"
+	APITLCP     = "tlcp api"
+	ConsoleTLCP = "tlcp console"
 )
 
-// A TLCPSetting is one of those settings with its value.
+// A TLCPSetting is an HTTP connection that speaks TLCP.
 type TLCPSetting struct {
 	Name string
 	*TLCP
 }
 
-// HTTPOverTLCP returns those of the settings that are present, in a fixed order.
+// HTTPOverTLCP returns the HTTP connections that speak TLCP, in a fixed order.
 func (c *Config) HTTPOverTLCP() []TLCPSetting {
 	all := []TLCPSetting{{APITLCP, c.API.TLCP}}
 	if c.API.Console != nil {
@@ -38,40 +38,7 @@ func (c *Config) HTTPOverTLCP() []TLCPSetting {
 	return slices.DeleteFunc(all, func(s TLCPSetting) bool { return s.TLCP == nil })
 }
 
-func (c *Config) checkHTTPOverTLCP(p *problems) {
-	for _, s := range c.HTTPOverTLCP() {
-		server, pair := s.Name == APITLCP || s.Name == ConsoleTLCP, []string{s.Certificate, s.SignKey, s.EncryptKey}
-		if slices.Contains(pair, "") && (server || strings.Join(pair, "") != "") {
-			p.add(s.Name, "want certificate, signKey and encryptKey together")
-		}
-		if !server && s.CA == "" {
-			p.add(s.Name+".ca", "missing")
-		}
-	}
-	exclude := func(setting string, both bool, other string) {
-		if both {
-			p.add(setting, "TLCP is never used beside TLS; remove %s", other)
-		}
-	}
-	exclude(APITLCP, c.API.TLCP != nil && c.API.TLS != nil, "api.tls")
-	for i, s := range c.Stores {
-		if s.TLCP != nil {
-			exclude(StoreTLCP(i), s.CA != "", StoreSetting(i)+".ca")
-			if !strings.HasPrefix(s.Address, "https://") {
-				p.add(StoreSetting(i)+".address", "TLCP needs an https address with a host")
-			}
-		}
-	}
-	c.API.checkListeners(p)
-}
-
 func (a API) checkListeners(p *problems) {
-	needCA := func(setting string, required bool, t *TLCP) {
-		if required && (t == nil || t.CA == "") {
-			p.add(setting+".ca", "missing: requireClientCertificate needs the CA of the clients")
-		}
-	}
-	needCA(APITLCP, a.RequireClientCertificate, a.TLCP)
 	if at, _ := netip.ParseAddrPort(a.Monitor); a.Monitor != "" && !at.Addr().IsLoopback() {
 		p.add("api.monitor", "%.60q, want a loopback address and a port, such as 127.0.0.1:8102", a.Monitor)
 	}
@@ -80,15 +47,11 @@ func (a API) checkListeners(p *problems) {
 		return
 	}
 	if why := checkListen(c.Listen); why != "" {
-		p.add("api.console.listen", "%.60q, want host:port: %s", c.Listen, why)
+		p.add("tlcp.console", "%.60q, want host:port: %s", c.Listen, why)
 	} else if c.Listen == a.Listen && !strings.HasSuffix(c.Listen, ":0") {
-		p.add("api.console.listen", "%.60q also appears in %s", c.Listen, "api.listen")
+		p.add("tlcp.console", "%.60q also appears in %s", c.Listen, "api.listen")
 	}
-	if a.TLCP == nil || c.TLCP == nil {
-		p.add("api.console", "want both api.tlcp and api.console.tlcp, because both listeners serve the API")
+	if a.TLCP == nil {
+		p.add("tlcp.console", "needs api in tlcp.connections")
 	}
-	if a.RequireClientCertificate && !c.RequireClientCertificate {
-		p.add("api.console.requireClientCertificate", "want true as for the API, because both listeners serve the API")
-	}
-	needCA(ConsoleTLCP, c.RequireClientCertificate, c.TLCP)
 }

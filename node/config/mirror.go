@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/security/access/limit"
@@ -31,20 +30,20 @@ const maxPublishRate = 1 << 20
 // Mirror makes a configuration that of a mirror (docs/operate/mirror.md). A mirror uses the other sections like a node, except those
 // for signing, Raft and the federation.
 type Mirror struct {
-	// Upstreams are the addresses of nodes or mirrors, or directories with their files. The mirror follows all at once.
-	Upstreams []string `yaml:"upstreams"`
+	// Upstreams are the addresses of nodes or mirrors, or directories with their files. The mirror follows all at once. The default is Home.
+	Upstreams []string `yaml:"upstreams,omitempty"`
 	// CA is a PEM file with the only CAs to trust for them. SM2 CAs select TLCP. The default is the system's CAs.
-	CA string `yaml:"ca,omitempty"`
+	CA string `yaml:"-"`
 	// UpstreamTokenFile has an access token for upstreams whose api.followers does not list this mirror. All upstreams get it.
-	UpstreamTokenFile string `yaml:"upstreamTokenFile,omitempty"`
+	UpstreamTokenFile string `yaml:"-"`
 	// TLCPCertificate is the mirror's TLCP pair as a client. Its keys lie beside it.
-	TLCPCertificate string `yaml:"tlcpCertificate,omitempty"`
+	TLCPCertificate string `yaml:"-"`
 	// Home are the addresses of the province's nodes. Questions and live codes go there. CA and TLCPCertificate apply to them too.
 	Home []string `yaml:"home,omitempty"`
-	// TokenFile holds the token from `hutong province mirror add`. It goes only to Home.
-	TokenFile string `yaml:"tokenFile,omitempty"`
+	// TokenFile holds the token from `hutong province node add --mirror`. It goes only to Home.
+	TokenFile string `yaml:"-"`
 	// ReportEvery is the interval between reports to Home and between deliveries of records of use; default 10s.
-	ReportEvery Duration `yaml:"reportEvery,omitempty"`
+	ReportEvery Duration `yaml:"-"`
 	// Publish is a directory that the mirror keeps filled with its files, for a one-way gate (docs/operate/gate.md).
 	Publish string `yaml:"publish,omitempty"`
 	// PublishRateKiB bounds the copies in it, per second; default 1024.
@@ -57,16 +56,11 @@ func IsAddress(upstream string) bool { return strings.Contains(upstream, "://") 
 // nearby are the loopback and private address ranges. A mirror listens on loopback by default, so they admit nobody by accident.
 var nearby = []string{"127.0.0.0/8", "::1/128", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"}
 
-// completeMirror fills in the defaults of a mirror and reports all problems at once.
-func (c *Config) completeMirror() error {
-	p := new(problems)
-	c.refuseNodeSettings(p)
-	c.fillMirror()
-	c.fill()
+func (c *Config) checkMirror(p *problems) {
 	if _, err := trust.ParseProvince(c.Province); c.Province != "" && err != nil {
 		p.add("province", "%.20q, want the cluster's code in quotes, such as \"310000\"", c.Province)
 	}
-	c.checkShared(p)
+	c.checkCommon(p)
 	c.Mirror.checkHome(p)
 	if n := len(c.Mirror.Upstreams); n < 1 || n > maxUpstreams {
 		p.add("mirror.upstreams", "want 1 to %d addresses or directories", maxUpstreams)
@@ -84,7 +78,6 @@ func (c *Config) completeMirror() error {
 	if out := c.Mirror.Publish; out != "" && slices.ContainsFunc(c.Mirror.Upstreams, func(in string) bool { return filepath.Clean(in) == filepath.Clean(out) }) {
 		p.add("mirror.publish", "it is also an upstream; want a directory of its own")
 	}
-	return p.err()
 }
 
 // hostAndPort matches an address whose scheme was forgotten.
@@ -108,7 +101,9 @@ func inClear(upstream string) bool {
 func (c *Config) fillMirror() {
 	setDefault(&c.Node, "mirror")
 	setDefault(&c.DataDir, MirrorDir)
-	setDefault(&c.Mirror.ReportEvery, Duration(10*time.Second))
+	if len(c.Mirror.Upstreams) == 0 {
+		c.Mirror.Upstreams = slices.Clone(c.Mirror.Home)
+	}
 	setDefault(&c.API.Listen, MirrorListen)
 	setDefault(&c.Verify.TablesMiB, new(limit.Memory(64<<20, 5)>>20)) // all of a node's in 512 MB, since they decide its rate
 	const ample = 192 << 20
@@ -122,19 +117,23 @@ func (c *Config) fillMirror() {
 
 // refuseNodeSettings reports what a mirror would ignore. Above all, it must not be given a key that signs for the province.
 func (c *Config) refuseNodeSettings(p *problems) {
-	k := c.Keys
+	k, cluster := c.Keys, c.Cluster
+	cluster.ID = "" // names the cluster whose settings the mirror accepts
 	for _, s := range []struct {
 		key   string
 		value any
 	}{
-		{"cluster", c.Cluster}, {"federation", c.Federation}, {"services", c.Services}, {"stores", c.Stores}, {"objections", c.Objections},
+		{"cluster", cluster}, {"federation", c.Federation}, {"services", c.Services}, {"stores", c.Stores}, {"objections", c.Objections},
 		{"crls", c.CRLs}, {"api.url", c.API.URL}, {"api.oidc", c.API.OIDC}, {"api.sharing", c.API.Sharing},
-		{"disk.limit", c.Disk.Limit}, {"disk.reserveMiB", c.Disk.ReserveMiB}, {"disk.auditShare", c.Disk.AuditShare},
-		{"keys.head", k.Head}, {"keys.subject", k.Subject}, {"keys.operator", k.Operator}, {"keys.secret", k.Secret},
-		{"keys.earlierSecrets", k.EarlierSecrets}, {"keys.encryption", k.Encryption},
+		{"disk.reserveMiB", c.Disk.ReserveMiB},
 	} {
 		if !reflect.ValueOf(s.value).IsZero() {
 			p.add(s.key, "only a node has this setting; remove it from a mirror")
+		}
+	}
+	for _, file := range slices.Concat(k.Head, k.Subject, k.EarlierSecrets, k.Encryption, []string{k.Operator, k.Secret}) {
+		if file != "" {
+			p.add(file, "only a node has this key; give the mirror a directory of its own")
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 
 	"github.com/hutong-project/hutong/node/security/signedfile"
 )
@@ -29,24 +28,6 @@ func (c *Config) CheckSignature() (err error) {
 		Path: s.Path, Subject: c.Subject(), Text: s.Text, Pin: s.Pin, Serials: filepath.Clean(c.DataDir) + ".serials",
 	})
 	return err
-}
-
-// CAFiles returns the values of all settings named ca. It finds them by name, so that the signature also covers a new one.
-func (c *Config) CAFiles() []string { return caFiles(reflect.ValueOf(c)) }
-
-func caFiles(v reflect.Value) (files []string) {
-	if v = reflect.Indirect(v); v.Kind() != reflect.Struct {
-		return nil
-	}
-	for field, value := range v.Fields() {
-		switch {
-		case field.Name == "CA" && value.String() != "":
-			files = append(files, value.String())
-		case field.IsExported() && field.Tag.Get("yaml") != "-":
-			files = append(files, caFiles(value)...)
-		}
-	}
-	return files
 }
 
 // LoadChecked is Load followed by CheckSignature.

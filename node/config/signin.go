@@ -1,9 +1,7 @@
 package config
 
 import (
-	"net/netip"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/hutong-project/hutong/node/security/access"
@@ -11,22 +9,22 @@ import (
 
 // HTTPS names the certificate for api.listen. The node reloads the files when they change.
 type HTTPS struct {
-	Certificate string `yaml:"certificate"` // PEM: the leaf, then its intermediates
-	Key         string `yaml:"key"`         // PEM, not encrypted, mode 0600
+	Certificate string `yaml:"-"` // PEM: the leaf, then its intermediates
+	Key         string `yaml:"-"` // PEM, plain or encrypted, mode 0600
 	// SelfSigned lists DNS names and IP addresses. If neither file exists, the node creates a self-signed certificate for them.
-	SelfSigned []string `yaml:"selfSigned,omitempty"`
+	SelfSigned []string `yaml:"-"`
 }
 
 // OIDC configures signing in with OpenID Connect. It must be the same on all nodes.
 type OIDC struct {
 	Issuer           string         `yaml:"issuer"` // https address
 	ClientID         string         `yaml:"clientID"`
-	ClientSecretFile string         `yaml:"clientSecretFile,omitempty"` // mode 0600; none for a public client
-	RedirectURL      string         `yaml:"redirectURL"`                // public address of /v1/session/oidc/callback
-	CA               string         `yaml:"ca,omitempty"`               // PEM roots for the provider; default: the system's
-	Scopes           []string       `yaml:"scopes,omitempty"`           // in addition to openid
-	NameClaim        string         `yaml:"nameClaim,omitempty"`        // identifies a person, who must be unable to change it; default sub
-	GroupsClaim      string         `yaml:"groupsClaim,omitempty"`      // default groups
+	ClientSecretFile string         `yaml:"-"`                     // mode 0600; none for a public client
+	RedirectURL      string         `yaml:"redirectURL"`           // public address of /v1/session/oidc/callback
+	CA               string         `yaml:"-"`                     // PEM roots for the provider; default: the system's
+	Scopes           []string       `yaml:"scopes,omitempty"`      // in addition to openid
+	NameClaim        string         `yaml:"nameClaim,omitempty"`   // identifies a person, who must be unable to change it; default sub
+	GroupsClaim      string         `yaml:"groupsClaim,omitempty"` // default groups
 	Roles            []access.Grant `yaml:"roles"`
 }
 
@@ -40,24 +38,8 @@ func (a API) checkSignIn(p *problems) {
 			p.add("api.trustedProxies", "%s lets every client choose its address; list only the proxies", prefix)
 		}
 	}
-	if a.TLS != nil {
-		a.TLS.check(p)
-	}
 	if a.OIDC != nil {
 		a.OIDC.check(p)
-	}
-}
-
-var certificateName = regexp.MustCompile(`^[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*$`)
-
-func (h *HTTPS) check(p *problems) {
-	if h.Certificate == "" || h.Key == "" || h.Certificate == h.Key {
-		p.add("api.tls", "want two files, certificate and key")
-	}
-	for _, host := range h.SelfSigned {
-		if _, err := netip.ParseAddr(host); err != nil && !certificateName.MatchString(host) {
-			p.add("api.tls.selfSigned", "%.60q, want a DNS name or an IP address, without a port", host)
-		}
 	}
 }
 

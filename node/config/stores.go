@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
@@ -17,7 +20,7 @@ const defaultMaxCalls = 64
 // Store configures the connection to one of the province's licence stores; see docs/operate/stores.md. A licence belongs to the first
 // store that Keeps it.
 type Store struct {
-	Name         string   `yaml:"name,omitempty"`         // for logs; default: its place in the list
+	Name         string   `yaml:"name,omitempty"`         // for logs and its files; default: its place in the list
 	Types        []string `yaml:"types,omitempty"`        // the types that it keeps; default: all
 	Authorities  []string `yaml:"authorities,omitempty"`  // the issuers whose licences it keeps; default: all
 	Patterns     []string `yaml:"patterns,omitempty"`     // IDs of the codes that it resolves; needs an adapter
@@ -28,11 +31,12 @@ type Store struct {
 
 	Dialect   string            `yaml:"dialect"`             // adapter, gbt36906 or certshare
 	Address   string            `yaml:"address"`             // the URL of an operation, without its name
-	TokenFile string            `yaml:"tokenFile"`           // mode 0600; reloaded when it changes
+	TokenFile string            `yaml:"-"`                   // mode 0600; reloaded when it changes
 	AccessID  string            `yaml:"accessId,omitempty"`  // the account; default: a new ID for each call
-	Key       string            `yaml:"key,omitempty"`       // encrypted PEM of the SM2 key that opens sealed answers
-	CA        string            `yaml:"ca,omitempty"`        // PEM file of trusted server CAs; default: the system's
-	TLCP      *TLCP             `yaml:"tlcp,omitempty"`      // speak only TLCP
+	Key       string            `yaml:"-"`                   // encrypted PEM of the SM2 key that opens sealed answers
+	CA        string            `yaml:"-"`                   // PEM file of trusted server CAs; default: the system's
+	TLCP      *TLCP             `yaml:"-"`                   // set if UseTLCP
+	UseTLCP   bool              `yaml:"tlcp,omitempty"`      // speak only TLCP
 	PlainHTTP bool              `yaml:"plainHTTP,omitempty"` // allow http to another machine
 	Fields    map[string]string `yaml:"fields,omitempty"`    // long names of GB/T 36903, by the store's own names
 	Charset   string            `yaml:"charset,omitempty"`   // of its answers; default: that of Content-Type, or else UTF-8
@@ -43,6 +47,14 @@ func StoreSetting(i int) string { return fmt.Sprintf("stores[%d]", i) }
 
 // StoreTLCP returns the name of the i-th store's TLCP setting.
 func StoreTLCP(i int) string { return StoreSetting(i) + ".tlcp" }
+
+// File returns the name of a file of the i-th store: its token with the suffix ".token", the key that opens sealed answers with "-key.pem",
+// and its CAs with "-ca.pem". The middle is its name, or else its place counted from 1.
+func (s *Store) File(i int, suffix string) string {
+	return "store-" + cmp.Or(s.Name, strconv.Itoa(i+1)) + suffix
+}
+
+var storeName = regexp.MustCompile(`^[\w-]{0,64}$`)
 
 // Calls returns MaxCalls or its default.
 func (s *Store) Calls() int { return cmp.Or(s.MaxCalls, defaultMaxCalls) }
@@ -65,7 +77,13 @@ func (c *Config) checkStores(p *problems) {
 		key := StoreSetting(i)
 		s.checkConnection(p, key)
 		s.checkChoice(p, key)
+		if !storeName.MatchString(s.Name) {
+			p.add(key+".name", "%.40q, want ASCII letters, digits and hyphens, because it names the store's files", s.Name)
+		}
 		for j, earlier := range c.Stores[:i] {
+			if earlier.File(j, "") == s.File(i, "") {
+				p.add(key+".name", "%.60q also appears in %s", s.Name, StoreSetting(j))
+			}
 			if earlier.covers(&s) && len(s.Patterns) == 0 {
 				p.add(key, "never asked, because %s keeps all its licences; put the narrower store first", StoreSetting(j))
 			}
@@ -104,8 +122,8 @@ func (s *Store) checkConnection(p *problems, key string) {
 	if s.Charset != "" {
 		checkCharset(p, key+".charset", s.Charset)
 	}
-	if s.TokenFile == "" {
-		p.add(key+".tokenFile", "missing")
+	if s.TLCP != nil && !strings.HasPrefix(s.Address, "https://") {
+		p.add(key+".address", "TLCP needs an https address with a host")
 	}
 	if BaseURL(s.Address) == nil {
 		p.add(key+".address", "want an http or https address without user or query")

@@ -8,13 +8,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// NewMirror describes a mirror that listens on a host and port. Its configuration and its folder will lie in dir, under its name.
+// NewMirror describes a mirror that listens on a host and port. Its folder will be dir/name, and its directory dir/name-config.
 // The caller may change it, and then calls Configure and Start. It logs nothing unless it gets another Logger.
 func NewMirror(dir, name, listen string, pin trust.Digest, upstreams ...string) *Node {
 	return &Node{
-		Name: name, ConfigFile: filepath.Join(dir, name+".yaml"), Logger: slog.New(slog.DiscardHandler),
+		Name: name, ConfigFile: filepath.Join(dir, name+"-config", config.File), Logger: slog.New(slog.DiscardHandler),
 		Config: config.Config{
-			Node: name, DataDir: name, NationalPin: pin.String(), Mirror: &config.Mirror{Upstreams: upstreams}, API: config.API{Listen: listen},
+			Node: name, DataDir: filepath.Join("..", name), NationalPin: pin.String(), Mirror: &config.Mirror{Upstreams: upstreams}, API: config.API{Listen: listen},
 		},
 	}
 }

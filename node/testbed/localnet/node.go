@@ -14,8 +14,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/goccy/go-yaml"
-
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
@@ -65,9 +63,9 @@ type run struct {
 	err     error // set before done is closed
 }
 
-// Configure writes Config to ConfigFile and creates Client.
+// Configure writes Config to ConfigFile, links the files that it names beside that, and creates Client.
 func (n *Node) Configure() error {
-	text, err := yaml.Marshal(n.Config)
+	text, err := n.render()
 	if err != nil {
 		return err
 	}
@@ -146,6 +144,7 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Tune(&n.Config)
 	cfg.Reads, cfg.Keys.Passphrase, cfg.Source.Pin = n.Reads, n.Config.Keys.Passphrase, n.Pin
 	env := node.Environment{Clock: n.Clock, KeyRounds: n.KeyRounds}
 	if n.Host != nil {

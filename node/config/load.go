@@ -1,0 +1,122 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+)
+
+// Load reads and checks the file at path. It fills in defaults, finds the files beside it, and resolves paths against its directory.
+// It leaves the signature to CheckSignature.
+func Load(path string) (*Config, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			err = fmt.Errorf("%w; name it with --config, or install a bundle with `hutong node install`", err)
+		}
+		return nil, fmt.Errorf("opening the configuration: %w", err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, MaxBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("reading the configuration: %w", err)
+	}
+	dir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := parse(data, dir)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", path, err)
+	}
+	for _, p := range append(cfg.Mirror.directories(), &cfg.DataDir, &cfg.Federation.Directory, &cfg.Keys.Holder, &cfg.Keys.PassphraseFile,
+		&cfg.Audit.Dir, &cfg.Audit.Checkpoint) {
+		if *p != "" && !filepath.IsAbs(*p) {
+			*p = filepath.Join(dir, *p)
+		}
+	}
+	cfg.Keys.findGuard(PassphraseFile, HolderSocket)
+	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
+	return cfg, nil
+}
+
+// Write atomically creates or replaces the file at path. It fails if Load would reject text.
+func Write(path string, text []byte) error {
+	return atomicfile.Replace(path, text, func(path string) error {
+		_, err := Load(path)
+		return err
+	})
+}
+
+// Parse reads and checks a configuration without its directory. Paths stay as written, and only required files are named.
+func Parse(data []byte) (*Config, error) { return parse(data, "") }
+
+func parse(data []byte, dir string) (*Config, error) {
+	var f file
+	if err := Decode(data, &f); err != nil {
+		return nil, err
+	}
+	if reflect.ValueOf(f).IsZero() {
+		return nil, errors.New("the file is empty")
+	}
+	c, err := f.config()
+	if err := errors.Join(err, c.refuseShared()); err != nil {
+		return nil, err
+	}
+	c.Dir = dir
+	setDefault(&c.DataDir, c.defaultDataDir())
+	if err := c.findFiles(); err != nil {
+		return nil, err
+	}
+	if err := c.Complete(); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Override sets the settings that text has, and keeps the others. It refuses the shared settings of a node, and leaves all other checks
+// to Parse.
+func (c *Config) Override(text []byte) error {
+	var only file
+	if err := Decode(text, &only); err != nil {
+		return err
+	}
+	if c.Mirror == nil {
+		if err := only.refuseShared(); err != nil {
+			return err
+		}
+	}
+	f := c.file()
+	if err := Decode(text, f); err != nil {
+		return err
+	}
+	next, err := f.config()
+	if err == nil {
+		*c = *next
+	}
+	return err
+}
+
+// Complete fills in the defaults and checks a configuration that was not read from a file. It must be called only once.
+func (c *Config) Complete() error {
+	p := new(problems)
+	if c.Mirror != nil {
+		c.fillSlots()
+		c.refuseNodeSettings(p) // before the defaults
+	}
+	c.fill()
+	c.fillSlots()
+	if c.Mirror != nil {
+		c.checkMirror(p)
+	} else {
+		c.checkNode(p)
+	}
+	return p.err()
+}
