@@ -57,6 +57,9 @@ func makeGroup(g *cobra.Command, commands []*cobra.Command) {
 				return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(meant, ", "))
 			}
 		}
+		if elsewhere := pathsOf(g.Root(), name); len(elsewhere) > 0 {
+			return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(elsewhere, ", "))
+		}
 		return fmt.Errorf("%s has no command %.40q; there are %s", g.CommandPath(), name, strings.Join(names, ", "))
 	}
 	g.RunE = func(c *cobra.Command, args []string) error {
@@ -72,6 +75,17 @@ func makeGroup(g *cobra.Command, commands []*cobra.Command) {
 		}
 		return err
 	})
+}
+
+// pathsOf returns the paths of the commands with this name below c.
+func pathsOf(c *cobra.Command, name string) (paths []string) {
+	for _, sub := range c.Commands() {
+		if sub.Name() == name && !sub.Hidden {
+			paths = append(paths, sub.CommandPath())
+		}
+		paths = append(paths, pathsOf(sub, name)...)
+	}
+	return paths
 }
 
 // Section puts commands under a title in the help of their Group.

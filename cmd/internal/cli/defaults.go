@@ -2,8 +2,10 @@ package cli
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,7 +43,17 @@ func given(c *cobra.Command, name string) string {
 	return f.Value.String()
 }
 
-func splitList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
+// SetVariables returns the names of the variables that are set and take precedence over a profile.
+func SetVariables() []string {
+	all := append(slices.Sorted(maps.Values(variables)), TokenVariable)
+	if all = slices.DeleteFunc(all, func(name string) bool { return os.Getenv(name) == "" }); len(all) == 0 {
+		return nil
+	}
+	return all
+}
+
+// SplitList splits text at commas and spaces.
+func SplitList(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
 
 // connectionFlags adds the flags of every client to c and its subcommands.
 func connectionFlags(c *cobra.Command) {
@@ -87,7 +99,7 @@ func begin(c *cobra.Command) error {
 	})
 	running.Store(in)
 	nodeclient.Set(connect.Config{
-		CAFile: given(c, "cacert"), Certificate: given(c, "tlcp-cert"), Region: given(c, "region"), Discover: splitList(given(c, "discover")),
+		CAFile: given(c, "cacert"), Certificate: given(c, "tlcp-cert"), Region: given(c, "region"), Discover: SplitList(given(c, "discover")),
 		Guard: sync.OnceValues(func() (keyfile.Guard, error) { return ReadGuard(c) }),
 	}, in.usable)
 
@@ -122,7 +134,7 @@ func Profile() (p *profile.Profile, path string, err error) {
 // Nodes returns the addresses of the running command c: those of --node, $HUTONG_NODE or the profile, or none. c need not have the flag.
 // Joined with commas they suit CallNode and nodeclient.Open. It fails if it needs the profile and that is faulty.
 func Nodes(c *cobra.Command) ([]string, error) {
-	if nodes := splitList(given(c, "node")); len(nodes) > 0 {
+	if nodes := SplitList(given(c, "node")); len(nodes) > 0 {
 		return nodes, nil
 	}
 	p, _, err := Profile()
@@ -140,6 +152,9 @@ func (in *invocation) ownProfile() *profile.Profile {
 	return nil
 }
 
+// NodeUsage is the help of a --node whose default is Nodes.
+const NodeUsage = "address of a node; may be repeated (default: $HUTONG_NODE, or the profile)"
+
 const takesDefault = "takes-default" // an annotation of --node
 
 // NodeFlag adds --node. The result has commas between several addresses, and is never empty when the action runs: see Nodes and ErrNoNode.
@@ -152,7 +167,7 @@ func NodeFlag(c *cobra.Command) *string {
 // OptionalNodeFlag is like NodeFlag, but the result is empty if no node is known. The flag is Changed only if the user typed it.
 func OptionalNodeFlag(c *cobra.Command) *string {
 	addresses := new(string)
-	nodeclient.Flag(c.Flags(), addresses, "address of a node; may be repeated (default: $HUTONG_NODE, or the profile)")
+	nodeclient.Flag(c.Flags(), addresses, NodeUsage)
 	c.Flag("node").Annotations = map[string][]string{takesDefault: {"yes"}}
 	return addresses
 }

@@ -1,21 +1,15 @@
 package cli
 
 import (
-	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"net/url"
-	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/tools/holder/keylog"
 	"github.com/hutong-project/hutong/node/tools/holder/sdf"
 	"github.com/hutong-project/hutong/trust"
@@ -77,46 +71,6 @@ func ExitCode(err error) int {
 		return ExitRefused
 	}
 	return ExitCouldNotRun
-}
-
-// Message returns the line for standard error and adds a remedy for common errors.
-func Message(err error) string {
-	if err == nil {
-		return ""
-	}
-	var result ResultError
-	if errors.As(err, &result) {
-		return ""
-	}
-	text := strings.ReplaceAll(err.Error(), "\n", "\n  ")
-	var network *net.OpError
-	var problem *client.ProblemError
-	var refusal *trust.Refusal
-	var alert tlcp.Alert
-	switch {
-	case errors.Is(err, context.Canceled):
-		return "interrupted"
-	case errors.As(err, new(x509.UnknownAuthorityError)) && errors.As(err, new(*url.Error)):
-		return text + "; name the node's certificate or its CA in --cacert or HUTONG_CACERT"
-	case errors.As(err, &alert) && alert.Internal():
-		return text + "; the server cannot use its keys: try another node, and check its key holder"
-	case errors.Is(err, tlcp.ErrTwoOwners):
-		return text + "; docs/secure/peers.md says which certificates form a pair"
-	case errors.Is(err, tlcp.ErrHandshake):
-		return text + "; check --cacert, --tlcp-cert and the node's api.allow"
-	case strings.Contains(text, "tls: protocol version not supported"), strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):
-		return text + "; a node with TLCP needs an https address and its SM2 CA in --cacert"
-	case errors.As(err, &network) && network.Op == "dial":
-		return text + "; is a node running there? `hutong node --config FILE` starts one"
-	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
-		return text + "; see docs/secure/login.md"
-	case errors.As(err, &problem) && problem.Status == http.StatusUnauthorized,
-		errors.As(err, &refusal) && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
-		return text + "; the province's operator creates a token with `hutong province token add`"
-	case strings.HasPrefix(text, "unknown flag"), strings.HasPrefix(text, "required flag"), strings.HasPrefix(text, "unknown shorthand"):
-		return text + "; --help lists them"
-	}
-	return text
 }
 
 // Usage turns a refusal of a command-line value into a usage error, which has a different exit code.

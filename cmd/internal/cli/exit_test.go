@@ -39,7 +39,7 @@ func TestExitCodes(t *testing.T) {
 		{problem(403), 1, "Refused"},
 		{problem(409), 1, "Refused"},
 		{problem(401), 1, "docs/secure/login.md"},
-		{&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}, 1, "hutong province token add"},
+		{&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}, 1, "hutong province access add"},
 		{problem(429), 3, "Refused"},
 		{problem(500), 3, "Refused"},
 		{problem(503), 3, "Refused"},
@@ -51,7 +51,6 @@ func TestExitCodes(t *testing.T) {
 		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(80)), 3, "check its key holder"},
 		{context.Canceled, 3, "interrupted"},
 		{fs.ErrNotExist, 3, "not exist"},
-		{errors.New("unknown flag: --x"), 3, "--help lists them"},
 	} {
 		if got := ExitCode(test.err); got != test.want {
 			t.Errorf("exitCode(%v) = %d, want %d", test.err, got, test.want)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -23,6 +24,9 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	if len(args) > 0 && args[0] == "help" { // one way to the help, so that it too names a misspelled command
 		args = append(slices.Clone(args[1:]), "--help")
 	}
+	if i := slices.Index(args, "--version"); i >= 0 && !slices.ContainsFunc(args[:i], func(arg string) bool { return !strings.HasPrefix(arg, "--") }) {
+		args = slices.Concat([]string{"version"}, args[:i], args[i+1:])
+	}
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
@@ -32,6 +36,7 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	if err == nil && misspelled(c) { // cobra answers --help before it runs anything
 		err = c.RunE(c, c.Flags().Args())
 	}
+	err = usageError(c, err)
 	printError(c, args, err)
 	return ExitCode(err)
 }

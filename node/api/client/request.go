@@ -168,6 +168,9 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
 			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d", a.base, resp.StatusCode)
 		}
+		if resp.StatusCode == http.StatusBadRequest && a.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) { // Go and nginx
+			return nil, statusError{fmt.Errorf("calling %s: %w: it speaks HTTPS; write https:// in its address", a.base, ErrResponse), resp.StatusCode}
+		}
 		return nil, statusError{fmt.Errorf("calling %s: %w: status %s", a.base, ErrResponse, resp.Status), resp.StatusCode}
 	}
 	return nil, &ProblemError{p}

@@ -7,7 +7,8 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-var errAddressForbidden = route.NewProblem(http.StatusForbidden, "forbidden", "This address is not allowed", "see api.allow in the node's configuration")
+var errAddressForbidden = route.NewProblem(http.StatusForbidden, "forbidden", "This address is not allowed",
+	"the province's operator adds it to api.allow in settings.yaml, and runs `hutong province publish`")
 
 // consolePath is where a Server mounts its Console.
 const consolePath = "/console/"

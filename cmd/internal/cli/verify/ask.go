@@ -2,10 +2,13 @@ package verify
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,63 +23,115 @@ import (
 
 const askerToken = "the asker's access token"
 
-// AskCommand returns `hutong ask`.
-func AskCommand() *cobra.Command {
-	return cli.Group("ask", "Ask a credential's home province for its status, fields or a copy, or check an identity",
-		askAbout(ask.Status, "Ask for the status of a credential"),
-		askAbout(ask.Compare, "Ask whether fields are those of a credential"),
-		askAbout(ask.Info, "Ask for the fields of a credential"),
-		askAbout(ask.Copy, "Ask for an annotated copy (加注件)"),
-		askSearch(), askIdentity())
+// An operation has the flags that it needs and the others that it takes, besides those that all operations take.
+type operation struct {
+	name         ask.Operation
+	arguments    int // after the name
+	needs, takes []string
 }
 
-func askAbout(op ask.Operation, summary string) *cobra.Command {
-	q, file := api.Question{Operation: op}, new(string)
-	c := cli.Command(string(op)+" --node URL IDENTIFIER", cobra.ExactArgs(1), summary)
-	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
-	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
-	c.Flags().StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
-	matterFlags(c, &q.Matter, &q.Case)
-	c.Flags().StringVar(&q.Type, "type", "", "the type code; IDENTIFIER is then the home province's own number of the licence")
-	c.Flags().StringVar(&q.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
-	switch op {
-	case ask.Compare:
-		c.Flags().StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
-		cli.Require(c, "field")
-	case ask.Info:
-		c.Flags().StringSliceVar(&q.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
-	case ask.Copy:
-		file = cli.RequiredFlag(c, "out", "file to create; it must not exist")
-		cli.ParsedFlag(c, &q.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
-		cli.TimeFlag(c, &q.Until, "until", "expiry of the copy (default: in 30 days)")
-		cli.Require(c, "purpose")
+var operations = []operation{
+	{ask.Status, 1, nil, []string{"holder-code", "type", "issuer"}},
+	{ask.Compare, 1, []string{"field"}, []string{"holder-code", "type", "issuer"}},
+	{ask.Info, 1, nil, []string{"holder-code", "type", "issuer", "wanted"}},
+	{ask.Copy, 1, []string{"out", "purpose"}, []string{"holder-code", "type", "issuer", "format", "until"}},
+	{ask.Search, 0, []string{"province", "type", "name", "number"}, nil},
+	{ask.Identity, 0, []string{"province", "name", "number", "purpose"}, nil},
+}
+
+// operationFlags are the flags that only some operations take.
+var operationFlags = []string{"holder-code", "type", "issuer", "field", "wanted", "out", "format", "until", "name", "number"}
+
+// checkOperation checks the arguments and the flags of c against the operation that the first argument names.
+func checkOperation(c *cobra.Command, args []string) error {
+	i := slices.IndexFunc(operations, func(op operation) bool { return len(args) > 0 && string(op.name) == args[0] })
+	if i < 0 {
+		return fmt.Errorf("the first argument must be an operation: %s", strings.Join(c.ValidArgs, ", "))
 	}
+	op := operations[i]
+	switch {
+	case len(args) == 1+op.arguments:
+	case op.arguments == 0:
+		return fmt.Errorf("%s takes no identifier; name the person with --name and --number", op.name)
+	default:
+		return fmt.Errorf("wrong number of arguments (%d); type `%s`", len(args), c.CommandPath()+" "+args[0]+" IDENTIFIER")
+	}
+	for _, name := range operationFlags {
+		if c.Flags().Changed(name) && !slices.Contains(slices.Concat(op.needs, op.takes), name) {
+			return fmt.Errorf("%s takes no --%s; leave it out", op.name, name)
+		}
+	}
+	cli.Require(c, op.needs...) // cobra checks them later
+	return nil
+}
+
+// AskCommand returns `hutong ask`.
+func AskCommand() *cobra.Command {
+	var q api.Question
+	c := cli.Command("ask OPERATION [IDENTIFIER]", checkOperation, "Ask a credential's home province for its status, fields or a copy, or check an identity")
+	c.Long = `Asks a credential's home province. The operations are:
+  status IDENTIFIER: the status of a credential
+  compare IDENTIFIER --field NAME=VALUE: whether fields are those of a credential
+  info IDENTIFIER: the fields of a credential
+  copy IDENTIFIER --purpose TEXT --out FILE: an annotated copy (加注件)
+  search --province CODE --type TYPE --name NAME --number NUMBER: a person's credentials of one type; this needs the right search
+  identity --province CODE --name NAME --number NUMBER --purpose TEXT: whether a name and a number belong together`
+	for _, op := range operations {
+		c.ValidArgs = append(c.ValidArgs, string(op.name))
+	}
+	f := c.Flags()
+	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
+	f.StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
+	f.StringVar(&q.Matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
+	f.StringVar(&q.Matter.Name, "matter-name", "", "the name of the matter")
+	f.StringVar(&q.Case, "case", "", "your number of the case (办件编号)")
+	f.StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
+	f.StringVar(&q.Type, "type", "", "name or code of the credential type; IDENTIFIER is then the home province's own number of the licence")
+	f.StringVar(&q.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
+	f.StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
+	f.StringSliceVar(&q.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
+	f.StringVar(&q.Holder.Name, "name", "", "the person's name")
+	f.StringVar(&q.Holder.Number, "number", "", "the citizen's identity number")
+	file := f.String("out", "", "file to create; it must not exist")
+	cli.ParsedFlag(c, &q.Format, cli.OneOf("ofd", "pdf"), "format", "ofd", "ofd for archives, pdf for people")
+	cli.TimeFlag(c, &q.Until, "until", "expiry of the copy (default: in 30 days)")
 	return cli.WithNode(c, askerToken, func(n *client.Client, token string, args []string) (err error) {
-		var out *os.File
-		if op == ask.Copy { // first, because the question spends the code
-			if out, err = osfile.Create(*file); err != nil {
-				return err
-			}
+		q.Operation = ask.Operation(args[0])
+		if q.Type, err = cli.TypeCode(c.Context(), n, q.Type); err != nil {
+			return err
 		}
-		if q.Identifier = args[0]; q.Type != "" {
-			q.Identifier, q.LocalNumber = "", args[0]
+		if len(args) > 1 && q.Type == "" {
+			q.Identifier = args[1]
+		} else if len(args) > 1 {
+			q.LocalNumber = args[1]
 		}
-		a, err := n.Ask(c.Context(), token, q)
-		if out != nil {
-			err = errors.Join(err, fillOrRemove(out, a.File))
-		}
+		a, err := answer(c.Context(), n, token, q, *file)
 		if err != nil {
 			return err
 		}
-		a.File = nil
 		return emitAnswer(c, a)
 	})
 }
 
-func matterFlags(c *cobra.Command, matter *ask.Matter, number *string) {
-	c.Flags().StringVar(&matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
-	c.Flags().StringVar(&matter.Name, "matter-name", "", "the name of the matter")
-	c.Flags().StringVar(number, "case", "", "your number of the case (办件编号)")
+// answer sends q. It writes a copy to file instead of returning it.
+func answer(ctx context.Context, n *client.Client, token string, q api.Question, file string) (api.Answer, error) {
+	if q.Operation == ask.Identity {
+		return n.CheckIdentity(ctx, token, api.IdentityCheck{
+			Province: q.Province, Name: q.Holder.Name, Number: q.Holder.Number, Purpose: q.Purpose, Matter: q.Matter, Case: q.Case,
+		})
+	}
+	if q.Operation != ask.Copy {
+		q.Format = "" // the flag's default
+		return n.Ask(ctx, token, q)
+	}
+	out, err := osfile.Create(file) // first, because the question spends the code
+	if err != nil {
+		return api.Answer{}, err
+	}
+	a, err := n.Ask(ctx, token, q)
+	err = errors.Join(err, fillOrRemove(out, a.File))
+	a.File = nil
+	return a, err
 }
 
 // fillOrRemove writes data to f and closes it. It removes the file if data is empty or the write fails.
@@ -86,45 +141,6 @@ func fillOrRemove(f *os.File, data []byte) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return nil
-}
-
-func askSearch() *cobra.Command {
-	q := api.Question{Operation: ask.Search}
-	c := cli.Command("search --node URL --province CODE --type CODE --name NAME --number NUMBER", cobra.NoArgs,
-		"Find the identifiers of a person's credentials of one type; this needs the right search")
-	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the province that issued them")
-	c.Flags().StringVar(&q.Type, "type", "", "the type code (证照类型代码)")
-	c.Flags().StringVar(&q.Holder.Name, "name", "", "the person's name")
-	c.Flags().StringVar(&q.Holder.Number, "number", "", "the citizen's identity number")
-	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
-	matterFlags(c, &q.Matter, &q.Case)
-	cli.Require(c, "province", "type", "name", "number")
-	return cli.WithNode(c, askerToken, func(n *client.Client, token string, _ []string) error {
-		a, err := n.Ask(c.Context(), token, q)
-		if err != nil {
-			return err
-		}
-		return emitAnswer(c, a)
-	})
-}
-
-func askIdentity() *cobra.Command {
-	var q api.IdentityCheck
-	c := cli.Command("identity --node URL --province CODE --name NAME --number NUMBER --purpose TEXT", cobra.NoArgs,
-		"Ask whether a name and a number belong together")
-	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "the province that issued the identity credential")
-	c.Flags().StringVar(&q.Name, "name", "", "the person's name")
-	c.Flags().StringVar(&q.Number, "number", "", "the citizen's identity number")
-	c.Flags().StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
-	matterFlags(c, &q.Matter, &q.Case)
-	cli.Require(c, "province", "name", "number", "purpose")
-	return cli.WithNode(c, askerToken, func(n *client.Client, token string, _ []string) error {
-		a, err := n.CheckIdentity(c.Context(), token, q)
-		if err != nil {
-			return err
-		}
-		return emitAnswer(c, a)
-	})
 }
 
 // licenceStatuses has the Chinese for the status in an answer. The catalogue's "suspended" is that of a province or an anchor.

@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
@@ -32,8 +33,8 @@ type verifyFlags struct {
 	record             string // with registry: the file for records of disclosures
 }
 
-// Command returns `hutong verify`.
-func Command() *cobra.Command {
+// Command returns `hutong verify`, with further subcommands.
+func Command(subcommands ...*cobra.Command) *cobra.Command {
 	var flags verifyFlags
 	var batch, page string
 	arity := func(c *cobra.Command, args []string) error {
@@ -45,12 +46,12 @@ func Command() *cobra.Command {
 		}
 		return cobra.MinimumNArgs(1)(c, args)
 	}
-	c := cli.Command("verify FILE|TEXT|-…|--batch FILE (--node URL | --registry DIR)", arity,
+	c := cli.Command("verify FILE|TEXT|-…|--batch FILE", arity,
 		"Verify an OFD, a PDF, or a code's text or image; exit code 0 valid, 1 invalid, 2 indeterminate, 4 not read")
 	c.AddCommand(verifyReceiptCommand())
+	c.AddCommand(subcommands...)
 	f := c.Flags()
-	nodeclient.Flag(f, &flags.node, "address of a node, such as http://127.0.0.1:8101")
-	flags.addFolder(c)
+	flags.addSource(c)
 	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: a province's subject key file, for credentials that have only an identifier; may be repeated")
 	f.StringVar(&batch, "batch", "", "file with one credential per line, as text or {\"credential\", \"id\", …}; - for standard input")
 	cli.TimeFlag(c, &flags.request.ValidAt, "at", "verify as of this time, such as 2026-11-22T08:00:00Z (default: now)")
@@ -60,19 +61,31 @@ func Command() *cobra.Command {
 	cli.ParsedFlag(c, &page, svgPath, "page", "", "like --disclose, and draw the pages into OUT.svg, OUT-2.svg and so on; a PDF's signed revision goes to OUT.sealed.pdf")
 	f.StringVar(&flags.record, "record", "", "with --registry: file to which each disclosure is appended (default: the registry's name with .disclosures)")
 	f.StringVar(&flags.request.Purpose, "purpose", "", "send a province's own code to its home, for this matter; needs an asker's token")
-	f.StringVar(&flags.tokenFile, "token-file", "", "file with the asker's access token, which names the office in the record of use (default with --purpose: $HUTONG_TOKEN)")
+	f.StringVar(&flags.tokenFile, "token-file", "", "file with the asker's access token, which names the office in the record of use (default with --purpose: $HUTONG_TOKEN, or the profile)")
 	f.StringVar(&flags.request.Province, "province", "", "require this issuing province; it names the home of a code that is ambiguous")
 	f.StringVar(&flags.request.Pattern, "pattern", "", "with --purpose: the code's pattern, if its home has several that fit")
-	f.StringVar(&flags.request.Type, "type", "", "require a credential of this type code")
+	f.StringVar(&flags.request.Type, "type", "", "require a credential of this type, by its name or code")
 	f.StringVar(&flags.request.HolderName, "holder-name", "", "require a holder with this name")
 	f.StringVar(&flags.request.HolderNumber, "holder-number", "", "require a holder with this citizen's number or credit code")
 	c.MarkFlagsMutuallyExclusive("purpose", "registry")
 	c.MarkFlagsMutuallyExclusive("purpose", "batch")
 	c.MarkFlagsMutuallyExclusive("page", "batch")
 	c.MarkFlagsMutuallyExclusive("page", "purpose")
-	c.MarkFlagsMutuallyExclusive("node", "record")
-	c.MarkFlagsMutuallyExclusive("node", "subject-key")
+	cli.LoginFlags(c)
+	openLoginKey := c.PreRunE
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if flags.request.Purpose == "" && !c.Flags().Changed("login") { // the request names nobody
+			return nil
+		}
+		return openLoginKey(c, args)
+	}
 	return cli.Does(c, func(args []string) error {
+		if err := flags.chooseSource(c); err != nil {
+			return err
+		}
+		if err := flags.resolveType(c); err != nil {
+			return notVerified(err)
+		}
 		if batch != "" {
 			return verifyBatch(c, batch, &flags)
 		}
@@ -96,6 +109,18 @@ func Command() *cobra.Command {
 		}
 		return verifyAll(c, args, about)
 	})
+}
+
+// resolveType replaces the name of a type in --type by its code.
+func (flags *verifyFlags) resolveType(c *cobra.Command) error {
+	if flags.request.Type == "" || national.ValidType(flags.request.Type) {
+		return nil
+	}
+	l, err := flags.nationalList(c, "")
+	if err == nil {
+		flags.request.Type, err = l.Catalogue.Resolve(flags.request.Type)
+	}
+	return err
 }
 
 // A judgeFunc returns the verdict on the credential in a command-line argument.
@@ -133,7 +158,7 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		return flags.offlineJudge(c)
 	}
 	var token string
-	if flags.request.Purpose != "" || flags.tokenFile != "" {
+	if flags.request.Purpose != "" || flags.tokenFile != "" || c.Flags().Changed("login") {
 		if token, err = cli.ReadToken(flags.tokenFile); err != nil {
 			return nil, nil, err
 		}

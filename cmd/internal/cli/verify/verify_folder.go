@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/mirror/folder"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/verify/subjectkeys"
@@ -22,12 +24,32 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// addFolder adds the flags that select a mirror's folder in place of --node.
-func (flags *verifyFlags) addFolder(c *cobra.Command) {
-	c.Flags().StringVar(&flags.registry, "registry", "", "verify offline with the folder of a mirror (its --dir)")
+// addSource adds the flags that select a node or a mirror's folder. The action calls chooseSource first.
+func (flags *verifyFlags) addSource(c *cobra.Command) {
+	nodeclient.Flag(c.Flags(), &flags.node, cli.NodeUsage)
+	c.Flags().StringVar(&flags.registry, "registry", "", "verify offline with the data directory of a mirror, instead of a node")
 	c.Flags().StringVar(&flags.national, "national", "", "with --registry: the digest of the national list from which the mirror must have started")
-	cli.ExactlyOne(c, "node", "registry")
-	c.MarkFlagsMutuallyExclusive("node", "national")
+	c.MarkFlagsMutuallyExclusive("node", "registry")
+}
+
+// chooseSource sets the node, unless there is a folder.
+func (flags *verifyFlags) chooseSource(c *cobra.Command) error {
+	if flags.registry != "" {
+		return nil
+	}
+	if c.Flags().Changed("registry") { // an empty variable in a script must not send the credential to a node
+		return errors.New("--registry is empty; name the data directory of a mirror")
+	}
+	for _, name := range []string{"national", "record", "subject-key"} {
+		if c.Flags().Changed(name) {
+			return fmt.Errorf("--%s works only with --registry; add that, or leave it out", name)
+		}
+	}
+	nodes, err := cli.Nodes(c)
+	if flags.node = strings.Join(nodes, ","); err == nil && flags.node == "" {
+		return fmt.Errorf("%w; offline, pass --registry DIR", cli.ErrNoNode)
+	}
+	return err
 }
 
 // openFolder opens a mirror's folder and says how old its data is. Its errors are never refusals, because a bad folder must not look like

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
@@ -31,11 +30,13 @@ var receiptOutcomes = map[receipt.Outcome]struct {
 
 func verifyReceiptCommand() *cobra.Command {
 	var flags verifyFlags
-	c := cli.Command("receipt FILE|- (--node URL | --registry DIR)", cobra.ExactArgs(1),
+	c := cli.Command("receipt FILE|-", cobra.ExactArgs(1),
 		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 undecided, 4 not read")
-	nodeclient.Flag(c.Flags(), &flags.node, "address of a node that you trust, in any province")
-	flags.addFolder(c)
+	flags.addSource(c)
 	return cli.Does(c, func(args []string) error {
+		if err := flags.chooseSource(c); err != nil {
+			return err
+		}
 		data, err := cli.CredentialText(c, args[0])
 		if err != nil {
 			return notVerified(err)

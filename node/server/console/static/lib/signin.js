@@ -13,7 +13,7 @@ const forPlatform = (zh, en) => t(`${zh}请告知省平台，在此之前可用�
 export const failures = {
   token: t("令牌不对，或已停用。", "The token is wrong or no longer in use."),
   certificate: t("证书未登记或已过期，或者登录码已失效。", "The certificate is not enrolled or has expired, or the sign-in code is no longer valid."),
-  "certificate-required": t("请用证书登录，或粘贴 hutong login code 生成的登录码。", "Sign in with a certificate, or paste the code from hutong login code."),
+  "certificate-required": t("请用证书登录，或粘贴 hutong login 生成的登录码。", "Sign in with a certificate, or paste the code from hutong login."),
   machine: t("这是供程序使用的凭据，不能登录。", "This access is for a program and cannot sign in."),
   file: t("这个文件里应当有且只有一个访问令牌。", "The file must contain exactly one access token."),
   node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),

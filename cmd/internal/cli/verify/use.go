@@ -1,0 +1,209 @@
+package verify
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// UseCommand returns `hutong use`.
+func UseCommand() *cobra.Command {
+	c := cli.Command("use [FILE | URL…]", cobra.ArbitraryArgs, "Remember the nodes, CA and token for later commands, or show what is remembered")
+	c.Long = `With FILE, a profile from the province's operator, it keeps a copy that only you can read. With URL, it makes a profile.
+Either way it also remembers --cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. It calls no node.
+A command takes its flags first, then the environment, then hutong.profile in --dir or the current directory, and then this profile.
+A profile's token and CA are used only for the profile's own nodes.`
+	forget := c.Flags().Bool("forget", false, "delete the remembered profile")
+	c.Flags().String("name", "", "the name under which commands show the profile (default: that in FILE, or the host of URL)")
+	c.Flags().String("token-file", "", "file with the access token to remember")
+	c.Flags().String("login", "", "the certificate with which to sign requests; its key lies beside it")
+	c.Flags().String("login-province", "", "code of the nodes' province, which signed requests name")
+	return cli.Does(c, func(args []string) error {
+		switch {
+		case *forget && len(args) > 0:
+			return errors.New("--forget takes no argument; type `hutong use --forget`")
+		case len(args) == 0 && slices.ContainsFunc(profileFlags, func(f profileFlag) bool { return c.Flags().Changed(f.name) }):
+			return errors.New("name the profile or the node that these flags are for: `hutong use FILE` or `hutong use URL`")
+		case *forget:
+			return forgetProfile(c)
+		case len(args) > 0:
+			return rememberProfile(c, args)
+		}
+		p, path, err := cli.Profile()
+		if err != nil {
+			return err
+		}
+		return showProfile(c, p, path)
+	})
+}
+
+// A profileFlag is a flag that sets a part of a profile. Variables do not, so that nothing is stored that the user did not name.
+type profileFlag struct {
+	name string
+	set  func(p *profile.Profile, value string) error
+}
+
+var profileFlags = []profileFlag{
+	{"name", func(p *profile.Profile, name string) error { p.Name = name; return nil }},
+	{"region", func(p *profile.Profile, code string) error { p.Region = code; return nil }},
+	{"discover", func(p *profile.Profile, where string) error { p.Discover = cli.SplitList(where); return nil }},
+	{"login-province", func(p *profile.Profile, code string) (err error) {
+		p.Province, err = trust.ParseProvince(code)
+		return cli.Usage(err, trust.Malformed)
+	}},
+	{"cacert", func(p *profile.Profile, file string) error {
+		text, err := os.ReadFile(file)
+		if p.CA = strings.TrimPrefix(string(text), "\ufeff"); err == nil && p.CA == "" { // it would select the system's CAs
+			return fmt.Errorf("%s is empty; name a file with a certificate", file)
+		}
+		return err
+	}},
+	{"tlcp-cert", func(p *profile.Profile, file string) (err error) {
+		if _, err = tlcpcert.ReadPair(file); err == nil {
+			p.TLCPCertificate, err = filepath.Abs(file)
+		}
+		return err
+	}},
+	{"login", func(p *profile.Profile, file string) (err error) {
+		if _, err = login.ReadCertificate(file); err == nil {
+			p.Token = "" // it would win over the certificate
+			p.Login, err = filepath.Abs(file)
+		}
+		return err
+	}},
+	{"token-file", func(p *profile.Profile, file string) error {
+		text, err := keyfile.Read(file) // a token that a key holder has wrapped stays wrapped
+		if p.Token = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")); err == nil && p.Token == "" {
+			return fmt.Errorf("%s is empty; name a file with an access token", file)
+		}
+		return err
+	}},
+}
+
+func rememberProfile(c *cobra.Command, args []string) error {
+	p, err := profileOf(c, args)
+	if err != nil {
+		return err
+	}
+	for _, f := range profileFlags {
+		if flag := c.Flag(f.name); flag.Changed {
+			if err := f.set(p, flag.Value.String()); err != nil {
+				return err
+			}
+		}
+	}
+	if p.Login != "" && p.Province == "" {
+		return errors.New("--login needs the code of the node's province in --login-province")
+	}
+	path, err := profile.Remember(p)
+	if err != nil {
+		return err
+	}
+	if _, first, _ := profile.Find("."); first != path {
+		cli.Stderr(c).Printf("warning: in this directory, %s takes precedence\n", first)
+	}
+	return showProfile(c, p, path)
+}
+
+// profileOf reads the profile that args name, or makes one of their addresses.
+func profileOf(c *cobra.Command, args []string) (*profile.Profile, error) {
+	if nodes := cli.SplitList(strings.Join(args, ",")); len(nodes) > 0 && strings.Contains(nodes[0], "://") {
+		p := &profile.Profile{Name: "default", Nodes: nodes}
+		if u, err := url.Parse(strings.TrimPrefix(nodes[0], client.MirrorPrefix)); err == nil {
+			p.Name = cmp.Or(u.Hostname(), p.Name)
+		}
+		return p, nil
+	}
+	info, err := os.Stat(args[0])
+	if len(args) > 1 || errors.Is(err, os.ErrNotExist) { // not repeated: it may be a token
+		return nil, errors.New("want the name of one existing profile, or addresses such as https://10.31.0.1:8100")
+	}
+	p, err := profile.Read(args[0])
+	if err == nil && info != nil && p.Token != "" && profile.OthersCanRead(info) {
+		cli.Stderr(c).Printf("warning: other users can read the token in %s; delete that file or give it mode 600\n", args[0])
+	}
+	return p, err
+}
+
+func forgetProfile(c *cobra.Command) error {
+	forgotten, err := profile.Forget()
+	if err != nil {
+		return err
+	}
+	out := map[string]bool{"forgotten": forgotten}
+	if !forgotten {
+		return cli.Emitf(c, out, "no profile was remembered\n")
+	}
+	path, _ := profile.Remembered() // Forget has checked it
+	return cli.Emitf(c, out, "deleted %s; a token in it stays valid until the operator removes it\n", path)
+}
+
+type useOutput struct {
+	File       string           `json:"file,omitzero"`
+	Profile    *profile.Profile `json:"profile,omitzero"` // without the token and the CA
+	HasToken   bool             `json:"hasToken"`
+	HasCA      bool             `json:"hasCa"`
+	Overridden []string         `json:"overriddenBy,omitzero"` // names of variables
+}
+
+// showProfile prints p, which may be nil, without its token.
+func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
+	out := useOutput{File: path, Overridden: cli.SetVariables()}
+	if p != nil {
+		out.Profile, out.HasToken, out.HasCA = new(*p), p.Token != "", p.CA != ""
+		out.Profile.Token, out.Profile.CA = "", ""
+	}
+	return cli.Emit(c, out, func(w words.Printer) {
+		if p == nil {
+			w.Printf("no profile is in effect; `hutong use FILE` or `hutong use URL` remembers one\n")
+		} else {
+			printProfile(w, out)
+		}
+		if len(out.Overridden) > 0 {
+			w.Printf("these variables are set and take precedence: %s\n", strings.Join(out.Overridden, " "))
+		}
+	})
+}
+
+func printProfile(w words.Printer, out useOutput) {
+	p, t := out.Profile, cli.Table{Unwrapped: true}
+	field := func(label phrase.Text, values ...string) {
+		for _, value := range values {
+			if value != "" {
+				t.Row(label, value)
+			}
+		}
+	}
+	field(phrase.New("profile"), p.Name)
+	field(phrase.New("file"), out.File)
+	field(phrase.New("province"), string(p.Province))
+	field(phrase.New("node"), p.Nodes...)
+	if out.HasCA {
+		t.Row(phrase.New("trusted CA"), phrase.New("stored in the profile"))
+	}
+	if out.HasToken {
+		t.Row(phrase.New("access token"), phrase.New("stored in the profile"))
+	}
+	field(phrase.New("TLCP certificate"), p.TLCPCertificate)
+	field(phrase.New("log-in certificate"), p.Login)
+	field(phrase.New("region"), p.Region)
+	field(phrase.New("discovery"), p.Discover...)
+	t.Print(w)
+}
