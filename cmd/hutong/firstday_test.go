@@ -128,7 +128,7 @@ func (d *dayOne) connectOthers(ts *testscript.TestScript, _ string) {
 	for i, a := range d.pki.Authorities {
 		if i >= 2 {
 			ts.Check(ts.Exec("hutong", "issuer", "sync", "--once", "--node", shanghai, "--token-file", "tokens/"+a.Code+".token", "--state", "sync-"+a.Code,
-				"--database-file", addressFiles[i%2], "--query", "SELECT zzbs AS identifier, zt AS status, gxsj AS changed FROM "+tableOf(i)))
+				addressFiles[i%2], "--query", "SELECT zzbs AS identifier, zt AS status, gxsj AS changed FROM "+tableOf(i)))
 		}
 	}
 	for serial, want := range []struct{ code, result string }{{"0", "VALID"}, {"0", "VALID"}, {"1", "INVALID"}} {

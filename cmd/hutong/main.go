@@ -29,7 +29,7 @@ func rootCommand() *cobra.Command {
 	root := cli.Root(slices.Concat(
 		cli.Section("To try it:", trial.DemoCommand()),
 		cli.Section("For verifiers:", verify.Command(), verify.AskCommand(), verify.UseCommand(), verify.LoginCommand()),
-		cli.Section("For issuing authorities:", issuer.Command(), issuer.HolderCommand(), issuer.ObjectionCommand(), services.StoreCommand(), services.AdapterCommand()),
+		cli.Section("For issuing authorities:", issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
 		cli.Section("For provincial operators:",
 			province.Command(), operate.NodeCommand(), operate.MirrorCommand(), operate.StatusCommand(), operate.DoctorCommand(), operate.ConfigCommand(),
 			operate.ClusterCommand(), operate.FederationCommand(), operate.CRLCommand(), operate.SnapshotCommand()),

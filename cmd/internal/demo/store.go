@@ -78,7 +78,7 @@ func (w *world) createVisit() (err error) {
 	v.storeDir, v.storeAddress = filepath.Join(v.home.Dir(), "store"), fmt.Sprint("127.0.0.1:", ports[0])
 	node := v.home.cluster.Nodes[0]
 	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: v.home.users.env, Args: append([]string{
-		"store", "--dir", v.storeDir, "--listen", v.storeAddress,
+		"store", "run", "--dir", v.storeDir, "--listen", v.storeAddress,
 	}, sealers...)}
 	return licences.Create(v.storeDir, v.home.users.guard)
 }

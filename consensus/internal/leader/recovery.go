@@ -178,7 +178,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 					t.Province, h.Sequence, h.Province)
 			}
 			if pinsCutLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
-				cut = fmt.Sprintf("a new session has cut published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer doubts` "+
+				cut = fmt.Sprintf("a new session has cut published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
 					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
 			}
 			err = s.follows(v, h)

@@ -87,7 +87,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		w.gauge.WithLabelValues(string(code)).Set(float64(next.subjects))
 		if next.subjects > 0 && p.Entry.Status == national.Admitted { // otherwise no new statement would arrive
 			texts = append(texts, fmt.Sprintf("the status of %d credentials or certificates of %s is in doubt: a trust list or a new session "+
-				"took back events against them. Their authorities must state it again (`hutong issuer doubts`)", next.subjects, code))
+				"took back events against them. Their authorities must state it again (`hutong issuer show --doubts`)", next.subjects, code))
 		}
 	}
 	w.texts.Store(&texts)

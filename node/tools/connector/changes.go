@@ -26,6 +26,9 @@ func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 			return err
 		}
 		defer in.rows.close()
+		if c.store.Rows == 0 && !c.store.Applied && len(in.unmapped) > 0 {
+			return unmappedError(in.unmapped)
+		}
 		out, err = c.apply(ctx, in)
 		return err
 	})
@@ -120,6 +123,7 @@ func (c *Connector) guardChanges(in *reading, each func(func(*row, *statuslog.Ev
 		return hold, errors.Join(c.store.change().commit(true), c.publish(hold))
 	}
 	c.store.use(t.Counts)
+	c.store.Applied = true
 	return nil, c.store.change().commit(true)
 }
 

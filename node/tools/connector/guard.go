@@ -135,6 +135,12 @@ func readCodes(path string) ([]string, error) {
 	return strings.Fields(string(text)), err
 }
 
+// Holds reports whether the connector that uses dir holds a change with a code.
+func Holds(dir, code string) bool {
+	codes, _ := readCodes(filepath.Join(dir, heldFile))
+	return slices.Contains(codes, code)
+}
+
 // Confirm lets the change with a code go ahead, at the next pass of the connector that uses dir. That connector may be running.
 func Confirm(dir, code string) error {
 	codes, err := readCodes(filepath.Join(dir, heldFile))

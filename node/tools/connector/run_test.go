@@ -30,6 +30,7 @@ func TestRuns(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
 		"no promise": noPromise, "after a hold": afterHold, "dry run": dryRun, "a later comparison fails": laterFailure,
+		"first changes with an unmapped word": unmappedChanges,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
 	}
@@ -137,6 +138,22 @@ func (o *office) follow(failure error) *connector.Connector {
 	cfg := o.cfg
 	cfg.Source = &followed{office: o, failure: failure}
 	return must(connector.Open(cfg))
+}
+
+func unmappedChanges(o *office) {
+	apply := func(words ...string) error {
+		o.export(o.rows(words...)...)
+		c := must(connector.Open(o.cfg))
+		defer c.Close()
+		_, err := c.Apply(o.Context())
+		return err
+	}
+	if err := apply("吊销", "暂停"); !errors.Is(err, connector.ErrUnmapped) || len(o.events()) > 0 {
+		o.Errorf("the first Apply() = %v with %d events, want %v and none", err, len(o.events()), connector.ErrUnmapped)
+	}
+	must(0, apply("吊销"))
+	must(0, apply("吊销", "暂停"))
+	o.want("revoked other")
 }
 
 func laterFailure(o *office) {

@@ -171,7 +171,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	response, err := outbound.NewTransport(outbound.Config{}).RoundTrip(request) // no proxy or redirect gets the token
 	if err != nil {
-		return code, fmt.Errorf("no store answers at %s; start `hutong store`, and give its address with --url: %w", url, err)
+		return code, fmt.Errorf("no store answers at %s; start `hutong store run`, and give its address with --url: %w", url, err)
 	}
 	defer response.Body.Close()
 	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<10))
@@ -181,7 +181,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	case response.StatusCode == http.StatusUnprocessableEntity:
 		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
 	case response.StatusCode != http.StatusOK || cmp.Or(err, strictjson.Unmarshal(body, &code)) != nil:
-		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store`?", url, response.StatusCode)
+		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store run`?", url, response.StatusCode)
 	}
 	return code, nil
 }

@@ -28,7 +28,7 @@ func (s *syncRun) files(ctx context.Context) error {
 		}
 		fmt.Fprintf(&table, "%s,valid\n", path)
 	}
-	cmd, start := s.connector(ctx, "files", "--file", "-", "--whole"), time.Now()
+	cmd, start := s.connector(ctx, "files", "-", "--whole"), time.Now()
 	cmd.Stdin = strings.NewReader(table.String())
 	output, err := cmd.CombinedOutput()
 	if err != nil {

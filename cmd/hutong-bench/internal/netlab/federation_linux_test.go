@@ -253,7 +253,7 @@ func (s *site) establish() {
 	s.hutong("province", "list", "publish", "--dir", dir, "--node", s.url)
 	for file, text := range map[string]string{
 		"token":    s.hutong("province", "token", "add", "--dir", dir, "--authority", string(uscc), "--name", "police"),
-		"code.txt": s.hutong("issuer", "issue", "--dir", s.path("issuer"), "--type", licence),
+		"code.txt": s.hutong("issuer", "issue", "--dir", s.path("issuer"), licence),
 	} {
 		if err := os.WriteFile(filepath.Join(s.dir, s.path(file)), []byte(text+"\n"), 0o600); err != nil {
 			s.t.Fatal(err)

@@ -3,6 +3,7 @@
 //	keys/credential.pem   signs credentials
 //	keys/status.pem       signs status batches; later keys are keys/status-KEYID.pem
 //	issuer.json           the request to be listed: both public keys, signed by both
+//	issuer.csr            a PKCS #10 request of the credential key, for a licensed CA
 //	number.json           the number of the last accepted batch
 //	outbox/               a batch, or events for the cluster to sign, without a receipt yet
 //	batches/              the accepted batches, to send again if the cluster loses them
@@ -15,7 +16,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -31,6 +34,7 @@ import (
 // Files in the key directory.
 const (
 	RequestFile   = "issuer.json"
+	CSRFile       = "issuer.csr"
 	credentialKey = "keys/credential.pem"
 	statusKey     = "keys/status.pem"
 )
@@ -46,24 +50,46 @@ type Authority struct {
 	pushing    sync.Mutex
 }
 
-// Create creates dir with new keys, protected by guard. id is the anchor id that the authority requests.
+// IsKeyDir reports whether dir is an authority's key directory. A copy of the request alone, as an operator receives it, is not one.
+func IsKeyDir(dir string) bool {
+	return keydir.Exists(filepath.Join(dir, RequestFile)) && keydir.Exists(filepath.Join(dir, credentialKey))
+}
+
+// Create makes dir a key directory with new keys, protected by guard. id is the anchor id that the authority requests.
+//
+// dir may have other files, but no request and no keys of another role: the error is then keydir.ErrNotEmpty. The request is written
+// last, and Create continues with the keys of an interrupted call.
 func Create(dir string, guard keyfile.Guard, province trust.Province, authority, name, id string) (*Authority, error) {
 	r := Request{Version: 1, Province: province, Authority: authority, Name: name, ID: id}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if err := keydir.Create(dir, "keys", "outbox", "batches", "receipts"); err != nil {
-		return nil, err
+	keys, _ := os.ReadDir(filepath.Join(dir, "keys")) // if it is unreadable, writing a key fails too
+	foreign := func(e os.DirEntry) bool { return "keys/"+e.Name() != credentialKey && "keys/"+e.Name() != statusKey }
+	if keydir.Exists(filepath.Join(dir, RequestFile)) || keydir.Exists(filepath.Join(dir, numberFile)) || slices.ContainsFunc(keys, foreign) {
+		return nil, fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
-	credential, err := keydir.NewKey(filepath.Join(dir, credentialKey), keyholder.RoleCredential, guard)
+	for _, sub := range []string{"keys", "outbox", "batches", "receipts"} {
+		if err := os.MkdirAll(filepath.Join(dir, sub), 0o700); err != nil {
+			return nil, fmt.Errorf("creating a directory: %w", err)
+		}
+	}
+	credential, err := openOrMakeKey(filepath.Join(dir, credentialKey), keyholder.RoleCredential, guard)
 	if err != nil {
 		return nil, err
 	}
-	status, err := keydir.NewKey(filepath.Join(dir, statusKey), keyholder.RoleStatus, guard)
+	status, err := openOrMakeKey(filepath.Join(dir, statusKey), keyholder.RoleStatus, guard)
 	if err != nil {
 		return nil, err
 	}
 	return r.save(dir, guard, credential, status)
+}
+
+func openOrMakeKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+	if keydir.Exists(path) {
+		return keyfile.LoadSM2(path, guard)
+	}
+	return keydir.NewKey(path, role, guard)
 }
 
 // Load reads the key directory dir. Each key is opened with guard on first use.

@@ -140,6 +140,11 @@ func (a *Authority) Last() (uint64, error) {
 	return state.Last, err
 }
 
+// Unsent reports whether the outbox has a change without a receipt.
+func (a *Authority) Unsent() bool {
+	return keydir.Exists(filepath.Join(a.dir, outboxFile)) || keydir.Exists(filepath.Join(a.dir, eventsFile))
+}
+
 // Batch signs events as the batch with the given number. It stores nothing; use Push to send batches.
 func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Time) ([]byte, error) {
 	key, err := a.status()

@@ -1,6 +1,8 @@
 package authority
 
 import (
+	"crypto/rand"
+	"encoding/pem"
 	"path/filepath"
 	"regexp"
 
@@ -8,6 +10,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -74,4 +77,17 @@ func (r Request) save(dir string, guard keyfile.Guard, credential, status *sm2si
 		return nil, err
 	}
 	return Load(dir, guard)
+}
+
+// WriteCSR writes CSRFile, replacing an earlier one.
+func (a *Authority) WriteCSR() error {
+	key, err := a.credential()
+	if err != nil {
+		return err
+	}
+	der, err := certs.MakeRequest(rand.Reader, a.Name, key)
+	if err != nil {
+		return err
+	}
+	return keydir.Write(filepath.Join(a.dir, CSRFile), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
 }

@@ -1,2 +1,2 @@
-// Package issuer has the commands of an issuing authority and of its holders: issuer, holder and objection.
+// Package issuer has `hutong issuer`, the commands of an issuing authority.
 package issuer

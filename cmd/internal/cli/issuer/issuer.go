@@ -1,13 +1,20 @@
 package issuer
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -15,16 +22,15 @@ import (
 // Command returns `hutong issuer`.
 func Command() *cobra.Command {
 	return cli.Group("issuer", "For an issuing authority: credentials and their statuses", slices.Concat(
-		cli.Section("To keep the authority's keys:", issuerInit(), issuerRequestCertificate(), issuerNewStatusKey()),
-		cli.Section("To issue credentials:", issuerIssue(), issuerRegister(), issuerCopy()),
+		cli.Section("To keep the authority's keys:", issuerInit(), issuerRotate()),
+		cli.Section("To issue credentials:", issuerIssue(), issuerAffirm(), issuerCopy()),
 		cli.Section("To change statuses:",
-			issuerAffirm(),
 			issuerChange("revoke", "Revoke a credential permanently (吊销), or give it another final --status", statuslog.StatusRevoked,
 				"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
 			issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),
 			issuerChange("reinstate", "Lift a suspension; with --corrects, reverse a final status", statuslog.StatusValid, ""),
-			issuerResend(), issuerSync(), issuerConfirm(), issuerImportCRL(), issuerSeal()),
-		cli.Section("To inspect:", issuerDoubts(), issuerUses()),
+			issuerSeal(), issuerImport(), issuerSync(), issuerConfirm(), issuerResend()),
+		cli.Section("To inspect:", issuerShow(), issuerUses()),
 	)...)
 }
 
@@ -37,50 +43,110 @@ type issuerInitOutput struct {
 }
 
 func issuerInit() *cobra.Command {
-	var dir, code, name, id, province string
-	c := cli.Command("init --dir DIR --authority USCC --name NAME --province 310000 --id ID", cobra.NoArgs,
-		"Create an authority's key directory and its request to be listed")
-	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
-	c.Flags().StringVar(&code, "authority", "", "unified social credit code of the authority")
-	c.Flags().StringVar(&name, "name", "", "display name of the authority")
-	c.Flags().StringVar(&province, "province", "", "code of its province, such as 310000")
-	c.Flags().StringVar(&id, "id", "", "requested id in the province's trust list: a-z, 0-9, dot and hyphen")
-	cli.Require(c, "dir", "authority", "name", "province", "id")
-	return cli.Does(c, func([]string) error {
-		guard, err := cli.NewGuard(c)
+	var r authority.Request
+	c := cli.Command("init", cobra.NoArgs, "Create an authority's keys, its request to be listed, and a request for a certificate")
+	c.Long = `With a profile or a token of the authority, a node supplies its code, name and province.
+In a directory that has the keys already, the command keeps them and only writes the request for a certificate again.`
+	dir := cli.DirFlag(c, "the authority's key directory; it may have other files")
+	c.Flags().StringVar(&r.Authority, "authority", "", "unified social credit code of the authority")
+	c.Flags().StringVar(&r.Name, "name", "", "display name of the authority")
+	c.Flags().StringVar((*string)(&r.Province), "province", "", "code of its province, such as 310000")
+	c.Flags().StringVar(&r.ID, "id", "", "requested id in the province's trust list: a-z, 0-9, dot and hyphen (default: the code in lower case)")
+	address, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, authorityToken)
+	return cli.Does(c, func([]string) (err error) {
+		var a *authority.Authority
+		cli.SayDir(c, *dir)
+		if authority.IsKeyDir(*dir) {
+			a, err = reopen(c, *dir, r)
+		} else if err = complete(c.Context(), &r, *address, *tokenFile); err == nil {
+			a, err = create(c, *dir, r)
+		}
 		if err != nil {
 			return err
 		}
-		made, err := authority.Create(dir, guard, trust.Province(province), code, name, id)
-		if err != nil {
-			return cli.Usage(err, trust.Malformed)
+		if err := a.WriteCSR(); err != nil {
+			return err
 		}
-		out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
+		out := issuerInitOutput{*dir, a.Province, a.Authority, a.ID, a.Digest}
 		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("%s (%s), request digest\n  %s\n", name, code, out.Request)
-			w.Printf("Send %s/%s to the operator of province %s.\n", dir, authority.RequestFile, province)
+			w.Printf("%s (%s), request digest\n  %s\n", a.Name, a.Authority, out.Request)
+			w.Printf("Send %s to the operator of province %s.\n", filepath.Join(*dir, authority.RequestFile), a.Province)
+			w.Printf("If the province's roots are those of licensed CAs, first send %s to such a CA, and enclose its certificate.\n", filepath.Join(*dir, authority.CSRFile))
 		})
 	})
 }
 
-func issuerNewStatusKey() *cobra.Command {
-	var dir string
-	c := cli.Command("new-status-key --dir DIR", cobra.NoArgs, "Generate a new status key and a request that names it")
-	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
-	cli.Require(c, "dir")
+// complete fills in what r lacks from a node's answer about the token's authority.
+func complete(ctx context.Context, r *authority.Request, addresses, tokenFile string) error {
+	if r.Authority != "" && r.Name != "" && r.Province != "" {
+		return nil
+	}
+	n, token, err := dial(addresses, tokenFile)
+	if errors.Is(err, cli.ErrNoNode) || errors.Is(err, cli.ErrNoToken) {
+		return errors.New("give --authority, --name and --province, or first run `hutong use` with the authority's profile")
+	} else if err != nil {
+		return err
+	}
+	defer n.Close()
+	listed, err := n.Profile(ctx, token)
+	switch {
+	case err != nil:
+		return fmt.Errorf("without --authority, --name and --province, a node must name the authority: %w", err)
+	case differs(r.Authority, listed.Authority) || differs(r.Province, listed.Province):
+		return fmt.Errorf("the token belongs to authority %s in %s; for another, give --authority, --name and --province", listed.Authority, listed.Province)
+	case r.Name == "" && listed.Name == "":
+		return errors.New("the trust list does not have the authority's name yet; give it with --name")
+	}
+	r.Authority, r.Province, r.Name = listed.Authority, listed.Province, cmp.Or(r.Name, listed.Name)
+	return nil
+}
+
+// differs reports whether a flag was given, and with another value than known.
+func differs[T ~string](given, known T) bool { return given != "" && given != known }
+
+func create(c *cobra.Command, dir string, r authority.Request) (*authority.Authority, error) {
+	guard, err := cli.NewGuard(c)
+	if err != nil {
+		return nil, err
+	}
+	a, err := authority.Create(dir, guard, r.Province, r.Authority, r.Name, cmp.Or(r.ID, strings.ToLower(r.Authority)))
+	return a, cli.Usage(err, trust.Malformed)
+}
+
+// reopen loads a key directory, unless the flags in r describe another.
+func reopen(c *cobra.Command, dir string, r authority.Request) (*authority.Authority, error) {
+	a, err := loadKeys(c, dir)
+	if err != nil {
+		return nil, err
+	}
+	if differs(r.Authority, a.Authority) || differs(r.Province, a.Province) || differs(r.Name, a.Name) || differs(r.ID, a.ID) {
+		return nil, fmt.Errorf("%s already has the keys of %s (%s) with the id %s; choose a new directory with --dir", dir, a.Name, a.Authority, a.ID)
+	}
+	cli.Stderr(c).Printf("the keys exist already, and stay as they are\n")
+	return a, nil
+}
+
+func issuerRotate() *cobra.Command {
+	c := cli.Command("rotate", cobra.NoArgs, "Generate a new status key and a request that names it")
+	dir := cli.DirFlag(c, "the authority's key directory")
 	return cli.Does(c, func([]string) error {
+		if _, err := authority.Load(*dir, keyfile.Guard{}); err != nil { // before a passphrase is asked for, or a lock file is left there
+			return err
+		}
+		cli.SayDir(c, *dir)
 		guard, err := cli.ReadGuard(c)
 		if err != nil {
 			return err
 		}
-		made, err := authority.NewStatusKey(dir, guard)
+		made, err := authority.NewStatusKey(*dir, guard)
 		if err != nil {
 			return err
 		}
-		out := issuerInitOutput{dir, made.Province, made.Authority, made.ID, made.Digest}
+		out := issuerInitOutput{*dir, made.Province, made.Authority, made.ID, made.Digest}
 		return cli.Emit(c, out, func(w words.Printer) {
 			w.Printf("status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
-			w.Printf("Send %s/%s to the operator of province %s, who lists it with `hutong province status-key add`.\n", dir, authority.RequestFile, made.Province)
+			w.Printf("Send %s to the operator of province %s, who lists it with `hutong province anchor import`.\n",
+				filepath.Join(*dir, authority.RequestFile), made.Province)
 			w.Printf("Status changes are rejected until that trust list is published.\n")
 		})
 	})

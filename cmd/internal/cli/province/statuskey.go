@@ -83,7 +83,7 @@ func provinceStatusKeyClose() *cobra.Command {
 		return cli.Emit(c, out, func(w words.Printer) {
 			w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n", out.ID.Short(), out.owner(), *out.Until)
 			w.Printf("Sign the list and publish it to put this into force. That reverts all changes that the key signed from that position on.\n")
-			w.Printf("Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer doubts` and another key.\n")
+			w.Printf("Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer show --doubts` and another key.\n")
 		})
 	})
 }

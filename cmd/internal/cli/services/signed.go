@@ -27,18 +27,21 @@ type serviceSettings struct {
 	covered []string
 }
 
-// signedFlags are the flags of `hutong store` that its signature covers.
+// signedSubject names the store in its signature and in the files of that signature.
+const signedSubject = "store"
+
+// signedFlags are the flags of `hutong store run` that its signature covers.
 var signedFlags = []string{"issuer", "font", "tls-certificate", "tls-key", "listen", "tlcp-server-cert", "tlcp-client-ca"}
 
 // signedService adds --sign-with to the finished store command, and checks the signature before the command runs. The signature covers
 // signedFlags, the CA file and the store's tokens.
 func signedService(c *cobra.Command) *cobra.Command {
-	keyFile := c.Flags().String("sign-with", "", "sign these settings with this key from hutong config init, print the pin and exit")
+	keyFile := c.Flags().String("sign-with", "", "sign these settings with the province's keys/config.pem, print the pin and exit")
 	serve := c.RunE
 	return cli.Does(c, func(args []string) error {
-		stem := filepath.Join(c.Flag("dir").Value.String(), c.Name())
+		stem := filepath.Join(c.Flag("dir").Value.String(), signedSubject)
 		s := serviceSettings{covered: []string{licences.NodeTokenFile, licences.AdminTokenFile}, Config: signedfile.Config{
-			Path: stem + ".signed", Serials: stem + ".serials", Subject: c.Name(), Pin: os.Getenv(signedfile.PinVariable),
+			Path: stem + ".signed", Serials: stem + ".serials", Subject: signedSubject, Pin: os.Getenv(signedfile.PinVariable),
 		}}
 		for _, name := range signedFlags {
 			s.flags += fmt.Sprintf("%s: %q\n", name, c.Flag(name).Value)

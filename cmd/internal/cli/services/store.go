@@ -25,7 +25,14 @@ import (
 
 // StoreCommand returns `hutong store`.
 func StoreCommand() *cobra.Command {
-	c := cli.Command("store --dir DIR", cobra.NoArgs, "Run a small licence store, for trials and for provinces that have none")
+	return cli.Group("store", "A small licence store, for trials and for provinces that have none",
+		storeInit(), storeRun(), storeAdd(), storeList(), storeRemove(), storeCode())
+}
+
+const storeDirUsage = "the store's directory"
+
+func storeRun() *cobra.Command {
+	c := cli.Command("run", cobra.NoArgs, "Serve the store's licences to the province's nodes")
 	c.Long = `Serves sealed OFD files to the province's nodes as an adapter, in GB/T 36906 and in CertShare, until SIGINT or SIGTERM.
 add, list and remove need a stopped store. A running store accepts new files at POST /licences.`
 	listen := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
@@ -36,7 +43,6 @@ add, list and remove need a stopped store. A running store accepts new files at 
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
-	c.AddCommand(storeInit(), storeAdd(), storeList(), storeRemove(), storeCode())
 	withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
 		if len(*issuers) > 0 {
 			set, err := cli.LoadFonts(c, *fontPaths)
@@ -89,7 +95,7 @@ func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 
 // withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.
 func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, guard keyfile.Guard, args []string) error) *cobra.Command {
-	dir := cli.RequiredFlag(c, "dir", "the store's directory")
+	dir := c.Flags().String("dir", ".", storeDirUsage)
 	return cli.Does(c, func(args []string) error {
 		guard, err := cli.ReadGuard(c)
 		if err != nil {
@@ -117,8 +123,8 @@ func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Stor
 }
 
 func storeInit() *cobra.Command {
-	c := cli.Command("init --dir DIR", cobra.NoArgs, "Create an empty store with its key and tokens")
-	dir := cli.RequiredFlag(c, "dir", "a new directory")
+	c := cli.Command("init", cobra.NoArgs, "Create an empty store with its key and tokens")
+	dir := c.Flags().String("dir", ".", "a new or empty directory")
 	return cli.Does(c, func([]string) error {
 		guard, err := cli.NewGuard(c)
 		if err != nil {
@@ -133,7 +139,7 @@ func storeInit() *cobra.Command {
 }
 
 func storeAdd() *cobra.Command {
-	c := cli.Command("add --dir DIR FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
+	c := cli.Command("add FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
 	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, files []string) error {
 		var added []ask.Found
 		for _, name := range files {
@@ -152,7 +158,7 @@ func storeAdd() *cobra.Command {
 }
 
 func storeList() *cobra.Command {
-	c := cli.Command("list --dir DIR", cobra.NoArgs, "Print the identifier and title of every licence")
+	c := cli.Command("list", cobra.NoArgs, "Print the identifier and title of every licence")
 	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, _ []string) error {
 		all := []ask.Found{}
 		if err := s.Each(func(l *licences.Licence) { all = append(all, l.Summary()) }); err != nil {
@@ -164,7 +170,7 @@ func storeList() *cobra.Command {
 }
 
 func storeRemove() *cobra.Command {
-	c := cli.Command("remove --dir DIR IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
+	c := cli.Command("remove IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
 	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, args []string) error {
 		if err := s.Remove(args[0]); err != nil {
 			return err
@@ -174,9 +180,9 @@ func storeRemove() *cobra.Command {
 }
 
 func storeCode() *cobra.Command {
-	c := cli.Command("code --dir DIR --start TEXT IDENTIFIER...", cobra.MinimumNArgs(1), "Make a live code for one holder's licences, as the province's app would")
+	c := cli.Command("code --start TEXT IDENTIFIER...", cobra.MinimumNArgs(1), "Make a live code for one holder's licences, as the province's app would")
 	c.Long = `Asks the running store for a code: the start and 32 hexadecimal digits. It works once, within 5 minutes, for whoever has it.`
-	dir := cli.RequiredFlag(c, "dir", "the store's directory")
+	dir := c.Flags().String("dir", ".", storeDirUsage)
 	start := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
 	url := c.Flags().String("url", "http://127.0.0.1:8200", "address of the running store")
 	return cli.Does(c, func(identifiers []string) error {

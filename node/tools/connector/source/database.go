@@ -40,10 +40,11 @@ var errSignIn = errors.New("the account's sign-in method is not supported; use a
 // Each read is one statement in a read-only transaction, so it has one snapshot. The level is READ COMMITTED. Under REPEATABLE READ,
 // PostgreSQL takes the snapshot before the statement waits for a lock, and a table that was truncated and refilled meanwhile looks empty.
 type Database struct {
-	cfg     Config
-	connect func(context.Context) (connection, error)
-	idle    chan connection
-	changes atomic.Pointer[func(since time.Time) string] // the statement that follows changes; set by a whole read
+	cfg      Config
+	location string
+	connect  func(context.Context) (connection, error)
+	idle     chan connection
+	changes  atomic.Pointer[func(since time.Time) string] // the statement that follows changes; set by a whole read
 }
 
 // A connection is a session with one kind of database.
@@ -81,7 +82,7 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 	u.RawQuery = strings.ReplaceAll(options.Encode(), "+", "%20")
 	cfg.Query, cfg.Timeout = strings.TrimRight(strings.TrimPrefix(cfg.Query, byteOrderMark), "; \t\r\n"), cmp.Or(cfg.Timeout, time.Minute)
 	cfg.Zone = cmp.Or(cfg.Zone, trust.China)
-	d := &Database{cfg: cfg, idle: make(chan connection, 1)}
+	d := &Database{cfg: cfg, idle: make(chan connection, 1), location: cmp.Or(options.Get("host"), u.Host) + u.Path}
 	switch u.Scheme {
 	case "postgres", "postgresql":
 		d.connect, err = postgreSQL(u)
@@ -92,6 +93,9 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 	}
 	return d, err
 }
+
+// Location returns the server and the name of the database, without the account.
+func (d *Database) Location() string { return d.location }
 
 // isLocal reports whether a host is on loopback, or is the directory of a socket.
 func isLocal(host string) bool {
@@ -214,7 +218,7 @@ func (d *Database) query(ctx context.Context, statement string, header func([]fi
 	case c = <-d.idle:
 	default:
 		if c, err = d.connect(ctx); err != nil {
-			return err
+			return connectError(d.location, err)
 		}
 	}
 	if err = c.query(ctx, statement, header, row); err == nil {

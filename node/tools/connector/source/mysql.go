@@ -34,7 +34,14 @@ func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 		return nil, err
 	}
 	connector, err := mysql.NewConnector(cfg)
-	return func(context.Context) (connection, error) { return mysqlSession{sql.OpenDB(connector)}, nil }, err
+	return func(ctx context.Context) (connection, error) {
+		db := sql.OpenDB(connector)
+		if err := db.PingContext(ctx); err != nil {
+			_ = db.Close() // it has no connection
+			return nil, err
+		}
+		return mysqlSession{db}, nil
+	}, err
 }
 
 // mysqlTLS gives sslmode and sslrootcert the meaning that they have for PostgreSQL.
@@ -66,9 +73,6 @@ func (m mysqlSession) query(ctx context.Context, statement string, header func([
 	err := m.read(ctx, statement, header, row)
 	if refused, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return withoutValues(string(refused.SQLState[:]), err)
-	}
-	if errors.Is(err, mysql.ErrUnknownPlugin) || errors.Is(err, mysql.ErrCleartextPassword) || errors.Is(err, mysql.ErrOldPassword) {
-		return errSignIn
 	}
 	return err
 }

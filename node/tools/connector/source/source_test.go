@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -112,6 +113,30 @@ func TestWrongAddressesHideThePassword(t *testing.T) {
 	} {
 		if _, err := source.NewDatabase(source.Config{Address: address}); err == nil || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("NewDatabase(%s) = %v, want an error without the password", address, err)
+		}
+	}
+}
+
+func TestWrongPortNamesTheRemedy(t *testing.T) {
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	go func() {
+		for c, err := other.Accept(); err == nil; c, err = other.Accept() {
+			c.Close()
+		}
+	}()
+	for host, want := range map[string]string{"127.0.0.1:1": "no database answers at", other.Addr().String(): "does not answer like a database"} {
+		for _, scheme := range []string{"postgres", "mysql"} {
+			db, err := source.NewDatabase(source.Config{Address: scheme + "://reader:SECRET@" + host + "/licences", Query: "SELECT 1"})
+			if err == nil {
+				_, err = db.Read(t.Context(), time.Time{}, nil)
+			}
+			if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "SECRET") || errors.As(err, new(*net.OpError)) {
+				t.Errorf("Read() of %s at %s = %v, want %q, no password and no network error", scheme, host, err, want)
+			}
 		}
 	}
 }

@@ -1,6 +1,5 @@
 // The box that shows what the country will be told, and asks for confirmation.
 
-import { nodeAddress } from "../lib/api.js";
 import { fill, h, notice } from "../lib/dom.js";
 import { field, table } from "../lib/parts.js";
 import { t } from "../lib/text.js";
@@ -57,7 +56,7 @@ export function confirmation({ subject, lines, text, action }, ...buttons) {
 /** Tells an authority that signs for itself how to send a file. */
 export const ownSignature = (file) => [
   h("p.lead", t("本机关自己签名，浏览器里没有密钥。请在保管密钥的电脑上运行：", "This authority signs for itself, and the browser has no key. Run this where the key is:")),
-  h("p.lead", h("code", `hutong issuer sync --dir DIR --state STATE --node ${nodeAddress} --file ${file}`)),
+  h("p.lead", h("code", `hutong issuer sync ${file}`)),
 ];
 
 const aboutCredential = (e) => !e.kind || e.kind === "credential";

@@ -16,43 +16,44 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func issuerSeal() *cobra.Command {
-	return cli.Group("seal", "Change the status of an electronic seal",
-		sealChange("lost", "Report a seal as lost (挂失); earlier sealings then need a proof of their age", statuslog.StatusRevoked),
-		sealChange("suspend", "Suspend a seal (停用) until it is reinstated", statuslog.StatusSuspended),
-		sealChange("reinstate", "Lift a seal's suspension; with --corrects, reverse a mistake", statuslog.StatusValid),
-		sealChange("end", "Take a seal out of use in good order (注销); earlier sealings stay valid", statuslog.StatusCancelled),
-		sealImport())
+// sealActions maps the actions of `issuer seal` to the statuses that they state.
+var sealActions = map[string]statuslog.Status{
+	"lost": statuslog.StatusRevoked, "suspend": statuslog.StatusSuspended, "reinstate": statuslog.StatusValid, "end": statuslog.StatusCancelled,
 }
 
-func sealChange(verb, short string, status statuslog.Status) *cobra.Command {
-	e := statuslog.Event{Kind: statuslog.KindSeal, Status: status}
+func issuerSeal() *cobra.Command {
+	e := statuslog.Event{Kind: statuslog.KindSeal}
 	var which sealFlags
 	var keepCertificates, yes bool
-	c := cli.Command(verb+" --node URL (--esid ID [--name NAME] | --file FILE)", cobra.NoArgs, short)
+	c := cli.Command("seal (lost | suspend | reinstate | end) (--file FILE | --esid ID)", func(_ *cobra.Command, args []string) error {
+		if len(args) != 1 || sealActions[args[0]] == 0 {
+			return errors.New("name one action: lost, suspend, reinstate or end")
+		}
+		if e.Status = sealActions[args[0]]; e.Corrects != nil && e.Status != statuslog.StatusValid {
+			return errors.New("--corrects needs the action reinstate")
+		}
+		return nil
+	}, "Change the status of an electronic seal")
+	c.Long = `lost (挂失): earlier sealings then need a proof of their age. Set --effective to the last time at which the seal was known to be safe.
+Whoever has the seal's key can also sign without the seal. With --file, lost therefore also revokes the certificates that may use the seal.
+suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in good order; earlier sealings stay valid.`
 	c.Flags().StringVar(&which.id, "esid", "", "the seal's esID; with --file, it chooses among several seals")
 	c.Flags().StringVar(&which.name, "name", "", "the seal's name; needed unless the esID is a seal code of 14 digits")
 	c.Flags().StringVar(&which.file, "file", "", "a licence that bears the seal, or the seal's own file")
-	c.MarkFlagsOneRequired("esid", "file")
 	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	switch status {
-	case statuslog.StatusValid:
-		cli.ParsedFlag(c, &e.Corrects, parseRef, "corrects", "", "POSITION or POSITION/INDEX of the mistaken event")
-	case statuslog.StatusRevoked:
-		c.Long = `Set --effective to the last time at which the seal was known to be safe. Whoever has the seal's key can also sign without the seal.
-With --file, the command therefore also revokes the certificates that may use the seal.`
-		c.Flags().BoolVar(&keepCertificates, "keep-certificates", false, "do not revoke the certificates that may use the seal")
-		c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	}
-	return withSealSender(c, func(s *eventSender, _ []string) error {
+	cli.ParsedFlag(c, &e.Corrects, parseRef, "corrects", "", "with reinstate: POSITION or POSITION/INDEX of the mistaken event")
+	c.Flags().BoolVar(&keepCertificates, "keep-certificates", false, "with lost: do not revoke the certificates that may use the seal")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	return withSender(c, func(s *sender, _ []string) error {
+		s.warnUnlessSealMaker()
 		seal, err := which.resolve(c)
 		if err != nil {
 			return err
 		}
 		e.Subject = seal.Subject
 		events := []statuslog.Event{e}
-		if status == statuslog.StatusRevoked && !keepCertificates {
+		if e.Status == statuslog.StatusRevoked && !keepCertificates {
 			if events, err = withCertificates(c, e, seal.Signers, yes); err != nil {
 				return err
 			}
@@ -64,7 +65,7 @@ With --file, the command therefore also revokes the certificates that may use th
 		switch p := previews[0]; {
 		case p.Fault != "":
 			return trust.Refuse(trust.Malformed, "%s", p.Fault)
-		case p.Status.Final() && !status.Final():
+		case p.Status.Final() && !e.Status.Final():
 			return fmt.Errorf("the seal is %s, which is final; nothing was sent. If that was a mistake: hutong issuer seal reinstate --corrects", p.Status)
 		}
 		out := sealOutput{Events: len(events)}
@@ -104,6 +105,9 @@ type sealFlags struct{ id, name, file string }
 
 // resolve returns the seal. Without a file, it has only a subject.
 func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) {
+	if f.file == "" && f.id == "" {
+		return seal, errors.New("name the seal with --file or --esid")
+	}
 	if f.file == "" {
 		seal.Subject, err = statuslog.NamedSeal(f.id, f.name)
 		return seal, cli.Usage(err, trust.Malformed)

@@ -19,22 +19,19 @@ type resendOutput struct {
 }
 
 func issuerResend() *cobra.Command {
-	c := cli.Command("resend --dir DIR --node URL", cobra.NoArgs, "Send the batches that the key directory has and the status log lacks, as after a restore")
-	withSender(c, func(s *sender, _ []string) error {
-		if err := s.connect(); err != nil {
-			return err
+	c := cli.Command("resend", cobra.NoArgs, "Send the batches that the key directory has and the status log lacks, as after a restore")
+	return withSender(c, func(s *sender, _ []string) error {
+		if s.dir == "" {
+			return errors.New("only a key directory keeps what was sent; name it with --dir, or submit the changes again")
 		}
-		profile, err := s.node.Profile(c.Context(), s.token)
-		if err != nil {
-			return err
+		if s.unanswered != nil {
+			return s.unanswered
 		}
-		if profile.Operated {
+		if s.operator {
 			return s.resendEvents(c)
 		}
-		return s.resendBatches(c, profile.LastBatch)
+		return s.resendBatches(c, s.listed.LastBatch)
 	})
-	cli.Require(c, "dir")
-	return c
 }
 
 // resendBatches serves an authority that signs. before is its last batch in the log.

@@ -65,7 +65,7 @@ func (s *sender) shownLicence(ctx context.Context, text string) *trust.Subject {
 	return &subject
 }
 
-// nodeStates implements statement.Log for one command. The sender must be connected.
+// nodeStates implements statement.Log for one command.
 type nodeStates struct {
 	ctx context.Context
 	*sender
@@ -128,10 +128,7 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 	}
 	from, _ := credential.ValueIn(face, fields.From)
 	if issued.Start, _ = fields.Start(from, trust.China); issued.Start > cli.Now() {
-		s.notices.Printf("WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate --identifier` for it\n")
-	}
-	if err := s.connect(); err != nil {
-		return err
+		s.notices.Printf("WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n")
 	}
 	events, err := s.expand(ctx, issued)
 	if err != nil || len(events) == 1 {

@@ -4,94 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
-
-func issuerAffirm() *cobra.Command {
-	e := statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid}
-	c := cli.Command("affirm --node URL FILE", cobra.ExactArgs(1), "State that a sealed file without an identifier is a credential in force")
-	c.Long = `Without this statement, such a PDF or OFD is "genuine and unchanged, status not known". It lifts no suspension.
-A node reads no dates from the pages, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.`
-	cli.EndFlag(c, &e.Expires, "expires", "last day of the credential, such as 2031-11-22, the time of its end, or 长期 (default: as affirmed before, or 长期)")
-	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	var id string
-	c.Flags().StringVar(&id, "identifier", "", "the 证照标识 or local name of the licence that the file shows, so that both share one status")
-	return withSender(c, func(s *sender, args []string) error {
-		data, err := cli.CredentialText(c, args[0])
-		if err != nil {
-			return err
-		}
-		file, err := s.readFile(c.Context(), data)
-		if err != nil {
-			return err
-		}
-		if !file.Whole {
-			return errors.New("the file was changed after sealing; nothing was sent. Affirm the file as it was issued")
-		}
-		ranges, err := s.lookUpRanges(c.Context(), file.Ranges)
-		if err != nil {
-			return err
-		}
-		if i := slices.IndexFunc(ranges, signedRange.adverse); i >= 0 {
-			st := ranges[i].Statuses[0]
-			return fmt.Errorf("the file or an earlier revision of it is %s since %s; nothing was sent. Only `hutong issuer reinstate` lifts that", st.Status, st.Since)
-		}
-		stated := statement.Statement{Event: e, Name: id}
-		stated.Subject = ranges[len(ranges)-1].Subject
-		for _, r := range ranges { // a repeated affirmation or a further seal must not lift the end or the licence's status
-			if stated.Linked = cmp.Or(r.licence(), stated.Linked); len(r.Affirmations) > 0 && !c.Flags().Changed("expires") {
-				stated.Expires = r.Affirmations[0].Expires
-			}
-		}
-		if stated.Licence = stated.Linked; !stated.Expires.IsZero() && !c.Flags().Changed("expires") {
-			stated.Expires = max(stated.Expires, cmp.Or(e.Effective, cli.Now())+1) // an event cannot end before it begins
-			stated.Effective = cmp.Or(e.Effective, cli.Now())
-		}
-		events, err := s.expand(c.Context(), stated)
-		if err != nil {
-			return err
-		}
-		out, err := s.send(c.Context(), events, false)
-		if out == nil {
-			return err
-		}
-		out.Digests = file.Ranges
-		if err := out.emit(c, e.Status); err != nil || out.Proposal != nil {
-			return err
-		}
-		return s.warnUnlessValid(c.Context(), data, out.Index)
-	})
-}
-
-// warnUnlessValid ends the command with the exit code of an indeterminate verdict if an affirmed file does not pass.
-func (s *sender) warnUnlessValid(ctx context.Context, data string, index uint64) error {
-	v, err := s.node.Verify(ctx, verdict.Request{Credential: data, Index: index})
-	if err != nil {
-		s.notices.Printf("the file is affirmed, but could not be verified: %v\n", err)
-		return nil
-	}
-	if v.Result == verdict.Valid {
-		return nil
-	}
-	r := v.Reasons[0]
-	s.notices.Printf("the file is affirmed, but it is not valid now: %s (%s)\n", s.notices.Pick(r.ZH, r.EN), r.Code)
-	return cli.ResultError(cli.ExitIndeterminate)
-}
 
 // isBareFile reports whether data is a sealed file whose status is stated by its ranges.
 func isBareFile(data string) bool {
@@ -99,16 +24,9 @@ func isBareFile(data string) bool {
 	return err == nil && c.IsBareFile()
 }
 
-// readFile connects and returns what the authority has signed of a file.
+// readFile returns what the authority has signed of a file.
 func (s *sender) readFile(ctx context.Context, data string) (none ownfiles.File, _ error) {
-	if err := s.connect(); err != nil {
-		return none, err
-	}
-	raw, err := s.node.Raw(ctx, "/v1/trust-lists/"+string(s.authority.Province))
-	if err != nil {
-		return none, fmt.Errorf("reading the trust list: %w", err)
-	}
-	d, err := list.Read(raw)
+	d, err := s.trustList(ctx)
 	if err != nil {
 		return none, err
 	}
@@ -133,9 +51,6 @@ func (r signedRange) adverse() bool {
 }
 
 func (s *sender) lookUpRanges(ctx context.Context, digests []trust.Digest) (all []signedRange, _ error) {
-	if err := s.connect(); err != nil {
-		return nil, err
-	}
 	for _, d := range digests {
 		status, err := s.lookUp(ctx, api.StatusRequest{File: d, Consistency: "linearizable"})
 		if err != nil {

@@ -15,15 +15,18 @@ import (
 
 func issuerUses() *cobra.Command {
 	var q api.UsesRequest
-	c := cli.Command("uses --node URL (--handle HEX | --identifier ID | --code TEXT|FILE)", cobra.NoArgs,
+	c := cli.Command("uses (FILE | CODE | IDENTIFIER)", nil,
 		"Show the issuer or holder where and when a credential was verified; ask a node of its province")
 	which := addCredentialFlags(c)
 	cli.TimeFlag(c, &q.From, "from", "earliest time, such as 2026-11-22T08:00:00Z (default: the oldest record)")
 	cli.TimeFlag(c, &q.Until, "until", "latest time (default: now)")
 	c.Flags().Uint64Var(&q.Limit, "limit", 100, "maximum number of records, newest first: 1 to 1024")
 	c.Flags().StringVar(&q.Before, "before", "", "continue from the cursor that an earlier call printed")
-	return cli.WithNode(c, "the access token", func(n *client.Client, token string, _ []string) (err error) {
-		if q.Province, err = which.resolve(c, nil); err != nil {
+	return cli.WithNode(c, "the access token", func(n *client.Client, token string, args []string) (err error) {
+		if err := which.read(c, args); err != nil {
+			return err
+		}
+		if q.Province, err = which.resolve(nil); err != nil {
 			return err
 		}
 		q.Handle, q.Identifier = which.handle, which.identifier

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
-	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,36 +15,31 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/consensus/storage/osfile"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// databaseVariable is the environment variable that supplies the address of the database.
-const databaseVariable = "HUTONG_DATABASE"
-
 type syncFlags struct {
 	connector.Config
-	database                           source.Config
-	keyDir, addressFile, queryFile, in string
-	words                              []string
-	whole, once                        bool
+	database                   source.Config
+	addressFile, queryFile, in string // set by nameSource
+	words                      []string
+	whole, once                bool
 }
 
 func issuerSync() *cobra.Command {
-	c := cli.Command("sync --node URL --state DIR (--query SQL | --file FILE)", cobra.NoArgs, "Keep the statuses in the log equal to the authority's database, or send a file")
-	c.Long = `The query or the file has the columns identifier or handle, and status; for sealed files without an identifier, file, content or digest. It may also have effective, expires, reason and changed.
+	f := new(syncFlags)
+	c := cli.Command("sync (DATABASE.url QUERY.sql | FILE)", func(_ *cobra.Command, args []string) error { return f.nameSource(args) },
+		"Keep the statuses in the log equal to the authority's database, or send a file")
+	c.Long = `DATABASE.url has the address, postgres://USER:PASSWORD@HOST/DATABASE or mysql://… (default: $HUTONG_DATABASE). QUERY.sql has one SELECT statement that returns every licence.
+FILE has changes as CSV with a header line, or as one JSON object per line; - is standard input.
+The query or the file has the columns identifier or handle, and status; for sealed files without an identifier, file, content or digest. It may also have effective, expires, reason and changed.
 With a query, the command runs until it is stopped, and the trust list must promise signs of life for the authority. Rows that need a person are listed in report.csv in the state directory.`
-	f, flags := new(syncFlags), c.Flags()
-	flags.StringVar(&f.Dir, "state", "", "directory for the connector's state and its report; created if missing")
-	flags.StringVar(&f.keyDir, "dir", "", "the authority's key directory, if it signs for itself")
-	flags.StringVar(&f.addressFile, "database-file", "", "file with the address, postgres://USER:PASSWORD@HOST/DATABASE or mysql://… (default: $HUTONG_DATABASE)")
-	flags.StringVar(&f.database.Query, "query", "", "one SELECT statement that returns every licence")
-	flags.StringVar(&f.queryFile, "query-file", "", "file with that statement")
-	flags.StringVar(&f.in, "file", "", "changes as CSV with a header line, or as one JSON object per line; - is standard input")
+	flags := c.Flags()
+	flags.StringVar(&f.Dir, "state", "", "directory for the connector's state and its report (default: beside the query or the file, one for each source and authority)")
+	flags.StringVar(&f.database.Query, "query", "", "the SELECT statement itself, instead of QUERY.sql")
 	flags.BoolVar(&f.whole, "whole", false, "the file has every licence, so one that it lacks was deleted")
 	flags.StringSliceVar(&f.words, "map", nil, "a word of the source and its status, such as 暂停=suspended; may be repeated")
 	cli.ParsedFlag(c, &f.Zone, source.ParseZone, "zone", "", "zone of the times that have none, such as UTC or +07:00 (default: China)")
@@ -55,20 +49,20 @@ With a query, the command runs until it is stopped, and the trust list must prom
 	flags.DurationVar(&f.Compare, "compare", connector.DefaultCompare, "longest time between two comparisons of the whole table")
 	flags.DurationVar(&f.database.Timeout, "timeout", time.Minute, "longest wait for the database's next row")
 	flags.IntVar(&f.Limit, "limit", 0, "changes of one kind in a day that need no confirmation (default: by the size of the table)")
-	cli.Require(c, "state")
-	cli.ExactlyOne(c, "query", "query-file", "file")
-	return cli.WithNode(c, authorityToken, func(n *client.Client, token string, _ []string) (err error) {
-		f.Node, f.Token, f.Log = n, token, cli.CommandLog(c, slog.LevelInfo)
+	return withSender(c, func(s *sender, _ []string) (err error) {
+		if s.unanswered != nil { // the connector reads the log of the token's authority
+			return s.unanswered
+		}
+		if f.Node, f.Token, f.Log = s.node, s.token, cli.CommandLog(c, slog.LevelInfo); !s.operator {
+			f.Signer = signer{s}
+		}
 		if min(f.Poll, f.Compare, f.database.Timeout) <= 0 || f.Limit < 0 {
 			return errors.New("--poll, --compare, --timeout and --limit must be positive")
 		}
 		if f.Words, err = parseWords(f.words); err != nil {
 			return err
 		}
-		if err := f.openSigner(c); err != nil {
-			return err
-		}
-		closeSource, err := f.openSource(c)
+		closeSource, err := f.openSource(c, s.authority)
 		if err != nil {
 			return err
 		}
@@ -92,77 +86,6 @@ func parseWords(pairs []string) (map[string]statuslog.Status, error) {
 		all[word] = status
 	}
 	return all, nil
-}
-
-func (f *syncFlags) openSigner(c *cobra.Command) error {
-	if f.keyDir == "" {
-		return nil
-	}
-	guard, err := cli.ReadGuard(c)
-	if err != nil {
-		return err
-	}
-	a, err := authority.Load(f.keyDir, guard)
-	f.Signer = signer{&sender{authority: a, notices: cli.Stderr(c), node: f.Node, token: f.Token}}
-	return err
-}
-
-func (f *syncFlags) openSource(c *cobra.Command) (closeSource func(), err error) {
-	if f.in != "" {
-		return f.openFile(c)
-	}
-	f.database.Address, f.database.Zone = os.Getenv(databaseVariable), f.Zone
-	for text, file := range map[*string]string{&f.database.Address: f.addressFile, &f.database.Query: f.queryFile} {
-		if strings.Contains(file, "://") { // the error would repeat the password
-			return nil, errors.New("--database-file: want a file that has the address; other users can read a command line")
-		} else if file != "" {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				return nil, err
-			}
-			*text = string(content)
-		}
-	}
-	if f.database.Address == "" {
-		return nil, errors.New("name the database in --database-file or in HUTONG_DATABASE")
-	}
-	db, err := source.NewDatabase(f.database)
-	if err != nil {
-		return nil, err
-	}
-	f.Source = db
-	return db.Close, nil
-}
-
-// openFile opens the file. It copies a pipe, because the rows are read more than once.
-func (f *syncFlags) openFile(c *cobra.Command) (closeSource func(), err error) {
-	in, started := c.InOrStdin(), time.Now()
-	if f.in != "-" {
-		file, err := os.Open(f.in)
-		if err != nil {
-			return nil, err
-		}
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			f.Source = source.File{Content: file, Written: time.Unix(0, min(info.ModTime().UnixNano(), started.UnixNano()))}
-			return func() { file.Close() }, nil
-		}
-		defer file.Close()
-		in = file
-	}
-	if err := os.MkdirAll(f.Dir, 0o700); err != nil {
-		return nil, err
-	}
-	copied, err := osfile.CreateTemp(f.Dir, connector.Temporary)
-	if err != nil {
-		return nil, err
-	}
-	closeSource = func() { copied.Close(); os.Remove(copied.Name()) }
-	if _, err := io.Copy(copied, in); err != nil {
-		closeSource()
-		return nil, err
-	}
-	f.Source = source.File{Content: copied, Written: started}
-	return closeSource, nil
 }
 
 func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
@@ -243,13 +166,21 @@ func (s signer) Append(ctx context.Context, number uint64, events []statuslog.Ev
 }
 
 func issuerConfirm() *cobra.Command {
-	c := cli.Command("confirm --state DIR CODE", cobra.ExactArgs(1), "Let a mass change go ahead that `hutong issuer sync` holds")
+	c := cli.Command("confirm CODE", cobra.ExactArgs(1), "Let a mass change go ahead that `hutong issuer sync` holds")
 	c.Long = `Read report.csv in the state directory first. The code covers the rows that were held when it was shown, and no later ones.`
-	dir := cli.RequiredFlag(c, "state", "the connector's state directory")
+	dir := c.Flags().String("state", "", "the connector's state directory (default: the one in the current directory that holds the code)")
 	return cli.Does(c, func(args []string) error {
+		if *dir == "" {
+			all, _ := filepath.Glob("*" + stateSuffix) // fails only for a malformed pattern
+			i := slices.IndexFunc(all, func(dir string) bool { return connector.Holds(dir, args[0]) })
+			if i < 0 {
+				return fmt.Errorf("no state directory here holds a change with the code %.40q; name the connector's with --state", args[0])
+			}
+			*dir = all[i]
+		}
 		if err := connector.Confirm(*dir, args[0]); err != nil {
 			return err
 		}
-		return cli.Emitf(c, map[string]string{"confirmed": args[0]}, "confirmed; the connector sends the change at its next pass\n")
+		return cli.Emitf(c, map[string]string{"confirmed": args[0]}, "confirmed in %s; the connector sends the change at its next pass\n", *dir)
 	})
 }

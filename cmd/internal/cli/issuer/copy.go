@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -28,11 +28,11 @@ type copyOutput struct {
 func issuerCopy() *cobra.Command {
 	var files sealerFiles
 	var cause, until, out string
-	c := cli.Command("copy ORIGINAL --dir DIR --cause TEXT --out FILE", cobra.ExactArgs(1), "Make a marked and sealed copy (加注件) of an OFD file")
+	c := cli.Command("copy ORIGINAL --cause TEXT --out FILE", cobra.ExactArgs(1), "Make a marked and sealed copy (加注件) of an OFD file")
 	c.Flags().StringVar(&cause, "cause", "", "for whom and for what; a store passes certificateCopyCause unchanged")
 	c.Flags().StringVar(&until, "until", "", "the last day (2026-01-31) or second (2026-01-31 17:00:00) in China, within 90 days (default: in 30 days)")
 	c.Flags().StringVar(&out, "out", "", "the new file, ending in .ofd or .pdf")
-	c.Flags().StringVar(&files.dir, "dir", "", "the authority's key directory")
+	c.Flags().StringVar(&files.dir, "dir", "", keyDirUsage)
 	c.Flags().StringVar(&files.key, "key", "", "instead of --dir: an encrypted SM2 key file")
 	c.Flags().StringVar(&files.certificate, "certificate", "", "the key's certificate (default: the original's)")
 	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER (default: the original's)")
@@ -124,20 +124,19 @@ func (f sealerFiles) load(c *cobra.Command) (s copies.Sealer, err error) {
 }
 
 func (f sealerFiles) open(c *cobra.Command) (s copies.Sealer, _ error) {
-	if (f.dir == "") == (f.key == "") {
+	if f.dir != "" && f.key != "" {
 		return s, errors.New("want either --dir or --key")
 	}
+	if f.key == "" {
+		a, err := loadKeys(c, cmp.Or(f.dir, "."))
+		if err != nil {
+			return s, err
+		}
+		return a.Sealer()
+	}
 	guard, err := cli.ReadGuard(c)
-	if err != nil {
-		return s, err
-	}
-	if f.key != "" {
+	if err == nil {
 		s.Key, err = keyfile.LoadSM2(f.key, guard)
-		return s, err
 	}
-	a, err := authority.Load(f.dir, guard)
-	if err != nil {
-		return s, err
-	}
-	return a.Sealer()
+	return s, err
 }

@@ -21,9 +21,8 @@ import (
 
 // issuerChange returns revoke, suspend or reinstate. If choices is not empty, it is the help of --status.
 func issuerChange(verb, short string, status statuslog.Status, choices string) *cobra.Command {
-	e := statuslog.Event{Kind: statuslog.KindCredential}
-	name := status.String()
-	c := cli.Command(verb+" [--dir DIR] --node URL (FILE | --code TEXT | --handle HEX | --identifier ID | --digest HEX)", fileAsCode, short)
+	e := statuslog.Event{Kind: statuslog.KindCredential, Status: status}
+	c := cli.Command(verb+" (FILE | CODE | IDENTIFIER)", nil, short)
 	file := addFileFlags(c, status != statuslog.StatusValid)
 	which := addCredentialFlags(c, "digest")
 	localNumberFlag(c, &which.number)
@@ -32,19 +31,16 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
 	wait := c.Flags().Bool("wait-replicated", false, "wait until another province has the change, so that it survives the loss of the whole cluster")
 	if choices != "" {
-		c.Flags().StringVar(&name, "status", name, choices)
+		cli.ParsedFlag(c, &e.Status, parseStatus, "status", status.String(), choices)
 	}
 	if status == statuslog.StatusValid {
 		cli.ParsedFlag(c, &e.Corrects, parseRef, "corrects", "", "POSITION or POSITION/INDEX of the event whose final status is reversed")
 	}
-	withSender(c, func(s *sender, _ []string) (err error) {
-		if e.Status, err = statuslog.ParseStatus(name); err != nil {
-			return cli.Usage(err, trust.Malformed)
+	return withSender(c, func(s *sender, args []string) (err error) {
+		if *wait && s.dir == "" {
+			return errors.New("--wait-replicated needs a key directory; `hutong issuer init` creates one")
 		}
-		if *wait && s.tokenOnly {
-			return errors.New("--wait-replicated needs --dir")
-		}
-		if err := which.read(c); err != nil {
+		if err := which.read(c, args); err != nil {
 			return err
 		}
 		if len(file.digests) > 0 || isBareFile(which.text) {
@@ -56,7 +52,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 			}
 			return s.changeFile(c, file, which.text, e, *wait)
 		}
-		if _, err := which.resolve(c, s.authority); err != nil {
+		if _, err := which.resolve(s.authority); err != nil {
 			return err
 		}
 		if err := s.prepare(c.Context(), which, &e); err != nil {
@@ -77,7 +73,7 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		if err != nil {
 			return err
 		}
-		if s.operator && !s.tokenOnly {
+		if s.operator && s.dir != "" {
 			return s.pushUnsigned(c, events, *wait)
 		}
 		out, err := s.send(c.Context(), events, *wait)
@@ -86,15 +82,6 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 		}
 		return errors.Join(out.emit(c, e.Status), err)
 	})
-	return c
-}
-
-// fileAsCode accepts one argument in place of --code.
-func fileAsCode(c *cobra.Command, args []string) error {
-	if len(args) == 1 && !c.Flags().Changed("code") {
-		return c.Flags().Set("code", args[0])
-	}
-	return cobra.NoArgs(c, args)
 }
 
 type pushedOutput struct {
@@ -107,7 +94,7 @@ type pushedOutput struct {
 	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
 }
 
-// prepare connects and sets the event's subject. It fails if the credential has a final status that the event would not change.
+// prepare sets the event's subject. It fails if the credential has a final status that the event would not change.
 func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statuslog.Event) (err error) {
 	if which.identifier == "" {
 		handle, err := parseHandle(which.handle)
@@ -116,7 +103,7 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 		}
 		e.Subject = statuslog.HandleSubject(handle[:])
 	}
-	if err = s.connect(); err == nil && which.identifier != "" {
+	if which.identifier != "" {
 		e.Subject, err = s.Subject(ctx, which.identifier)
 	}
 	if err != nil || e.Status.Final() || e.Corrects != nil {
@@ -145,10 +132,10 @@ func (s *sender) send(ctx context.Context, events []statuslog.Event, waitReplica
 	if !s.operator {
 		return s.pushSigned(ctx, events, waitReplicated)
 	}
-	by, sent := eventSender{s, s.authority.Authority}, sealOutput{}
-	previews, err := by.preview(ctx, events)
+	var sent sealOutput
+	previews, err := s.preview(ctx, events)
 	if err == nil {
-		err = by.submit(ctx, events, previews, &sent)
+		err = s.submit(ctx, events, previews, &sent)
 	}
 	switch {
 	case err != nil:
@@ -190,7 +177,7 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitR
 
 // pushUnsigned asks the cluster to sign events. The cluster fills in a zero effective time, so a repeated command makes the same request.
 func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitReplicated bool) (err error) {
-	request := (&eventSender{s, s.authority.Authority}).request(events)
+	request := s.request(events)
 	var out pushedOutput
 	var nodeErr, unreplicated error
 	out.ResentEvents, err = s.authority.PushEvents(request.Events, func(key string, in api.Events) error {
@@ -227,6 +214,11 @@ func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
 			w.Printf("replicated: another province has it\n")
 		}
 	})
+}
+
+func parseStatus(name string) (statuslog.Status, error) {
+	status, err := statuslog.ParseStatus(name)
+	return status, cli.Usage(err, trust.Malformed)
 }
 
 func parseRef(s string) (*statuslog.EventRef, error) {

@@ -13,15 +13,16 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -37,43 +38,26 @@ type issueOutput struct {
 }
 
 func issuerIssue() *cobra.Command {
-	var dir, handle, id, image, node, tokenFile string
-	var register, operator bool
+	var handle, id, image string
+	var register bool
 	var days int
 	var presentation time.Duration
 	var face []string
 	var claims authority.Claims
-	c := cli.Command("issue --dir DIR --type CODE", cobra.NoArgs, "Sign a credential and print it as the text of a QR code")
-	c.Flags().StringVar(&dir, "dir", "", "the authority's key directory")
-	c.Flags().StringVar(&claims.Type, "type", "", "code of the credential type")
+	c := cli.Command("issue TYPE", cobra.ExactArgs(1), "Sign a credential and print it as the text of a QR code")
+	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. A node is asked only for a name, an identifier or --register.`
+	dir := cli.DirFlag(c, "the authority's key directory")
+	address, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, authorityToken)
 	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
-	nodeclient.Flag(c.Flags(), &node, "with an identifier or --register: a node of your province")
 	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
-	c.Flags().BoolVar(&operator, "operator", false, "with --register or a version above 001: let the cluster sign with its operator key")
-	cli.LoginFlags(c)
-	openLoginKey := c.PreRunE
-	c.PreRunE = func(c *cobra.Command, args []string) error {
-		if !c.Flags().Changed("node") { // the command then sends no request
-			return nil
-		}
-		return openLoginKey(c, args)
-	}
-	c.Flags().StringVar(&tokenFile, "token-file", "", "with --node: file with the access token (default: $"+cli.TokenVariable+")")
+	operatorFlag(c)
 	c.Flags().StringVar(&image, "png", "", "also write the image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
 	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
 	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
-	cli.Require(c, "dir", "type")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
-	return cli.Does(c, func([]string) error {
-		if register && node == "" {
-			return errors.New("--register needs --node")
-		}
-		guard, err := cli.ReadGuard(c)
-		if err != nil {
-			return err
-		}
+	return cli.Does(c, func(args []string) (err error) {
 		if claims.Face, err = faceClaims(face); err != nil {
 			return err
 		}
@@ -86,16 +70,34 @@ func issuerIssue() *cobra.Command {
 		if err := lifetime(&claims, days, presentation); err != nil {
 			return err
 		}
-		f, err := authority.Load(dir, guard)
+		f, err := loadKeys(c, *dir)
 		if err != nil {
+			return err
+		}
+		if claims.Type, err = typeCode(c.Context(), *address, args[0]); err != nil {
 			return err
 		}
 		stated, _ := credential.ValueIn(claims.Face, fields.Identifier)
 		if id = cmp.Or(id, stated); stated != "" && identifier.Canonical(id) != identifier.Canonical(stated) {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}
-		if id != "" && handle == "" {
-			if claims.Handle, err = licenceHandle(c.Context(), f, id, node, tokenFile); err != nil {
+		s := &sender{dir: *dir, authority: f, opened: true, notices: cli.Stderr(c)}
+		derive, supersede := id != "" && handle == "", statement.Version(id) > 1 && *address != ""
+		if derive || supersede || register {
+			if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
+				return fmt.Errorf("an identifier and --register need a node: %w", err)
+			}
+			defer s.node.Close()
+			cli.SayNode(c, *address)
+			if err := s.meet(c.Context()); err != nil {
+				return err
+			}
+			if err := cmp.Or(s.unanswered, s.chooseSigner(c)); err != nil { // a credential that is never printed must leave nothing in the outbox
+				return err
+			}
+		}
+		if derive {
+			if claims.Handle, err = s.licenceHandle(c.Context(), id); err != nil {
 				return err
 			}
 		}
@@ -107,10 +109,8 @@ func issuerIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		s := &sender{authority: f, operator: operator, notices: cli.Stderr(c), address: node, tokenFile: tokenFile}
-		defer s.close()
-		if statement.Version(id) > 1 && node == "" {
-			s.notices.Printf("WARNING: without --node, the lower versions of the licence are not superseded\n")
+		if statement.Version(id) > 1 && !supersede {
+			s.notices.Printf("WARNING: without a node, the lower versions of the licence are not superseded\n")
 		} else if err := s.supersede(c.Context(), issuance, id, claims.Face); err != nil {
 			return fmt.Errorf("superseding the lower versions: %w", err)
 		}
@@ -129,17 +129,20 @@ func issuerIssue() *cobra.Command {
 	})
 }
 
-// licenceHandle asks a node for the handle of the licence with an identifier.
-func licenceHandle(ctx context.Context, f *authority.Authority, id, url, tokenFile string) (handle [qrcode.HandleSize]byte, err error) {
-	if url == "" {
-		return handle, errors.New("a node derives the handle of a licence with an identifier; add --node")
+// typeCode returns the code of the type that text names. A code needs no node.
+func typeCode(ctx context.Context, addresses, text string) (string, error) {
+	if national.ValidType(text) {
+		return text, nil
 	}
-	s := sender{address: url, tokenFile: tokenFile}
-	if err := s.connect(); err != nil {
-		return handle, err
+	if addresses == "" {
+		return "", fmt.Errorf("give the type's code, or a node that knows its name: %w", cli.ErrNoNode)
 	}
-	defer s.node.Close()
-	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: f.Province, Identifier: id, Consistency: "linearizable"})
+	return cli.CallNode(addresses, func(n *client.Client) (string, error) { return cli.TypeCode(ctx, n, text) })
+}
+
+// licenceHandle asks the node for the handle of the licence with an identifier.
+func (s *sender) licenceHandle(ctx context.Context, id string) (handle [qrcode.HandleSize]byte, err error) {
+	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: s.authority.Province, Identifier: id, Consistency: "linearizable"})
 	if err != nil {
 		return handle, err
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
@@ -17,50 +16,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An eventSender submits events about seals and files, and proposes those that need a second officer.
-// It needs no outbox without a key directory, because repeating such an event is harmless.
-type eventSender struct {
-	*sender
-	code string // of the authority
+// warnUnlessSealMaker says whose licences the authority's events about seals reach.
+func (s *sender) warnUnlessSealMaker() {
+	if s.unanswered == nil && !s.listed.SealMaker {
+		s.notices.Printf("warning: this authority has no anchor with the role sealMaker, so its word reaches only the seals that it has used itself\n")
+	}
 }
 
-// withSealSender adds --dir and the flags of cli.WithNode, and connects. Without --dir the cluster signs for the token's authority.
-func withSealSender(c *cobra.Command, action func(s *eventSender, args []string) error) *cobra.Command {
-	dir := c.Flags().String("dir", "", "the authority's key directory (default: the cluster signs for the token's authority)")
-	address, tokenFile := cli.NodeFlag(c), cli.TokenFlag(c, authorityToken)
-	return cli.Does(c, func(args []string) error {
-		s := &eventSender{sender: &sender{operator: *dir == "", tokenOnly: *dir == "", notices: cli.Stderr(c), address: *address, tokenFile: *tokenFile}}
-		defer s.close()
-		if err := s.connect(); err != nil {
-			return err
-		}
-		profile, err := s.node.Profile(c.Context(), s.token)
-		if err != nil {
-			return err
-		}
-		if !profile.SealMaker {
-			s.notices.Printf("warning: this authority has no anchor with the role sealMaker, so its word reaches only the seals that it has used itself\n")
-		}
-		if s.operator {
-			if s.code = profile.Authority; !profile.Operated {
-				return fmt.Errorf("the cluster does not sign for authority %s; give its key directory with --dir", s.code)
-			}
-			return action(s, args)
-		}
-		guard, err := cli.ReadGuard(c)
-		if err != nil {
-			return err
-		}
-		if s.authority, err = authority.Load(*dir, guard); err != nil {
-			return err
-		}
-		s.code = s.authority.Authority
-		return action(s, args)
-	})
-}
-
-func (s *eventSender) request(events []statuslog.Event) api.Events {
-	in := api.Events{Authority: s.code}
+func (s *sender) request(events []statuslog.Event) api.Events {
+	in := api.Events{Authority: s.authority.Authority}
 	for i := range events {
 		in.Events = append(in.Events, api.EventOf(&events[i]))
 	}
@@ -68,7 +32,7 @@ func (s *eventSender) request(events []statuslog.Event) api.Events {
 }
 
 // preview returns what each of at most statuslog.MaxEvents events would do.
-func (s *eventSender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
+func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
 	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) { return s.node.Preview(ctx, s.token, s.request(events)) })
 	if err == nil && len(previews) != len(events) {
 		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(events))
@@ -77,7 +41,8 @@ func (s *eventSender) preview(ctx context.Context, events []statuslog.Event) ([]
 }
 
 // submit sends events as one batch, or proposes them if they need a second officer. It adds the result to out.
-func (s *eventSender) submit(ctx context.Context, events []statuslog.Event, previews []api.EventPreview, out *sealOutput) (err error) {
+// The cluster's requests need no outbox, because repeating an event about a seal or a file is harmless.
+func (s *sender) submit(ctx context.Context, events []statuslog.Event, previews []api.EventPreview, out *sealOutput) (err error) {
 	var receipt api.Receipt
 	switch key := client.NewKey(); {
 	case !s.operator:

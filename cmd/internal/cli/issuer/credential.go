@@ -1,0 +1,100 @@
+package issuer
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// credentialFlags select one credential.
+type credentialFlags struct {
+	handle, identifier string
+	text               string // the credential itself; set by read
+
+	number string     // the local number; resolve takes the one that text shows, unless it is set
+	start  trust.Time // of the licence that text shows; set by resolve
+}
+
+// addCredentialFlags makes c require exactly one of an argument, its flags and others, which must exist.
+func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
+	f := new(credentialFlags)
+	c.Flags().StringVar(&f.handle, "handle", "", "the credential's status handle, 32 hexadecimal digits")
+	c.Flags().StringVar(&f.identifier, "identifier", "", "the credential's identifier; it is sent only to the node")
+	flags := append([]string{"identifier", "handle"}, others...)
+	c.Args = func(_ *cobra.Command, args []string) error {
+		given := len(args)
+		for _, name := range flags {
+			if c.Flags().Changed(name) {
+				given++
+			}
+		}
+		if given != 1 {
+			return fmt.Errorf("name one credential: by its file, its code or its 证照标识, or with one of --%s", strings.Join(flags, ", --"))
+		}
+		return nil
+	}
+	return f
+}
+
+// read takes the argument, if there is one, for an identifier, or else for the credential's text or file.
+func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
+	if len(args) == 0 {
+		return nil
+	}
+	name := identifier.Canonical(args[0])
+	_, unparsed := identifier.ParseName(name)
+	switch isFile := cli.IsFileName(args[0]); {
+	case unparsed == nil && keydir.Exists(args[0]):
+		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
+	case !isFile && (unparsed == nil || strings.HasPrefix(name, identifier.Root+".") || strings.HasPrefix(args[0], identifier.Verbatim)):
+		f.identifier = args[0]
+	default:
+		f.text, err = cli.CredentialText(c, args[0])
+	}
+	return err
+}
+
+// resolve sets the handle or the identifier from the credential's text and returns its province, if it names one. If owner is not nil,
+// resolve rejects the credential of another authority.
+func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, error) {
+	if f.handle != "" || f.identifier != "" {
+		return "", nil
+	}
+	read, err := readOwn(owner, f.text)
+	switch {
+	case err != nil:
+		return "", err
+	case read.Identifier != "": // it reaches every form, even if the handle does not belong to it
+		f.identifier, f.start = identifier.Verbatim+read.Identifier, read.NotBefore
+		f.number = cmp.Or(f.number, statement.LocalNumber(read.Identifier, read.Authority, read.Face))
+	case len(read.Handle) == statuslog.HandleSize:
+		f.handle = hex.EncodeToString(read.Handle)
+	default:
+		return "", errors.New("the credential has neither a status handle nor an identifier")
+	}
+	return read.Province, nil
+}
+
+// readOwn parses a credential. If owner is not nil, it rejects the credential of another authority.
+func readOwn(owner *authority.Authority, text string) (*credential.Credential, error) {
+	read, err := formats.Read(text, nil)
+	if err == nil && owner != nil && (read.Province != "" && read.Province != owner.Province || read.Authority != owner.Authority) {
+		return nil, trust.Refuse(trust.UnknownAuthority, "the credential belongs to authority %s in %s, but you act for %s in %s; only the issuer may change a status",
+			read.Authority, read.Province, owner.Authority, owner.Province)
+	}
+	return read, err
+}

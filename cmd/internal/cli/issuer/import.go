@@ -1,0 +1,138 @@
+package issuer
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+func issuerImport() *cobra.Command {
+	c := cli.Command("import FILE…", cobra.MinimumNArgs(1), "Import CRLs of the authority's CA, or the national list of ended seals")
+	c.Long = `A CRL is DER, PEM or base64. Its CA must be one of the authority's anchors or must have certified one.
+A list of seals is a JSON array or CSV with sealCode, sealName, revocationTime and optionally invalidType. A seal without invalidType counts as lost.
+The command logs what the status log lacks, so it may be repeated after an interruption or with a longer list.`
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
+	operatorFlag(c)
+	return withAuthority(c, func(s *sender, files []string) error {
+		crls := make([]*certs.CRL, len(files))
+		for i, file := range files { // read all files before the first import
+			var seals []authority.EndedSeal
+			var err error
+			switch crls[i], seals, err = readImport(file); {
+			case err != nil:
+				return fmt.Errorf("%s: %w", file, err)
+			case crls[i] == nil && len(files) > 1:
+				return fmt.Errorf("%s is a list of seals; import it by itself", file)
+			case crls[i] == nil:
+				return s.importSeals(c, seals, *yes)
+			}
+		}
+		if s.unanswered != nil { // a CRL names no authority that the node could compare with the token's
+			return s.unanswered
+		}
+		return s.importCRLs(c, files, crls)
+	})
+}
+
+func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL) error {
+	out := make([]*crlOutput, len(files))
+	for i, file := range files {
+		var err error
+		if out[i], err = importCRL(c, s.node, s.token, crls[i]); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+		out[i].File = file
+	}
+	return cli.Emit(c, out, func(w words.Printer) {
+		for _, o := range out {
+			w.Printf("%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
+				o.File, o.Number, o.Issuer, o.NextUpdate, o.Entries, o.New, o.Changed, o.Lifted, o.Kept, o.Batches)
+			for _, d := range o.Defects {
+				w.Printf("  accepted despite a defect: %s\n", phrase.Message(d))
+			}
+		}
+	})
+}
+
+type crlOutput struct {
+	File       string     `json:"file"`
+	Issuer     string     `json:"issuer"`
+	Number     string     `json:"number,omitzero"`
+	ThisUpdate trust.Time `json:"thisUpdate"`
+	NextUpdate trust.Time `json:"nextUpdate"`
+	Entries    int        `json:"entries"`
+	New        int        `json:"new"`
+	Changed    int        `json:"changed"`
+	Lifted     int        `json:"lifted"`
+	Kept       int        `json:"kept"`
+	Batches    int        `json:"batches"`
+	Defects    []string   `json:"defects"`
+}
+
+// importCRL sends one CRL until the node has logged all of it.
+func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL) (*crlOutput, error) {
+	out := &crlOutput{
+		Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
+		Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
+	}
+	for {
+		part, err := whileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) { return n.ImportCRL(c.Context(), token, crl.Raw) })
+		if err != nil {
+			return nil, err
+		}
+		out.New, out.Changed, out.Lifted = out.New+part.New, out.Changed+part.Changed, out.Lifted+part.Lifted
+		out.Kept, out.Batches = part.Kept, out.Batches+len(part.Receipts)
+		switch {
+		case part.Complete:
+			return out, nil
+		case len(part.Receipts) == 0:
+			return nil, fmt.Errorf("the node reports an incomplete import but no missing events: %w", client.ErrResponse)
+		}
+	}
+}
+
+// readImport reads a CRL, or else a list of seals.
+func readImport(file string) (*certs.CRL, []authority.EndedSeal, error) {
+	data, err := readBounded(file, max(2*certs.MaxCRLSize, authority.MaxSealList)) // base64 adds a third
+	if err != nil {
+		return nil, nil, err
+	}
+	der, err := certs.CRLFromFile(data)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(der) > 1 && der[0] == 0x30 && der[1] >= 0x80 { // a long SEQUENCE; no text starts like this
+		crl, err := certs.ParseCRL(der)
+		return crl, nil, err
+	}
+	seals, err := authority.ReadSealList(data)
+	if err != nil {
+		return nil, nil, fmt.Errorf("it is neither a CRL nor a list of seals: %w", err)
+	}
+	return nil, seals, nil
+}
+
+// readBounded reads a file of at most limit bytes.
+func readBounded(file string, limit int64) ([]byte, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	if err == nil && int64(len(data)) > limit {
+		return nil, trust.Refuse(trust.TooLarge, "%s has more than %d bytes", file, limit)
+	}
+	return data, err
+}

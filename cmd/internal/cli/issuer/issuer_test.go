@@ -1,0 +1,161 @@
+package issuer
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+)
+
+const (
+	police  = "11310000002420084Y"
+	seals   = "11310000002420164J"
+	licence = "1.2.156.3005.2.11100000000013338W011.11310000002420084Y.8.002.6"
+	handle  = "000102030405060708090a0b0c0d0e0f"
+)
+
+// A desk is a current directory with a profile. Its node names the token's authority and rejects all other requests.
+type desk struct {
+	*testing.T
+	mu       sync.Mutex
+	listed   api.AuthorityProfile
+	rejected []string // paths
+}
+
+func newDesk(t *testing.T) *desk {
+	d := &desk{T: t, listed: api.AuthorityProfile{Province: "310000", Authority: police, Name: "上海市公安局"}}
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if r.URL.Path != "/v1/authority" {
+			d.rejected = append(d.rejected, r.URL.Path)
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(d.listed)
+	}))
+	t.Cleanup(node.Close)
+	t.Chdir(t.TempDir())
+	t.Setenv(keyfile.PassphraseVariable, "a passphrase for the tests")
+	if err := profile.Write(profile.File, &profile.Profile{Name: "police", Province: "310000", Nodes: []string{node.URL}, Token: "token"}); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// run runs `hutong issuer` and checks its exit code and a part of what it prints.
+func (d *desk) run(line string, code int, want string) {
+	d.Helper()
+	var out strings.Builder
+	if got := clitest.Run(Command(), strings.Fields("issuer "+line), strings.NewReader(""), &out, &out); got != code || !strings.Contains(out.String(), want) {
+		d.Fatalf("issuer %s = %d\n%s\nwant %d and %q", line, got, &out, code, want)
+	}
+}
+
+func (d *desk) write(name, text string) {
+	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+		d.Fatal(err)
+	}
+}
+
+func TestInitBesideTheProfile(t *testing.T) {
+	d := newDesk(t)
+	d.run("init --authority "+seals, cli.ExitCouldNotRun, "the token belongs to authority "+police)
+	d.run("init", cli.ExitDone, "上海市公安局 ("+police+")")
+	first, _ := authority.Load(".", keyfile.Guard{})
+	for _, lost := range []string{authority.CSRFile, authority.RequestFile} { // the second is an interrupted init
+		_ = os.Remove(lost)
+		d.run("init", cli.ExitDone, "issuer.csr")
+		if a, err := authority.Load(".", keyfile.Guard{}); err != nil || !a.CredentialKey.Equal(first.CredentialKey) || !keydir.Exists(lost) {
+			t.Fatalf("init without %s: %v; want that file again, and the same key", lost, err)
+		}
+	}
+	d.run("init --name other", cli.ExitCouldNotRun, "already has the keys")
+	d.run("issue 11100000000013338W011 --claim 姓名=张三", cli.ExitDone, "HT1:")
+	d.run("show", cli.ExitDone, "It signs its statuses itself")
+
+	d.listed.Authority = seals
+	for _, line := range []string{"revoke --handle " + handle, "sync events.csv", "import ca.crl", "resend", "issue 11100000000013338W011 --register"} {
+		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token to "+seals)
+	}
+	if len(d.rejected) > 0 || first.Unsent() {
+		t.Errorf("with another authority's token: requests %v, outbox %v; want neither", d.rejected, first.Unsent())
+	}
+	t.Setenv(cli.TokenVariable, "token")
+	d.run("revoke --node http://127.0.0.1:1 --handle "+handle, cli.ExitCouldNotRun, "for authority "+police)
+	d.run("show --node http://127.0.0.1:1", cli.ExitCouldNotRun, "run `hutong issuer resend`")
+}
+
+func TestARequestAloneIsNoKeyDirectory(t *testing.T) {
+	d := newDesk(t)
+	d.write(authority.RequestFile, "{}")
+	d.run("revoke --handle "+handle, cli.ExitCouldNotRun, "the cluster does not sign for authority "+police)
+}
+
+func TestArgumentNamesTheCredential(t *testing.T) {
+	d := newDesk(t)
+	d.write(licence+".txt", "HT1:FILE")
+	d.write("LOCAL:11100000000013338W011:"+police+":2", "HT1:FILE")
+	for argument, want := range map[string]credentialFlags{
+		licence: {identifier: licence}, "verbatim:A1": {identifier: "verbatim:A1"}, licence + ".txt": {text: "HT1:FILE"}, "HT1:TEXT": {text: "HT1:TEXT"},
+		licence + ".ofd": {}, handle: {}, "LOCAL:11100000000013338W011:" + police + ":2": {},
+	} {
+		var got credentialFlags
+		if err := got.read(new(cobra.Command), []string{argument}); got != want || (err != nil) != (want == credentialFlags{}) {
+			t.Errorf("read(%s) = %+v, %v, want %+v", argument, got, err, want)
+		}
+	}
+}
+
+func TestEachSourceHasItsState(t *testing.T) {
+	d := newDesk(t)
+	d.listed.Operated = true
+	for name, text := range map[string]string{
+		"a.url": "postgres://u:SECRET@127.0.0.1/a", "renewed.url": "postgres://u:NEW@127.0.0.1/a", "b.url": "postgres://u:SECRET@127.0.0.1/b",
+		"a.sql": "SELECT 1", "b.sql": "SELECT 2", "a.csv": "handle,status\n",
+	} {
+		d.write(name, text)
+	}
+	const first, again = "new state directory", "\nstate directory" // the node then rejects the connector's first request
+	for _, args := range []string{"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv", "a.csv --whole"} {
+		d.run("sync "+args, cli.ExitRefused, first)
+		d.run("sync "+args, cli.ExitRefused, again)
+	}
+	d.run("sync renewed.url a.sql", cli.ExitRefused, again)
+	d.listed.Authority = seals
+	d.run("sync a.url a.sql", cli.ExitRefused, first)
+	d.run("sync a.url", cli.ExitCouldNotRun, "name a database and a query")
+	d.run("sync - --whole", cli.ExitCouldNotRun, "--state")
+
+	all, _ := filepath.Glob("b.sql*" + stateSuffix)
+	d.write(filepath.Join(all[0], "held"), "1-abc\n")
+	d.run("confirm 1-abd", cli.ExitCouldNotRun, "--state")
+	d.run("confirm 1-abc", cli.ExitDone, all[0])
+}
+
+func TestImportTellsCRLsFromSeals(t *testing.T) {
+	d := newDesk(t)
+	d.listed.Operated = true
+	d.write("ended.csv", "sealCode,sealName,revocationTime,invalidType\n31010100000001,章,2020-11-20 17:00:00,1\n")
+	d.write("other.csv", "a,b\n1,2\n")
+	d.write("cut.crl", "\x30\x82\x01\x00")
+	d.run("import other.csv", cli.ExitRefused, "neither a CRL nor a list of seals")
+	d.run("import cut.crl", cli.ExitRefused, "CRL: ")
+	d.run("import ended.csv ended.csv", cli.ExitCouldNotRun, "import it by itself")
+	d.run("import ended.csv", cli.ExitRefused, "role sealMaker")
+}

@@ -1,0 +1,143 @@
+package issuer
+
+import (
+	"encoding/csv"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+type showOutput struct {
+	Province  trust.Province        `json:"province"`
+	Authority string                `json:"authority"`
+	Name      string                `json:"name,omitzero"`
+	Keys      *keyDirState          `json:"keyDirectory,omitzero"`
+	Node      *api.AuthorityProfile `json:"node,omitzero"` // absent if no node is known
+}
+
+type keyDirState struct {
+	Dir       string       `json:"dir"`
+	ID        string       `json:"id"`
+	Request   trust.Digest `json:"request"`
+	StatusKey string       `json:"statusKey"`
+	LastBatch uint64       `json:"lastBatch"`
+	Unsent    bool         `json:"unsent"` // the outbox has a change without a receipt
+}
+
+func issuerShow() *cobra.Command {
+	c := cli.Command("show", cobra.NoArgs, "Show the authority, its key directory and its state at the node, or its statuses in doubt")
+	c.Long = `A status is in doubt after a trust list or a new session took back an event against it. Each row repeats that event. Keep the
+genuine rows, change the others to valid, and send the file. After a new session, also ask the nodes of other provinces.`
+	dir := keyDirFlag(c)
+	address, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, "an access token for that node")
+	doubts := c.Flags().Bool("doubts", false, "print the statuses that are in doubt, as a CSV file for hutong issuer sync")
+	disown := c.Flags().Bool("disown", false, "like --doubts, with valid in every row, if a thief wrote all these events")
+	return cli.Does(c, func([]string) (err error) {
+		s, table := &sender{dir: dir(), notices: cli.Stderr(c)}, *doubts || *disown
+		if s.dir != "" {
+			if s.authority, err = authority.Load(s.dir, keyfile.Guard{}); err != nil {
+				return err
+			}
+			if *address == "" && !table {
+				return s.show(c)
+			}
+		}
+		if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
+			return err
+		}
+		defer s.node.Close()
+		if s.dir == "" || !table { // another province's node has doubts too, and its token is not the authority's
+			if err := s.meet(c.Context()); err != nil {
+				return err
+			}
+		}
+		if table {
+			return printDoubts(c, s.node, s.token, s.authority, *disown)
+		}
+		return errors.Join(s.show(c), s.unanswered)
+	})
+}
+
+func (s *sender) show(c *cobra.Command) error {
+	a := s.authority
+	out := showOutput{Province: a.Province, Authority: a.Authority, Name: a.Name}
+	if s.dir != "" {
+		last, err := a.Last()
+		if err != nil {
+			return err
+		}
+		out.Keys = &keyDirState{s.dir, a.ID, a.Digest, a.StatusKey.ID().Short(), last, a.Unsent()}
+	}
+	if s.node != nil && s.unanswered == nil {
+		out.Node = &s.listed
+	}
+	return cli.Emit(c, out, out.print)
+}
+
+func (out showOutput) print(w words.Printer) {
+	w.Printf("authority %s in province %s\n", strings.TrimSpace(out.Authority+" "+out.Name), out.Province)
+	if k := out.Keys; k != nil {
+		w.Printf("key directory %s: id %s, status key %s, last signed batch %d, request digest\n  %s\n", k.Dir, k.ID, k.StatusKey, k.LastBatch, k.Request)
+		if k.Unsent || out.Node != nil && out.Node.LastBatch < k.LastBatch {
+			w.Printf("The log may lack changes of this directory; run `hutong issuer resend`.\n")
+		}
+	}
+	switch n := out.Node; {
+	case n == nil:
+	case n.Name == "":
+		w.Printf("The trust list does not have the authority yet; ask the province's operator.\n")
+	case n.Operated:
+		w.Printf("The cluster may sign its statuses. Last batch in the log: %d.\n", n.LastBatch)
+	default:
+		w.Printf("It signs its statuses itself. Last batch in the log: %d.\n", n.LastBatch)
+	}
+	if out.Node != nil && out.Node.Silent {
+		w.Printf("No licence of this authority is valid until it sends a sign of life; start `hutong issuer sync`.\n")
+	}
+}
+
+// printDoubts prints the authority's statuses that are in doubt at a node, as CSV.
+func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.Authority, disown bool) error {
+	doubts := map[string]api.Change{}
+	var err error
+	for page := (api.Page{More: true}); page.More; {
+		if page, err = (client.Feed{Client: n, Token: token, Province: a.Province}).Page(c.Context(), page.Next, 0); err != nil {
+			return err
+		}
+		if page.Reset != "" {
+			clear(doubts)
+		}
+		for _, change := range page.Changes {
+			key := change.Kind + change.Subject.String()
+			switch {
+			case change.Authority != a.Authority:
+			case change.Status != statuslog.StatusInDoubt:
+				delete(doubts, key)
+			case change.Void && !doubts[key].Event.Final():
+				doubts[key] = change
+			}
+		}
+	}
+	rows := [][]string{{"kind", "subject", "status", "effective"}}
+	for _, key := range slices.Sorted(maps.Keys(doubts)) {
+		d := doubts[key]
+		row := []string{d.Kind, d.Subject.String(), d.Event.String(), d.Effective.String()}
+		if disown {
+			row[2], row[3] = statuslog.StatusValid.String(), max(d.Effective, cli.Now()).String()
+		}
+		rows = append(rows, row)
+	}
+	return csv.NewWriter(c.OutOrStdout()).WriteAll(rows)
+}

@@ -1,0 +1,38 @@
+package source
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/go-sql-driver/mysql"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// connectError replaces a driver's error of connecting with its cause and remedy. It wraps no network error, which a command would take
+// for a node's.
+func connectError(location string, err error) error {
+	const refused = "the database %s refuses the account: %s; check the user, the password and the database's name in the address"
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return fmt.Errorf(refused, location, e.Message)
+	}
+	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
+		return fmt.Errorf(refused, location, e.Message)
+	}
+	network, _ := errors.AsType[*net.OpError](err)
+	switch {
+	case errors.Is(err, errSignIn):
+		return err
+	case errors.Is(err, mysql.ErrUnknownPlugin), errors.Is(err, mysql.ErrCleartextPassword), errors.Is(err, mysql.ErrOldPassword):
+		return errSignIn
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return fmt.Errorf("the certificate of the database %s is not trusted, has expired or has another name; add ?sslrootcert=FILE with its CA to the address", location)
+	case errors.Is(err, mysql.ErrNoTLS), strings.Contains(err.Error(), "server refused TLS"): // PostgreSQL's driver has no type for it
+		return fmt.Errorf("the server at %s offers no TLS; check the port, or add ?sslmode=disable to the address on a network that you trust", location)
+	case errors.As(err, new(*net.DNSError)), network != nil && network.Op == "dial":
+		return fmt.Errorf("no database answers at %s; check the host and the port in the address, and that the server runs", location)
+	}
+	return fmt.Errorf("the server at %s does not answer like a database; check the port, and whether the address must start with postgres:// or mysql://", location)
+}
