@@ -12,17 +12,21 @@ import (
 
 // StartFlags adds --start and --no-start. The returned function gives the start, which is empty only if the user asked for that.
 func StartFlags(c *cobra.Command) func() (string, error) {
-	start := c.Flags().String("start", "", "what all these codes begin with; an address includes the / after its host")
-	none := c.Flags().Bool("no-start", false, "the codes have no fixed beginning, like bare numbers")
-	return func() (string, error) {
-		switch {
-		case *none && c.Flags().Changed("start"):
-			return "", errors.New("--start and --no-start contradict each other; give --no-start only if the codes have no fixed beginning")
-		case !*none && *start == "":
-			return "", errors.New("give --start with what the codes begin with, or --no-start if they have no fixed beginning")
-		}
-		return *start, nil
+	c.Flags().String("start", "", "what all these codes begin with; an address includes the / after its host")
+	c.Flags().Bool("no-start", false, "the codes have no fixed beginning, like bare numbers")
+	return func() (string, error) { return Start(c) }
+}
+
+// Start returns the start that the StartFlags of c give.
+func Start(c *cobra.Command) (string, error) {
+	start, none := c.Flag("start").Value.String(), c.Flag("no-start").Value.String() == "true"
+	switch {
+	case none && c.Flags().Changed("start"):
+		return "", errors.New("--start and --no-start contradict each other; give --no-start only if the codes have no fixed beginning")
+	case !none && start == "":
+		return "", errors.New("give --start with what the codes begin with, or --no-start if they have no fixed beginning")
 	}
+	return start, nil
 }
 
 // KindFlag adds --kind. It has no default, because a printed code that is taken for live can make a paper valid.

@@ -6,6 +6,7 @@ package nodeclient
 
 import (
 	"cmp"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/cmd/internal/profile"
@@ -24,6 +25,7 @@ const (
 type settings struct {
 	given   connect.Config
 	profile func() *profile.Profile
+	further []*profile.Profile
 }
 
 var current atomic.Pointer[settings]
@@ -32,7 +34,7 @@ func init() { Set(connect.Config{}, func() *profile.Profile { return nil }) }
 
 // Set gives later clients of the process the settings from flags and environment. They call inEffect for the profile, which may be nil.
 func Set(given connect.Config, inEffect func() *profile.Profile) {
-	current.Store(&settings{given, inEffect})
+	current.Store(&settings{given: given, profile: inEffect})
 }
 
 // Config returns the settings from flags and environment, for a connection that no profile is meant for.
@@ -60,7 +62,17 @@ func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.
 
 // Open returns a client of one address or several, with the settings of ConfigFor. It fails like connect.Open.
 func Open(addresses string) (*client.Client, error) {
-	return OpenWith(current.Load().profile(), addresses)
+	s := current.Load()
+	profiles := append([]*profile.Profile{s.profile()}, s.further...)
+	owner := max(slices.IndexFunc(profiles, func(p *profile.Profile) bool { return p.Owns(addresses) }), 0)
+	return OpenWith(profiles[owner], addresses)
+}
+
+// Know gives Open further profiles, for the addresses that the profile in effect does not own. The first owner counts.
+func Know(further []*profile.Profile) {
+	s := *current.Load()
+	s.further = further
+	current.Store(&s)
 }
 
 // OpenWith is Open with p, which may be nil, in place of the profile in effect.

@@ -139,6 +139,7 @@ func (c *changes) entry(old, new *Province) {
 	c.value("session", old.Session, new.Session)
 	c.value("log state", logLine(old.LogState), logLine(new.LogState))
 	c.peers(old.Peers, new.Peers)
+	c.add(phrase.SetChanges("HTTP API", old.API.lines(), new.API.lines())...)
 	c.value("algorithms", strings.Join(old.Algorithms, " "), strings.Join(new.Algorithms, " "))
 	c.add(phrase.SetChanges("type", old.Types, new.Types)...)
 	c.add(phrase.SetChanges("authority from elsewhere", old.Authorities, new.Authorities)...)

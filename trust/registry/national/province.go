@@ -25,6 +25,7 @@ func (p *Province) check(l *List) error {
 		p.checkSession(),
 		p.checkCompromise(),
 		p.checkCA(),
+		p.API.Check(p.at()+".api"),
 		CheckPeers(p.at()+".peers", p.Peers),
 		pattern.CheckGrants(p.at()+".codeStarts", p.CodeStarts),
 	)
@@ -39,14 +40,11 @@ func (p *Province) check(l *List) error {
 	return p.checkGrants(l)
 }
 
-// maxCACertificate bounds the DER of a province's CA certificate.
-const maxCACertificate = 4096
-
 func (p *Province) checkCA() error {
 	switch n := len(p.CACertificate); {
 	case p.CACertificate == nil:
-	case n == 0 || n > maxCACertificate:
-		return trust.BadField(p.at()+".caCertificate", "%d bytes, want 1 to %d", n, maxCACertificate)
+	case n == 0 || n > maxCertificate:
+		return trust.BadField(p.at()+".caCertificate", "%d bytes, want 1 to %d", n, maxCertificate)
 	case p.CAKey != nil:
 		return trust.Inconsistent(p.at(), "has both caKey and caCertificate")
 	}

@@ -94,6 +94,7 @@ type Province struct {
 	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
 	// CACertificate is the DER of its CA's certificate under the coordinator's own root. Only the province's key directory uses it.
 	CACertificate []byte `json:"caCertificate,omitzero"`
+	API           *API   `json:"api,omitzero"`
 	// CodeStarts are the starts of the codes for which its trust list may have patterns, in ascending order.
 	CodeStarts []pattern.Grant `json:"codeStarts,omitzero"`
 }

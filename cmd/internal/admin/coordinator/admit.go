@@ -102,6 +102,7 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	}
 	e.Code, e.NameZH, e.NameEN = r.Code, r.NameZH, r.NameEN
 	e.ListKeys, e.ListThreshold, e.HeadKeys, e.Peers = r.ListKeys, r.ListThreshold, r.HeadKeys, r.Peers
+	e.API = r.API
 	if len(t.Types) > 0 {
 		e.Types = t.Types
 	}

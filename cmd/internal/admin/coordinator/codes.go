@@ -38,7 +38,7 @@ func (c *Coordinator) WithdrawStart(code trust.Province, start string, now trust
 	}
 	e := *old
 	if e.CodeStarts = withoutStart(e.CodeStarts, start); len(e.CodeStarts) == len(old.CodeStarts) {
-		return fmt.Errorf("%s has no such grant; see `hutong national code list`", code)
+		return fmt.Errorf("%s has no such grant; see `hutong national set code`", code)
 	}
 	return c.saveDraft(c.Draft.with(e), now)
 }

@@ -5,7 +5,8 @@
 //	keys/root.pem, root.pem     the key and certificate of the coordinator's own root, unless it was founded on existing roots
 //	draft.json                  the content of the next national list
 //	pending.json                the list that is being signed
-//	national.json               the newest fully signed list, for the provinces
+//	national.json               the list to pass on: to the signers while it lacks signatures, then to the provinces
+//	discarded/                  the lists that must never be published
 //	published/                  the published lists
 //
 // Keys are never overwritten, and every completed list follows the last published one. Changes to the draft fail with
@@ -16,7 +17,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
@@ -25,6 +28,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
@@ -69,6 +73,8 @@ type Draft struct {
 type Coordinator struct {
 	*signing.Lifecycle[national.Document]
 	Draft Draft
+	// AllDiscarded lets Sign replace any file that the key has signed with the same number. It is a statement of the key's owner.
+	AllDiscarded bool
 
 	dir  string
 	root *certs.Certificate // its own, or nil
@@ -90,7 +96,7 @@ func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordi
 	}
 	o.Policy = cmp.Or(o.Policy, national.DefaultPolicy())
 	o.Since = start(cmp.Or(o.Since, now), now)
-	if err := keydir.Create(dir, "keys", "published"); err != nil {
+	if err := makeDirectory(dir, len(o.Roots) == 0); err != nil {
 		return nil, err
 	}
 	if err := populate(dir, guard, o); err != nil {
@@ -99,10 +105,30 @@ func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordi
 	return Load(dir)
 }
 
+// makeDirectory accepts a directory with input files, or with the keys of an interrupted Create.
+func makeDirectory(dir string, ownRoot bool) error {
+	has := func(name string) bool { return keydir.Exists(filepath.Join(dir, name)) }
+	if published, _ := os.ReadDir(filepath.Join(dir, "published")); len(published) > 0 || has(draftFile) || has(newestFile) {
+		return fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
+	}
+	if ownRoot && has(rootCertificate) && !has(rootKey) {
+		return fmt.Errorf("%s exists; to found the federation on it, name it with --root", filepath.Join(dir, rootCertificate))
+	}
+	return errors.Join(os.MkdirAll(filepath.Join(dir, "keys"), 0o700), os.MkdirAll(filepath.Join(dir, "published"), 0o700))
+}
+
+// keyAt generates the key at path, unless an interrupted command has done so.
+func keyAt(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+	if keydir.Exists(path) {
+		return keyfile.LoadSM2(path, guard)
+	}
+	return keydir.NewKey(path, role, guard)
+}
+
 func populate(dir string, guard keyfile.Guard, o Options) error {
 	draft := Draft{Operator: o.Operator, Threshold: o.Threshold, Policy: o.Policy, Provinces: []national.Province{}}
-	for range o.Keys {
-		if _, err := draft.addKey(dir, guard); err != nil {
+	for i := range o.Keys {
+		if err := draft.addKey(filepath.Join(dir, fmt.Sprintf(keyFile, i+1)), guard); err != nil {
 			return err
 		}
 	}
@@ -110,7 +136,7 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 	if len(o.Roots) > 0 {
 		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(o.Roots))
 	}
-	root, err := keydir.NewKey(filepath.Join(dir, rootKey), keyholder.RoleRoot, guard)
+	root, err := keyAt(filepath.Join(dir, rootKey), keyholder.RoleRoot, guard)
 	if err != nil {
 		return err
 	}
@@ -128,6 +154,11 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 // KeyFile returns the path of the i-th key of the national list, counted from 0.
 func (c *Coordinator) KeyFile(i int) string { return filepath.Join(c.dir, fmt.Sprintf(keyFile, i+1)) }
 
+// IsDirectory reports whether dir is a coordinator's key directory. A province's has a draft too, and beside it province.json.
+func IsDirectory(dir string) bool {
+	return keydir.Exists(filepath.Join(dir, draftFile)) && !keydir.Exists(filepath.Join(dir, "province.json"))
+}
+
 // Load reads the key directory dir. It decrypts no key.
 func Load(dir string) (*Coordinator, error) {
 	c := &Coordinator{dir: dir}
@@ -142,29 +173,33 @@ func Load(dir string) (*Coordinator, error) {
 
 func (c *Coordinator) load() (err error) {
 	if path := filepath.Join(c.dir, rootCertificate); keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKey)) {
-		chain, err := keydir.Parse(path, certs.ParsePEM)
+		chain, err := keydir.Parse(path, certs.ParseFile)
 		if err != nil {
 			return err
 		}
-		c.root = chain[0]
+		if strings.Contains(chain[0].CommonName(), national.TrialRootName) { // otherwise it is an existing root, and an input of Create
+			c.root = chain[0]
+		}
 	}
 	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
 		Name: "national list", Command: "hutong national", Export: c.NewestFile(),
-		Read: national.Read, Header: header, Quorum: c.quorum, Signing: signer.Note,
-		Next:   func(now trust.Time, days int) (*national.Document, error) { return c.next(c.Draft, now, days) },
+		Read: national.Read, Header: header, Quorum: c.quorum,
+		Next: c.toSign,
+		Signing: func(keyFile string, signed []byte) error {
+			return signer.Note(keyFile, signed, func(d trust.Digest) bool { return c.AllDiscarded || c.Discarded(d) })
+		},
 		Review: func(d *national.Document, _ trust.Time) *signing.Preview { return review(c.Last(), d, c.Draft.Behind) },
 	})
 	return err
 }
 
-// addKey generates a national key in dir, adds it to the draft and returns its path.
-func (d *Draft) addKey(dir string, guard keyfile.Guard) (string, error) {
-	path := filepath.Join(dir, keydir.UnusedName(dir, keyFile, 1))
-	private, err := keydir.NewKey(path, keyholder.RoleNational, guard)
+// addKey generates a national key at path and adds it to the draft.
+func (d *Draft) addKey(path string, guard keyfile.Guard) error {
+	private, err := keyAt(path, keyholder.RoleNational, guard)
 	if err != nil {
-		return "", err
+		return err
 	}
 	key, err := national.NewKey(private, national.RoleNational, "")
 	d.Keys = append(d.Keys, key)
-	return path, err
+	return err
 }

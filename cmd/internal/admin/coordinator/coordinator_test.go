@@ -180,7 +180,7 @@ func TestSuccession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	chain, err := c.Chain(1)
+	chain, err := c.Chain(1, trusttest.Must(c.ToPublish()))
 	if err != nil || len(chain) != 2 || string(chain[0]) != string(first.Raw) || string(chain[1]) != string(second.Raw) {
 		t.Errorf("Chain(1) = %d lists, %v, want both as published", len(chain), err)
 	}

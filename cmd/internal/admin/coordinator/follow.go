@@ -2,19 +2,16 @@ package coordinator
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
-
-// ErrNoList is returned when a step needs a published list.
-var ErrNoList = errors.New("no national list is published yet; sign the first one without --node, and publish it")
 
 // Changed reports whether the draft differs from the last published list.
 func (c *Coordinator) Changed() bool {
@@ -25,25 +22,36 @@ func (c *Coordinator) Changed() bool {
 
 // CheckEditable returns signing.ErrPending while a list is being signed.
 func (c *Coordinator) CheckEditable() error {
-	err := c.Lifecycle.CheckEditable()
-	if err != nil && c.Last() != nil {
-		return fmt.Errorf("%w; if it went through a node, wait for its last signature and run `hutong national fetch`", err)
+	if c.pending() != nil {
+		return fmt.Errorf("%w: `hutong national sign` or `hutong national discard`", signing.ErrPending)
 	}
-	return err
+	return nil
+}
+
+// checkComplete verifies that the untrusted list d is fully signed and follows the last published one. Nothing precedes list 1, so the keys
+// of the draft must have signed that.
+func (c *Coordinator) checkComplete(d *national.Document) error {
+	if c.Last() != nil {
+		return d.CheckFollows(c.Last())
+	}
+	if p, err := quorumOf(c.Draft).Count(header(d)); err != nil || !p.Complete || d.Sequence != 1 {
+		return trust.Refuse(trust.NotPinned, "national list %d with digest %s is not the first list of this coordinator; ask another node", d.Sequence, d.Digest.Short())
+	}
+	return d.CheckPinned(d.Digest)
 }
 
 // Follow records the untrusted list d as published. It must be the fully signed successor of the last one. Follow drops the pending list,
 // and keeps the changes in the draft. Where d has changed the same member or field, d wins whole, so that half of a readmission cannot undo
-// a suspension. Follow returns those changes of the draft that it dropped. Refusals: those of national.Document.CheckFollows.
+// a suspension. Follow returns those changes of the draft that it dropped. Refusals: NotPinned, and those of
+// national.Document.CheckFollows.
 func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ error) {
-	last := c.Last()
-	if last == nil {
-		return nil, ErrNoList
-	}
-	if err := d.CheckFollows(last); err != nil {
+	if err := c.checkComplete(d); err != nil {
 		return nil, err
 	}
-	was, is, draft := draftOf(last), draftOf(d), c.Draft
+	was, is, draft := Draft{}, draftOf(d), c.Draft
+	if last := c.Last(); last != nil {
+		was = draftOf(last)
+	}
 	m := overrides{number: d.Sequence}
 	take(&m, "operator", &draft.Operator, was.Operator, is.Operator)
 	take(&m, "roots", &draft.Roots, was.Roots, is.Roots)

@@ -93,7 +93,7 @@ func FindRoot(n *national.Document, fingerprint string) (*certs.Certificate, err
 			return root, nil
 		}
 	}
-	return nil, fmt.Errorf("the draft has no root %.100q; give its file, or at least %d digits of a fingerprint from `hutong national root list`", fingerprint, minFingerprint)
+	return nil, fmt.Errorf("the draft has no root %.100q; give its file, or at least %d digits of a fingerprint from `hutong national root`", fingerprint, minFingerprint)
 }
 
 // RemoveRoot removes a root from the draft. Its revocations stay, so they apply again if the root comes back. Ask Orphans first.

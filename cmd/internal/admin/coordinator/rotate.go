@@ -2,9 +2,11 @@ package coordinator
 
 import (
 	"errors"
+	"path/filepath"
 	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -56,8 +58,8 @@ func (c *Coordinator) Rotate(r Rotation, guard keyfile.Guard, now trust.Time) (*
 		return nil, trust.Refuse(trust.Contradiction, "threshold %d of %d keys, want at most 9 keys and a threshold that they can reach", draft.Threshold, n)
 	}
 	for range r.Add {
-		path, err := draft.addKey(c.dir, guard)
-		if err != nil {
+		path := filepath.Join(c.dir, keydir.UnusedName(c.dir, keyFile, 1))
+		if err := draft.addKey(path, guard); err != nil {
 			return nil, err
 		}
 		done.Added = append(done.Added, path)

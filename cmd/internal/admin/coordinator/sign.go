@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
@@ -46,18 +47,18 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 	return national.Read(raw)
 }
 
-// NewestFile returns the path of the newest fully signed list, which the provinces import.
+// NewestFile returns the path of the list to pass on: see Offer.
 func (c *Coordinator) NewestFile() string { return filepath.Join(c.dir, newestFile) }
 
-// Chain returns the lists from number from up to the result of ToPublish, for a node that is behind.
-func (c *Coordinator) Chain(from uint64) ([][]byte, error) {
-	newest, err := c.ToPublish()
-	if err != nil {
-		return nil, err
-	}
-	var chain [][]byte
+// PublishedFile returns the path of a published list.
+func (c *Coordinator) PublishedFile(number uint64) string {
+	return filepath.Join(c.dir, "published", fmt.Sprintf("%06d.json", number))
+}
+
+// Chain returns the lists from number from up to newest, for a node that is behind.
+func (c *Coordinator) Chain(from uint64, newest *national.Document) (chain [][]byte, _ error) {
 	for n := max(from, 1); n < newest.Sequence; n++ {
-		d, err := c.ReadPublished(0, n)
+		d, err := c.List(n)
 		if err != nil {
 			return nil, err
 		}
@@ -95,7 +96,20 @@ func ownQuorum(d *national.Document) signing.Quorum {
 
 // quorum also requires the previous list's keys if d changes the keys or the threshold.
 func (c *Coordinator) quorum(d *national.Document) (signing.Quorum, error) {
-	q, last := ownQuorum(d), c.Last()
+	return quorumAfter(d, c.Last())
+}
+
+// CountCopy counts the signatures on a copy of a list. If last is nil, it cannot count those of the previous list's keys.
+func CountCopy(d, last *national.Document) (*signing.Progress, error) {
+	q, err := quorumAfter(d, last)
+	if err != nil {
+		return nil, err
+	}
+	return q.Count(header(d))
+}
+
+func quorumAfter(d, last *national.Document) (signing.Quorum, error) {
+	q := ownQuorum(d)
 	if last == nil {
 		return q, nil
 	}
@@ -126,7 +140,7 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 
 // SignCopy signs a copy of the pending list without the key directory. The key must be in that list or in last, which may be nil.
 // Refusals: UnknownKey, and those of signer.Note.
-func SignCopy(d, last *national.Document, keyFile string, guard keyfile.Guard) ([]byte, error) {
+func SignCopy(d, last *national.Document, keyFile string, guard keyfile.Guard, discarded signer.Discarded) ([]byte, error) {
 	q := ownQuorum(d)
 	if last != nil {
 		q.Before = last.Keys
@@ -139,5 +153,5 @@ func SignCopy(d, last *national.Document, keyFile string, guard keyfile.Guard) (
 	if err != nil {
 		return nil, err
 	}
-	return raw, signer.Note(keyFile, raw)
+	return raw, signer.Note(keyFile, raw, discarded)
 }

@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -12,6 +14,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+const (
+	signerKey     = "key.pem"
+	signerRequest = "signer.json"
+)
+
 // A Signer has one key of the national list on a machine of their own.
 type Signer struct {
 	Key     string      `json:"key"`     // file with the private key
@@ -19,13 +26,16 @@ type Signer struct {
 	ID      trust.KeyID `json:"id"`
 }
 
-// CreateSigner creates dir with a new key, protected by guard, and the request to list it.
+// CreateSigner writes a new key into dir, protected by guard, and the request to list it.
 func CreateSigner(dir string, guard keyfile.Guard) (*Signer, error) {
-	if err := keydir.Create(dir); err != nil {
+	s := &Signer{Key: filepath.Join(dir, signerKey), Request: filepath.Join(dir, signerRequest)}
+	if keydir.Exists(s.Request) {
+		return nil, fmt.Errorf("%s exists already; for another key, choose a new directory with --dir", s.Request)
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	s := &Signer{Key: filepath.Join(dir, "key.pem"), Request: filepath.Join(dir, "signer.json")}
-	private, err := keydir.NewKey(s.Key, keyholder.RoleNational, guard)
+	private, err := keyAt(s.Key, keyholder.RoleNational, guard)
 	if err != nil {
 		return nil, err
 	}
@@ -59,28 +69,24 @@ func checkDistinct(keys []national.Key) error {
 	return nil
 }
 
-// Prepared names the files that each signer needs.
-type Prepared struct {
-	List   string       `json:"list"`
-	Before string       `json:"before,omitzero"` // the last published list, if there is one
-	Digest trust.Digest `json:"digest"`
-}
-
-// Prepare freezes the next list and copies it and its predecessor into the new directory out. It needs no key.
-func (c *Coordinator) Prepare(out string, now trust.Time, days int) (*Prepared, error) {
-	if err := keydir.Create(out); err != nil {
-		return nil, err
+// KeyFiles returns the files of national keys in dir, which is a signer's or a coordinator's.
+func KeyFiles(dir string) (files []string) {
+	if own := filepath.Join(dir, signerKey); keydir.Exists(own) && keydir.Exists(filepath.Join(dir, signerRequest)) {
+		files = append(files, own)
 	}
-	d, err := c.Freeze(now, days)
-	if err != nil {
-		return nil, err
-	}
-	p := &Prepared{List: filepath.Join(out, "list.json"), Digest: d.Digest}
-	if last := c.Last(); last != nil {
-		p.Before = filepath.Join(out, "before.json")
-		if err := keydir.Write(p.Before, last.Raw); err != nil {
-			return nil, err
+	entries, _ := os.ReadDir(filepath.Join(dir, "keys"))
+	for _, e := range entries {
+		if match, _ := filepath.Match("national-*.pem", e.Name()); match {
+			files = append(files, filepath.Join(dir, "keys", e.Name()))
 		}
 	}
-	return p, keydir.Write(p.List, d.Raw)
+	return files
+}
+
+// SignerFile returns the path at which the signer with the directory dir keeps the list in force, or "" if dir is no signer's.
+func SignerFile(dir string) string {
+	if !keydir.Exists(filepath.Join(dir, signerRequest)) || !keydir.Exists(filepath.Join(dir, signerKey)) || IsDirectory(dir) {
+		return ""
+	}
+	return filepath.Join(dir, newestFile)
 }

@@ -1,6 +1,7 @@
 package province
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -24,6 +25,7 @@ type Request struct {
 	HeadKeys      []national.Key    `json:"headKeys"`
 	CAKey         *sm2sig.PublicKey `json:"caKey"`
 	Peers         []national.Peer   `json:"peers"`
+	API           *national.API     `json:"api,omitzero"`
 }
 
 // ReadRequest parses a request and verifies each key's signature and role proof. To authenticate the sender, compare the digest with
@@ -62,7 +64,7 @@ func (r *Request) check() error {
 			return err
 		}
 	}
-	return national.CheckPeers("request: peers", r.Peers)
+	return cmp.Or(national.CheckPeers("request: peers", r.Peers), r.API.Check("request: api"))
 }
 
 func (r *Request) keys() []*sm2sig.PublicKey {

@@ -44,12 +44,19 @@ type memory struct {
 	signed  []entry
 }
 
-func openMemory(keyFile string) (*memory, error) {
+func locate(keyFile string) (*memory, error) {
 	keyFile, err := filepath.EvalSymlinks(keyFile) // a link must not get a memory of its own
 	if err != nil {
 		return nil, err
 	}
-	m := &memory{dir: strings.TrimSuffix(keyFile, ".pem") + ".memory"}
+	return &memory{dir: strings.TrimSuffix(keyFile, ".pem") + ".memory"}, nil
+}
+
+func openMemory(keyFile string) (*memory, error) {
+	m, err := locate(keyFile)
+	if err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(m.dir, 0o700); err != nil {
 		return nil, fmt.Errorf("a key remembers what it signs, beside its file: %w", err)
 	}
@@ -104,9 +111,35 @@ func (m *memory) put(e entry) {
 	m.signed = append(slices.DeleteFunc(m.signed, func(old entry) bool { return old.Previous == e.Previous }), e)
 }
 
-// Note records that the key in keyFile has signed a list that travels as a file. The coordinator's directory orders such lists, so a
-// later one replaces an earlier one. Refusals: Rollback (an old number), Equivocation (it could contradict a list that went through a node).
-func Note(keyFile string, signed []byte) error {
+// Discarded reports whether the coordinator has discarded the list with a digest, so that nobody will publish it.
+type Discarded func(trust.Digest) bool
+
+func (f Discarded) has(digest trust.Digest) bool { return f != nil && f(digest) }
+
+func errOtherFile(e entry) error {
+	return trust.Refuse(trust.Equivocation, "this key has signed another national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
+		e.Sequence, e.Digest.Short())
+}
+
+// Known returns the lists in the memory of the key in keyFile: the one last seen in force, and then those that it has signed. It returns
+// none if the memory is unreadable, which stops any signature.
+func Known(keyFile string) (lists []*national.Document) {
+	m, err := locate(keyFile)
+	if err != nil || m.load() != nil {
+		return nil
+	}
+	if m.inForce != nil {
+		lists = append(lists, m.inForce)
+	}
+	for _, e := range m.signed {
+		lists = append(lists, e.Document)
+	}
+	return lists
+}
+
+// Note records that the key in keyFile has signed a list that travels as a file. It replaces another file with that number
+// only if discarded, which may be nil, says so. Refusals: Rollback (an old number), Equivocation (it could contradict another list).
+func Note(keyFile string, signed []byte, discarded Discarded) error {
 	d, err := national.ReadTrusted(signed)
 	if err != nil {
 		return err
@@ -117,16 +150,18 @@ func Note(keyFile string, signed []byte) error {
 	}
 	defer m.close()
 	if known := m.inForce; known != nil && (d.Sequence <= known.Sequence || d.Contradicts(known)) {
-		return trust.Refuse(trust.Equivocation, "this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national fetch`", known.Sequence)
+		return trust.Refuse(trust.Equivocation, "this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national show` with a node", known.Sequence)
 	}
 	if d.Sequence < m.floor {
 		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old", m.floor, d.Sequence)
 	}
 	for _, e := range m.signed {
 		switch {
-		case !e.sent || e.Sequence != d.Sequence:
+		case e.Sequence != d.Sequence || !e.sent && discarded.has(e.Digest):
 		case e.Digest == d.Digest:
 			return nil
+		case !e.sent:
+			return errOtherFile(e)
 		default:
 			return trust.Refuse(trust.Equivocation, "this key has signed another national list %d through a node; go on with --node", d.Sequence)
 		}

@@ -138,10 +138,15 @@ func (s *Session) collect() {
 	s.Waiting = slices.DeleteFunc(draft.Collect(s.InForce, all), func(d *draft.Draft) bool { return future(d.Document) })
 }
 
-// ForgetFiles drops the lists that the key has signed as files, except the one with the digest keep. Call it only if the coordinator has
-// discarded them. Sign makes it durable.
-func (s *Session) ForgetFiles(keep trust.Digest) {
-	s.memory.signed = slices.DeleteFunc(s.memory.signed, func(e entry) bool { return !e.sent && e.Digest != keep })
+// ForgetFiles drops the discarded lists that the key has signed as files. Sign makes it durable.
+func (s *Session) ForgetFiles(discarded Discarded) {
+	s.memory.signed = slices.DeleteFunc(s.memory.signed, func(e entry) bool { return !e.sent && discarded.has(e.Digest) })
+	s.collect()
+}
+
+// Include counts the valid signatures on an untrusted copy of a list as if the node had them.
+func (s *Session) Include(d *national.Document) {
+	s.envelopes = append(s.envelopes, d.Raw)
 	s.collect()
 }
 
@@ -282,8 +287,7 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 			return trust.Refuse(trust.Equivocation, "this key has signed another national list %d, with digest %s; signing this one too could fork the country, so other signers must sign it",
 				e.Sequence, e.Digest.Short())
 		default:
-			return trust.Refuse(trust.Equivocation, "this key has signed another national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
-				e.Sequence, e.Digest.Short())
+			return errOtherFile(e)
 		}
 	}
 	return nil

@@ -185,11 +185,11 @@ func TestLostKeyHelpsToDefeat(t *testing.T) {
 func TestNodeShowsAnOldList(t *testing.T) {
 	c := newCountry(t)
 	second, rival := c.list(c.first, 1), c.list(c.first, 2)
-	c.want("", signer.Note(c.files[wang], second.Raw))
+	c.want("", signer.Note(c.files[wang], second.Raw, nil))
 	c.want(trust.Equivocation, c.sign(wang, c.silent(), rival))
-	c.want("", signer.Note(c.files[wang], c.list(second, 3).Raw))
+	c.want("", signer.Note(c.files[wang], c.list(second, 3).Raw, nil))
 	c.want(trust.Rollback, c.sign(wang, c.silent(), rival))
-	c.want(trust.Rollback, signer.Note(c.files[wang], rival.Raw))
+	c.want(trust.Rollback, signer.Note(c.files[wang], rival.Raw, nil))
 }
 
 func TestPlanRefuses(t *testing.T) {
@@ -205,22 +205,23 @@ func TestPlanRefuses(t *testing.T) {
 func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c := newCountry(t)
 	a, b := c.list(c.first, 1), c.list(c.first, 2)
-	c.want("", signer.Note(c.files[wang], b.Raw))
-	c.want("", signer.Note(c.files[wang], a.Raw)) // the coordinator has discarded b
+	c.want("", signer.Note(c.files[wang], b.Raw, nil))
+	c.want(trust.Equivocation, signer.Note(c.files[wang], a.Raw, nil))
+	c.want("", signer.Note(c.files[wang], a.Raw, func(d trust.Digest) bool { return d == b.Digest }))
 	c.want(trust.Equivocation, c.sign(wang, c.silent(), b))
 
 	c.want("", c.sign(li, c.silent(), b))
-	c.want(trust.Equivocation, signer.Note(c.files[li], a.Raw))
-	c.want("", signer.Note(c.files[li], b.Raw))
+	c.want(trust.Equivocation, signer.Note(c.files[li], a.Raw, nil))
+	c.want("", signer.Note(c.files[li], b.Raw, nil))
 	c.want(trust.Equivocation, c.sign(li, c.silent(), a))
 
 	link := filepath.Join(t.TempDir(), "link.pem")
 	c.want("", os.Symlink(c.files[li], link))
-	c.want(trust.Equivocation, signer.Note(link, a.Raw))
+	c.want(trust.Equivocation, signer.Note(link, a.Raw, nil))
 
 	s := trusttest.Must(signer.Open(c.files[wang], guard, c.honest(), now))
 	defer s.Close()
-	s.ForgetFiles(trust.Digest{})
+	s.ForgetFiles(func(d trust.Digest) bool { return d == a.Digest })
 	_, err := s.Plan(b)
 	c.want("", err)
 }

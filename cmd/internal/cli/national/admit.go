@@ -26,17 +26,14 @@ type admitOutput struct {
 
 func nationalAdmit() *cobra.Command {
 	var terms coordinator.Terms
-	c := cli.Command("admit --dir DIR REQUEST.json", cobra.ExactArgs(1),
+	c := cli.Command("admit REQUEST.json", cobra.ExactArgs(1),
 		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
 	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
 	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
 	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that")
 	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
-	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, args []string) error {
-		request, err := keydir.Read(args[0])
-		if err != nil {
-			return err
-		}
+	ws := workspaceFlags(c)
+	admit := func(f *coordinator.Coordinator, guard keyfile.Guard, request []byte) error {
 		if c.Flags().Changed("rsa") {
 			terms.RSA = rsa
 		}
@@ -47,6 +44,15 @@ func nationalAdmit() *cobra.Command {
 		e := &done.Entry
 		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers)}
 		return cli.Emit(c, out, func(w words.Printer) { printAdmitted(w, out) })
+	}
+	return cli.Does(c, func(args []string) error {
+		request, err := keydir.Read(args[0])
+		if err != nil {
+			return err
+		}
+		return ws.editWithKeys((*coordinator.Coordinator).HasOwnRoot, func(f *coordinator.Coordinator, guard keyfile.Guard) error {
+			return admit(f, guard, request)
+		})
 	})
 }
 

@@ -1,34 +1,28 @@
 package national
 
 import (
-	"github.com/spf13/cobra"
-
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/trust"
 )
 
-func nationalChanges() *cobra.Command {
-	c := cli.Command("changes --node URL [CODE]", cobra.MaximumNArgs(1), "Show what looks wrong in the members' trust lists, and the history of their changes")
-	node := new(string)
-	nodeclient.Flag(c.Flags(), node, "address of any node")
-	cli.Require(c, "node")
-	return cli.Does(c, func(args []string) (err error) {
+func showChanges(ws *workspace) action {
+	c := ws.c
+	return action{"changes [CODE]", 0, 1, "", ws.asking(func(args []string) (err error) {
 		var code trust.Province
 		if len(args) == 1 {
 			if code, err = trust.ParseProvince(args[0]); err != nil {
 				return err
 			}
 		}
-		all, err := cli.CallNode(*node, func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(c.Context(), code) })
+		all, err := cli.CallNode(ws.node, func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(c.Context(), code) })
 		if err != nil {
 			return err
 		}
 		return cli.Emit(c, all, func(w words.Printer) { printChanges(w, all, code != "") })
-	})
+	})}
 }
 
 // printChanges prints the warnings and then the history. The lines of an entry appear only for one member: those of 34 would fill screens.

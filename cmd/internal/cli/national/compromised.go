@@ -2,7 +2,6 @@ package national
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
@@ -45,14 +43,13 @@ type compromisedOutput struct {
 const minHeadPrefix = 16
 
 func nationalCompromised() *cobra.Command {
-	c := cli.Command("compromised CODE --node URL [--head DIGEST (--dir DIR | --key FILE)]", cobra.ExactArgs(1),
+	c := cli.Command("compromised CODE [--head DIGEST]", cobra.ExactArgs(1),
 		"After a theft of a province's keys: show its history, and pin the last trust list and head that count")
-	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), emergencyFlags(c)
-	nodeclient.Flag(c.Flags(), &r.node, "address of another province's node, which has the history; with --key, all signers name the same one")
-	cli.Require(c, "node")
+	c.Long = `Shows the province's history at a node of another province. With --head, it pins the last head that counts: in the
+coordinator's draft or, with --key or in a signer's directory, in a list of its own that it signs at once.`
+	r := emergencyFlags(c)
 	chosen := c.Flags().String("head", "", "digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)")
 	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")
-	c.MarkFlagsMutuallyExclusive("dir", "key")
 	return cli.Does(c, func(args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
@@ -73,24 +70,33 @@ func nationalCompromised() *cobra.Command {
 			}
 			return action(heads[at])
 		}
+		r.avoid = code
 		switch {
-		case *dir != "":
-			return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error {
-				return pin(f.Last(), f.List, func(last *head.Document) error { return markCompromised(c, f, last, *reason) })
-			})
 		case *chosen == "":
-			newest, err := r.source().List(0)
-			if err != nil {
+			return r.asking(func([]string) error {
+				if r.f != nil {
+					return pin(r.f.Last(), r.f.List, nil)
+				}
+				newest, err := r.source().List(0)
+				if err != nil {
+					return err
+				}
+				return pin(newest, r.source().upTo(newest), nil)
+			})(nil)
+		case r.signsAtOnce():
+			return r.open(func() error {
+				return r.run(func(s *signer.Session) error {
+					return pin(s.InForce, r.source().upTo(s.InForce), func(last *head.Document) error {
+						return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason, LastHead: last})
+					})
+				})
+			})
+		}
+		return r.edit(func(f *coordinator.Coordinator) error {
+			if err := r.needNode(); err != nil {
 				return err
 			}
-			return pin(newest, r.source().upTo(newest), nil)
-		case r.flags.Key == "":
-			return errors.New("--head needs --key to sign at once, or --dir to change the draft")
-		}
-		return r.run(func(s *signer.Session) error {
-			return pin(s.InForce, r.source().upTo(s.InForce), func(last *head.Document) error {
-				return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason, LastHead: last})
-			})
+			return pin(f.Last(), f.List, func(last *head.Document) error { return markCompromised(c, f, last, *reason) })
 		})
 	})
 }

@@ -3,11 +3,8 @@ package national
 import (
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
@@ -22,14 +19,12 @@ type importCRLOutput struct {
 	NextUpdate trust.Time `json:"nextUpdate"`
 	Entries    int        `json:"entries"`
 	coordinator.CRLImport
-	impact // of all revocations in the draft; empty without --node
+	impact // of all revocations in the draft; empty without a node
 }
 
-func nationalImportCRL() *cobra.Command {
-	c := cli.Command("import-crl --dir DIR FILE", cobra.ExactArgs(1), "Put a root's CRL into the draft; a CA that it revokes ends in every province")
-	node := new(string)
-	nodeclient.Flag(c.Flags(), node, "address of a node, whose trust lists show the anchors that are affected")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+func rootCRL(ws *workspace) action {
+	c := ws.c
+	return action{"crl FILE", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		crl, err := keydir.Parse(args[0], parseCRL)
 		if err != nil {
 			return err
@@ -40,12 +35,12 @@ func nationalImportCRL() *cobra.Command {
 			return err
 		}
 		out := importCRLOutput{Issuer: crl.IssuerText, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate, Entries: crl.Len, CRLImport: *done}
-		if *node != "" {
+		if ws.typed("node") || ws.probe() {
 			n, err := f.Drafted(now)
 			if err != nil {
 				return err
 			}
-			out.impact = impactAt(c.Context(), f, *node, func(d *list.Document) []*list.Anchored { return underRevoked(d, n, now) })
+			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored { return underRevoked(d, n, now) })
 		}
 		return cli.Emit(c, out, func(w words.Printer) {
 			w.Printf("CRL of %s, made %s, with %d entries\n", out.Issuer, out.ThisUpdate, out.Entries)
@@ -59,7 +54,7 @@ func nationalImportCRL() *cobra.Command {
 			}
 			w.Printf("Sign the list and publish it to put this into force.\n")
 		})
-	})
+	})}
 }
 
 func parseCRL(file []byte) (*certs.CRL, error) {

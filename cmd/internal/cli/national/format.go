@@ -5,11 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/spf13/cobra"
-
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
@@ -21,20 +18,19 @@ type formatOutput struct {
 	Behind        []trust.Province `json:"behind"`
 }
 
-func nationalFormat() *cobra.Command {
-	var node string
+func setFormat(ws *workspace) action {
 	var leave []string
-	c := cli.Command("format --dir DIR --node URL VERSION", cobra.ExactArgs(1),
-		"Require a format version from the next list on, once all provinces can read it")
-	nodeclient.Flag(c.Flags(), &node, "address of a node, which reports the versions that all provinces can read")
+	c := ws.c
 	c.Flags().StringArrayVar(&leave, "leave-behind", nil, "province that cannot read the version yet and is indeterminate until it can; may be repeated")
-	cli.Require(c, "node")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+	return action{"format VERSION", 1, 1, "leave-behind", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		version, err := strconv.Atoi(args[0])
 		if err != nil {
 			return fmt.Errorf("format: %.20q is not a version", args[0])
 		}
-		state, err := cli.CallNode(node, func(n *client.Client) (api.FederationState, error) { return n.Federation(c.Context(), "") })
+		if err := ws.needNode(); err != nil {
+			return err
+		}
+		state, err := cli.CallNode(ws.node, func(n *client.Client) (api.FederationState, error) { return n.Federation(c.Context(), "") })
 		if err != nil {
 			return err
 		}
@@ -47,7 +43,7 @@ func nationalFormat() *cobra.Command {
 		}
 		return cli.Emitf(c, formatOutput{version, append([]trust.Province{}, behind...)},
 			"format version %d is in the draft; sign and publish it\n", version)
-	})
+	})}
 }
 
 // behindFormat returns the provinces that are not known to read a version. It fails unless all of them are in leave.

@@ -2,7 +2,6 @@ package national
 
 import (
 	"context"
-	"errors"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
@@ -63,8 +62,6 @@ func currentList(ctx context.Context, f *coordinator.Coordinator, node string, c
 	}
 	return d, err
 }
-
-var errNoNode = errors.New("no --node was given")
 
 func (m impact) print(w words.Printer) {
 	for _, a := range m.Anchors {

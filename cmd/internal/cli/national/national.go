@@ -1,34 +1,29 @@
 package national
 
 import (
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/national"
 )
-
-var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{Usage: "the coordinator's key directory", Load: coordinator.Load}
 
 // Command returns `hutong national`.
 func Command() *cobra.Command {
 	return cli.Group("national", "For the national coordinator: the member provinces and their keys", slices.Concat(
-		cli.Section("To found the federation:", nationalInit(), nationalAdmit(), nationalSigner(), nationalFederationKey()),
+		cli.Section("To found the federation:", nationalSigner(), nationalInit(), nationalAdmit()),
 		cli.Section("To change the draft:",
-			nationalSuspend(),
-			nationalChange("readmit", "End the suspension of a province", national.Admitted),
-			nationalChange("withdraw", "Permanently withdraw a suspended province; the status of its credentials stays unknown", national.Withdrawn),
-			nationalCompromised(), nationalNewSession(), nationalRotate(), nationalPolicy(), nationalFormat()),
-		cli.Section("To say which CAs count:", nationalRoot(), nationalImportCRL()),
-		cli.Section("To name the credential types:", nationalType()),
-		cli.Section("To say whose codes go where:", nationalCode()),
-		cli.Section("To sign and publish:", nationalShow(), nationalSign(), nationalFetch(), nationalPrepare(), nationalPublish(), nationalDiscard()),
-		cli.Section("To watch the members:", nationalStatus(), nationalChanges()),
+			nationalMember(), nationalCompromised(), nationalRenumber(), nationalRotate(), nationalRoot(), nationalTypes(), nationalSet()),
+		cli.Section("To sign and publish:", nationalShow(), nationalSign(), nationalDiscard()),
+		cli.Section("To watch the members:", nationalStatus()),
 	)...)
 }
 
@@ -47,34 +42,52 @@ type nationalInitOutput struct {
 }
 
 func nationalInit() *cobra.Command {
-	var dir string
 	var o coordinator.Options
-	c := cli.Command("init --dir DIR --operator NAME [--root FILE]", cobra.NoArgs, "Create the coordinator's key directory, on existing roots or with a root of its own")
+	c := cli.Command("init NAME [--root FILE] [SIGNER.json...]", cobra.MinimumNArgs(1),
+		"Create the coordinator's key directory, on existing roots or, for a trial, with a root of its own")
 	roots := c.Flags().StringArray("root", nil, "file with an existing root certificate; the federation then has no root key of its own; may be repeated")
-	c.Flags().StringVar(&dir, "dir", "", "key directory to create")
-	c.Flags().StringVar(&o.Operator, "operator", "", "display name of the coordinator")
-	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys")
+	dir := cli.DirFlag(c, "key directory to create")
+	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
 	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
-	signerFlag(c, &o.Signers)
 	centre := centreFlags(c)
-	c.MarkFlagsMutuallyExclusive("keys", "signer")
-	cli.Require(c, "dir", "operator")
-	return cli.Does(c, func([]string) (err error) {
+	return cli.Does(c, func(args []string) (err error) {
+		if o.Operator = args[0]; strings.HasSuffix(o.Operator, ".json") {
+			return fmt.Errorf("%s looks like a signer's file; give the coordinator's name first", o.Operator)
+		}
+		for _, file := range args[1:] {
+			key, err := keydir.Parse(file, coordinator.ReadSigner)
+			if err != nil {
+				return err
+			}
+			o.Signers = append(o.Signers, key)
+		}
 		if len(o.Signers) > 0 {
+			if c.Flags().Changed("keys") {
+				return errors.New("--keys generates keys here, and these signers keep their own; leave out --keys")
+			}
 			o.Keys = 0
 		}
 		if o.Roots, err = readRoots(*roots, coordinator.ReadRoots); err != nil {
 			return err
 		}
-		guard, err := cli.NewGuard(c)
+		var guard keyfile.Guard
+		if o.Keys > 0 || len(o.Roots) == 0 || centre.dir != "" {
+			if guard, err = cli.NewGuard(c); err != nil {
+				return err
+			}
+		}
+		made, err := centre.found(*dir, guard, o)
 		if err != nil {
 			return err
 		}
-		made, err := centre.found(dir, guard, o)
-		if err != nil {
+		if _, err := made.Offer(cli.Now()); err != nil {
 			return err
 		}
-		out := nationalInitOutput{Dir: dir, Operator: o.Operator, Threshold: made.Draft.Threshold, Centre: centre.dir}
+		cli.SayDir(c, *dir)
+		if len(o.Roots) == 0 {
+			cli.Hanging(cli.Stderr(c), 0, "WARNING: a root of the coordinator's own is for trials only. 电子签名法 demands a licensed CA: for production, name the state's roots with --root.")
+		}
+		out := nationalInitOutput{Dir: *dir, Operator: o.Operator, Threshold: made.Draft.Threshold, Centre: centre.dir}
 		if len(o.Roots) > 0 {
 			out.Roots = describeRoots(o.Roots, &made.Draft)
 		}
@@ -106,13 +119,14 @@ func nationalInit() *cobra.Command {
 
 func nationalRotate() *cobra.Command {
 	var r coordinator.Rotation
-	c := cli.Command("rotate --dir DIR [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
+	c := cli.Command("rotate [--signer FILE] [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
 		"Change the coordinator's keys; both the old and the new keys must sign")
 	c.Flags().IntVar(&r.Add, "add", 0, "number of keys to generate")
 	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key to drop, or a prefix of at least 8 digits; may be repeated")
 	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
 	signerFlag(c, &r.Signers)
-	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, _ []string) error {
+	ws := workspaceFlags(c)
+	rotate := func(f *coordinator.Coordinator, guard keyfile.Guard) error {
 		out, err := f.Rotate(r, guard, cli.Now())
 		if err != nil {
 			return err
@@ -130,26 +144,8 @@ func nationalRotate() *cobra.Command {
 			printSigners(w, r.Signers)
 			w.Printf("The next list must meet both the old and the new threshold. Only the signers need to know.\n")
 		})
-	})
-}
-
-type federationKeyOutput struct {
-	File string `json:"file"`
-}
-
-func nationalFederationKey() *cobra.Command {
-	var out federationKeyOutput
-	c := cli.Command("federation-key --out FILE", cobra.NoArgs,
-		"Generate the optional network key that every node then needs for a handshake")
-	c.Flags().StringVar(&out.File, "out", "", "file to create")
-	cli.Require(c, "out")
+	}
 	return cli.Does(c, func([]string) error {
-		if err := keyfile.NewFederationKey(out.File); err != nil {
-			return err
-		}
-		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("wrote %s; send it to every province over a confidential channel\n", out.File)
-			w.Printf("and set it as federation.networkKey in the configuration of every node.\n")
-		})
+		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return r.Add > 0 }, rotate)
 	})
 }

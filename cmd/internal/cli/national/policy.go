@@ -4,8 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
@@ -14,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func nationalPolicy() *cobra.Command {
-	c := cli.Command("policy --dir DIR [CODE]", cobra.MaximumNArgs(1), "Show or change how old data may be, for all members or for one")
+func setPolicy(ws *workspace) action {
+	c := ws.c
 	given := map[string]int{} // seconds, by flag
 	seconds := func(name, usage string) {
 		c.Flags().Func(name, usage, func(text string) error {
@@ -32,21 +30,21 @@ func nationalPolicy() *cobra.Command {
 	seconds("grace", "a verifier may choose to accept stale data for this long")
 	seconds("skew", "signed times may be this far ahead; only for all members")
 	reset := c.Flags().Bool("reset", false, "let the member follow the common policy again")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
-		changed, err := len(given) > 0 || *reset, error(nil)
-		if changed {
-			err = changePolicy(f, args, given, *reset)
-		}
-		if err != nil {
-			return err
-		}
+	show := func(f *coordinator.Coordinator) error {
 		out := policyOf(f.Draft.Policy, f.Draft.Provinces)
-		return cli.Emit(c, out, func(w words.Printer) {
-			if out.print(w); changed {
-				w.Printf("This is the draft; sign and publish it.\n")
+		return cli.Emit(c, out, out.print)
+	}
+	return action{"policy [CODE]", 0, 1, "head-interval max-head-age grace skew reset", func(args []string) error {
+		if len(given) == 0 && !*reset {
+			return ws.inDirectory(show)
+		}
+		return ws.edit(func(f *coordinator.Coordinator) error {
+			if err := changePolicy(f, args, given, *reset); err != nil {
+				return err
 			}
+			return show(f)
 		})
-	})
+	}}
 }
 
 func changePolicy(f *coordinator.Coordinator, args []string, given map[string]int, reset bool) error {

@@ -1,11 +1,10 @@
 package national
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,17 +24,18 @@ import (
 
 // A relay signs national lists through a node.
 type relay struct {
-	c                         *cobra.Command
+	*workspace
 	flags                     *cli.SignFlags
-	node                      string
 	discarded, rival, abandon bool
 	lost                      []string
 	after                     string
 }
 
-// relayFlags adds the flags of a signer. The caller adds --node.
+// relayFlags adds the flags of a signer.
 func relayFlags(c *cobra.Command) *relay {
-	r := &relay{c: c, flags: cli.AddSignFlags(c, true)}
+	r := &relay{workspace: workspaceFlags(c), flags: cli.AddSignFlags(c, true)}
+	r.key = &r.flags.Key
+	c.Flag("key").Usage = "file with the signing key (default: the only one in the directory)"
 	c.Flags().BoolVar(&r.discarded, "discarded", false, "the coordinator has discarded the list that this key last signed as a file")
 	c.Flags().BoolVar(&r.rival, "rival", false, "start this list although it voids another one that waits")
 	return r
@@ -49,22 +49,30 @@ func emergencyFlags(c *cobra.Command) *relay {
 	return r
 }
 
-func (r *relay) source() source { return source{r.c.Context(), r.node} }
+// signsAtOnce reports whether an emergency is signed now. Otherwise it goes into the coordinator's draft.
+func (r *relay) signsAtOnce() bool { return r.flags.Key != "" || !coordinator.IsDirectory(*r.dir) }
+
+// isDiscarded implements signer.Discarded.
+func (r *relay) isDiscarded(digest trust.Digest) bool {
+	return r.discarded || r.f != nil && r.f.Discarded(digest)
+}
 
 // run calls action with the signer's session.
 func (r *relay) run(action func(*signer.Session) error) error {
+	key, err := r.keyFile()
+	if err = cmp.Or(err, r.needNode()); err != nil {
+		return err
+	}
 	guard, err := cli.ReadGuard(r.c)
 	if err != nil {
 		return err
 	}
-	s, err := signer.Open(r.flags.Key, guard, r.source(), cli.Now())
+	s, err := signer.Open(key, guard, r.source(), cli.Now())
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	if r.discarded {
-		s.ForgetFiles(trust.Digest{})
-	}
+	s.ForgetFiles(r.isDiscarded)
 	s.Abandon, s.Lost = r.abandon, r.lost
 	for _, d := range s.Voided {
 		cli.Hanging(cli.PreviewWriter(r.c), 0, "! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.", d.Sequence, d.Digest.Short())
@@ -85,52 +93,19 @@ func (r *relay) signWaiting(prefix string) error {
 	})
 }
 
-func (r *relay) signFile(file string) error {
-	d, err := keydir.Parse(file, national.Read)
-	if err != nil {
-		return err
-	}
-	return r.run(func(s *signer.Session) error { return r.start(s, d, nil) })
-}
-
-// signDraft signs the next list of the coordinator's directory, once that has caught up with the node.
-func (r *relay) signDraft(f *coordinator.Coordinator) error {
-	if err := fetch(r.c, f, r.source()); err != nil {
-		return err
-	}
-	return r.run(func(s *signer.Session) error {
-		now := cli.Now()
-		d, err := f.Next(now, r.flags.Days)
-		if err != nil {
-			return err
-		}
-		s.ForgetFiles(d.Digest)
-		own, err := f.Preview(now, r.flags.Days)
-		if err != nil {
-			return err
-		}
-		return r.start(s, d, &ownDraft{own, func(signed []byte) error {
-			if _, err := f.Freeze(now, r.flags.Days); err != nil {
-				return err
-			}
-			_, err := f.Merge(signed)
-			return err
-		}})
-	})
-}
-
-// An ownDraft is the directory's view of the list that is being signed.
+// An ownDraft is the list that is being signed, as the coordinator's directory or a file has it.
 type ownDraft struct {
-	preview *signing.Preview
-	keep    func(signed []byte) error // freezes it there
+	preview *signing.Preview          // may be nil
+	keep    func(signed []byte) error // stores the signature
 }
 
 // start signs a list that the node may not have yet.
 func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) error {
 	if others := s.Rivals(d); !r.rival && (len(others) > 0 && s.Find(d.Digest) == nil || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
 		r.describe(others)
-		return trust.Refuse(trust.Contradiction, "this list would void another one that waits; complete that first, with only --key and --node, or add --rival")
+		return trust.Refuse(trust.Contradiction, "this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival")
 	}
+	s.Include(d)
 	return r.sign(s, d, own)
 }
 
@@ -167,28 +142,6 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 	return r.sign(s, d, nil)
 }
 
-// describe prints waiting lists in brief.
-func (r *relay) describe(waiting []*draft.Draft) {
-	for _, d := range waiting {
-		cli.Hanging(cli.PreviewWriter(r.c), 0, "%s", brief(d))
-	}
-}
-
-func brief(d *draft.Draft) phrase.Text {
-	if stopped := d.Stops(); stopped != nil {
-		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s", d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.Signed))
-	}
-	return phrase.New("national list %d, digest %s: a routine list, signed by %s", d.Sequence, d.Digest.Short(), joinKeys(d.Signed))
-}
-
-func joinKeys(ids []trust.KeyID) string {
-	var short []string
-	for _, id := range ids {
-		short = append(short, id.Short())
-	}
-	return strings.Join(short, " ")
-}
-
 type relayedList struct {
 	Number  uint64        `json:"number"`
 	Digest  trust.Digest  `json:"digest"`
@@ -221,11 +174,13 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 	if err != nil {
 		return err
 	}
+	cli.SayNode(r.c, r.first())
 	var out []relayedList
+	var file string
 	for i, d := range signed {
-		state, err := cli.CallNode(r.node, func(n *client.Client) (api.NationalDrafts, error) { return n.PostNationalDraft(r.c.Context(), d.Raw) })
+		state, err := cli.CallNode(r.first(), func(n *client.Client) (api.NationalDrafts, error) { return n.PostNationalDraft(r.c.Context(), d.Raw) })
 		if err != nil {
-			return fmt.Errorf("sending national list %d: %w; the signature is kept, so run `hutong national sign --key FILE --node URL` with this node, or with another that all signers then name", d.Sequence, err)
+			return fmt.Errorf("sending national list %d: %w; the signature is kept, so run `hutong national sign --node URL` with this node, or with another that all signers then name", d.Sequence, err)
 		}
 		inForce := false
 		if state.InForce >= d.Sequence {
@@ -236,6 +191,9 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 			if err := held.CheckFollows(d.Before); err != nil {
 				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node", d.Sequence, err)
 			}
+			if file, err = r.keepInForce(held); err != nil {
+				return err
+			}
 		}
 		out = append(out, relayedList{Number: d.Sequence, Digest: d.Digest, Changes: previews[i].Changes, Missing: d.Missing(), InForce: inForce})
 	}
@@ -245,71 +203,29 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 			break
 		}
 	}
-	return cli.Emit(r.c, out, func(w words.Printer) { printRelayed(w, out, r.node) })
+	err = cli.Emit(r.c, out, func(w words.Printer) {
+		if printRelayed(w, out, r.first()); file != "" {
+			w.Printf("%s has it, for a province that is new or has new keys\n", file)
+		}
+	})
+	if err != nil || r.c.Name() != "sign" { // an emergency is meant to leave the draft out
+		return err
+	}
+	return r.checkHasDraft(d)
+}
+
+// keepInForce stores a list that has taken effect in the coordinator's or the signer's directory, and returns its file or "".
+func (r *relay) keepInForce(d *national.Document) (string, error) {
+	if r.f != nil {
+		r.inForce = d
+		return r.f.PublishedFile(d.Sequence), r.fetch(r.f, r.source())
+	}
+	if file := coordinator.SignerFile(*r.dir); file != "" {
+		return file, keydir.Write(file, d.Raw)
+	}
+	return "", nil
 }
 
 func (r *relay) country() (api.Country, error) {
-	return cli.CallNode(r.node, func(n *client.Client) (api.Country, error) { return n.Country(r.c.Context()) })
-}
-
-func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (previews []*signing.Preview, _ error) {
-	for i, step := range plan {
-		p, err := coordinator.PreviewCopy(step.List, step.Before)
-		if err != nil {
-			return nil, err
-		}
-		if own != nil && i == len(plan)-1 {
-			p = own.preview
-		}
-		if s.OnlyAsFile(step.List) {
-			p.Warnings = append(p.Warnings, phrase.New("You signed this list as a file. If the coordinator has discarded it, stop and add --discarded."))
-		}
-		for _, rival := range s.Rivals(step.List) {
-			p.Warnings = append(p.Warnings, phrase.New("This voids %s.", brief(rival)))
-		}
-		if d := s.Find(step.List.Digest); d != nil && s.HasSigned(d) {
-			p.Warnings = append(p.Warnings, phrase.New("You have signed this list already, and your key counts once."))
-		}
-		p.Warnings = append(p.Warnings, r.doubtPins(step)...)
-		previews = append(previews, p)
-	}
-	return previews, nil
-}
-
-// doubtPins asks the node whether a newly pinned head comes after a change that looks wrong. That is only advice, so an error is ignored.
-func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
-	for _, p := range step.List.Provinces {
-		if was, listed := step.Before.Province(p.Code); !listed || p.Compromised == nil || reflect.DeepEqual(p.Compromised, was.Compromised) {
-			continue
-		}
-		if state, _ := cli.NodeState(r.c.Context(), r.node); state.Province == p.Code {
-			doubts = append(doubts, phrase.New("This node belongs to %s itself. Use a node of another province.", p.Code))
-		}
-		all, _ := cli.CallNode(r.node, func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(r.c.Context(), p.Code) })
-		for _, w := range all.Warnings {
-			if pin := p.Compromised.Head; w.Recent && w.Before != nil && w.Before.Session == pin.Session && w.Before.Sequence < pin.Sequence {
-				doubts = append(doubts, phrase.New("The pinned head keeps trust list %d, in which %s", w.List, say(cli.PreviewWriter(r.c), w.Text)))
-			}
-		}
-	}
-	return doubts
-}
-
-func printRelayed(w words.Printer, out []relayedList, node string) {
-	for _, l := range out {
-		w.Printf("digest %s\n", l.Digest)
-		switch {
-		case l.InForce:
-			w.Printf("national list %d is in force at the node, which passes it on\n", l.Number)
-			l.Spread.print(w)
-		case l.Missing > 0:
-			w.Printf("national list %d waits at the node; missing signatures: %d\n", l.Number, l.Missing)
-		default:
-			w.Printf("national list %d has all signatures, but is not in force at the node yet\n", l.Number)
-		}
-	}
-	if out[len(out)-1].Missing > 0 {
-		w.Printf("The next signer must name the same node: `hutong national sign --key FILE --node %s`.\n", node)
-		w.Printf("Tell all signers: a list that they complete at another node voids this one.\n")
-	}
+	return cli.CallNode(r.first(), func(n *client.Client) (api.Country, error) { return n.Country(r.c.Context()) })
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -18,7 +17,16 @@ import (
 )
 
 func nationalRoot() *cobra.Command {
-	return cli.Group("root", "The root certificates that all provinces trust", nationalRootAdd(), nationalRootRemove(), nationalRootReplace(), nationalRootList())
+	c := cli.Command("root [add FILE... | crl FILE | remove ROOT | replace]", cobra.ArbitraryArgs, "Show or change the root certificates that all provinces trust")
+	c.Long = `Without arguments, shows the roots of the draft and their imported CRLs.
+
+add FILE...  adds self-signed CA certificates, in PEM or DER.
+crl FILE     imports a root's CRL; a CA that it revokes ends in every province.
+remove ROOT  removes the root with that file or fingerprint, unless anchors depend on it.
+replace      gives your own root a new key, after a loss or a theft; the old root stays until you remove it.`
+	w := workspaceFlags(c)
+	actions := []action{rootList(w), rootAdd(w), rootCRL(w), rootRemove(w), rootReplace(w)}
+	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })
 }
 
 type rootOutput struct {
@@ -69,10 +77,10 @@ func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) 
 	return roots, nil
 }
 
-func nationalRootAdd() *cobra.Command {
-	c := cli.Command("add --dir DIR FILE...", cobra.MinimumNArgs(1), "Add self-signed CA certificates, in PEM or DER, to the roots of the draft")
+func rootAdd(ws *workspace) action {
+	c := ws.c
 	single := c.Flags().Bool("single", false, "each file is one signer's own certificate: provinces may list it, and its CA stays untrusted")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, files []string) error {
+	return action{"add FILE...", 1, -1, "single", ws.editing(func(f *coordinator.Coordinator, files []string) error {
 		read := coordinator.ReadRoots
 		if *single {
 			read = coordinator.ReadSingle
@@ -89,12 +97,12 @@ func nationalRootAdd() *cobra.Command {
 			printRoots(w, out)
 			w.Printf("Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n")
 		})
-	})
+	})}
 }
 
-func nationalRootReplace() *cobra.Command {
-	c := cli.Command("replace --dir DIR", cobra.NoArgs, "Give your own root a new key, after a loss or a theft; the old root stays until you remove it")
-	return coordinatorDir.WithKeys(c, func(f *coordinator.Coordinator, guard keyfile.Guard, _ []string) error {
+func rootReplace(ws *workspace) action {
+	c := ws.c
+	replace := func(f *coordinator.Coordinator, guard keyfile.Guard) error {
 		root, err := f.ReplaceRoot(guard, cli.Now())
 		if err != nil {
 			return err
@@ -104,19 +112,23 @@ func nationalRootReplace() *cobra.Command {
 			printRoots(w, out)
 			w.Printf("Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n")
 		})
-	})
+	}
+	return action{use: "replace", run: func([]string) error {
+		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return true }, replace)
+	}}
 }
 
-func nationalRootList() *cobra.Command {
-	c := cli.Command("list --dir DIR", cobra.NoArgs, "Show the roots of the draft, and their imported CRLs")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, _ []string) error {
+func rootList(ws *workspace) action {
+	c := ws.c
+	list := func(f *coordinator.Coordinator) error {
 		n, err := f.Drafted(cli.Now())
 		if err != nil {
 			return err
 		}
 		out := describeRoots(n.Roots, &f.Draft)
 		return cli.Emit(c, out, func(w words.Printer) { printRoots(w, out) })
-	})
+	}
+	return action{run: func([]string) error { return ws.inDirectory(list) }}
 }
 
 type rootRemoveOutput struct {
@@ -124,12 +136,10 @@ type rootRemoveOutput struct {
 	impact
 }
 
-func nationalRootRemove() *cobra.Command {
-	c := cli.Command("remove --dir DIR --node URL (FILE | FINGERPRINT)", cobra.ExactArgs(1), "Remove a root from the draft, unless anchors depend on it")
-	node := new(string)
-	nodeclient.Flag(c.Flags(), node, "address of a node, whose trust lists show the anchors that are affected")
+func rootRemove(ws *workspace) action {
+	c := ws.c
 	force := c.Flags().Bool("force", false, "remove it even if anchors lose their path, or if that is unknown")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+	return action{"remove (FILE | FINGERPRINT)", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		n, err := f.Drafted(cli.Now())
 		if err != nil {
 			return err
@@ -140,7 +150,7 @@ func nationalRootRemove() *cobra.Command {
 		}
 		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &f.Draft)[0]}
 		if f.PublishedRoot(root) {
-			out.impact = impactAt(c.Context(), f, *node, func(d *list.Document) []*list.Anchored { return coordinator.Orphans(d, n, root) })
+			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored { return coordinator.Orphans(d, n, root) })
 			out.print(cli.PreviewWriter(c))
 		}
 		switch {
@@ -154,7 +164,7 @@ func nationalRootRemove() *cobra.Command {
 			return err
 		}
 		return cli.Emitf(c, out, "the root %s is removed from the draft; sign and publish it\n", root.SubjectText)
-	})
+	})}
 }
 
 // namedRoot returns the root of n that a file or a fingerprint names.

@@ -10,7 +10,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
@@ -39,23 +38,26 @@ type shownDraft struct {
 }
 
 func nationalShow() *cobra.Command {
-	c := cli.Command("show (--dir DIR | --node URL | --list FILE)", cobra.NoArgs, "Show a national list, and the drafts that follow it")
-	var node string
-	dir, file := c.Flags().String("dir", "", coordinatorDir.Usage), c.Flags().String("list", "", "file with a national list")
-	nodeclient.Flag(c.Flags(), &node, "address of a node; it shows only the drafts that were signed through it")
+	c := cli.Command("show [FILE | changes [CODE]]", cobra.MaximumNArgs(2), "Show a national list and the drafts that follow it, or the members' changes")
+	c.Long = `Shows the coordinator's newest list and draft, after fetching newer lists. With only --node, or outside that directory,
+it shows the node's list, and the drafts that were signed through that node.
+
+FILE            shows the list in that file.
+changes [CODE]  shows what looks wrong in the members' trust lists, and the history of their changes.`
+	ws := workspaceFlags(c)
 	number := c.Flags().Uint64("number", 0, "show this earlier list instead of the newest")
 	all := c.Flags().Bool("all", false, "show every field of the list")
-	cli.ExactlyOne(c, "dir", "node", "list")
-	c.MarkFlagsMutuallyExclusive("list", "number")
-	return cli.Does(c, func([]string) (err error) {
+	return cli.Does(c, func(args []string) (err error) {
 		out := showOutput{Drafts: []shownDraft{}}
 		switch {
-		case *file != "":
-			out.document, err = keydir.Parse(*file, national.Read)
-		case *dir != "":
-			err = coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error { return out.fromDir(f, *number) })
+		case len(args) == 2, len(args) == 1 && args[0] == "changes":
+			return choose(c, args, showChanges(ws))
+		case len(args) == 1 && *number > 0:
+			return errors.New("a file has one list; leave out --number")
+		case len(args) == 1:
+			out.document, err = keydir.Parse(args[0], national.Read)
 		default:
-			err = out.fromNode(source{c.Context(), node}, *number)
+			err = ws.open(func() error { return out.from(ws, *number) })
 		}
 		if d := out.document; err == nil && d != nil {
 			out.List, out.Digest = &d.List, d.Digest
@@ -66,6 +68,19 @@ func nationalShow() *cobra.Command {
 		}
 		return cli.Emit(c, out, func(w words.Printer) { out.print(w, *all) })
 	})
+}
+
+func (o *showOutput) from(w *workspace, number uint64) error {
+	switch {
+	case w.f == nil && w.node == "":
+		return errors.New("no node is known, and this is not the coordinator's directory; give --node, --dir or a file")
+	case w.f == nil, w.typed("node") && !w.typed("dir"):
+		return o.fromNode(w.source(), number)
+	case w.typed("node") && w.failure != nil:
+		return w.failure
+	}
+	w.warnIfBehind()
+	return o.fromDir(w.f, number)
 }
 
 func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err error) {
@@ -88,7 +103,7 @@ func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err err
 		d.Digest, d.Missing = p.Digest, max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)
 	case !errors.Is(err, signing.ErrNothingPending):
 		return err
-	case !f.Changed():
+	case !f.Changed() && f.Expected() == nil:
 		return nil
 	}
 	o.Drafts = append(o.Drafts, d)

@@ -1,184 +1,260 @@
 package national
 
 import (
-	"context"
+	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/draft"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
 func nationalSign() *cobra.Command {
-	c := cli.Command("sign --key FILE [--node URL] [--dir DIR | --list FILE]", cobra.NoArgs, "Show the changes and add one signature; the first signature freezes the list")
-	c.Long = `Shows the changes to the national list and adds the signature of one key. The first signature freezes the list.
+	c := cli.Command("sign [FILE]", cobra.MaximumNArgs(1), "Show the changes and add one signature; the last signature publishes the list")
+	c.Long = `Shows the changes to the national list and signs it with the key in this directory.
 
-With --node, the list waits at that node, and takes effect with its last signature. The first signer adds --dir.
+The first signer names FILE, the coordinator's national.json, or works in the coordinator's directory. The list then
+waits at a node, where the next signer finds it, and takes effect with its last signature.
 
-All signers must name the same node, because no other node gets the list. If that node is lost, or they named
-different ones, agree on one node. Whoever has signed then signs again there, with only --key and --node.
+All signers must use the same node, because no other node gets the list. If it is lost, agree on another. Whoever
+has signed then signs again there, with only --node.
 
-Without a network, "hutong national prepare" writes list.json and before.json. Each signs with --list and
---before, and returns list.json. Merge it with --signed.`
+The first list, and any list while the node is unreachable or with --offline, is signed in FILE. Pass that on.
+
+A FILE with all its signatures is only sent to the node. In the coordinator's directory, FILE is also taken back.
+Without a key there, the command writes the next list to national.json, even if only its dates change.`
 	r := relayFlags(c)
-	flags := r.flags
-	nodeclient.Flag(c.Flags(), &r.node, "address of the node that collects the signatures; all signers name the same one")
-	digest := c.Flags().String("digest", "", "with --node: sign the waiting list whose digest starts like this (default: the most urgent one)")
-	c.Flags().BoolVar(&r.abandon, "abandon", false, "with --node: give up the list that you signed before; the other signers must have given it up first")
+	digest := c.Flags().String("digest", "", "sign the waiting list whose digest starts like this (default: the most urgent one)")
+	c.Flags().BoolVar(&r.abandon, "abandon", false, "give up the list that you signed before; the other signers must have given it up first")
 	c.Flags().StringArrayVar(&r.lost, "lost", nil, "with --abandon: id of a key that is destroyed and can never sign that list; may be repeated")
-	dir := c.Flags().String("dir", "", coordinatorDir.Usage)
-	file := c.Flags().String("list", "", "sign this copy of the list in place, without the key directory")
-	before := c.Flags().String("before", "", "with --list: the previous list, to show only the changes")
-	signed := c.Flags().String("signed", "", "merge the signatures from this copy instead of signing with --key")
-	c.MarkFlagsOneRequired("dir", "list", "node")
-	c.MarkFlagsMutuallyExclusive("dir", "list", "digest")
-	c.MarkFlagsMutuallyExclusive("node", "signed")
-	cli.ExactlyOne(c, "key", "signed")
-	c.MarkFlagsMutuallyExclusive("list", "signed")
-	return cli.Does(c, func([]string) error {
-		switch {
-		case r.node != "" && *dir != "":
-			return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error { return r.signDraft(f) })
-		case r.node != "" && *file != "":
-			return r.signFile(*file)
-		case r.node != "":
+	before := c.Flags().String("before", "", "with FILE: the previous list, to show only the changes (default: the one that the key remembers)")
+	return cli.Does(c, func(args []string) (err error) {
+		var file string
+		if len(args) == 1 {
+			if *digest != "" {
+				return errors.New("--digest chooses a list at the node; leave out FILE or --digest")
+			}
+			file = args[0]
+			if r.given, err = keydir.Parse(file, national.Read); err != nil {
+				return err
+			}
+		}
+		return r.open(func() error {
+			switch {
+			case r.f != nil && *digest == "":
+				return r.signInDirectory(r.f, file)
+			case file != "":
+				return r.signFile(file, *before)
+			}
 			return r.signWaiting(*digest)
-		case *file != "":
-			return signCopy(c, *file, *before, flags)
-		}
-		return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error {
-			nextStep := phrase.New("give %s to the provinces and publish it", f.NewestFile())
-			if *signed == "" {
-				return cli.SignList(c, f.Lifecycle, flags, nextStep)
-			}
-			preview, err := f.Preview(cli.Now(), flags.Days)
-			if err != nil {
-				return err
-			}
-			raw, err := keydir.Read(*signed)
-			if err != nil {
-				return err
-			}
-			progress, err := f.Merge(raw)
-			if err != nil {
-				return err
-			}
-			return cli.EmitSigned(c, preview, progress, nextStep)
 		})
 	})
 }
 
-type signedCopyOutput struct {
-	File   string       `json:"file"`
-	Digest trust.Digest `json:"digest"`
+// throughNode reports whether the list with a number is signed through the node. A node on the command line is used if it can be at all.
+func (r *relay) throughNode(number uint64) bool {
+	if number == 1 || r.typed("node") {
+		return number > 1
+	}
+	return r.probe() && r.inForce != nil && r.inForce.Sequence+1 >= number && draft.Majority(&r.inForce.List)
 }
 
-func signCopy(c *cobra.Command, file, before string, flags *cli.SignFlags) error {
-	d, err := keydir.Parse(file, national.Read)
-	var last *national.Document
-	if err == nil && before != "" {
-		last, err = keydir.Parse(before, national.Read)
-	}
+// signFile signs a copy of the list outside the coordinator's directory.
+func (r *relay) signFile(file, beforeFile string) error {
+	d := r.given
+	before, err := r.predecessor(d, beforeFile)
 	if err != nil {
 		return err
 	}
-	preview, err := coordinator.PreviewCopy(d, last)
+	p, err := coordinator.CountCopy(d, before)
 	if err != nil {
 		return err
 	}
-	cli.PrintPreview(cli.PreviewWriter(c), preview)
-	guard, err := flags.Approve(c)
-	if err != nil {
-		return err
+	key, keyErr := r.keyFile()
+	// Without its predecessor, a list may look complete and still need one of the previous keys.
+	if p.Complete && (before != nil || d.Sequence == 1 || keyErr != nil) {
+		return r.conclude(d, file, p, nil)
 	}
-	signed, err := coordinator.SignCopy(d, last, flags.Key, guard)
-	if err != nil {
-		return err
+	if keyErr != nil {
+		return keyErr
 	}
-	if err := keydir.Write(file, signed); err != nil {
-		return err
-	}
-	return cli.Emitf(c, signedCopyOutput{file, d.Digest},
-		"digest %s\nsigned: return %s to the coordinator, who merges it with `hutong national sign --signed`\n", d.Digest, file)
-}
-
-func nationalPublish() *cobra.Command {
-	var nodes []string
-	c := cli.Command("publish --dir DIR --node URL", cobra.NoArgs, "Send the newest complete list to nodes, after any earlier lists that they lack")
-	c.Flags().StringSliceVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
-	cli.Require(c, "node")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, _ []string) error {
-		return cli.PublishList(c, f.Lifecycle, nodes, func(n *client.Client, newest *national.Document) (bool, error) {
-			return sendNational(c.Context(), n, f, newest)
+	if r.throughNode(d.Sequence) {
+		return r.run(func(s *signer.Session) error {
+			return r.start(s, d, &ownDraft{keep: func(signed []byte) error { return keydir.Write(file, signed) }})
 		})
-	})
-}
-
-// sendNational sends each list after the node's current one, or from its pinned one, up to newest.
-func sendNational(ctx context.Context, n *client.Client, f *coordinator.Coordinator, newest *national.Document) (before bool, err error) {
-	state, err := n.Node(ctx)
+	}
+	preview, err := coordinator.PreviewCopy(d, before)
 	if err != nil {
-		return false, err
-	}
-	from := uint64(1)
-	if held := state.National; held != nil {
-		if held.Digest == newest.Digest {
-			return true, nil
-		}
-		from = held.Sequence + 1
-	}
-	if from > newest.Sequence {
-		return false, trust.Refuse(trust.Rollback, "%s already has national list %d; the newest in the key directory is %d; run `hutong national fetch`", n.Base(), from-1, newest.Sequence)
-	}
-	chain, err := f.Chain(from)
-	if err != nil {
-		return false, err
-	}
-	taken := state.National != nil
-	for i, raw := range chain {
-		_, err := n.PublishNational(ctx, raw)
-		var problem *client.ProblemError
-		if err != nil && !taken && i < len(chain)-1 && errors.As(err, &problem) &&
-			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {
-			continue // the node is pinned to a later list, which a peer may have sent meanwhile
-		}
-		if err != nil {
-			return false, err
-		}
-		taken = true
-	}
-	return false, nil
-}
-
-func nationalDiscard() *cobra.Command {
-	var c *cobra.Command
-	discard := func(f *coordinator.Coordinator, neverPublished bool) error {
-		err := f.Discard(neverPublished)
-		if err == nil && f.Last() != nil {
-			cli.Hanging(cli.Stderr(c), 0, "WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.")
-		}
 		return err
 	}
-	c = cli.DiscardCommand(coordinatorDir, "CODE", discard, func(f *coordinator.Coordinator, args []string) (phrase.Text, error) {
-		if len(args) == 0 {
-			return phrase.New("every change in the draft is reverted"), f.DiscardDraft(cli.Now())
+	guard, err := r.approve(preview)
+	if err != nil {
+		return err
+	}
+	signed, err := coordinator.SignCopy(d, before, key, guard, r.isDiscarded)
+	if err == nil {
+		err = keydir.Write(file, signed)
+	}
+	if err != nil {
+		return err
+	}
+	again := bytes.Equal(signed, d.Raw)
+	if d, err = national.ReadTrusted(signed); err != nil {
+		return err
+	}
+	if p, err = coordinator.CountCopy(d, before); err != nil {
+		return err
+	}
+	p.Again = again
+	return r.conclude(d, file, p, preview.Changes)
+}
+
+// predecessor returns the list that d follows, from a file, the key's memory or the node. It returns nil if none has it.
+func (r *relay) predecessor(d *national.Document, file string) (*national.Document, error) {
+	if file != "" {
+		return keydir.Parse(file, national.Read)
+	}
+	known := r.remembered()
+	if d.Sequence > 1 && r.probe() && r.inForce != nil {
+		known = append(known, r.inForce)
+	}
+	if at := slices.IndexFunc(known, func(l *national.Document) bool { return l.Digest == d.Previous }); at >= 0 {
+		return known[at], nil
+	}
+	return nil, nil
+}
+
+func (r *relay) approve(preview *signing.Preview) (keyfile.Guard, error) {
+	if err := r.flags.Show(r.c, preview); err != nil {
+		return keyfile.Guard{}, err
+	}
+	return r.flags.Approve(r.c)
+}
+
+// signInDirectory takes the next step with the coordinator's list. file is empty, or has a copy to take back and to keep up to date.
+func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
+	cli.SayDir(r.c, *r.dir)
+	now, days := cli.Now(), r.flags.Days
+	if d := r.given; d != nil {
+		dropped, err := f.Take(d)
+		if r.warn(dropped); err != nil {
+			return err
 		}
-		code, err := trust.ParseProvince(args[0])
+		if last := f.Last(); last != nil && d.Sequence <= last.Sequence {
+			if d, err = f.List(d.Sequence); err != nil {
+				return err
+			}
+			return r.concludeAt(d, file)
+		}
+		now, days = d.Issued, coordinator.Days(d)
+	}
+	if p, err := f.Pending(); err == nil && p.Complete {
+		d, err := f.ToPublish()
 		if err != nil {
-			return phrase.Text{}, err
+			return err
 		}
-		published, err := f.DiscardChanges(code, cli.Now())
-		if published == nil {
-			return phrase.New("%s was never published and is no longer in the draft", code), err
+		if file != "" || coordinator.IsRecent(d, now) {
+			return r.conclude(d, f.NewestFile(), p, nil)
 		}
-		return phrase.New("%s is reset to the last published list: %s since %s", code, phrase.Word(published.Status), published.Since), err
-	})
-	return c
+		if err := f.Published(); err != nil {
+			return err
+		}
+	}
+	key, err := r.keyFile()
+	switch {
+	case errors.Is(err, errNoKey), err != nil && file != "":
+		return r.prepare(f, now, days)
+	case err != nil:
+		return err
+	}
+	d, err := f.Next(now, days)
+	if err != nil {
+		return err
+	}
+	preview, err := f.Preview(now, days)
+	if err != nil {
+		return err
+	}
+	copyBack := func(err error) error {
+		if err != nil || file == "" {
+			return err
+		}
+		signed, err := f.Next(now, days)
+		if err != nil {
+			return err
+		}
+		return keydir.Write(file, signed.Raw)
+	}
+	if err := r.catchUpNode(f); err != nil {
+		return err
+	}
+	if r.throughNode(d.Sequence) {
+		return r.run(func(s *signer.Session) error {
+			return r.start(s, d, &ownDraft{preview, func(signed []byte) error {
+				if _, err := f.Freeze(now, days); err != nil {
+					return err
+				}
+				_, err := f.Merge(signed)
+				return copyBack(err)
+			}})
+		})
+	}
+	guard, err := r.approve(preview)
+	if err != nil {
+		return err
+	}
+	f.AllDiscarded = r.discarded
+	p, err := f.Sign(key, guard, now, days)
+	if err := copyBack(err); err != nil {
+		return err
+	}
+	if d, err = f.Next(now, days); err != nil {
+		return err
+	}
+	return r.conclude(d, f.NewestFile(), p, preview.Changes)
+}
+
+// catchUpNode gives the node the published lists that it lacks, because it takes signatures only for the list after its own.
+func (r *relay) catchUpNode(f *coordinator.Coordinator) (err error) {
+	if last := f.Last(); last != nil && r.probe() && (r.inForce == nil || r.inForce.Sequence < last.Sequence) {
+		if _, r.failure = r.send(r.first(), last); r.failure == nil {
+			r.inForce = last
+		}
+	}
+	if r.typed("node") && f.Last() != nil {
+		return r.failure
+	}
+	return nil
+}
+
+// prepare writes the next list for signers elsewhere. A recent list needs no successor that only changes its dates.
+func (r *relay) prepare(f *coordinator.Coordinator, now trust.Time, days int) error {
+	_, err := f.Pending()
+	if err != nil && r.given == nil && !f.Changed() && coordinator.IsRecent(f.Last(), now) && !r.typed("days") {
+		return r.concludeAt(f.Last(), f.PublishedFile(f.Last().Sequence))
+	}
+	d, err := f.Prepare(now, days)
+	if err != nil {
+		return err
+	}
+	return r.concludeAt(d, f.NewestFile())
+}
+
+// concludeAt is conclude for a list of the coordinator's directory that got no signature.
+func (r *relay) concludeAt(d *national.Document, file string) error {
+	before, _ := r.f.List(d.Sequence - 1) // nil for the first
+	p, err := coordinator.CountCopy(d, before)
+	if err != nil {
+		return err
+	}
+	return r.conclude(d, file, p, nil)
 }

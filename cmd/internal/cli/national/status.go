@@ -22,11 +22,11 @@ const nameColumns = 14
 func say(w words.Printer, s api.Sentence) string { return words.Printable(w.Pick(s.ZH, s.EN)) }
 
 func nationalStatus() *cobra.Command {
-	c := cli.Command("status --node URL [CODE]", cobra.MaximumNArgs(1), "Show the state of all members and what is due, or one member with its authorities")
-	node := cli.NodeFlag(c)
-	return cli.Does(c, func(args []string) error {
+	c := cli.Command("status [CODE]", cobra.MaximumNArgs(1), "Show the state of all members and what is due, or one member with its authorities")
+	ws := workspaceFlags(c)
+	return cli.Does(c, ws.asking(func(args []string) error {
 		if len(args) == 0 {
-			all, err := cli.CallNode(*node, func(n *client.Client) (api.Country, error) { return n.Country(c.Context()) })
+			all, err := cli.CallNode(ws.node, func(n *client.Client) (api.Country, error) { return n.Country(c.Context()) })
 			if err != nil {
 				return err
 			}
@@ -36,7 +36,7 @@ func nationalStatus() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		one, err := cli.CallNode(*node, func(n *client.Client) (api.MemberDetail, error) {
+		one, err := cli.CallNode(ws.node, func(n *client.Client) (api.MemberDetail, error) {
 			all, err := n.CountryMember(c.Context(), code, 0)
 			for page := all; err == nil && all.Next == len(all.Authorities) && all.Next > 0 && all.Next < maxAuthorities; all.Next = page.Next {
 				page, err = n.CountryMember(c.Context(), code, all.Next)
@@ -50,7 +50,7 @@ func nationalStatus() *cobra.Command {
 			return err
 		}
 		return cli.Emit(c, one, func(w words.Printer) { printMember(w, one) })
-	})
+	}))
 }
 
 // maxAuthorities ends the pages of a node that invents them.

@@ -24,24 +24,22 @@ type sessionOutput struct {
 	Differing []heldLog         `json:"differing,omitzero"` // nodes that have another log
 }
 
-func nationalNewSession() *cobra.Command {
+func nationalRenumber() *cobra.Command {
 	var root string
-	var nodes, without []string
+	var without []string
 	var agreed national.LogState
-	c := cli.Command("new-session --dir DIR CODE --node URL... [--size N --root DIGEST]", cobra.ExactArgs(1),
+	c := cli.Command("renumber CODE [--size N --root DIGEST]", cobra.ExactArgs(1),
 		"Restart a province's numbering from an agreed status log, after equivocation or a stolen head key")
-	c.Flags().StringSliceVar(&nodes, "node", nil, "address of a node; repeat it for every other province. Without --size, all must have the same log")
+	ws := workspaceFlags(c)
+	c.Flag("node").Usage = "address of a node; repeat it for every other province (default: the first node of each). Without --size, all must have the same log"
 	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are cut")
 	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
-		code, err := trust.ParseProvince(args[0])
-		if err != nil {
-			return err
-		}
+	renumber := func(f *coordinator.Coordinator, code trust.Province) (err error) {
+		nodes := ws.nodesOfOthers(append(slices.Clone(without), string(code)))
 		named := c.Flags().Changed("size") || c.Flags().Changed("root")
 		if !named && len(nodes) == 0 {
-			return errors.New("new-session: specify the agreed log either with --node or with --size and --root")
+			return errors.New("renumber: specify the agreed log either with --node or with --size and --root")
 		}
 		if named {
 			if agreed.Root, err = trust.ParseDigest(root); err != nil {
@@ -73,7 +71,26 @@ func nationalNewSession() *cobra.Command {
 			}
 			w.Printf("Sign and publish it; then the province signs and publishes a trust list of that session.\n")
 		})
+	}
+	return cli.Does(c, func(args []string) (err error) {
+		if ws.avoid, err = trust.ParseProvince(args[0]); err != nil {
+			return err
+		}
+		return ws.edit(func(f *coordinator.Coordinator) error { return renumber(f, ws.avoid) })
 	})
+}
+
+// nodesOfOthers returns the addresses of --node, or else the first node of each admitted member that is not excepted.
+func (w *workspace) nodesOfOthers(except []string) (nodes []string) {
+	if w.typed("node") || w.offline {
+		return strings.Fields(strings.ReplaceAll(w.node, ",", " "))
+	}
+	for _, m := range w.members {
+		if m.API != nil && m.Status == national.Admitted && !slices.Contains(except, string(m.Code)) {
+			nodes = append(nodes, m.API.URLs[0])
+		}
+	}
+	return nodes
 }
 
 // A heldLog is the log in the newest head of a province that one node has.

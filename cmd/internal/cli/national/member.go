@@ -3,13 +3,13 @@ package national
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
@@ -27,51 +27,45 @@ type changeOutput struct {
 	LastHead *national.HeadRef `json:"lastHead,omitzero"`
 }
 
-func nationalSuspend() *cobra.Command {
-	c := cli.Command("suspend (--dir DIR | --key FILE --node URL) CODE", cobra.ExactArgs(1),
-		"Suspend a province; none of its credentials is valid until it is readmitted")
+func nationalMember() *cobra.Command {
+	c := cli.Command("member CODE (suspend | readmit | withdraw) --reason TEXT", cobra.ExactArgs(2), "Suspend, readmit or withdraw a province")
+	c.Long = `suspend   makes none of the province's credentials valid until it is readmitted. With --key, or in a signer's
+          directory, it signs a list with only this change at once, and needs only a node.
+readmit   ends the suspension.
+withdraw  permanently withdraws a suspended province; the status of its credentials stays unknown. Each --node
+          must belong to another province, and all must report the same last head.`
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
-	dir, r := c.Flags().String("dir", "", coordinatorDir.Usage), emergencyFlags(c)
-	nodeclient.Flag(c.Flags(), &r.node, "with --key: address of the node that collects the signatures; all signers name the same one")
-	cli.ExactlyOne(c, "dir", "key")
-	c.MarkFlagsRequiredTogether("key", "node")
+	r := emergencyFlags(c)
 	return cli.Does(c, func(args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err
 		}
-		if *dir == "" {
-			return r.run(func(s *signer.Session) error {
-				return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason})
+		r.avoid = code
+		inDraft := func(status national.Status) func([]string) error {
+			return r.editing(func(f *coordinator.Coordinator, _ []string) (err error) {
+				change := coordinator.Change{Status: status, Reason: *reason}
+				if status == national.Withdrawn {
+					if err := r.needNode(); err != nil {
+						return err
+					}
+					if change.LastHead, err = lastHead(c.Context(), f, strings.Split(r.node, ","), code); err != nil {
+						return err
+					}
+				}
+				return changeStatus(c, f, code, change)
 			})
 		}
-		return coordinatorDir.Change(*dir, func(f *coordinator.Coordinator) error {
-			return changeStatus(c, f, code, coordinator.Change{Status: national.Suspended, Reason: *reason})
-		})
-	})
-}
-
-func nationalChange(verb, short string, status national.Status) *cobra.Command {
-	var nodes []string
-	change := coordinator.Change{Status: status}
-	c := cli.Command(verb+" --dir DIR CODE", cobra.ExactArgs(1), short)
-	c.Flags().StringVar(&change.Reason, "reason", "", "the reason, as free text")
-	cli.Require(c, "reason")
-	if status == national.Withdrawn {
-		c.Flags().StringSliceVar(&nodes, "node", nil, "address of another province's node, which reports the last head; may be repeated, and all must agree")
-		cli.Require(c, "node")
-	}
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
-		code, err := trust.ParseProvince(args[0])
-		if err != nil {
-			return err
+		suspend := action{use: "suspend", flags: "reason", run: inDraft(national.Suspended)}
+		if r.signsAtOnce() {
+			suspend.flags, suspend.run = "reason key yes days discarded rival after", r.asking(func([]string) error {
+				return r.run(func(s *signer.Session) error {
+					return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason})
+				})
+			})
 		}
-		if status == national.Withdrawn {
-			if change.LastHead, err = lastHead(c.Context(), f, nodes, code); err != nil {
-				return err
-			}
-		}
-		return changeStatus(c, f, code, change)
+		return choose(c, args[1:], suspend, action{use: "readmit", flags: "reason", run: inDraft(national.Admitted)},
+			action{use: "withdraw", flags: "reason", run: inDraft(national.Withdrawn)})
 	})
 }
 

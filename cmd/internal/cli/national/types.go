@@ -9,7 +9,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
@@ -19,19 +18,28 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func nationalType() *cobra.Command {
-	return cli.Group("type", "The catalogue that names the credential types", nationalTypeAdd(), nationalTypeImport(), nationalTypeRemove(), nationalTypeList())
+func nationalTypes() *cobra.Command {
+	c := cli.Command("types [add CODE | import FILE.csv | remove CODE]", cobra.ArbitraryArgs, "Show or change the catalogue that names the credential types")
+	c.Long = `Without arguments, shows the credential types of the draft. With --node, or outside the coordinator's directory, it
+shows those in force and who issues them.
+
+add CODE         adds a type, with --name and --defined-by, or changes the given fields of one.
+import FILE.csv  adds the types of a spreadsheet; types that it lacks stay.
+remove CODE      removes a type, unless it is in use or sensitive.`
+	w := workspaceFlags(c)
+	actions := []action{typeList(w), typeAdd(w), typeImport(w), typeRemove(w)}
+	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })
 }
 
-func nationalTypeAdd() *cobra.Command {
+func typeAdd(ws *workspace) action {
 	var given national.CredentialType
-	c := cli.Command("add --dir DIR CODE --name NAME --defined-by BODY", cobra.ExactArgs(1), "Add a credential type to the draft, or change the given fields of one")
+	c := ws.c
 	c.Flags().StringVar(&given.NameZH, "name", "", "Chinese name of the type")
 	c.Flags().StringVar(&given.NameEN, "name-en", "", "English name of the type")
 	c.Flags().StringVar(&given.DefinedBy, "defined-by", "", "name of the body that defines the type")
 	c.Flags().BoolVar(&given.Sensitive, "sensitive", false, "close the type in every province that does not open it; --sensitive=false removes the mark")
 	c.Flags().StringVar(&given.Kind, "nationwide", "", "which of the ten nationally recognized kinds it is, such as 驾驶证")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+	return action{"add CODE", 1, 1, "name name-en defined-by sensitive nationwide", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		t, _ := f.Draft.Catalogue.Find(args[0])
 		t.Code = args[0]
 		for flag, set := range map[string]func(){
@@ -49,7 +57,7 @@ func nationalTypeAdd() *cobra.Command {
 			return err
 		}
 		return cli.Emitf(c, t, "the type %s is in the draft; sign and publish it\n", f.Draft.Catalogue.Label(t.Code))
-	})
+	})}
 }
 
 type typeImportOutput struct {
@@ -58,9 +66,9 @@ type typeImportOutput struct {
 	Unchanged int `json:"unchanged"`
 }
 
-func nationalTypeImport() *cobra.Command {
-	c := cli.Command("import --dir DIR FILE.csv", cobra.ExactArgs(1), "Add the credential types of a spreadsheet to the draft; types that it lacks stay")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+func typeImport(ws *workspace) action {
+	c := ws.c
+	return action{"import FILE.csv", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		before := f.Draft.Catalogue
 		entries, err := keydir.Parse(args[0], func(file []byte) ([]national.CredentialType, error) { return coordinator.ReadTypes(file, before) })
 		if err != nil {
@@ -81,21 +89,19 @@ func nationalTypeImport() *cobra.Command {
 			}
 		}
 		return cli.Emitf(c, out, "credential types in the draft: %d new, %d changed, %d unchanged; sign and publish it\n", out.Added, out.Changed, out.Unchanged)
-	})
+	})}
 }
 
-func nationalTypeRemove() *cobra.Command {
-	c := cli.Command("remove --dir DIR --node URL CODE", cobra.ExactArgs(1), "Remove a credential type from the draft, unless it is in use or sensitive")
-	node := new(string)
-	nodeclient.Flag(c.Flags(), node, "address of a node, which knows who issues the type")
+func typeRemove(ws *workspace) action {
+	c := ws.c
 	force := c.Flags().Bool("force", false, "remove it even if it is sensitive or in use, or if that is unknown")
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, args []string) error {
+	return action{"remove CODE", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		t, listed := f.Draft.Catalogue.Find(args[0])
 		if !listed {
 			return fmt.Errorf("the draft has no credential type %.40q", args[0])
 		}
 		if published, is := f.Last().Types().Find(t.Code); is && !*force {
-			if err := checkUnused(c.Context(), *node, published); err != nil {
+			if err := checkUnused(c.Context(), ws.node, published); err != nil {
 				return err
 			}
 		}
@@ -103,7 +109,7 @@ func nationalTypeRemove() *cobra.Command {
 			return err
 		}
 		return cli.Emitf(c, t, "the type %s is removed from the draft; its credentials stay valid\n", t.NameZH)
-	})
+	})}
 }
 
 // checkUnused returns a refusal unless nobody would miss a published type. It trusts the node, which can at worst cost the type its name.
@@ -138,25 +144,19 @@ func typesAt(ctx context.Context, node string) (api.CredentialTypes, error) {
 
 func joinCodes(members []trust.Province) string { return strings.Trim(fmt.Sprint(members), "[]") }
 
-func nationalTypeList() *cobra.Command {
-	c := cli.Command("list (--dir DIR | --node URL)", cobra.NoArgs, "Show the credential types of the draft, or those in force and who issues them")
-	dir, node := c.Flags().String("dir", "", coordinatorDir.Usage), new(string)
-	nodeclient.Flag(c.Flags(), node, "address of a node, which knows who issues the type")
-	c.MarkFlagsMutuallyExclusive("dir", "node")
-	return cli.Does(c, func([]string) error {
-		if *dir == "" && *node == "" {
-			return trust.Refuse(trust.Malformed, "give --dir or --node")
-		}
-		if *dir == "" {
-			all, err := typesAt(c.Context(), *node)
+func typeList(ws *workspace) action {
+	c := ws.c
+	list := func() error {
+		f := ws.f
+		if f == nil || ws.typed("node") {
+			if err := ws.needNode(); err != nil {
+				return err
+			}
+			all, err := typesAt(c.Context(), ws.node)
 			if err != nil {
 				return err
 			}
 			return cli.Emit(c, all, func(w words.Printer) { printIssued(w, all) })
-		}
-		f, err := coordinator.Load(*dir)
-		if err != nil {
-			return err
 		}
 		return cli.Emit(c, map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)}, func(w words.Printer) {
 			var table cli.Table
@@ -166,7 +166,8 @@ func nationalTypeList() *cobra.Command {
 			table.Print(w)
 			w.Printf("credential types in the draft: %d\n", len(f.Draft.Catalogue))
 		})
-	})
+	}
+	return action{run: func([]string) error { return ws.open(list) }}
 }
 
 func typeName(w words.Printer, zh, en string, sensitive bool) phrase.Text {

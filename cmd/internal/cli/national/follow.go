@@ -6,63 +6,61 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/spf13/cobra"
-
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/draft"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func nationalFetch() *cobra.Command {
-	c := cli.Command("fetch --dir DIR --node URL", cobra.NoArgs, "Bring the key directory up to date with the lists that were signed through nodes")
-	node := cli.NodeFlag(c)
-	return coordinatorDir.With(c, func(f *coordinator.Coordinator, _ []string) error {
-		n := source{c.Context(), *node}
-		if err := fetch(c, f, n); err != nil {
-			return err
-		}
-		if err := mergeWaiting(f, n); err != nil {
-			return err
-		}
-		out := struct {
-			Number uint64       `json:"number"`
-			Digest trust.Digest `json:"digest"`
-		}{f.Last().Sequence, f.Last().Digest}
-		return cli.Emitf(c, out, "%s has national list %d\n", f.NewestFile(), out.Number)
-	})
+// follow records in the coordinator's directory what the node has seen: newer lists, and signatures on the next one. It notes a failure
+// instead of returning it, because no node must be able to stop the coordinator's work.
+func (w *workspace) follow() {
+	if !w.probe() || w.inForce == nil || w.f.Last() != nil && w.inForce.Sequence < w.f.Last().Sequence {
+		return
+	}
+	if w.failure = w.fetch(w.f, w.source()); w.failure == nil {
+		w.failure = mergeWaiting(w.f, w.source())
+	}
 }
 
-// mergeWaiting adds the node's signatures to the pending list, which others may sign as a file.
+// fetch records the node's newer lists in f, and prints what that costs the draft.
+func (w *workspace) fetch(f *coordinator.Coordinator, n source) error {
+	step := func(d *national.Document) error {
+		dropped, err := f.Follow(d)
+		w.warn(dropped)
+		return err
+	}
+	if f.Last() == nil {
+		first := w.inForce
+		if first.Sequence > 1 {
+			var err error
+			if first, err = n.List(1); err != nil {
+				return err
+			}
+		}
+		if err := step(first); err != nil {
+			return err
+		}
+	}
+	_, err := signer.Follow(n, f.Last(), step)
+	return err
+}
+
+// mergeWaiting takes the node's signatures on the list that f has handed out, which others may sign as a file.
 func mergeWaiting(f *coordinator.Coordinator, n source) error {
-	pending, _ := f.Pending()
-	if pending == nil {
+	if f.Expected() == nil {
 		return nil
 	}
 	envelopes, err := n.Drafts()
 	for _, d := range draft.Collect(f.Last(), envelopes) {
-		if d.Digest == pending.Digest {
-			_, err = f.Merge(d.Raw)
+		if f.Expects(d.Digest) {
+			_, err = f.Take(d.Document)
 		}
 	}
-	return err
-}
-
-// fetch records the node's newer lists in f, and prints what that costs the draft.
-func fetch(c *cobra.Command, f *coordinator.Coordinator, n source) error {
-	if f.Last() == nil {
-		return coordinator.ErrNoList
-	}
-	_, err := signer.Follow(n, f.Last(), func(d *national.Document) error {
-		dropped, err := f.Follow(d)
-		for _, line := range dropped {
-			cli.Hanging(cli.PreviewWriter(c), 0, "! %s", line)
-		}
-		return err
-	})
 	return err
 }
 
@@ -123,5 +121,12 @@ func (s source) upTo(newest *national.Document) coordinator.Lists {
 			}
 		}
 		return chain[min(newest.Sequence-number, uint64(len(chain)-1))], nil
+	}
+}
+
+// warnIfBehind says why follow has failed, if it has.
+func (w *workspace) warnIfBehind() {
+	if w.failure != nil {
+		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: this directory may lack a newer list, because %s failed: %s", w.first(), phrase.Message(w.failure.Error()))
 	}
 }

@@ -1,0 +1,63 @@
+package national
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+func nationalDiscard() *cobra.Command {
+	c := cli.Command("discard [--draft [CODE]]", cobra.MaximumNArgs(1), "Drop the list that is being signed, or revert changes to the draft")
+	w := workspaceFlags(c)
+	never := c.Flags().Bool("never-published", false, "also drop a fully signed list; no node may ever have received it")
+	revert := c.Flags().Bool("draft", false, "reset one entry of the draft, or all, to the last published list")
+	c.MarkFlagsMutuallyExclusive("draft", "never-published")
+	return cli.Does(c, func(args []string) error {
+		switch {
+		case *revert:
+			return w.edit(func(f *coordinator.Coordinator) error { return revertDraft(c, f, args) })
+		case len(args) > 0:
+			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "CODE")
+		}
+		return w.inDirectory(func(f *coordinator.Coordinator) error {
+			cli.SayDir(c, *w.dir)
+			if err := f.Discard(*never); errors.Is(err, signing.ErrComplete) {
+				return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
+			} else if err != nil {
+				return err
+			}
+			if f.Last() != nil {
+				cli.Hanging(cli.Stderr(c), 0, "WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.")
+			}
+			return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
+		})
+	})
+}
+
+func revertDraft(c *cobra.Command, f *coordinator.Coordinator, args []string) error {
+	done := func(line phrase.Text, err error) error {
+		if err != nil {
+			return err
+		}
+		return cli.Emitf(c, struct{}{}, "%s\n", line)
+	}
+	if len(args) == 0 {
+		return done(phrase.New("every change in the draft is reverted"), f.DiscardDraft(cli.Now()))
+	}
+	code, err := trust.ParseProvince(args[0])
+	if err != nil {
+		return err
+	}
+	published, err := f.DiscardChanges(code, cli.Now())
+	if published == nil {
+		return done(phrase.New("%s was never published and is no longer in the draft", code), err)
+	}
+	return done(phrase.New("%s is reset to the last published list: %s since %s", code, phrase.Word(published.Status), published.Since), err)
+}

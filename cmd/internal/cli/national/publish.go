@@ -1,0 +1,128 @@
+package national
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+type signOutput struct {
+	signing.Progress
+	NextUpdate trust.Time      `json:"nextUpdate"`
+	Changes    []phrase.Text   `json:"changes,omitzero"` // absent if no signature was added
+	File       string          `json:"file"`
+	Nodes      []publishedNode `json:"nodes,omitzero"`
+}
+
+type publishedNode struct {
+	Node   string `json:"node"`
+	Taken  bool   `json:"taken"`
+	Before bool   `json:"before"` // the node had it already
+	Error  string `json:"error,omitzero"`
+}
+
+// conclude prints the state of the list d in file, and first sends it to the nodes if it is complete. One node is enough, because the
+// others fetch it from there. Only a failure of a node on the command line is an error: the file can still reach the provinces.
+func (w *workspace) conclude(d *national.Document, file string, p *signing.Progress, changes []phrase.Text) error {
+	out := signOutput{Progress: *p, NextUpdate: d.NextUpdate, Changes: changes, File: file}
+	var failed error
+	if p.Complete && (w.typed("node") || w.probe()) {
+		addresses := []string{w.first()}
+		if w.typed("node") {
+			addresses = strings.Split(w.node, ",")
+		}
+		for _, address := range addresses {
+			before, err := w.send(address, d)
+			result := publishedNode{Node: address, Taken: err == nil, Before: before}
+			if err != nil {
+				result.Error, failed = err.Error(), cmp.Or(failed, err)
+			}
+			out.Nodes = append(out.Nodes, result)
+		}
+	}
+	err := cli.Emit(w.c, out, out.print)
+	if w.typed("node") {
+		err = cmp.Or(err, failed)
+	} else if failed = cmp.Or(failed, w.failure); failed != nil && d.Sequence > 1 { // no node runs before the first list
+		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s", w.first(), phrase.Message(failed.Error()))
+	}
+	return cmp.Or(err, w.checkHasDraft(d))
+}
+
+func (o signOutput) print(w words.Printer) {
+	cli.PrintProgress(w, &o.Progress, phrase.New("give %s to the provinces", o.File))
+	if !o.Complete {
+		w.Printf("Pass %s to the next signer, who runs `hutong national sign FILE`.\n", o.File)
+	}
+	for _, n := range o.Nodes {
+		if n.Before {
+			w.Printf("%s already has %s %d\n", n.Node, phrase.Word("national list"), o.Number)
+		} else if n.Taken {
+			w.Printf("%s accepted %s %d\n", n.Node, phrase.Word("national list"), o.Number)
+		}
+	}
+}
+
+// checkHasDraft refuses if the coordinator's draft has changes that d lacks.
+func (w *workspace) checkHasDraft(d *national.Document) error {
+	if w.f == nil || !w.f.Changed() || w.f.Expects(d.Digest) {
+		return nil
+	}
+	return trust.Refuse(trust.Incomplete, "national list %d lacks changes of the draft; sign those with `hutong national sign`", d.Sequence)
+}
+
+// send gives a node the complete list d, and reports whether the node had it before. The coordinator's directory then counts it as published.
+func (w *workspace) send(address string, d *national.Document) (before bool, err error) {
+	cli.SayNode(w.c, address)
+	before, err = cli.CallNode(address, func(n *client.Client) (bool, error) { return w.sendChain(n, d) })
+	if err == nil && w.f != nil && w.f.Expects(d.Digest) {
+		err = w.f.Published()
+	}
+	return before, err
+}
+
+// sendChain sends each list after the node's current one, or from its pinned one, up to newest. Only the coordinator has the earlier ones.
+func (w *workspace) sendChain(n *client.Client, newest *national.Document) (before bool, err error) {
+	state, err := n.Node(w.c.Context())
+	if err != nil {
+		return false, err
+	}
+	from := uint64(1)
+	if held := state.National; held != nil {
+		if held.Digest == newest.Digest {
+			return true, nil
+		}
+		from = held.Sequence + 1
+	}
+	if from > newest.Sequence {
+		return false, trust.Refuse(trust.Rollback, "%s already has national list %d, so list %d is old; `hutong national show` fetches the newest", n.Base(), from-1, newest.Sequence)
+	}
+	chain := [][]byte{newest.Raw}
+	if w.f != nil {
+		if chain, err = w.f.Chain(from, newest); err != nil {
+			return false, err
+		}
+	}
+	taken := state.National != nil
+	for i, raw := range chain {
+		_, err := n.PublishNational(w.c.Context(), raw)
+		var problem *client.ProblemError
+		if err != nil && !taken && i < len(chain)-1 && errors.As(err, &problem) &&
+			(problem.Code == string(trust.NotPinned) || problem.Code == string(trust.Rollback)) {
+			continue // the node is pinned to a later list, which a peer may have sent meanwhile
+		}
+		if err != nil {
+			return false, err
+		}
+		taken = true
+	}
+	return false, nil
+}

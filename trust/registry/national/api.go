@@ -1,0 +1,76 @@
+package national
+
+import (
+	"bytes"
+	"encoding/pem"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+)
+
+const (
+	maxAPICAs      = 4
+	maxCertificate = 4096 // bytes of DER
+)
+
+// An API says where the coordinator and the signers reach a province's nodes. Nodes do not use it.
+type API struct {
+	URLs []string `json:"urls"`
+	CAs  [][]byte `json:"cas,omitzero"` // DER; trusted for these addresses alone
+}
+
+// NewAPI returns the API with some addresses and the certificates in a PEM text, which may be empty.
+func NewAPI(urls []string, caPEM string) *API {
+	a := &API{URLs: urls}
+	for block, rest := pem.Decode([]byte(caPEM)); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "CERTIFICATE" {
+			a.CAs = append(a.CAs, block.Bytes)
+		}
+	}
+	return a
+}
+
+// PEM returns the CAs as a PEM text.
+func (a *API) PEM() string {
+	var text bytes.Buffer
+	for _, der := range a.CAs {
+		text.Write(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	}
+	return text.String()
+}
+
+// Check validates a, which may be nil. at names it in the refusal, which is Malformed.
+func (a *API) Check(at string) error {
+	if a == nil {
+		return nil
+	}
+	if len(a.URLs) == 0 || len(a.URLs) > MaxPeers {
+		return trust.BadField(at+".urls", "%d addresses, want 1 to %d", len(a.URLs), MaxPeers)
+	}
+	for _, address := range a.URLs {
+		u, err := url.Parse(address)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || address != u.Scheme+"://"+u.Host ||
+			len(address) > MaxAddressBytes || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
+			return trust.BadField(at+".urls", "%.60q, want an address such as https://10.31.0.1:8100", address)
+		}
+	}
+	if a.CAs != nil && len(a.CAs) == 0 || len(a.CAs) > maxAPICAs ||
+		slices.ContainsFunc(a.CAs, func(der []byte) bool { return len(der) == 0 || len(der) > maxCertificate }) {
+		return trust.BadField(at+".cas", "want 1 to %d certificates of at most %d bytes", maxAPICAs, maxCertificate)
+	}
+	return nil
+}
+
+// lines describes a, which may be nil, for Diff.
+func (a *API) lines() []string {
+	if a == nil {
+		return nil
+	}
+	lines := slices.Clone(a.URLs)
+	for _, der := range a.CAs {
+		lines = append(lines, "CA "+fingerprint(der))
+	}
+	return lines
+}
