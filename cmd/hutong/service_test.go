@@ -19,7 +19,7 @@ import (
 // servicePage is the script around the commands of docs/operate/operations.md: what comes before them, and the unit's own command.
 const servicePage = `
 base SH
-code 0 hutong national init --dir national --operator 国家政务服务平台
+code 0 hutong national init --dir national 国家政务服务平台
 code 0 hutong province init --dir shanghai --code 310000 --nodes 1 --base-port $SH
 code 0 hutong national admit --dir national shanghai/request.json
 code 0 hutong national sign --dir national --key national/keys/national-1.pem --yes
@@ -39,7 +39,7 @@ stdout 'node.yaml can be used: node 310000-1'
 ! stdout 'not checked|warning'
 exec hutong node --config etc/hutong/node.yaml &node&
 code 0 hutong status --node $SH_API --wait 60s
-code 0 hutong national publish --dir national --node $SH_API
+code 0 hutong national sign --dir national national/national.json --node $SH_API
 exists var/hutong/data/identity.json
 
 # A file that is missing, and one that others can read, are both named.

@@ -74,7 +74,7 @@ func TestKubernetes(t *testing.T) {
 	t.Setenv("HUTONG_PASSPHRASE", "a passphrase for tests")
 	must(t, os.WriteFile("hutong.yaml", []byte(manifest), 0o600))
 	for _, line := range []string{
-		"national init --dir national --operator test",
+		"national init --dir national test",
 		"province init --dir shanghai --code 310000 --host a.example,b.example,c.example",
 		"national admit --dir national shanghai/request.json",
 		"national sign --dir national --key national/keys/national-1.pem --yes",

@@ -90,7 +90,7 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json"); strings.Contains(out, "warnings") {
 		t.Errorf("the check of a pod's files = %s, want no passphrase beside the keys", out)
 	}
-	publish("national publish --dir national", pods[0])
+	publish("national sign --dir national national/national.json", pods[0])
 	passes(container.ReadinessProbe, pods...)
 
 	run(t, "docker", "rm", "-f", id+pods[0], id+pods[1])

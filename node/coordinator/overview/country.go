@@ -117,7 +117,7 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 	case reason != "":
 		d.Title, d.Text = words.Sentence("This node's own data is unreliable"), words.Sentence("%s", phrase.Message(reason))
 	case v.National == nil:
-		d.Kind, d.Who, d.Command = "no-list", both(coordinator), "hutong national publish --dir DIR --node URL"
+		d.Kind, d.Who, d.Command = "no-list", both(coordinator), "hutong national sign FILE --node URL"
 		d.Title = words.Sentence("This node has no national list yet")
 		d.Text = words.Sentence("It gives no verdicts until it has one.")
 	case own != nil && own.Entry != nil && own.Entry.Status != national.Admitted:

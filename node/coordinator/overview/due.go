@@ -80,7 +80,7 @@ const rootNotice = 180 * day
 func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 	if level := renewal(l.Issued, l.NextUpdate, now); level != api.LevelOK {
 		d := api.Due{
-			Kind: "national-list", Level: level, Who: both(signers), Command: "hutong national sign --dir DIR --key FILE --node URL", Until: l.NextUpdate,
+			Kind: "national-list", Level: level, Who: both(signers), Command: "hutong national sign", Until: l.NextUpdate,
 			Title: words.Sentence("National list %d expires soon", l.Sequence),
 			Text:  words.Sentence("After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
 		}
@@ -107,7 +107,7 @@ func (c Config) draftsDue() (all []api.Due) {
 	}
 	for _, draft := range c.Drafts() {
 		d := api.Due{
-			Kind: "draft", Level: api.LevelWarning, Who: both(signers), Command: "hutong national sign --key FILE --node URL", Since: draft.Issued,
+			Kind: "draft", Level: api.LevelWarning, Who: both(signers), Command: "hutong national sign --node URL", Since: draft.Issued,
 			Title: words.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
 			Text:  words.Sentence("It changes nothing."),
 		}
@@ -136,7 +136,7 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		return nil
 	}
 	warnings := c.Warnings()
-	d := api.Due{Kind: suspect.kind, Level: suspect.level, Who: both(coordinator), Command: "hutong national changes --node URL"}
+	d := api.Due{Kind: suspect.kind, Level: suspect.level, Who: both(coordinator), Command: "hutong national show changes"}
 	var concerned []*api.Member
 	total := 0
 	for _, w := range warnings {

@@ -29,7 +29,7 @@ var proven = map[string]*trouble{
 const (
 	showMember  = "hutong national status CODE --node URL"
 	saveProof   = "hutong federation evidence --node URL --out FILE"
-	newSession  = "hutong national new-session --dir DIR CODE --node URL"
+	newSession  = "hutong national renumber CODE"
 	runDoctor   = "hutong doctor --config FILE"
 	signOwnList = "hutong province list sign --dir DIR --key FILE"
 )
@@ -59,7 +59,7 @@ var compromised = &trouble{
 }
 
 var suspended = &trouble{
-	kind: "suspended", level: api.LevelNotice, who: coordinator, command: "hutong national readmit --dir DIR CODE",
+	kind: "suspended", level: api.LevelNotice, who: coordinator, command: "hutong national member CODE readmit",
 	word: phrase.New("suspended"), title: phrase.New("suspended"),
 	text: phrase.New("None of its credentials is valid. Readmit it when the cause is removed."),
 }

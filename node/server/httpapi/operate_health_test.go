@@ -69,7 +69,7 @@ func TestWarnings(t *testing.T) {
 		}{
 			{intact[:20], now, "token file"},
 			{intact, now + 60, ""},
-			{intact, now + 8*3600, "hutong national new-session"},
+			{intact, now + 8*3600, "hutong national renumber"},
 		} {
 			if err := os.WriteFile(file, test.tokens, 0o600); err != nil {
 				t.Fatal(err)
@@ -82,7 +82,7 @@ func TestWarnings(t *testing.T) {
 			})
 			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
 				got := f.Send(apitest.Request{Path: path})
-				for _, text := range []string{"token file", "hutong national new-session"} {
+				for _, text := range []string{"token file", "hutong national renumber"} {
 					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
 						t.Errorf("GET %s = %d %s, want 200 with only the warning %q", path, got.Code, got.Body, test.want)
 					}

@@ -186,7 +186,7 @@ func (w *world) beginSession(p *province, from checkpoint) {
 		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !from.facts[f] {
 			w.notef("cut: %s", describe(f))
 			if w.truth.Cut(f); w.restored == p {
-				w.truth.Lose(f) // `hutong national new-session` asks the coordinator to accept that
+				w.truth.Lose(f) // `hutong national renumber` asks the coordinator to accept that
 			}
 		}
 	}

@@ -56,6 +56,7 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 	if state.Mirror != nil {
 		adviseMirror(r.Findings[first:], state.Mirror)
 	}
+	r.roots(limited, n)
 	if crls, err := n.CRLs(limited); err == nil {
 		r.crls(crls)
 	} else if ready && state.Mirror == nil { // only a node fetches CRLs

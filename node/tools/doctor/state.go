@@ -16,12 +16,12 @@ import (
 var (
 	readLog         = advice{operator, "Follow the message. `journalctl -u hutong -n 50` has the details."}
 	wait            = advice{operator, "Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when it is ready."}
-	publishNational = advice{coordinator, "Send the newest national list with `hutong national publish`. If it is due, first sign the next one with `hutong national sign`."}
+	publishNational = advice{coordinator, "Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`."}
 	publishList     = advice{listSigners, "Run `hutong province list sign` and `hutong province list publish`."}
 	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a key in keys.head that the national list names. Read the leader's log."}
-	newSession      = advice{coordinator, "Save any proof with `hutong federation evidence`. Once the cause is removed, run `hutong national new-session`, sign and publish."}
+	newSession      = advice{coordinator, "Save any proof with `hutong federation evidence`. Once the cause is removed, run `hutong national renumber`, sign and publish."}
 	checkMirror     = advice{operator, "Run `hutong status` against the mirror, and check its upstreams, --home and --token-file. A mirror behind a one-way gate never reports."}
-	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national readmit`, sign and publish."}
+	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national member CODE readmit`, sign and publish."}
 	upgrade         = advice{operator, "Install the version of hutong that the other provinces run, one node at a time."}
 )
 

@@ -61,7 +61,7 @@ func newCountry(t *testing.T) *country {
 		hosts []int
 	}{{"310000", []int{1, 2, 3}}, {"330000", []int{foreignHost}}}
 
-	c.run("national init --dir national --operator netlab")
+	c.run("national init --dir national netlab")
 	for _, p := range provinces {
 		var ips []string
 		for _, host := range p.hosts {
@@ -100,7 +100,7 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 		nodes = append(nodes, &machine{Node: c.startNode(host, file), host: host, url: url, only: c.client(url, client.Config{})})
 	}
 	c.eventually("a leader of "+code, func(context.Context) error {
-		_, err := c.try(clientHost, "national", "publish", "--dir", "national", "--node", nodes[0].url)
+		_, err := c.try(clientHost, "national", "sign", "--dir", "national", "national/national.json", "--node", nodes[0].url)
 		return err
 	})
 	c.run("province list publish --dir %s --node %s", code, addresses(nodes))

@@ -204,7 +204,7 @@ func build(t *testing.T) *federation {
 		f.sites = append(f.sites, s)
 	}
 	one := f.sites[0]
-	one.hutong("national", "init", "--dir", "national", "--operator", "netlab")
+	one.hutong("national", "init", "--dir", "national", "netlab")
 	for _, s := range f.sites {
 		s.hutong("province", "init", "--dir", string(s.code), "--code", string(s.code), "--nodes", "1", "--host", fmt.Sprintf("10.77.0.%d", s.number))
 		s.hutong("national", "admit", "--dir", "national", string(s.code)+"/request.json")
@@ -217,7 +217,7 @@ func build(t *testing.T) *federation {
 	}
 	for _, s := range f.sites {
 		s.hutong("status", "--node", s.url, "--wait", "30s")
-		one.hutong("national", "publish", "--dir", "national", "--node", s.url)
+		one.hutong("national", "sign", "--dir", "national", "national/national.json", "--node", s.url)
 		s.establish()
 	}
 	return f

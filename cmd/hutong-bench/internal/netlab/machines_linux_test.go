@@ -44,14 +44,14 @@ func (h *machines) eventually(machine int, args ...string) string {
 // found creates a province with three nodes for machines 1 to 3.
 func (h *machines) found() {
 	h.t.Helper()
-	h.on(1, "national", "init", "--dir", "national", "--operator", "netlab")
+	h.on(1, "national", "init", "--dir", "national", "netlab")
 	h.on(1, "province", "init", "--dir", "sh", "--code", "310000", "--host", strings.Join([]string{IP(1), IP(2), IP(3)}, ","))
 	h.on(1, "national", "admit", "--dir", "national", "sh/request.json")
 	for _, key := range []string{"1", "2"} {
 		h.on(1, "national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
 	}
 	h.on(1, "province", "nodes", "--dir", "sh", "--national", "national/national.json")
-	h.token = h.on(1, "province", "token", "add", "--dir", "sh", "--operator", "--name", "operator")
+	h.token = h.on(1, "province", "token", "add", "--dir", "sh", "--name", "operator")
 }
 
 func config(i int) string { return fmt.Sprintf("sh/node-%d.yaml", i) }
@@ -83,7 +83,7 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
 	}
-	h.eventually(1, "national", "publish", "--dir", "national", "--node", url(1, 1))
+	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1, 1))
 	h.eventually(2, "snapshot", "save", "--node", url(2, 2), "sh.backup")
 	h.stop(1, 2, 3)
 
@@ -122,7 +122,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		}
 		old[i] = text
 	}
-	h.eventually(1, "national", "publish", "--dir", "national", "--node", url(1, 1))
+	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1, 1))
 	h.eventually(1, "cluster", "remove", "310000-3", "--lose-records", "--node", url(1, 1))
 	h.add(4)
 	operator := h.token

@@ -22,7 +22,7 @@ function draftSheet(d, inForce) {
       [t("摘要", "Digest"), h("span.mono", d.digest)]),
     h("p", t("清单只在本节点等待。签名人在自己的电脑上运行下面的命令，以命令显示的变更为准：",
       "The list waits only at this node. A signer runs this on their own machine, and believes only the changes that it shows:")),
-    h("p.code", `hutong national sign --key FILE --node ${nodeAddress}`));
+    h("p.code", `hutong national sign --node ${nodeAddress}`));
 }
 
 function nationalSheet(l) {
