@@ -22,3 +22,8 @@ func (r *Registry) CountNotes(ctx context.Context, keys []state.NoteKey) error {
 func (r *Registry) PutObjection(ctx context.Context, put *state.PutObjection) error {
 	return r.write(ctx, *put)
 }
+
+// PutSettings stores province settings and removals. The call is idempotent. The caller must have verified them. Refusal: Malformed.
+func (r *Registry) PutSettings(ctx context.Context, put state.PutSettings) error {
+	return r.write(ctx, put)
+}

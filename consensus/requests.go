@@ -41,6 +41,9 @@ var requests = []request{
 	define[state.CountNotes](31, anyMember, idempotent, onAdopter((*adopt.Adopter).CountNotes)),
 	define[state.PutObjection](32, anyMember, idempotent, onAdopter((*adopt.Adopter).PutObjection)),
 
+	// The sending node has verified the document or the operator's token, and every node verifies a document again before it uses it.
+	define[state.PutSettings](35, anyMember, idempotent, onAdopter((*adopt.Adopter).PutSettings)),
+
 	// Changes of the cluster. The handler of Join checks its join token.
 	define[members.Join](40, anyMember, notIdempotent, onManager((*members.Manager).Join)),
 	define[members.Promote](41, clusterOperator, notIdempotent, onManager((*members.Manager).Promote)),

@@ -75,6 +75,7 @@ var sampleRequests = []struct {
 	{state.ClaimNote{}, allTokens, true},
 	{state.CountNotes{}, allTokens, true},
 	{state.PutObjection{}, allTokens, true},
+	{state.PutSettings{}, allTokens, true},
 	{members.Join{}, allTokens, false}, // TestLeaderTrustsNoForwardingNode covers its join token
 	{members.Promote{}, []string{operatorToken}, false},
 	{members.Demote{}, []string{operatorToken}, false},

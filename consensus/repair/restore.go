@@ -179,6 +179,7 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	b := s.NewBatch()
 	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
 	err = state.MarkRecovering(b, view, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
+	err = cmp.Or(err, state.MarkSettingsRestored(b, label.Made))
 	if err := cmp.Or(err, state.ForgetIncarnations(b), checkNotRemoved(b, replica.IDs(next.Servers)), state.MarkGone(b, gone)); err != nil {
 		b.Drop()
 		return err

@@ -64,6 +64,7 @@ var covered = [256]covering{
 	'c': byMembers, 't': byMembers, 'y': byMembers,
 	'N': byCommand,                 // notes
 	'O': byCommand,                 // objections
+	'S': byCommand,                 // province settings
 	'j': byCommand,                 // pieces of a command that has no effect yet
 	'u': byCommand,                 // leaves that are set aside
 	'C': byCommand,                 // events that a new session removed

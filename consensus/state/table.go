@@ -41,6 +41,7 @@ var commands = []definition{
 	define[ClaimNote](50, checks{notRecovering}, claimNote),
 	define[CountNotes](51, checks{notRecovering}, countNotes),
 	define[PutObjection](55, checks{notRecovering}, putObjection),
+	define[PutSettings](60, nil, putSettings),
 }
 
 // A definition is one row of the table.

@@ -111,7 +111,8 @@ func (s *Server) auditOwn(action string, cfg *config.Config) {
 
 func (s *Server) auditAccess(change access.Change) {
 	e := s.ownEntry("access")
-	e.Note("file", change.File.String())
+	e.Note("settings", fmt.Sprint(change.Number))
+	e.Note("digest", change.Digest.String())
 	note := func(kind string, principals []access.Principal) {
 		for _, p := range principals {
 			e.Note(kind, strings.Join([]string{p.Name, p.Role, p.Asker()}, ","))

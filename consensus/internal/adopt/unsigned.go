@@ -38,6 +38,14 @@ func (a *Adopter) PutObjection(ctx context.Context, c state.PutObjection) (state
 	return a.cfg.Proposer.Commit(ctx, &c)
 }
 
+// PutSettings proposes to store province settings and removals.
+func (a *Adopter) PutSettings(ctx context.Context, c state.PutSettings) (state.Reply, error) {
+	if err := checkEncoding(c, math.MaxInt); err != nil { // Propose bounds every command
+		return state.Reply{}, err
+	}
+	return a.cfg.Proposer.Commit(ctx, &c)
+}
+
 // OpenProposal proposes to store events for a second officer.
 func (a *Adopter) OpenProposal(ctx context.Context, c state.OpenProposal) (state.Reply, error) {
 	if err := checkProposal(c, c.Authority); err != nil {

@@ -37,6 +37,7 @@ const (
 	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
 	tableNote         = 'N' // space, expiry, name → short-lived note
 	tableObjection    = 'O' // 0, id → objection; 1, province, filer → number of objections
+	tableSettings     = 'S' // name → the province settings, or the number of their writes
 	tableProposal     = 'A' // digest of authority, id → proposal for a second officer
 	tableProposed     = 'E' // id → events of an open proposal
 	tableUsed         = 'k' // digest of authority and idempotency key → the write that used it
@@ -76,6 +77,9 @@ func ObjectionKey(id trust.Digest) []byte { return append([]byte{tableObjection,
 func ObjectionCountKey(p trust.Province, filer string) []byte {
 	return append([]byte{tableObjection, 1}, string(p)+"/"+filer...)
 }
+
+// SettingsKey returns the key of a value of the province settings.
+func SettingsKey(name string) []byte { return append([]byte{tableSettings}, name...) }
 
 // RivalKey returns the key of a national list that contradicts the stored chain.
 func RivalKey(d trust.Digest) []byte { return append([]byte{tableRival}, d[:]...) }

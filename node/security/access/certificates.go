@@ -13,11 +13,11 @@ import (
 )
 
 var (
-	// ErrUnknownCertificate is returned for a certificate that the file does not list.
+	// ErrUnknownCertificate is returned for a certificate that is not in force.
 	ErrUnknownCertificate = errors.New("the certificate is not enrolled")
 	// ErrCertificateExpired is returned for a certificate outside its validity period.
 	ErrCertificateExpired = errors.New("the certificate has expired or is not yet valid")
-	// ErrCertificateRequired is returned when Options.MachineTokensOnly forbids the use of a token.
+	// ErrCertificateRequired is returned when Source.MachineTokensOnly forbids the use of a token.
 	ErrCertificateRequired = errors.New("people must sign in with a certificate")
 )
 
@@ -49,18 +49,19 @@ func (p *Principal) parseCertificate() error {
 // ByCertificate returns the owner of the certificate with a digest, or ErrUnknownCertificate or ErrCertificateExpired. The caller must
 // check that the client has the key.
 func (t *Tokens) ByCertificate(digest trust.Digest) (Principal, error) {
-	p, _ := t.lookup(digest.String())
+	s := t.current.Load()
+	p := s.principals[digest.String()]
 	if p.enrolled == nil {
 		return Principal{}, ErrUnknownCertificate
 	}
-	return t.usable(p)
+	return t.usable(s, p)
 }
 
-func (t *Tokens) usable(p Principal) (Principal, error) {
+func (t *Tokens) usable(s *snapshot, p Principal) (Principal, error) {
 	switch {
-	case p.enrolled != nil && !p.enrolled.InForce(trust.TimeOf(t.options.Clock())):
+	case p.enrolled != nil && !p.enrolled.InForce(trust.TimeOf(t.clock())):
 		return Principal{}, ErrCertificateExpired
-	case p.enrolled == nil && t.options.MachineTokensOnly && !p.Machine:
+	case p.enrolled == nil && s.MachineTokensOnly && !p.Machine:
 		return Principal{}, ErrCertificateRequired
 	}
 	return p, nil
@@ -71,7 +72,7 @@ func (t *Tokens) usable(p Principal) (Principal, error) {
 func Enrol(path string, who Principal, c *certs.Certificate) error {
 	who.Digest, who.Certificate = c.Digest().String(), base64.StdEncoding.EncodeToString(c.Raw)
 	who.Enrolment = rand.Text()[:8]
-	file, err := readTokens(path, nil)
+	file, err := readTokens(path)
 	if err := cmp.Or(err, who.parseCertificate()); err != nil {
 		return err
 	}
@@ -87,9 +88,9 @@ func Enrol(path string, who Principal, c *certs.Certificate) error {
 	return writeTokens(path, file)
 }
 
-// List returns the entries of the file at path. It does not check the file's signature.
+// List returns the entries of the file at path.
 func List(path string) ([]Principal, error) {
-	file, err := readTokens(path, nil)
+	file, err := readTokens(path)
 	if err != nil {
 		return nil, err
 	}

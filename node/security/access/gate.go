@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -21,12 +22,17 @@ const maxClients = 10_000
 
 // A Gate filters and rate-limits requests by client address. An IPv6 network counts as one address. It is safe for concurrent use.
 type Gate struct {
-	allow     []netip.Prefix
-	perSecond rate.Limit // zero: no limit
-	burst     int
+	rules atomic.Pointer[rules]
 
 	mu      sync.Mutex
 	clients map[netip.Prefix]*client
+}
+
+// rules are replaced and never changed.
+type rules struct {
+	allow     []netip.Prefix
+	perSecond rate.Limit // zero: no limit
+	burst     int
 }
 
 type client struct {
@@ -36,21 +42,29 @@ type client struct {
 
 // NewGate returns a gate that admits the address ranges in allow. perSecond 0 means no rate limit.
 func NewGate(allow []string, perSecond float64, burst int) (*Gate, error) {
-	g := &Gate{perSecond: rate.Limit(perSecond), burst: burst, clients: map[netip.Prefix]*client{}}
+	g := &Gate{clients: map[netip.Prefix]*client{}}
+	return g, g.Set(allow, perSecond, burst)
+}
+
+// Set replaces the arguments of NewGate. After an error the gate is unchanged.
+func (g *Gate) Set(allow []string, perSecond float64, burst int) error {
+	next := &rules{perSecond: rate.Limit(perSecond), burst: burst}
 	for _, a := range allow {
 		p, err := netip.ParsePrefix(a)
 		if err != nil {
-			return nil, fmt.Errorf("reading the address range %q: %w", a, err)
+			return fmt.Errorf("reading the address range %q: %w", a, err)
 		}
-		g.allow = append(g.allow, p)
+		next.allow = append(next.allow, p)
 	}
-	return g, nil
+	g.rules.Store(next)
+	return nil
 }
 
 // Admit returns 0 to accept a request, or the status with which to reject it: 403 or 429.
 func (g *Gate) Admit(r *http.Request) int {
+	rules := g.rules.Load()
 	addr, ok := clientOf(r)
-	if !ok || !slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(addr) }) {
+	if !ok || !slices.ContainsFunc(rules.allow, func(p netip.Prefix) bool { return p.Contains(addr) }) {
 		return http.StatusForbidden
 	}
 	for _, client := range r.Header[RelayHeader] {
@@ -58,7 +72,7 @@ func (g *Gate) Admit(r *http.Request) int {
 			return http.StatusForbidden
 		}
 	}
-	if g.perSecond > 0 && !g.limiter(addr, time.Now()).Allow() {
+	if rules.perSecond > 0 && !g.limiter(rules, addr, time.Now()).Allow() {
 		return http.StatusTooManyRequests
 	}
 	return 0
@@ -67,30 +81,31 @@ func (g *Gate) Admit(r *http.Request) int {
 // Allows reports whether an IP address, with an optional port, is in the allowed ranges.
 func (g *Gate) Allows(address string) bool {
 	addr := parseAddress(address)
-	return slices.ContainsFunc(g.allow, func(p netip.Prefix) bool { return p.Contains(addr) })
+	return slices.ContainsFunc(g.rules.Load().allow, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
 // Wait blocks until the rate limit allows the admitted client of r another n requests, or returns the cause of ctx. It leaves half of
 // the burst to single requests from the same address, so that a long batch does not get them rejected.
 func (g *Gate) Wait(ctx context.Context, r *http.Request, n int) error {
-	if g.perSecond <= 0 {
+	rules := g.rules.Load()
+	if rules.perSecond <= 0 {
 		return nil
 	}
 	addr, ok := clientOf(r)
 	if !ok {
 		return nil // Admit has rejected such a request
 	}
-	kept := g.burst / 2
+	kept := rules.burst / 2
 	for n > 0 {
 		now := time.Now()
-		limiter := g.limiter(addr, now)
-		step := min(n, g.burst-kept)
+		limiter := g.limiter(rules, addr, now)
+		step := min(n, rules.burst-kept)
 		lacking := float64(kept+step) - limiter.TokensAt(now)
 		if lacking <= 0 && limiter.AllowN(now, step) {
 			n -= step
 			continue
 		}
-		pause := max(time.Duration(lacking/float64(g.perSecond)*float64(time.Second)), time.Millisecond)
+		pause := max(time.Duration(lacking/float64(rules.perSecond)*float64(time.Second)), time.Millisecond)
 		if delay.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
@@ -103,16 +118,16 @@ func clientOf(r *http.Request) (netip.Addr, bool) {
 	return addr.Addr().Unmap().WithZone(""), err == nil
 }
 
-func (g *Gate) limiter(addr netip.Addr, now time.Time) *rate.Limiter {
+func (g *Gate) limiter(rules *rules, addr netip.Addr, now time.Time) *rate.Limiter {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	from := subscriber.Of(addr)
 	c := g.clients[from]
-	if c == nil {
+	if c == nil || c.limiter.Limit() != rules.perSecond || c.limiter.Burst() != rules.burst {
 		if len(g.clients) >= maxClients {
 			g.forget(now)
 		}
-		c = &client{limiter: rate.NewLimiter(g.perSecond, g.burst)}
+		c = &client{limiter: rate.NewLimiter(rules.perSecond, rules.burst)}
 		g.clients[from] = c
 	}
 	c.seen = now

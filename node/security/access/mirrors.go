@@ -57,12 +57,7 @@ func MirrorsOf(all []Principal) []Principal {
 }
 
 // Mirrors returns the admitted mirrors, ordered by name. The caller must not change the slice.
-func (t *Tokens) Mirrors() []Principal {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.refresh()
-	return t.mirrors
-}
+func (t *Tokens) Mirrors() []Principal { return t.current.Load().mirrors }
 
 // AddMirrorToken is AddToken for a mirror. It uses the Name, Region, Address and SubjectKeys of who.
 func AddMirrorToken(path string, who Principal) (string, error) {

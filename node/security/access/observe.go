@@ -1,14 +1,12 @@
 package access
 
-import "github.com/hutong-project/hutong/trust"
-
-// A Change describes a version of the token file that has come into force. An edited principal is both withdrawn and granted.
+// A Change describes province settings or removals that have come into force. An edited principal is both withdrawn and granted.
 type Change struct {
-	File               trust.Digest // SM3 of the file
+	Source
 	Granted, Withdrawn []Principal
 }
 
-// Observe calls f with the present principals, and then after each reload. f must neither block nor use t.
+// Observe calls f with the present principals, and then after each Set. f must neither block nor use t.
 func (t *Tokens) Observe(f func(Change)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -19,7 +17,8 @@ func (t *Tokens) Observe(f func(Change)) {
 // report tells the observer how the principals differ from earlier ones. The caller holds mu.
 func (t *Tokens) report(earlier map[string]Principal) {
 	if t.observe != nil {
-		t.observe(Change{t.digest, without(t.principals, earlier), without(earlier, t.principals)})
+		s := t.current.Load()
+		t.observe(Change{s.Source, without(s.principals, earlier), without(earlier, s.principals)})
 	}
 }
 

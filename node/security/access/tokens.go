@@ -5,26 +5,16 @@
 package access
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"os"
-	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/goccy/go-yaml"
-
-	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/node/base/reload"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -33,7 +23,7 @@ import (
 // TokenPrefix starts every token, so that a leaked one is recognised.
 const TokenPrefix = "ht_"
 
-// ErrUnknownToken is returned for a token that the file does not list.
+// ErrUnknownToken is returned for a token that is not in force.
 var ErrUnknownToken = errors.New("unknown access token")
 
 // The roles of principals.
@@ -132,23 +122,6 @@ type Authenticator interface {
 	Principal(token string) (Principal, error)
 }
 
-type tokenFile struct {
-	Tokens []Principal `yaml:"tokens"`
-	digest trust.Digest
-}
-
-// maxTokenFile is the size limit of the file: about 8,000 tokens or 1,000 certificates.
-const maxTokenFile = 1 << 20
-
-// The file must end with YAML's end-of-document marker, which reveals truncation between two tokens. Only noTokens is valid without it.
-const (
-	endMarker = "\n..."
-	noTokens  = "tokens: []"
-)
-
-// Create writes a token file without tokens.
-func Create(path string) error { return writeTokens(path, &tokenFile{Tokens: []Principal{}}) }
-
 // NewToken returns a fresh token of 256 random bits and its digest.
 func NewToken() (token string, digest trust.Digest) {
 	var b [32]byte
@@ -157,214 +130,68 @@ func NewToken() (token string, digest trust.Digest) {
 	return token, sm3.Sum([]byte(token))
 }
 
-// Tokens looks up principals by token and reloads its file when it changes. While the file is unreadable or truncated, the previous
-// tokens stay in force and the error is logged. It is safe for concurrent use.
+// Tokens looks up the principals in force. A lookup takes no lock. It is safe for concurrent use.
 type Tokens struct {
-	path    string
-	options Options
+	clock   func() time.Time // for the validity of certificates
+	current atomic.Pointer[snapshot]
 
-	mu         sync.Mutex
-	log        *slog.Logger
-	checked    time.Time // time of the last check for changes
-	watch      *reload.Watch
-	failing    bool                 // the last reload failed
+	mu      sync.Mutex   // orders the calls of Set
+	observe func(Change) // may be nil
+}
+
+// A snapshot is replaced and never changed.
+type snapshot struct {
+	Source
 	principals map[string]Principal // by digest
-	mirrors    []Principal          // by name; replaced, never changed
-	digest     trust.Digest         // of the file in force
-	observe    func(Change)         // may be nil
+	mirrors    []Principal          // by name
 }
 
-// OpenTokens reads the token file at path. With an empty path, every token is unknown.
-func OpenTokens(path string) (*Tokens, error) { return Open(path, Options{}) }
-
-// Options restrict what Tokens accepts.
-type Options struct {
-	Signed            *signedfile.Verifier // checks the file at each reading; may be nil
-	MachineTokensOnly bool                 // refuse tokens without Principal.Machine
-	Clock             func() time.Time     // for the validity of certificates; nil means time.Now
+// A Source describes the province settings that the principals come from.
+type Source struct {
+	Number            uint64
+	Digest            trust.Digest
+	MachineTokensOnly bool // refuse tokens without Principal.Machine
 }
 
-// Open is OpenTokens with options.
-func Open(path string, o Options) (*Tokens, error) {
-	if o.Clock == nil {
-		o.Clock = time.Now
+// NewTokens returns Tokens that know nobody. A nil clock means time.Now.
+func NewTokens(clock func() time.Time) *Tokens {
+	if clock == nil {
+		clock = time.Now
 	}
-	t := &Tokens{path: path, options: o, watch: reload.NewWatch(path), log: slog.New(slog.DiscardHandler)}
-	if path == "" {
-		return t, nil
-	}
-	return t, t.reload()
+	t := &Tokens{clock: clock}
+	t.current.Store(new(snapshot))
+	return t
 }
 
-// LogTo sets the logger for reload errors. It must be called before the first lookup.
-func (t *Tokens) LogTo(log *slog.Logger) { t.log = log }
+// Set replaces the principals, which must have passed Check.
+func (t *Tokens) Set(from Source, all []Principal) {
+	next := &snapshot{from, make(map[string]Principal, len(all)), MirrorsOf(all)}
+	for _, p := range all {
+		next.principals[p.Digest] = p
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.report(t.current.Swap(next).principals)
+}
 
 // Principal returns the holder of token, or ErrUnknownToken or ErrCertificateRequired.
 func (t *Tokens) Principal(token string) (Principal, error) {
-	p, known := t.lookup(sm3.Sum([]byte(token)).String())
+	// The key is the digest of a 256-bit secret, so the lookup time reveals nothing about the secret.
+	s := t.current.Load()
+	p, known := s.principals[sm3.Sum([]byte(token)).String()]
 	if !known || p.enrolled != nil { // a certificate is public, so its bytes are no token
 		return Principal{}, ErrUnknownToken
 	}
-	return t.usable(p)
+	return t.usable(s, p)
 }
 
 // ByDigest returns the principal with the given Digest if it may sign in now. It authenticates nobody: a digest is not a secret.
 func (t *Tokens) ByDigest(digest string) (Principal, error) {
-	if p, known := t.lookup(digest); known {
-		return t.usable(p)
+	s := t.current.Load()
+	if p, known := s.principals[digest]; known {
+		return t.usable(s, p)
 	}
 	return Principal{}, ErrUnknownToken
-}
-
-func (t *Tokens) lookup(digest string) (Principal, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if _, known := t.principals[digest]; !known && !t.failing {
-		t.checked = time.Time{} // the token may just have been added; an unchanged file costs one stat
-	}
-	t.refresh()
-	// The key is the digest of a 256-bit secret, so the lookup time reveals nothing about the secret.
-	p, known := t.principals[digest]
-	return p, known
-}
-
-// Stale reports whether the file is unusable, so that earlier tokens are still in force.
-func (t *Tokens) Stale() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.refresh()
-	return t.failing
-}
-
-// refresh reloads the file at most once a second.
-// It logs each failure (package loglimit suppresses repeats) and the recovery. The caller holds mu.
-// It does not use a reload.Pace: other callers must wait, or a withdrawn token would work during the reading.
-func (t *Tokens) refresh() {
-	if t.path == "" || time.Since(t.checked) <= reload.Interval {
-		return
-	}
-	err := t.reload()
-	switch {
-	case err == nil && t.failing:
-		t.log.Info("the access tokens can be read again")
-		t.failing = false
-	case err != nil:
-		t.failing = true
-		t.log.Error("the access tokens cannot be read; the previous tokens stay in force", "error", err)
-	}
-}
-
-// reload reads the file if it has changed. The caller holds mu or has exclusive access to t.
-func (t *Tokens) reload() error {
-	t.checked = time.Now()
-	changed, err := t.watch.Changed()
-	if err != nil {
-		return fmt.Errorf("reading the access tokens: %w", err)
-	}
-	if !changed && !t.failing {
-		return nil
-	}
-	file, err := readTokens(t.path, t.options.Signed)
-	if err != nil {
-		return err
-	}
-	defer t.report(t.principals)
-	t.digest, t.mirrors = file.digest, MirrorsOf(file.Tokens)
-	t.principals = make(map[string]Principal, len(file.Tokens))
-	for _, p := range file.Tokens {
-		t.principals[p.Digest] = p
-	}
-	return nil
-}
-
-func readTokens(path string, signed *signedfile.Verifier) (*tokenFile, error) {
-	data, err := keyfile.ReadUpTo(path, maxTokenFile)
-	if err != nil {
-		return nil, err
-	}
-	if err := signed.Check(path, signedfile.Access, data); err != nil {
-		return nil, err
-	}
-	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
-	if text := bytes.TrimSpace(signedfile.Body(data)); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
-		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was cut off; copy it again, or add that line", path)
-	}
-	var file tokenFile
-	dec := yaml.NewDecoder(bytes.NewReader(data), yaml.Strict())
-	if err := dec.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("reading the access tokens in %s: %w", path, err)
-	}
-	if err := Check(file.Tokens); err != nil {
-		return nil, fmt.Errorf("reading the access tokens in %s: tokens%w", path, err)
-	}
-	file.digest = sm3.Sum(data)
-	return &file, nil
-}
-
-// AddToken returns a new token for an authority and adds its digest to the file at path, creating the file if necessary.
-func AddToken(path, name, authority string) (string, error) {
-	return Add(path, Principal{Name: name, Authority: authority})
-}
-
-// AddOperatorToken is AddToken for an operator of the cluster.
-func AddOperatorToken(path, name string) (string, error) {
-	return Add(path, Principal{Name: name, Role: RoleOperator})
-}
-
-// AddHoldersToken is AddToken for the holder platform.
-func AddHoldersToken(path, name string) (string, error) {
-	return Add(path, Principal{Name: name, Role: RoleHolders})
-}
-
-// AddAskerToken is AddToken for an office that only asks questions.
-func AddAskerToken(path, name, office string) (string, error) {
-	return Add(path, Principal{Name: name, Role: RoleAsker, Office: office})
-}
-
-// Add is AddToken for any role. It sets who.Digest.
-func Add(path string, who Principal) (token string, err error) {
-	err = AddAll(path, []Principal{who}, func(_ Principal, made string) error {
-		token = made
-		return nil
-	})
-	return token, err
-}
-
-// AddAll adds a token for each principal to the file at path, in one write. It first passes each token to deliver, so no token counts
-// that was not stored. If a name is in use, it does nothing.
-func AddAll(path string, all []Principal, deliver func(who Principal, token string) error) error {
-	file := &tokenFile{}
-	if _, err := os.Stat(path); err == nil {
-		if file, err = readTokens(path, nil); err != nil {
-			return err
-		}
-	}
-	for _, who := range all {
-		if slices.ContainsFunc(file.Tokens, func(p Principal) bool { return p.Name == who.Name }) {
-			return fmt.Errorf("adding a token: there is one named %q; choose another name", who.Name)
-		}
-	}
-	for _, who := range all {
-		token, digest := NewToken()
-		who.Digest = digest.String()
-		if err := deliver(who, token); err != nil {
-			return err
-		}
-		file.Tokens = append(file.Tokens, who)
-	}
-	return writeTokens(path, file)
-}
-
-func writeTokens(path string, file *tokenFile) error {
-	text, err := yaml.Marshal(file)
-	if err != nil {
-		return err
-	}
-	text = append(bytes.TrimSpace(text), endMarker+"\n"...)
-	return atomicfile.Replace(path, text, func(path string) error {
-		_, err := readTokens(path, nil)
-		return err
-	})
 }
 
 // BearerToken returns the token of an Authorization header, or "".

@@ -15,11 +15,12 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// The version, the DSSE payload type and the size limit of an envelope, which holds about 8,000 tokens or 1,000 certificates.
+// The version, the DSSE payload type and the limits. An envelope holds about 8,000 tokens or 1,000 certificates.
 const (
 	Version     = 1
 	PayloadType = "application/vnd.hutong.settings+json"
 	MaxBytes    = 2 << 20
+	MaxEntries  = 1 << 13
 )
 
 var format = dsse.Format{Name: "province settings", PayloadType: PayloadType, MaxBytes: MaxBytes}
@@ -73,6 +74,8 @@ func readPayload(payload []byte) (*Document, error) {
 		return nil, trust.BadField(format.Name, "%v", err)
 	case d.Version != Version:
 		return nil, trust.BadField(format.Name, "version %d, want %d", d.Version, Version)
+	case len(d.Access) > MaxEntries:
+		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, want at most %d", len(d.Access), MaxEntries)
 	case !d.Province.Valid() || d.Number == 0:
 		return nil, trust.BadField(format.Name, "want a province and a number from 1")
 	}
@@ -86,7 +89,7 @@ func readPayload(payload []byte) (*Document, error) {
 type Pin struct {
 	Key      *sm2sig.PublicKey
 	Province trust.Province
-	Cluster  string
+	Cluster  string // empty: any, for a mirror that does not know it
 }
 
 // Verify is Read for a document that pin.Key has signed for the pinned province and cluster. Refusals: TooLarge, Malformed, BadSignature.
@@ -104,7 +107,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.Province != pin.Province || d.Cluster != pin.Cluster {
+	if d.Province != pin.Province || pin.Cluster != "" && d.Cluster != pin.Cluster {
 		return nil, trust.Refuse(trust.BadSignature, "the province settings are for cluster %.64q of %s, not for %q of %s; "+
 			"publish from this cluster's key directory", d.Cluster, d.Province, pin.Cluster, pin.Province)
 	}

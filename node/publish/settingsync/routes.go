@@ -1,0 +1,107 @@
+package settingsync
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/settings"
+	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/route"
+)
+
+// Path is where the province settings are sent and read.
+const Path = "/v1/settings"
+
+var (
+	operatorsAndMirrors = route.RequireToken(func(p access.Principal) bool { return p.Operator() || p.Mirror() },
+		route.Forbidden("This requires the access token of an operator or a mirror"))
+
+	errNoEntry  = route.NotFound("No access entry has this name or digest; `hutong province access list` shows them")
+	errNotSaved = route.Unavailable("not-ready", "The change is in force at this node, but is not stored; check its disk and send it again")
+)
+
+func (s *Service) routes(shared *route.Shared) []route.Route {
+	h := handler{shared, s}
+	return []route.Route{
+		{
+			Pattern: "GET " + Path, Policy: operatorsAndMirrors, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.show,
+			ZH: "读取现行省级设置", EN: "Read the province settings in force", Token: "operator or mirror", Out: api.Settings{},
+		},
+		{
+			Pattern: "POST " + Path, Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.publish,
+			ZH: "发布省级设置", EN: "Publish signed province settings", Media: route.JSONType, Out: api.SettingsState{},
+		},
+		{
+			Pattern: "POST " + Path + "/removals", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.remove,
+			ZH: "立即撤销令牌或登录证书", EN: "Remove tokens or log-in certificates at once", Token: "operator", In: api.RemovalRequest{}, Out: api.Removed{},
+		},
+	}
+}
+
+type handler struct {
+	shared *route.Shared
+	*Service
+}
+
+func (h handler) show(c *route.Call) error {
+	own := h.own.Current()
+	return c.WritePrivateJSON(api.Settings{State: h.State(), Envelope: own.Document.Raw, Removals: inforce.Shown(own.Removals)})
+}
+
+func (h handler) publish(c *route.Call) error {
+	raw, err := c.ReadBody(h.shared.ListBodies, settings.MaxBytes)
+	if err != nil {
+		return err
+	}
+	d, err := h.own.Accept(raw)
+	if d != nil {
+		c.Trail.Note("document", d.Digest.String())
+		// Anybody may send a document that the backup lacks. Only a newly signed one shows that the key directory has seen the restore.
+		if d.Issued >= h.own.Created() {
+			h.renewed.Store(int64(h.compared.Load().held.Restored))
+		}
+	}
+	if err := h.spread(c.R.Context(), err); err != nil {
+		return err
+	}
+	return c.WriteJSON(h.State())
+}
+
+func (h handler) remove(c *route.Call) error {
+	var in api.RemovalRequest
+	if err := c.ReadJSON(h.shared.TokenBodies, route.MaxSmallBody, &in); err != nil {
+		return err
+	}
+	removals, err := h.own.Remove(in.NameOrDigest, c.Principal.Name)
+	if errors.Is(err, inforce.ErrNoEntry) {
+		return errNoEntry
+	}
+	for _, r := range removals {
+		c.Trail.Note("removed", r.Entry)
+	}
+	if err := h.spread(c.R.Context(), err); err != nil {
+		return err
+	}
+	return c.WritePrivateJSON(api.Removed{Removals: inforce.Shown(removals), State: h.State()})
+}
+
+// spread replicates a change and passes it to the other members, unless changeErr has refused it. It succeeds if the change is durable
+// here or in the cluster.
+func (s *Service) spread(ctx context.Context, changeErr error) error {
+	if changeErr != nil && !errors.Is(changeErr, inforce.ErrNotSaved) {
+		return changeErr
+	}
+	var group sync.WaitGroup
+	group.Go(func() { s.exchange(ctx, true) })
+	if err := s.propose(ctx); err != nil {
+		s.log.Warn("the province settings are not replicated yet", "error", err)
+	}
+	group.Wait()
+	if changeErr != nil && !s.State().Replicated {
+		return errNotSaved
+	}
+	return nil
+}
