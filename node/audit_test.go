@@ -78,9 +78,9 @@ func TestAuditLogWithAHolder(t *testing.T) {
 		return string(trusttest.Must(io.ReadAll(resp.Body)))
 	}
 	signed("/v1/session", "", "")
-	asker := trusttest.Must(trusttest.Must(access.OpenTokens(n.Config.API.Tokens)).Principal(token))
+	asker := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.Draft)).Principal(token))
 	asker.Name = "li"
-	check(access.Enrol(n.Config.API.Tokens, asker, certificate))
+	check(n.Enrol(asker, certificate))
 	signed("/v1/session", "", "")
 	query := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` + strings.Split(id, ".")[5] + `"}}`
 	for covered, want := range map[string]string{query: "has not allowed this authority", "{}": "the body does not match"} {

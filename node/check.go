@@ -9,9 +9,9 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/records/postgres"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/server/inforce"
 )
 
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
@@ -20,7 +20,10 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if cfg.Mirror != nil {
 		return false, ErrMirror
 	}
-	if err := server.CheckSigned(cfg); err != nil {
+	if err := cfg.CheckSignature(); err != nil {
+		return false, err
+	}
+	if cfg, err = inforce.Configure(cfg); err != nil {
 		return false, err
 	}
 	guard, noGuard := server.Guard(cfg)
@@ -37,9 +40,6 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		if err := postgres.Check(address); err != nil {
 			return false, fmt.Errorf("records.postgres: %w", err)
 		}
-	}
-	if _, err := access.OpenTokens(cfg.API.Tokens); err != nil {
-		return false, err
 	}
 	if file := cfg.Federation.NetworkKey; file != "" {
 		if _, err := keyfile.LoadFederationKey(file, guard); err != nil {
@@ -72,7 +72,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 
 // readable reports all files that are missing or have the wrong owner or mode.
 func readable(cfg *config.Config) error {
-	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity, cfg.Federation.NetworkKey, cfg.API.Tokens}, cfg.Keys.Head...)
+	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity, cfg.Federation.NetworkKey}, cfg.Keys.Head...)
 	secret = append(secret, cfg.Keys.Subject...)
 	secret = append(secret, cfg.Keys.Audit, cfg.Keys.Secret)
 	secret = append(secret, cfg.Keys.EarlierSecrets...)

@@ -41,14 +41,15 @@ func recoverFromADirectory(t *testing.T, renumber bool) {
 				t.Fatal(err)
 			}
 		}
-		token, written, stick := "", t.TempDir(), filepath.Join(t.TempDir(), "stick")
+		written, stick := t.TempDir(), filepath.Join(t.TempDir(), "stick")
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}, Configure: func(c *config.Config) {
-				token, c.Federation.Directory = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator")), stick
+				c.Federation.Directory = stick
 			}},
 			{Province: elsewhere},
 		}})
 		here, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]
+		token := trusttest.Must(here.AddOperator("operator"))
 		check(f.PublishAll(ctx), f.WaitLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
 		var backup bytes.Buffer
 		trusttest.Must(here.Client.Snapshot(ctx, token, &backup))

@@ -31,15 +31,15 @@ import (
 func TestRevocationThatStopsCounting(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		token, inbox := "", t.TempDir()
+		inbox := t.TempDir()
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
 			{Province: elsewhere, Configure: func(c *config.Config) {
-				token, c.Federation.Directory = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator")), inbox
+				c.Federation.Directory = inbox
 			}},
 		}})
 		here, there, p := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[home]
-		police := p.Authorities[0]
+		police, token := p.Authorities[0], trusttest.Must(there.AddOperator("operator"))
 		check := func(err error) {
 			t.Helper()
 			if err != nil {

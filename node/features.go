@@ -16,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/node/publish/packs"
+	"github.com/hutong-project/hutong/node/publish/settingsync"
 	"github.com/hutong-project/hutong/node/query/objections"
 	"github.com/hutong-project/hutong/node/query/questions"
 	"github.com/hutong-project/hutong/node/query/sharing"
@@ -44,6 +45,7 @@ func (n *Node) features() []feature.Feature {
 		reporter    = new(operate.Reporter)
 		objected    = new(objections.Service)
 		mirrored    = new(mirrors.Board)
+		published   = new(settingsync.Service)
 		stores      = new(upstream.Stores)
 		asked       = new(questions.Service)
 		verifier    = new(verify.Handler)
@@ -54,10 +56,9 @@ func (n *Node) features() []feature.Feature {
 		recorder = uses
 	}
 	return []feature.Feature{
-		feature.Step("checking the signed files", s.CheckSignature),
+		feature.Step("checking the signed files", s.EnforceSignature),
 		s.GuardFeature(true),
 		feature.Step("opening the keys", n.openKeys),
-		feature.Step("setting up access control", s.OpenAccess),
 		signIn.Feature(),
 		feature.Step("listening for HTTP on api.listen", n.listen), // the most common failure; nothing has been written yet
 		feature.Step("setting up api.tls", s.OpenHTTPS),
@@ -67,6 +68,7 @@ func (n *Node) features() []feature.Feature {
 		n.registryFeature(signIn, mirrored.Awaited),
 		feature.Step("opening the audit log", func() error { return s.OpenAudit(s.Registry) }),
 
+		published.Feature(mirrored.Settings),
 		subjectKeys.Feature(verify.SubjectKeysConfig{Federation: peers}),
 		s.KnownKeysFeature(),
 		listChanges.Feature(),
@@ -75,7 +77,9 @@ func (n *Node) features() []feature.Feature {
 		reporter.Feature(operate.ReporterConfig{Federation: peers, Records: recorder, Deadlines: n.deadlines}),
 		objected.Feature(objections.FeatureConfig{Questions: asked, SubjectKeys: subjectKeys}),
 		n.federationFeature(subjectKeys, recorder),
-		mirrored.Feature(mirrors.FeatureConfig{Records: recorder, SubjectKey: subjectKeys.Listed}),
+		mirrored.Feature(mirrors.FeatureConfig{
+			Records: recorder, SubjectKey: subjectKeys.Listed, Settings: func() api.SettingsStamp { return s.Settings.Current().Stamp },
+		}),
 		directoryFeature(),
 		stores.Feature(),
 		asked.Feature(questions.FeatureConfig{Federation: peers, SubjectKeys: subjectKeys, Stores: stores.All, Objections: objected, Records: recorder}),
@@ -84,7 +88,7 @@ func (n *Node) features() []feature.Feature {
 		issuing.Feature(issuing.FeatureConfig{Federation: peers, Records: recorder}),
 		lists.Feature(),
 		operated.Feature(operate.Config{
-			Backups: reporter, Operations: reporter, Records: recorder, Peers: peers, Mirrors: mirrored.States,
+			Backups: reporter, Operations: reporter, Records: recorder, Peers: peers, Mirrors: mirrored.States, Settings: published.State,
 			Deadlines: n.deadlines, Certificate: &n.certificate, Pairs: n.pairDeadlines,
 			DoubtWarnings: reporter.DoubtWarnings, PairWarnings: n.pairWarnings, HolderWarning: s.HolderWarning, RecoveryWarning: peers.unlistedWarning,
 		}),

@@ -225,7 +225,7 @@ func TestRestoreBelowAMark(t *testing.T) {
 		}
 	}
 	var backup bytes.Buffer
-	token := trusttest.Must(access.AddOperatorToken(filepath.Join(p.Clusters[0].Dir, "access.yaml"), "backup"))
+	token := trusttest.Must(p.here.AddOperator("backup"))
 	must(nodetest.Until(ctx, "a backup", func() (bool, error) {
 		_, err := p.here.Client.Snapshot(ctx, token, &backup)
 		return err == nil, nil

@@ -41,7 +41,7 @@ func TestLoginByTLCP(t *testing.T) {
 			}
 		}
 		signIn("unknown-certificate", api.LoginHeader)
-		if err := access.Enrol(nodes[0].Config.API.Tokens, access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign); err != nil {
+		if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign); err != nil {
 			t.Fatal(err)
 		}
 		signIn(`"name":"li"`, api.LoginHeader)

@@ -229,7 +229,7 @@ func (l *loss) insist(ctx context.Context, signed []byte) (receipt api.Receipt, 
 func (l *loss) backup(ctx context.Context) []byte {
 	l.t.Helper()
 	c := l.f.Clusters[0]
-	token, err := access.AddOperatorToken(filepath.Join(c.Dir, "access.yaml"), "operator")
+	token, err := c.Nodes[0].AddOperator("operator")
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -46,8 +46,8 @@ func TestAddressList(t *testing.T) {
 			m.Config.API.Region = "310115"
 			m.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 			want = append(want, api.Address{Name: "pudong", URL: "http://" + m.Config.API.Listen, Mirror: true, Region: "310115"})
-			trusttest.Must(access.AddMirrorToken(w.node.Config.API.Tokens, access.Principal{Name: "pudong", Region: "310115", Address: want[1].URL}))
-			trusttest.Must(access.AddMirrorToken(w.node.Config.API.Tokens, access.Principal{Name: "unlisted", Region: "310101"}))
+			trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "pudong", Region: "310115", Address: want[1].URL}))
+			trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "unlisted", Region: "310101"}))
 			w.awaitAddresses(w.node, api.Responder{Region: "310000", Fresh: true}, want...)
 		}, w.node.Client.Base())
 		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)

@@ -33,11 +33,9 @@ type loneWorld struct {
 
 func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
 	w := &loneWorld{world: newWorld(t, ctx)}
-	tokens := w.node.Config.API.Tokens
-	w.token = trusttest.Must(access.AddOperatorToken(tokens, "operator"))
+	w.token = trusttest.Must(w.node.AddOperator("operator"))
 	file := filepath.Join(t.TempDir(), "city.token")
-	w.must(os.WriteFile(file, []byte(trusttest.Must(access.AddMirrorToken(tokens, access.Principal{Name: "city", Region: "310100"}))), 0o600))
-	w.must(errors.Join(w.node.Stop(), w.node.Start(), nodetest.WaitReady(ctx, w.node)))
+	w.must(os.WriteFile(file, []byte(trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "city", Region: "310100"}))), 0o600))
 	w.city = w.mirror("city", func(m *nodetest.Node) { m.Config.Mirror.Home, m.Config.Mirror.TokenFile = []string{w.node.URL()}, file }, w.node.URL())
 	trusttest.Must(w.node.Client.Snapshot(ctx, w.token, &w.backup))
 	return w

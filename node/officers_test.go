@@ -110,7 +110,7 @@ func TestOfficers(t *testing.T) {
 		}})
 		nodes, authorities := f.Clusters[0].Nodes, f.Provinces[home].Authorities
 		add := func(name string, n *nodetest.Node) officer {
-			return officer{t, n, trusttest.Must(access.AddToken(n.Config.API.Tokens, name, authorities[0].Code))}
+			return officer{t, n, trusttest.Must(n.AddToken(access.Principal{Name: name, Authority: authorities[0].Code}))}
 		}
 		o := officers{t, authorities[0], add("li", nodes[0]), add("wang", nodes[1]), add("zhao", nodes[2]), officer{t, nodes[0], authorities[1].Token}}
 		rule := f.Provinces[home].DraftList()
@@ -121,16 +121,16 @@ func TestOfficers(t *testing.T) {
 		for _, n := range nodes {
 			o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
 		}
-		file, tokens := filepath.Join(t.TempDir(), "wang.pem"), nodes[0].Config.API.Tokens
+		file := filepath.Join(t.TempDir(), "wang.pem")
 		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Guard))
-		if err := access.Enrol(tokens, access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
+		if err := nodes[0].Enrol(access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
 			t.Fatal(err)
 		}
 		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Guard))
-		machine := officer{t, nodes[0], trusttest.Must(access.Add(tokens, access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
+		machine := officer{t, nodes[0], trusttest.Must(nodes[0].AddToken(access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
 		machine.want("machine", "session", struct{}{}, nil)
 		machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
-		alias := officer{t, nodes[2], trusttest.Must(access.Add(tokens, access.Principal{Name: "night shift", Person: "LI", Authority: o.authority.Code}))}
+		alias := officer{t, nodes[2], trusttest.Must(nodes[0].AddToken(access.Principal{Name: "night shift", Person: "LI", Authority: o.authority.Code}))}
 		alias.want("same-officer", o.propose(o.change(o.credential(), "revoked"))+"/approve", "", nil)
 		position := o.approval()
 		for range 5 {

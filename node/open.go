@@ -28,6 +28,9 @@ func OpenIn(env Environment, cfg *config.Config, log *slog.Logger) (*Node, error
 		return nil, ErrMirror
 	}
 	n := newNode(env, cfg, log)
+	if err := n.server.OpenSettings(); err != nil {
+		return nil, err
+	}
 	all := n.features()
 	n.calls = feature.Table(all, n.admit)
 	if err := n.server.OpenFeatures(all); err != nil {

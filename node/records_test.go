@@ -134,7 +134,7 @@ func TestRecordsOfQuestionsSurviveARestore(t *testing.T) {
 			t.Errorf("questions are kept %d days longer than verdicts, want three years in all", days)
 		}
 
-		operator := trusttest.Must(access.AddOperatorToken(filepath.Join(f.Clusters[0].Dir, "access.yaml"), "remover"))
+		operator := trusttest.Must(f.Clusters[0].Nodes[0].AddOperator("remover"))
 		time.Sleep(time.Minute) // fake time: the gap of the restore is past
 		change, removed := api.MemberChange{ID: nodes[2].Config.Node}, trust.TimeOf(time.Now())
 		if err := nodes[0].Client.ChangeMember(ctx, operator, "remove", change); err == nil || !strings.Contains(err.Error(), "--lose-records") {

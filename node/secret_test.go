@@ -20,7 +20,7 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
 		cfg := &nodes[0].Config
-		tokens := trusttest.Must(access.OpenTokens(cfg.API.Tokens))
+		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.Draft))
 		for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {
 			key := trusttest.Must(trusttest.Must(keyfile.LoadSM2(file, nodetest.Guard)).DeriveKey("hutong/v1/session/" + string(home)))
 			s := trusttest.Must(session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token))

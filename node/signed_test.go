@@ -30,7 +30,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
 	file, guard := filepath.Join(t.TempDir(), "li.pem"), keyfile.Guard{Holder: holdertest.Start(t).Client}
 	certificate := trusttest.Must(login.Create(file, "li", 1, guard))
-	if err := access.Enrol(nodes[0].Config.API.Tokens, access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
+	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
 	signer := trusttest.Must(login.Load(file, home, guard))

@@ -18,7 +18,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/apitls"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -37,7 +36,7 @@ func startPlanWithOperator(t *testing.T, plan nodetest.Plan) ([]*nodetest.Node, 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = f.Close() })
-	token, err := access.AddOperatorToken(f.Nodes()[0].Config.API.Tokens, "duty")
+	token, err := f.Nodes()[0].AddOperator("duty")
 	if err := errors.Join(err, f.Start()); err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -63,7 +64,8 @@ func TestStartRefused(t *testing.T) {
 		{"a head key that others can read", mode(head, 0o644), keyfile.ErrExposed, "chmod 600 " + head},
 		{"a head key that the group can read", mode(head, 0o640), keyfile.ErrExposed, head},
 		{"a passphrase that others can read", mode(cfg.Keys.PassphraseFile, 0o604), keyfile.ErrExposed, cfg.Keys.PassphraseFile},
-		{"access tokens that others can read", mode(cfg.API.Tokens, 0o644), keyfile.ErrExposed, cfg.API.Tokens},
+		{"province settings that are none", content(cfg.Path(config.SettingsFile), "{}"), nil, "hutong province pack"},
+		{"a damaged copy of the province settings", content(inforce.Path(cfg), "{"), nil, "delete it"},
 		{"a wrong passphrase", content(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
 		{"a head key that is none", content(head, "not a key\n"), nil, head},
 		{"no head key", content(head, ""), nil, head},

@@ -19,13 +19,9 @@ import (
 // stop ends within ten seconds of fake time.
 func TestStopWhileAFeatureHangs(t *testing.T) {
 	t.Parallel()
-	var token string
-	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Configure: func(c *config.Config) {
-		if token == "" {
-			token = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "operator"))
-		}
-	}}}}
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3}}}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
+		token := trusttest.Must(f.Nodes()[0].AddOperator("operator"))
 		check := func(err error) {
 			t.Helper()
 			if err != nil {

@@ -61,7 +61,7 @@ func TestEncryptingACluster(t *testing.T) {
 		nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
 		first := nodes[0]
 		trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, nodetest.Guard))
-		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(access.AddToken(first.Config.API.Tokens, name, police.Code))}}
+		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code}))}}
 		must(f.PublishAll(ctx))
 		o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
 		code, handle := police.Issue()
@@ -133,11 +133,10 @@ func TestEncryptingACluster(t *testing.T) {
 func TestStorageOutlivesTheHolder(t *testing.T) {
 	h, key := holdertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, keyfile.Guard{Holder: h.Client}))
-	var token string
 	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
 		c.Keys.Holder, c.Keys.Storage = h.Socket, []string{key}
-		token = trusttest.Must(access.AddOperatorToken(c.API.Tokens, "backup"))
 	}}}}).Nodes()[0]
+	token := trusttest.Must(n.AddOperator("backup"))
 	h.Stop()
 	var saved bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), token, &saved))

@@ -39,7 +39,7 @@ type SettingsDocument struct {
 
 // A Removal takes an access entry away, whichever document lists it.
 type Removal struct {
-	_     struct{}   `cbor:",toarray"`
+	_     struct{} `cbor:",toarray"`
 	Entry string
 	Name  string
 	By    string

@@ -139,7 +139,7 @@ func TestBehindNginx(t *testing.T) {
 	code, _ := police.Issue()
 	keys := filepath.Join(t.TempDir(), "li.pem")
 	certificate := trusttest.Must(login.Create(keys, "li", 1, nodetest.Guard))
-	if err := access.Enrol(f.Nodes()[0].Config.API.Tokens, access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
+	if err := f.Nodes()[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
 	signing := client.WithSigner(ctx, trusttest.Must(login.Load(keys, "310000", nodetest.Guard)))

@@ -20,10 +20,11 @@ func HasCredential(r *http.Request) bool {
 
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.
 type MirrorReport struct {
-	Heads          []HeldHead `json:"heads"`
-	NationalList   uint64     `json:"nationalList,omitzero"` // number of the list in force
-	WaitingSeconds int64      `json:"waitingSeconds"`        // age of the oldest undelivered record of use
-	RecordsLost    uint64     `json:"recordsLost"`           // since the mirror started
+	Heads          []HeldHead    `json:"heads"`
+	NationalList   uint64        `json:"nationalList,omitzero"` // number of the list in force
+	WaitingSeconds int64         `json:"waitingSeconds"`        // age of the oldest undelivered record of use
+	RecordsLost    uint64        `json:"recordsLost"`           // since the mirror started
+	Settings       SettingsStamp `json:"settings,omitzero"`
 }
 
 // A HeldHead names the newest head that a mirror holds of a province.
@@ -37,8 +38,9 @@ type HeldHead struct {
 
 // A MirrorGrant answers a MirrorReport or a MirrorCopy.
 type MirrorGrant struct {
-	SubjectKeys bool       `json:"subjectKeys"`        // if false, the mirror deletes those that it holds
-	Recovered   *Recovered `json:"recovered,omitzero"` // present while the cluster is recovering
+	SubjectKeys bool          `json:"subjectKeys"`        // if false, the mirror deletes those that it holds
+	Recovered   *Recovered    `json:"recovered,omitzero"` // present while the cluster is recovering
+	Settings    SettingsStamp `json:"settings,omitzero"`  // of the node; the mirror fetches them if it has others
 }
 
 // KeptUses answers a mirror's records of use.

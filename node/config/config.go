@@ -143,7 +143,6 @@ func (a API) FollowerRanges() []netip.Prefix {
 type API struct {
 	Listen string   `yaml:"listen"`                         // host:port
 	Allow  []string `yaml:"allow,omitempty" scope:"shared"` // address ranges of clients; default: DefaultAllow
-	Tokens string   `yaml:"-"`                              // file of access token digests (SM3); required for pushing events
 	Rate   Rate     `yaml:"rate" scope:"shared"`
 	// URL is the address of this node in the province's address list. The default has the host of its cluster address and Listen's port.
 	URL string `yaml:"url,omitempty"`

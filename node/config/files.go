@@ -24,7 +24,7 @@ func optional(field *string, names ...string) slot { return slot{field, names, f
 
 // slots returns the files of the sections that are in use, without the numbered keys.
 func (c *Config) slots() []slot {
-	all := []slot{optional(&c.API.Tokens, tokensFile)}
+	var all []slot
 	if m := c.Mirror; m != nil {
 		all = append(all, optional(&m.CA, UpstreamCA), optional(&m.UpstreamTokenFile, UpstreamToken), optional(&m.TokenFile, MirrorToken),
 			optional(&m.TLCPCertificate, MirrorPair))

@@ -16,7 +16,6 @@ const (
 	File         = "node.yaml"
 	NationalFile = "national.json" // the list that nationalPin names
 	SettingsFile = "settings.json" // the signed settings of the province at the time of packing
-	tokensFile   = "access.yaml"
 
 	PeerKey            = "peer.pem"    // identifies the node to other provinces
 	ClusterCertificate = "cluster.pem" // mutual TLS between the members
@@ -116,7 +115,7 @@ var layoutName = regexp.MustCompile(`^(node\.yaml|(national|settings)\.json|(mir
 	`store-[\w-]+-(key|ca)|tlcp-(cluster|federation|api|console|stores|mirror)(-ca|-sign-key|-encrypt-key)?)\.pem)$`)
 
 // IsFile reports whether a node or a mirror would read a file of this name in its directory.
-func IsFile(name string) bool { return layoutName.MatchString(name) || name == tokensFile }
+func IsFile(name string) bool { return layoutName.MatchString(name) }
 
 // Path returns the path of a file in the configuration's directory.
 func (c *Config) Path(name string) string { return filepath.Join(c.Dir, name) }

@@ -13,9 +13,6 @@ func (c *Config) Render() ([]byte, error) {
 	return c.render(func(s setting) bool { return !s.shared || c.Mirror != nil })
 }
 
-// RenderAll is Render with the shared settings.
-func (c *Config) RenderAll() ([]byte, error) { return c.render(func(setting) bool { return true }) }
-
 func (c *Config) render(wanted func(setting) bool) ([]byte, error) {
 	f := c.file()
 	if m := f.Mirror; m != nil && slices.Equal(m.Upstreams, m.Home) {

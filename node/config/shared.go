@@ -9,9 +9,6 @@ import (
 	"strings"
 )
 
-// sharedInNodeFile lets the file of a node have shared settings.
-const sharedInNodeFile = true
-
 // Shared holds the settings that are equal on all nodes of a province and travel in its signed settings. Only the fields with the tag
 // scope:"shared" are set, and defaults are not filled in.
 type Shared Config
@@ -144,7 +141,7 @@ func (s *Shared) Differences(other *Shared) (paths []string) {
 func (c *Config) refuseShared() error {
 	p := new(problems)
 	for s := range settings(c) {
-		if s.shared && !s.value.IsZero() && c.Mirror == nil && !sharedInNodeFile {
+		if s.shared && !s.value.IsZero() && c.Mirror == nil {
 			p.add(s.path, "all nodes have the same value; move it to settings.yaml in the key directory, and run `hutong province publish`")
 		}
 	}

@@ -25,7 +25,7 @@ import (
 // following returns the parts that keep the folder up to date, in the order in which they open.
 func (m *Mirror) following() []feature.Feature {
 	return []feature.Feature{
-		feature.Step("checking the signed files", m.server.CheckSignature),
+		feature.Step("checking the signed files", m.server.EnforceSignature),
 		m.server.GuardFeature(false),
 		feature.Step("opening the keys", m.openKeys),
 		m.registryFeature(),
@@ -36,7 +36,6 @@ func (m *Mirror) following() []feature.Feature {
 // list returns all parts of a mirror in the order in which they open. A new feature is one more line before the HTTP interface.
 func (m *Mirror) list() []feature.Feature {
 	return append(m.following(),
-		feature.Step("setting up access control", m.server.OpenAccess),
 		feature.Step("listening for HTTP on api.listen", m.server.Listen),
 		feature.Step("setting up api.tls", m.server.OpenHTTPS),
 		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", m.server.OpenListeners),
@@ -51,7 +50,7 @@ func (m *Mirror) list() []feature.Feature {
 		only(lists.Feature(), "GET /v1/national-list", "GET /v1/trust-lists/{province}"),
 		catalogue.Feature(),
 		feature.Feature{Open: func(h *feature.Host) error { return h.Metrics.Register(collector{m}) }},
-		only(m.operate.Feature(operate.Config{Mirror: m, Deadlines: m.deadlines, Pairs: m.server.PairDeadlines, HolderWarning: m.server.HolderWarning}),
+		only(m.operate.Feature(operate.Config{Mirror: m, Settings: m.server.Settings.State, Deadlines: m.deadlines, Pairs: m.server.PairDeadlines, HolderWarning: m.server.HolderWarning}),
 			"GET /v1/node", "GET /livez", "GET /readyz", "GET /metrics", "GET /v1/trust-lists", "GET /v1/heads", "GET /v1/federation/evidence", "GET /v1/audit/checkpoint"),
 		overview.Feature(overview.Config{Node: &m.operate}),
 		addresses.OfMirror(m.addressSources),

@@ -62,6 +62,10 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 		Probe:   func() { m.State() },
 		Details: func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
 	})
+	if err := m.server.OpenSettings(); err != nil {
+		return nil, err
+	}
+	m.cfg = m.server.Config
 	if err := m.server.OpenFeatures(list(m)); err != nil {
 		return nil, errors.Join(err, m.Close())
 	}
@@ -125,11 +129,11 @@ func Check(cfg *config.Config) error {
 	if cfg.Mirror == nil {
 		return ErrNode
 	}
-	if err := server.CheckSigned(cfg); err != nil {
+	if err := cfg.CheckSignature(); err != nil {
 		return err
 	}
 	m, err := open(Config{Settings: cfg, Logger: slog.New(slog.DiscardHandler)}, func(m *Mirror) []feature.Feature {
-		return []feature.Feature{m.server.GuardFeature(false), feature.Step("opening the keys", m.openKeys), feature.Step("setting up access control", m.server.OpenAccess)}
+		return []feature.Feature{m.server.GuardFeature(false), feature.Step("opening the keys", m.openKeys)}
 	})
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/federation/files"
@@ -20,6 +21,7 @@ import (
 func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.Front {
 	service, host := mirrorfiles.Feature(), w.Host()
 	host.Config.API.Followers = followers
+	host.Settings = apitest.Must[*inforce.Store](t)(inforce.Open(host.Config, nil, nil))
 	f := w.FrontWith(t, apitest.With(t, service, host))
 	var group sync.WaitGroup
 	group.Go(func() { _ = service.Run(t.Context()) })

@@ -102,7 +102,7 @@ func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 	same.Source = s.Config.Source
 	same.Verify.TablesMiB, same.Log, same.Keys.PassphraseFile = s.Config.Verify.TablesMiB, s.Config.Log, s.Config.Keys.PassphraseFile
 	same.Keys.Passphrase = s.Config.Keys.Passphrase
-	return !reflect.DeepEqual(&same, s.Config)
+	return !reflect.DeepEqual(&same, s.own)
 }
 
 // Serve calls open and serves until ctx ends. It notifies the service manager, if there is one. It passes configurations from changes,

@@ -20,10 +20,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport"
 	"github.com/hutong-project/hutong/node/base/sdnotify"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/apitls"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/server/knownkeys"
 )
 
@@ -38,12 +38,12 @@ type Environment struct {
 type Server struct {
 	feature.Host // the steps set its fields, and others only read them
 
+	own       *config.Config // without the shared settings
 	keyRounds int
 	known     *knownkeys.Keeper
 	owner     Owner
 	features  []feature.Feature // those that are open and on
 	holder    *holderWatch
-	gate      *access.Gate
 	listener  net.Listener
 	sides     []sideListener
 	https     *apitls.Files // nil without api.tls
@@ -97,16 +97,21 @@ func (s *Server) OpenFeatures(all []feature.Feature) error {
 	return nil
 }
 
-// OpenAccess reads api.tokens, api.allow and api.rate.
-func (s *Server) OpenAccess() (err error) {
-	api := s.Config.API
-	if s.Tokens, err = access.Open(api.Tokens, access.Options{Signed: s.Config.Source.Signed, MachineTokensOnly: api.MachineTokensOnly, Clock: s.Clock}); err != nil {
-		return err
+// OpenSettings reads the province settings, and replaces Config by one with the shared settings. It must be called before the features
+// are listed. It first verifies a signed configuration, which names the settings key.
+func (s *Server) OpenSettings() (err error) {
+	if err := s.Config.CheckSignature(); err != nil {
+		return fmt.Errorf("checking the signed files: %w", err)
 	}
-	s.Tokens.LogTo(s.Log)
-	s.gate, err = access.NewGate(api.Allow, api.Rate.PerSecond, api.Rate.Burst)
-	return err
+	if s.Settings, err = inforce.Open(s.Config, s.Clock, s.Log.With("part", "settings")); err != nil {
+		return fmt.Errorf("reading the province settings: %w", err)
+	}
+	s.own, s.Config, s.Tokens = s.Config, s.Settings.Config(), s.Settings.Tokens
+	return nil
 }
+
+// EnforceSignature stores the serial of a signed configuration.
+func (s *Server) EnforceSignature() error { return s.Config.Source.Signed.Enforce(s.Log) }
 
 // KnownKeysFeature keeps the parsed trust lists, and the tables of verify.tablesMiB for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {

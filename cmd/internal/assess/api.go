@@ -22,7 +22,7 @@ import (
 
 const apiTimeout = 2 * time.Minute // for all requests together
 
-// principals counts the entries of access.yaml. Their names stay out of the report.
+// principals counts the access entries in force. Their names stay out of the report.
 func (c *collector) principals() {
 	api := c.cfg.API
 	c.check("login/shown", "已登记的人员用证书登录成功", "").manual("请持证人演示 hutong cluster members --login FILE，并出示私钥的保管方式")
@@ -30,11 +30,7 @@ func (c *collector) principals() {
 		c.check("login/oidc", "没有使用其他算法的登录途径", "删除 api.oidc").setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
 	}
 	p := c.check("login/certificates-only", "人员只能用 SM2 证书登录", "运行 hutong province access enrol，再设置 api.machineTokensOnly: true")
-	all, err := access.List(api.Tokens)
-	if err != nil && api.Tokens != "" {
-		p.skipped("无法读取权限文件，详见 hutong node --check") // the error may quote a name
-		return
-	}
+	all := c.settings.Current().Access
 	var enrolled, machines int
 	for _, who := range all {
 		if certificate := who.Enrolled(); certificate != nil {

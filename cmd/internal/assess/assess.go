@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
@@ -39,6 +40,7 @@ type Options struct {
 type collector struct {
 	report  *Report
 	cfg     *config.Config
+	settings *inforce.Store
 	guard   keyfile.Guard
 	client  connect.Config
 	scratch string // directory for copies
@@ -47,6 +49,11 @@ type collector struct {
 // Collect examines the node of cfg, which comes from config.LoadChecked. It needs the node's machine and user. Whatever it finds there is
 // a result. It fails if the capture is unreadable, TMPDIR is unusable or ctx ends.
 func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error) {
+	settings, err := inforce.Open(cfg, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	cfg = settings.Config()
 	scratch, err := os.MkdirTemp("", "hutong-assess-")
 	if err != nil {
 		return nil, err
@@ -54,7 +61,7 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 	defer os.RemoveAll(scratch)
 	guard, _ := server.Guard(cfg) // each check that needs a key reports its absence
 	defer guard.Close()
-	c := &collector{cfg: cfg, guard: guard, client: o.Client, scratch: scratch, report: &Report{
+	c := &collector{cfg: cfg, settings: settings, guard: guard, client: o.Client, scratch: scratch, report: &Report{
 		Notice: notice, Province: cfg.Province, Node: cfg.Node, Time: trust.TimeOf(time.Now()), Version: release.Version,
 		Configuration: sm3.Sum(cfg.Source.Text), Algorithms: algorithms(cfg),
 	}}

@@ -52,9 +52,13 @@ func (c *collector) program(o Options) {
 }
 
 func (c *collector) signedFiles() {
+	if d := c.settings.Current().Document; d.Number > 0 {
+		c.check("files/access", "省级设置（含访问权限）的 SM2 签名有效", incident).
+			verified(fmt.Sprintf("第 %d 号", d.Number), d.Raw, len(d.Raw)/2, c.settings.Check)
+	}
 	source := c.cfg.Source
 	if source.Signed == nil {
-		c.check("files/signed", "配置和 access.yaml 带有 SM2 签名", "hutong config init --dir DIR").setting(false, "文件没有签名")
+		c.check("files/signed", "配置带有 SM2 签名", "hutong config init --dir DIR").setting(false, "文件没有签名")
 		return
 	}
 	if p := c.check("files/pin", "配置的签名密钥与固定值一致", ""); source.Pin == "" {
@@ -71,9 +75,6 @@ func (c *collector) signedFiles() {
 		p.verified("密钥 "+source.Signed.Key().String(), text, len(text)-1, func(b []byte) error { return source.Signed.Check(path, subject, b) })
 	}
 	verify(c.check("files/configuration", "配置及其 CA 文件的 SM2 签名有效", incident), source.Path, c.cfg.Subject())
-	if c.cfg.API.Tokens != "" {
-		verify(c.check("files/access", "权限文件的 SM2 签名有效", incident), c.cfg.API.Tokens, signedfile.Access)
-	}
 }
 
 func (c *collector) auditLog(o Options) {

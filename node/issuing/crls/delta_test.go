@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -55,7 +54,7 @@ func TestDeltaCRLs(t *testing.T) {
 
 	const partitions = 6
 	n := w.f.Nodes()[0]
-	operator := trusttest.Must(access.AddOperatorToken(n.Config.API.Tokens, "operator"))
+	operator := trusttest.Must(n.AddOperator("operator"))
 	w.must(nodetest.Until(w.ctx, "the node knows the token", func() (bool, error) {
 		_, err := n.Client.Federation(w.ctx, operator)
 		return err == nil, nil

@@ -17,7 +17,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
@@ -198,7 +197,7 @@ func TestSlapd(t *testing.T) {
 		w.wantVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
 	}
 
-	operator := trusttest.Must(access.AddOperatorToken(n.Config.API.Tokens, "operator"))
+	operator := trusttest.Must(n.AddOperator("operator"))
 	w.must(nodetest.Until(w.ctx, "the node knows the token", func() (bool, error) {
 		_, err := n.Client.Federation(w.ctx, operator)
 		return err == nil, nil

@@ -1,7 +1,7 @@
 // Package home is a mirror's link to the nodes of its province. Package mirrors is the node's side.
 //
 // It passes on questions and live codes with the office's own credential, and keeps nothing of them. Under the mirror's token it
-// delivers records of use, reports the mirror's heads, gives a recovering cluster its data back, and fetches subject keys if the operator
+// delivers records of use, reports the mirror's heads, follows the province settings, gives a recovering cluster its data back, and fetches subject keys if the operator
 // chose so. It never talks to an upstream, and no verdict waits for a node. See docs/operate/mirror.md and docs/decisions/0112.
 package home
 
@@ -25,6 +25,7 @@ import (
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -40,6 +41,7 @@ type Config struct {
 	Records  *records.Keeper // with an empty Own; nil if the mirror keeps none
 	Registry subjectkeys.Registry
 	Store    Store
+	Settings *inforce.Store
 	Every    time.Duration // interval between reports
 	Logger   *slog.Logger
 }
@@ -97,6 +99,9 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 	defer keys.stop()
 	for {
 		grant, err := l.report(ctx)
+		if l.followSettings(ctx, grant.Settings) {
+			grant, err = l.report(ctx)
+		}
 		if err == nil || errors.Is(err, errNotAdmitted) { // a mirror that is only cut off keeps its keys
 			keys.set(ctx, grant.SubjectKeys)
 		}
@@ -111,7 +116,7 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 
 func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	v := l.cfg.Registry.View()
-	r := api.MirrorReport{Heads: mirrors.Heads(v)}
+	r := api.MirrorReport{Heads: mirrors.Heads(v), Settings: l.cfg.Settings.Current().Stamp}
 	if v.National != nil {
 		r.NationalList = v.National.Sequence
 	}

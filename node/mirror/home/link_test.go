@@ -70,7 +70,7 @@ func startCity(t *testing.T, ctx context.Context) *city {
 	c.id, c.file, err = f.Stores[province].Issue(holder, number)
 	check(t, err)
 
-	c.token = trusttest.Must(access.AddMirrorToken(c.node.Config.API.Tokens, access.Principal{Name: pudong, Region: "310115"}))
+	c.token = trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}))
 	tokenFile, log := filepath.Join(t.TempDir(), "token"), trusttest.Must(os.Create(filepath.Join(c.logs, "log")))
 	check(t, keyfile.Write(tokenFile, []byte(c.token+"\n")))
 	c.mirror, err = f.StartMirror(pudong, func(m *nodetest.Node) {
@@ -134,7 +134,7 @@ func (c *city) liveCode() verdict.Request {
 func (c *city) relay(t *testing.T) {
 	office, file := c.Askers[province], filepath.Join(t.TempDir(), "hall.pem")
 	certificate := trusttest.Must(login.Create(file, "hall", 1, nodetest.Guard))
-	check(t, access.Enrol(c.node.Config.API.Tokens, access.Principal{Name: "hall", Role: access.RoleAsker, Office: office.Code}, certificate))
+	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleAsker, Office: office.Code}, certificate))
 	signing := client.WithSigner(c.ctx, trusttest.Must(login.Load(file, province, nodetest.Guard)))
 	secrets := []string{holder, purpose, c.id, office.Token}
 	for _, token := range []string{office.Token, client.ByCertificate} {
@@ -191,7 +191,7 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 }
 
 func (c *city) lag(t *testing.T) {
-	trusttest.Must(access.AddMirrorToken(c.node.Config.API.Tokens, access.Principal{Name: "xuhui", Region: "310104"}))
+	trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "xuhui", Region: "310104"}))
 	check(t, nodetest.Until(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
 		state, err := c.node.Client.Node(c.ctx)
 		m := state.Mirrors
@@ -219,7 +219,8 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 func (c *city) subjectKeys(t *testing.T) {
 	c.awaitKeys(t, false)
 	for _, held := range []bool{true, false, true} {
-		trusttest.Must(access.ChangeMirror(c.node.Config.API.Tokens, pudong, func(p *access.Principal) { p.SubjectKeys = held }))
+		trusttest.Must(access.ChangeMirror(c.node.Settings.Draft, pudong, func(p *access.Principal) { p.SubjectKeys = held }))
+		check(t, c.node.PublishSettings())
 		c.awaitKeys(t, held)
 	}
 	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.Folder)
@@ -254,7 +255,7 @@ func (c *city) cutOff(t *testing.T) {
 }
 
 func (c *city) removed(t *testing.T) {
-	check(t, access.RemoveMirror(c.node.Config.API.Tokens, pudong))
+	check(t, c.node.Withdraw(pudong))
 	c.awaitKeys(t, false)
 }
 
@@ -262,7 +263,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
-		token := trusttest.Must(access.AddMirrorToken(f.Nodes()[0].Config.API.Tokens, access.Principal{Name: pudong, Region: "310115"}))
+		token := trusttest.Must(f.Nodes()[0].AddToken(access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}))
 		report := strings.NewReader(`{"heads":[],"waitingSeconds":0,"recordsLost":0}`)
 		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, f.Nodes()[0].URL()+"/v1/mirrors/report", report))
 		r.Header.Set("Authorization", "Bearer "+token)

@@ -21,8 +21,8 @@ const (
 	connectWithin = 3 * time.Second
 	// callWithin bounds one of the mirror's own calls to one node.
 	callWithin = 10 * time.Second
-	// maxOwnAnswer bounds the answer to such a call, in bytes.
-	maxOwnAnswer = 4 << 10
+	// maxOwnAnswer bounds the answer to such a call, in bytes. The longest has the province settings and their removals.
+	maxOwnAnswer = 16 << 20
 )
 
 var (

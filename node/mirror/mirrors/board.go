@@ -1,7 +1,7 @@
 // Package mirrors is a node's side of the link to the mirrors of its province. It takes their reports, their records of use and,
 // during a recovery, their copy of the cluster's data. It gives subject keys to those that the operator chose. Package home is the mirror's side.
 //
-// The token file says which mirrors exist. A mirror reports to one node, and the nodes copy the reports from each other, so each can
+// The province settings say which mirrors exist. A mirror reports to one node, and the nodes copy the reports from each other, so each can
 // show every mirror's lag. Reports are no part of the registry, and no verdict depends on one. See docs/decisions/0112.
 package mirrors
 
@@ -54,12 +54,18 @@ type Board struct {
 
 // A report is what a node has noted of an api.MirrorReport.
 type report struct {
-	api.AdmittedMirror // without Name, Region and Standing
+	api.AdmittedMirror                   // without Name, Region and Standing
+	Settings           api.SettingsStamp `json:",omitzero"`
 
 	// These are set if the report arrived during a recovery.
 	Recovery     trust.Time   `json:",omitzero"` // its Since
 	NationalList uint64       `json:",omitzero"`
 	Own          api.HeldHead `json:",omitzero"` // the mirror's head of the node's province
+}
+
+// after reports whether m is the later report. A mirror that has taken new settings reports twice in one second.
+func (m report) after(other report) bool {
+	return m.Heard > other.Heard || m.Heard == other.Heard && m.Settings.Number > other.Settings.Number
 }
 
 // Open reads the reports in cfg.File. A missing or damaged file counts as none.
@@ -80,6 +86,7 @@ func (b *Board) open(cfg Config) {
 func (b *Board) Note(name string, r *api.MirrorReport) {
 	v := b.cfg.View()
 	m := report{AdmittedMirror: api.AdmittedMirror{Heard: b.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
+	m.Settings = r.Settings
 	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.Heard)
 	if v.Recovering != nil {
 		m.Recovery, m.NationalList = v.Recovering.Since, r.NationalList
@@ -152,6 +159,17 @@ func (b *Board) States() (all []api.AdmittedMirror) {
 	return all
 }
 
+// Settings returns the province settings that the admitted mirrors have reported, ordered by name.
+func (b *Board) Settings() (all []api.SettingsPeer) {
+	admitted := b.cfg.Admitted()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, p := range admitted {
+		all = append(all, api.SettingsPeer{Name: p.Name, Mirror: true, Heard: b.last[p.Name].Heard, Has: b.last[p.Name].Settings})
+	}
+	return all
+}
+
 // Marshal returns the reports for another member or the file. They are JSON, so that nodes of different versions can read them.
 func (b *Board) Marshal() ([]byte, error) {
 	b.mu.Lock()
@@ -170,7 +188,7 @@ func (b *Board) merge(data []byte) {
 	defer b.mu.Unlock()
 	for _, p := range admitted {
 		for _, m := range []report{b.last[p.Name], theirs[p.Name]} {
-			if m.Heard > merged[p.Name].Heard && m.Heard <= latest {
+			if m.after(merged[p.Name]) && m.Heard <= latest {
 				merged[p.Name] = m
 			}
 		}

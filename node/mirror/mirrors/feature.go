@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -18,6 +19,8 @@ type FeatureConfig struct {
 	Records Records // nil if the node keeps none
 	// SubjectKey returns the key with an SM3, or nil unless the node holds it and a trust list names it.
 	SubjectKey func(context.Context, trust.Digest) ([]byte, error)
+	// Settings names the province settings in force at the node.
+	Settings func() api.SettingsStamp
 }
 
 // Feature opens the zero Board b, runs it and answers the province's mirrors.

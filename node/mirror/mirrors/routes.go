@@ -75,8 +75,8 @@ func (h handler) report(c *route.Call) error {
 	return h.grant(c, h.board.cfg.View())
 }
 
-func (handler) grant(c *route.Call, v *registry.View) error {
-	return c.WritePrivateJSON(api.MirrorGrant{SubjectKeys: c.Principal.SubjectKeys, Recovered: recovered(v)})
+func (h handler) grant(c *route.Call, v *registry.View) error {
+	return c.WritePrivateJSON(api.MirrorGrant{SubjectKeys: c.Principal.SubjectKeys, Recovered: recovered(v), Settings: h.Settings()})
 }
 
 func (h handler) uses(c *route.Call) error {

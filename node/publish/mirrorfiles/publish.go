@@ -15,6 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
@@ -25,7 +26,7 @@ const maxSending = 16
 // A Service is the publisher of one node or mirror with its routes. The zero value is ready for Feature.
 type Service struct {
 	publisher *files.Publisher
-	followers []netip.Prefix
+	settings  *inforce.Store
 }
 
 // Feature serves the files.
@@ -35,7 +36,7 @@ func Feature() feature.Feature { return new(Service).Feature() }
 func (s *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
-			s.followers = host.Config.API.FollowerRanges()
+			s.settings = host.Settings
 			s.publisher = files.NewPublisher(files.PublisherConfig{Registry: Store(host.Source), Clock: host.Clock, Logger: host.Log.With("part", "publish")})
 			return nil
 		},
@@ -79,7 +80,8 @@ func (s *Service) listed(r *http.Request) bool {
 		return false
 	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
-	return err == nil && slices.ContainsFunc(s.followers, func(p netip.Prefix) bool { return p.Contains(from.Addr().Unmap().WithZone("")) })
+	followers := s.settings.Config().API.FollowerRanges()
+	return err == nil && slices.ContainsFunc(followers, func(p netip.Prefix) bool { return p.Contains(from.Addr().Unmap().WithZone("")) })
 }
 
 type handler struct {

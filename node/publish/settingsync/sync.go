@@ -78,7 +78,9 @@ func (s *Service) Feature(mirrors func() []api.SettingsPeer) feature.Feature {
 			s.merge(t.Envelope, t.Removals)
 			return s.own.Current().Stamp, nil
 		})},
-		Run: func(ctx context.Context) error { return feature.Together(ctx, s.follow, s.keepProposing, s.keepExchanging) },
+		Run: func(ctx context.Context) error {
+			return feature.Together(ctx, s.follow, s.keepProposing, s.keepExchanging)
+		},
 	}
 }
 

@@ -27,7 +27,7 @@ func TestUnknownHolidaysReachTheFiler(t *testing.T) {
 	for _, unknown := range []bool{true, false} {
 		w := newWorld(t)
 		keeper := map[bool]*province{true: w.away, false: w.home}[unknown]
-		keeper.cfg.Settings.Holidays = []string{"2027-10-01"}
+		keeper.cfg.Settings().Holidays = []string{"2027-10-01"}
 		if o := w.file(); o.HolidaysUnknown != unknown {
 			t.Errorf("HolidaysUnknown = %v, want %v", o.HolidaysUnknown, unknown)
 		}

@@ -1,6 +1,7 @@
 package objections
 
 import (
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/questions"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -23,7 +24,8 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 				return err
 			}
 			s.open(Config{
-				Own: h.Config.Code(), Settings: h.Config.Objections, Keys: keys, Ledger: h.Published, StatusLog: h.Published, Registry: h.Published,
+				Settings: func() *config.Objections { return &h.Settings.Config().Objections },
+				Own:      h.Config.Code(), Keys: keys, Ledger: h.Published, StatusLog: h.Published, Registry: h.Published,
 				SubjectKeys: cfg.SubjectKeys, Send: cfg.Questions.Ask, AskOwn: cfg.Questions.AskOwn, Now: h.Now, Logger: h.Log.With("part", "objections"),
 			})
 			return h.Metrics.Register(s.Collector())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
@@ -83,7 +84,9 @@ func (w *world) newProvince(code trust.Province) *province {
 	defer empty.Close()
 	p := &province{w: w, machine: trusttest.Must(state.Load(code, empty)), batch: db.NewBatch()}
 	w.Cleanup(func() { p.batch.Drop(); db.Close() })
+	settings := new(config.Objections)
 	p.Service = New(Config{
+		Settings: func() *config.Objections { return settings },
 		Own: code, Keys: [][32]byte{{1}}, Ledger: p, StatusLog: p, Registry: p, SubjectKeys: p, Logger: log, Now: func() trust.Time { return w.now },
 		AskOwn: func(context.Context, ask.Question) ask.Answer { return ask.Answer{Outcome: w.stored} },
 		Send: func(ctx context.Context, q ask.Question) ask.Answer {

@@ -96,7 +96,7 @@ func (s *Service) exchangeAll(ctx context.Context) error {
 func (s *Service) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundEvery)
 	defer cancel()
-	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings.KeepDays, 180)) * 24 * time.Hour)
+	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings().KeepDays, 180)) * 24 * time.Hour)
 	counts, credentials := tally{}, map[string][]*record{}
 	var expired, outdated []*record
 	refused := map[[2]string][]*record{} // by province and filer
@@ -142,7 +142,7 @@ func (s *Service) maintain(ctx context.Context) error {
 	}
 	for _, records := range refused { // no quota bounds them, so the oldest make room
 		slices.SortFunc(records, func(a, b *record) int { return cmp.Compare(b.Changed, a.Changed) })
-		expired = append(expired, records[min(len(records), s.storage.quota/2):]...)
+		expired = append(expired, records[min(len(records), s.storage.quota()/2):]...)
 	}
 	for _, r := range expired {
 		err = cmp.Or(err, s.storage.remove(ctx, r))

@@ -45,8 +45,8 @@ type StatusLog interface {
 // Config holds the settings and dependencies of a Service. All are required.
 type Config struct {
 	Own         trust.Province
-	Settings    config.Objections
-	Keys        [][32]byte // each of them alone decrypts the stored objections
+	Settings    func() *config.Objections // those in force
+	Keys        [][32]byte                // each of them alone decrypts the stored objections
 	Ledger      Ledger
 	StatusLog   StatusLog
 	Registry    questions.Registry
@@ -72,7 +72,8 @@ func New(cfg Config) *Service {
 }
 
 func (s *Service) open(cfg Config) {
-	*s = Service{cfg: cfg, storage: storage{ledger: cfg.Ledger, quota: cmp.Or(cfg.Settings.Quota, 10_000)}}
+	quota := func() int { return cmp.Or(cfg.Settings().Quota, 10_000) }
+	*s = Service{cfg: cfg, storage: storage{ledger: cfg.Ledger, quota: quota}}
 	for _, key := range cfg.Keys {
 		s.storage.keys = append(s.storage.keys, sm4.New([sm4.KeySize]byte(key[:])))
 	}
@@ -214,7 +215,7 @@ func (s *Service) visible(who Caller, r *record) bool {
 
 // due returns the home province's deadline, or the own one for the delivery.
 func (s *Service) due(r *record) trust.Time {
-	return cmp.Or(r.Due, calendar(s.cfg.Settings).due(r.Steps))
+	return cmp.Or(r.Due, calendar(*s.cfg.Settings()).due(r.Steps))
 }
 
 // holidaysUnknown reports whether due counts days of a year whose holidays are not configured.
@@ -222,7 +223,7 @@ func (s *Service) holidaysUnknown(r *record) bool {
 	if !r.Due.IsZero() {
 		return r.HolidaysUnknown
 	}
-	return calendar(s.cfg.Settings).incomplete(r.Steps)
+	return calendar(*s.cfg.Settings()).incomplete(r.Steps)
 }
 
 func (s *Service) overdue(r *record) bool { return isOpen(r.state()) && s.cfg.Now() > s.due(r) }

@@ -160,7 +160,7 @@ func TestOnlyFilerAndIssuerHaveAccess(t *testing.T) {
 
 func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w := newWorld(t)
-	w.away.storage.quota = 2
+	w.away.cfg.Settings().Quota = 2
 	file := func(filer, key, ground string) error {
 		_, err := w.away.File(t.Context(), Caller{Filer: filer}, key, api.Complaint{Identifier: w.claim.Identifier, Item: "x", Ground: ground})
 		return err
@@ -189,7 +189,7 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 
 func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 	w := newWorld(t)
-	w.away.storage.quota, w.stored = 4, ask.NotFound
+	w.away.cfg.Settings().Quota, w.stored = 4, ask.NotFound
 	var last api.Objection
 	for range 5 {
 		w.now++

@@ -55,7 +55,7 @@ func (c *content) state() api.ObjectionState { return c.Steps[len(c.Steps)-1].St
 type storage struct {
 	ledger Ledger
 	keys   []*sm4.Cipher
-	quota  int
+	quota  func() int
 }
 
 func recordOf(o state.Objection) (*record, error) {
@@ -160,7 +160,7 @@ func (s *storage) remove(ctx context.Context, r *record) error { return s.put(ct
 
 func (s *storage) put(ctx context.Context, r *record, value []byte) error {
 	o := state.Objection{ID: r.id, Revision: r.revision + 1, From: r.from, Filer: r.filer, Refused: value != nil && r.state() == api.ObjectionRefused, Value: value}
-	err := s.ledger.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota})
+	err := s.ledger.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota()})
 	if err == nil {
 		r.revision++
 	}

@@ -50,7 +50,7 @@ func (s *Asker) Ask(ctx context.Context, q ask.Question) ask.Answer {
 
 // nameOf returns the name of one of this province's askers, or "". The asker cannot choose it.
 func (s *Asker) nameOf(code string) string {
-	if name := s.cfg.Settings.Offices[code]; name != "" {
+	if name := s.cfg.Settings().Offices[code]; name != "" {
 		return name
 	}
 	if p := s.cfg.Registry.View().Provinces[s.cfg.Own]; p.Counts() && p.HasAuthority(code) {

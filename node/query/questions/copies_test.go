@@ -17,7 +17,7 @@ import (
 
 func TestBothNodesCheckCopies(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Settings.Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	f.cfg.Settings().Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
 	f.restart()
 	police, forger := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}, ofdtest.NewAuthority(t, f.police.Code).Signer
 	original := func(by ofdtest.Holder, id string) []byte {
@@ -56,7 +56,7 @@ func TestBothNodesCheckCopies(t *testing.T) {
 
 func TestFilesInMemoryAreBounded(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Settings.Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	f.cfg.Settings().Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
 	synctest.Test(t, func(t *testing.T) {
 		f.restart()
 		var fetched atomic.Int32
@@ -86,7 +86,7 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 	f := newFixture(t)
 	const hall, unknown = "12310000000000091A", "12310000000000092B"
 	cfg := f.cfg
-	cfg.Settings.Offices = map[string]string{hall: "示例区政务服务中心"}
+	cfg.Settings().Offices = map[string]string{hall: "示例区政务服务中心"}
 	listed := cfg.Registry.View().Provinces[cfg.Own].List.Evaluated().Anchors[0]
 	for code, want := range map[string]string{hall: "示例区政务服务中心", listed.Authority: listed.Name, unknown: ""} {
 		got := "not asked"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/courier"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -49,7 +50,8 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 	}
 	c := Config{
 		Own: h.Config.Code(), Registry: h.Published, SubjectKeys: cfg.SubjectKeys, Now: h.Now, Logger: h.Log.With("part", "services"),
-		Settings: h.Config.Services, Key: key, Ledger: h.Published, Records: cfg.Records, Stores: cfg.Stores(), Objections: cfg.Objections,
+		Settings: func() *config.Services { return &h.Settings.Config().Services },
+		Key:      key, Ledger: h.Published, Records: cfg.Records, Stores: cfg.Stores(), Objections: cfg.Objections,
 	}
 	s.home = NewHome(c)
 	var home courier.Home = s.home

@@ -80,9 +80,10 @@ func newFixture(t testing.TB) *fixture {
 	defer empty.Close()
 	f.machine, f.batch, f.store = trusttest.Must(state.Load(guangdong, empty)), db.NewBatch(), f.honest
 	t.Cleanup(func() { f.batch.Drop(); db.Close() })
+	services := &config.Services{IdentityType: cardType, OpenTypes: []string{cardType, "11990000000000001G002"}, Rights: []config.Right{rightTo("identity")}}
 	f.cfg = Config{
 		Own: guangdong, Registry: f, SubjectKeys: f, Now: func() trust.Time { return f.now }, Logger: log, Key: [32]byte{1}, Ledger: f, Records: f,
-		Settings: config.Services{IdentityType: cardType, OpenTypes: []string{cardType, "11990000000000001G002"}, Rights: []config.Right{rightTo("identity")}},
+		Settings: func() *config.Services { return services },
 		Stores:   []Store{{Dialect: answerFunc(func(q ask.Question) ask.Answer { return f.store(q) })}},
 	}
 	f.restart()

@@ -66,11 +66,11 @@ func (g *guesses) quotas(q *ask.Question, window trust.Time) (all map[state.Note
 	all, asker := map[state.NoteKey]int{}, names.NumberKey(string(q.Authority))
 	for kind, value := range about {
 		if value != "" {
-			all[key(kind, value)] = cmp.Or(g.cfg.Settings.MissesPerPerson, defaultPerPerson)
+			all[key(kind, value)] = cmp.Or(g.cfg.Settings().MissesPerPerson, defaultPerPerson)
 		}
 	}
 	personal = slices.Collect(maps.Keys(all))
-	if perAsker := cmp.Or(g.cfg.Settings.MissesPerAsker, defaultPerAsker); q.Operation != ask.Search && q.Operation != namedSearch {
+	if perAsker := cmp.Or(g.cfg.Settings().MissesPerAsker, defaultPerAsker); q.Operation != ask.Search && q.Operation != namedSearch {
 		all[key("asker", asker)], all[key("province", "")] = perAsker, perAsker*askersPerProvince
 		if q.Operation == ask.Code {
 			failures = []state.NoteKey{key("asker's failures", asker), key("province's failures", "")}

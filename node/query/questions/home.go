@@ -105,7 +105,7 @@ func (in *inquiry) answer(ctx context.Context) (ask.Answer, error) {
 	case ask.Compare:
 		run = in.compare
 	case ask.Identity:
-		if run = in.identity; in.cfg.Settings.IdentityType == "" {
+		if run = in.identity; in.cfg.Settings().IdentityType == "" {
 			return ask.Answer{}, errNotOffered
 		}
 	}

@@ -82,7 +82,7 @@ func TestHolderCode(t *testing.T) {
 func TestRights(t *testing.T) {
 	f := newFixture(t)
 	info := []string{"info"}
-	f.cfg.Settings.Rights = []config.Right{
+	f.cfg.Settings().Rights = []config.Right{
 		{Province: "330000", Authority: "*", Operations: info},
 		{Province: "310000", Authority: f.police.Code, Operations: info},
 		{Province: "310000", Authority: "*", Operations: []string{"copy"}},
@@ -93,7 +93,7 @@ func TestRights(t *testing.T) {
 	f.want(q, "code-needed")
 	f.want(f.question(ask.Search), "right-needed")
 
-	f.cfg.Settings.Rights = []config.Right{{Province: "310000", Authority: string(hall), Operations: []string{"info", "search"}}}
+	f.cfg.Settings().Rights = []config.Right{{Province: "310000", Authority: string(hall), Operations: []string{"info", "search"}}}
 	f.restart()
 	q.Wanted = []string{fieldName}
 	if a := f.want(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldName] != name {
@@ -109,7 +109,7 @@ func TestRights(t *testing.T) {
 
 func TestStoreAnswersAreChecked(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Settings.MissesPerPerson = 100
+	f.cfg.Settings().MissesPerPerson = 100
 	f.restart()
 	only := func(o ask.Outcome) func(*ask.Answer) { return func(a *ask.Answer) { *a = ask.Answer{Outcome: o} } }
 	unchanged := func(*ask.Answer) {}
@@ -204,7 +204,7 @@ func TestTenThousandGuesses(t *testing.T) {
 func TestMissesOfOneAsker(t *testing.T) {
 	for ledgerErr, want := range map[error][2]string{nil: {"not-found", "too-many-guesses"}, state.ErrNoLeader: {"unavailable", "unavailable"}} {
 		f := newFixture(t)
-		f.cfg.Settings.MissesPerAsker, f.ledgerErr = 3, ledgerErr
+		f.cfg.Settings().MissesPerAsker, f.ledgerErr = 3, ledgerErr
 		f.restart()
 		q := f.question(ask.Identity)
 		for _, guess := range []string{"1", "2", "3"} {

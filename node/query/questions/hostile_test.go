@@ -11,7 +11,7 @@ import (
 )
 
 func (f *fixture) allowSearch() {
-	f.cfg.Settings.Rights = append(f.cfg.Settings.Rights, rightTo("search"))
+	f.cfg.Settings().Rights = append(f.cfg.Settings().Rights, rightTo("search"))
 	f.restart()
 }
 

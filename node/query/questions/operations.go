@@ -127,7 +127,7 @@ func (in *inquiry) compare(ctx context.Context) (ask.Answer, error) {
 
 // identity compares the name here, because verifyinfo of GB/T 36906 has no result for "different".
 func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
-	return in.bestMatch(ctx, in.cfg.Settings.IdentityType, func(c logged) (ask.Match, string, error) {
+	return in.bestMatch(ctx, in.cfg.Settings().IdentityType, func(c logged) (ask.Match, string, error) {
 		a, err := in.fields(ctx, c)
 		switch {
 		case errors.Is(err, errUnclear), errors.Is(err, errNotFound): // the search has found the number

@@ -69,8 +69,9 @@ func (in *inquiry) code(ctx context.Context) (ask.Answer, error) {
 		return ask.Answer{}, err
 	}
 	s := showing{inquiry: in, request: r, live: p.Kind == pattern.Live}
-	if i := slices.IndexFunc(in.cfg.Settings.Codes, func(c config.CodeRelease) bool { return c.Pattern == p.ID }); i >= 0 {
-		s.release = in.cfg.Settings.Codes[i]
+	codes := in.cfg.Settings().Codes
+	if i := slices.IndexFunc(codes, func(c config.CodeRelease) bool { return c.Pattern == p.ID }); i >= 0 {
+		s.release = codes[i]
 	}
 	if in.q.Type != "" && !s.open(in.q.Type) {
 		return ask.Answer{}, errNeedsRight

@@ -160,7 +160,7 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	d := newDesk(t)
 	both, local := d.card(), identifier.LocalName(cardType, d.police.Code, "L1")
 	both.LocalNumber = "l1  "
-	d.cfg.Settings.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"address"}, HolderCode: []string{"info"}}}
+	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"address"}, HolderCode: []string{"info"}}}
 	d.cfg.Stores[0].Settings.LocalNumbers = true
 	d.restart()
 	d.show(both)
@@ -224,7 +224,7 @@ func TestTheNodeAppliesARecordsDates(t *testing.T) {
 
 func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 	d := newDesk(t)
-	d.cfg.Settings.Rights = []config.Right{rightTo("status")}
+	d.cfg.Settings().Rights = []config.Right{rightTo("status")}
 	d.restart()
 	asker := d.cfg
 	asker.Own = shanghai
@@ -299,7 +299,7 @@ func TestClosedTypesStayClosed(t *testing.T) {
 	d.wantShown("beside an open one", d.about(liveCode), "answered active:示**")
 	d.show(sensitive)
 	d.wantShown("alone", d.about(liveCode), "right-needed")
-	d.cfg.Settings.Codes = []config.CodeRelease{{Pattern: "app", Types: []string{closedType}, MatchOnly: true}}
+	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Types: []string{closedType}, MatchOnly: true}}
 	d.restart()
 	d.wantShown("opened", typed, "same active:")
 	d.wantShown("opened for another pattern", d.about(printedCode), "not-found")
@@ -323,7 +323,7 @@ func TestReleasesOfACode(t *testing.T) {
 		t.Errorf("a printed code releases %s, want the expiry and a masked number", got)
 	}
 	for _, id := range []string{"app", "paper"} {
-		d.cfg.Settings.Codes = append(d.cfg.Settings.Codes, config.CodeRelease{Pattern: id, Fields: []string{fieldName}, HolderCode: []string{"info"}})
+		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeRelease{Pattern: id, Fields: []string{fieldName}, HolderCode: []string{"info"}})
 	}
 	l := release(liveCode, true)
 	if len(l.Fields) != 1 || l.Fields[fieldName] != name || release(printedCode, false).HolderCode != "" {
@@ -338,7 +338,7 @@ func TestReleasesOfACode(t *testing.T) {
 		q.Identifier, q.HolderCode = l.Identifier, l.HolderCode
 		d.want(q, c.want)
 	}
-	d.cfg.Settings.Rights = []config.Right{rightTo("info")}
+	d.cfg.Settings().Rights = []config.Right{rightTo("info")}
 	if release(liveCode, true).Fields["address"] == "" || release(liveCode, false).Fields["address"] != "" {
 		t.Error("the right info must release all fields if they are asked for, and only then")
 	}
@@ -407,7 +407,7 @@ func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
 func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 	for state, failure := range map[adapter.State]error{adapter.Expired: nil, adapter.Used: nil, "refused": adapter.ErrRefused, "HTML": adapter.ErrBadAnswer} {
 		d := newDesk(t)
-		d.cfg.Settings.MissesPerAsker, d.resolution, d.failure = 2, adapter.Resolution{State: state}, failure
+		d.cfg.Settings().MissesPerAsker, d.resolution, d.failure = 2, adapter.Resolution{State: state}, failure
 		d.restart()
 		for i := range 100 {
 			d.home.Ask(t.Context(), d.about(fmt.Sprint(liveCode, i)))
@@ -420,7 +420,7 @@ func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 
 func TestAGoodCodeWithoutTheTypeIsNoGuess(t *testing.T) {
 	d := newDesk(t)
-	d.cfg.Settings.MissesPerAsker = 2
+	d.cfg.Settings().MissesPerAsker = 2
 	d.restart()
 	q := d.about(liveCode)
 	q.Type = titleType

@@ -18,7 +18,7 @@ func (in *inquiry) checkRight() error {
 	case q.Operation == ask.Search:
 		allowed = in.allowedByLaw(q.Type, ask.Search)
 	case q.Operation == ask.Identity:
-		allowed = in.allowedByLaw(in.cfg.Settings.IdentityType, ask.Identity)
+		allowed = in.allowedByLaw(in.cfg.Settings().IdentityType, ask.Identity)
 	case q.Identifier == "": // a comparison by holder reveals who holds the type
 		allowed = in.mayCheck(q.Type) && in.allowedByLaw(q.Type, ask.Search)
 	case in.mayCheck(in.name.Type), q.Operation == ask.Status && q.From == in.cfg.Own && q.Authority == HolderPlatform:
@@ -38,7 +38,7 @@ func (in *inquiry) checkRight() error {
 
 // mayCheck reports whether the asker may have a status or a comparison of a type. A right to an answer that reveals more includes it.
 func (in *inquiry) mayCheck(credentialType string) bool {
-	return in.allowedByLaw(credentialType, in.q.Operation, ask.Compare, ask.Info, ask.Copy) || in.opens(in.cfg.Settings.OpenTypes, credentialType)
+	return in.allowedByLaw(credentialType, in.q.Operation, ask.Compare, ask.Info, ask.Copy) || in.opens(in.cfg.Settings().OpenTypes, credentialType)
 }
 
 // opens reports whether a setting that applies to every asker opens a type. It cannot open a closed one.
@@ -55,7 +55,7 @@ func (in *inquiry) closed(credentialType string) bool {
 func (in *inquiry) allowedByLaw(credentialType string, operations ...ask.Operation) bool {
 	wanted := func(op string) bool { return slices.Contains(operations, ask.Operation(op)) }
 	amongAll := slices.Contains(operations, ask.Identity) || !in.closed(credentialType)
-	for _, r := range in.cfg.Settings.Rights {
+	for _, r := range in.cfg.Settings().Rights {
 		if (r.Province == "*" || r.Province == string(in.q.From)) && (r.Authority == "*" || r.Authority == string(in.q.Authority)) &&
 			slices.ContainsFunc(r.Operations, wanted) && (len(r.Types) == 0 && amongAll || slices.Contains(r.Types, credentialType)) {
 			in.ground = groundLaw

@@ -19,9 +19,9 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 		"": "", "search": "", "open": "status compare", "status": "status", "compare": "status compare", "info": "status compare", "copy": "status compare",
 		"identity": "identity", "open search": "status compare by-holder", "compare search": "status compare by-holder",
 	} {
-		f.cfg.Settings = config.Services{IdentityType: cardType, Rights: []config.Right{rightTo(strings.Fields(granted)...)}}
+		*f.cfg.Settings() = config.Services{IdentityType: cardType, Rights: []config.Right{rightTo(strings.Fields(granted)...)}}
 		if strings.Contains(granted, "open") {
-			f.cfg.Settings.OpenTypes = []string{cardType}
+			f.cfg.Settings().OpenTypes = []string{cardType}
 		}
 		f.restart()
 		for name, q := range questions {
@@ -37,7 +37,7 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 
 func TestTheHolderOpensAClosedType(t *testing.T) {
 	f := newFixture(t)
-	f.cfg.Settings = config.Services{}
+	*f.cfg.Settings() = config.Services{}
 	f.restart()
 	info := f.withCode(ask.Info)
 	status := info
@@ -76,8 +76,8 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 		"a right to all types":  {config.Services{Rights: []config.Right{toAll}}, all, "identity"},
 		"a right that names it": {config.Services{Rights: []config.Right{named}}, all, all},
 	} {
-		f.cfg.Settings = r.settings
-		f.cfg.Settings.IdentityType = cardType
+		*f.cfg.Settings() = r.settings
+		f.cfg.Settings().IdentityType = cardType
 		f.restart()
 		for _, state := range [][2]bool{{false, false}, {true, false}, {true, true}, {false, true}} {
 			f.mark(cardType, state[0], state[1])
@@ -101,7 +101,7 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 			}
 		}
 	}
-	f.cfg.Settings = config.Services{}
+	*f.cfg.Settings() = config.Services{}
 	f.restart()
 	f.mark(cardType, true, false)
 	f.want(f.withCode(ask.Info), "answered active")

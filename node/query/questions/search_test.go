@@ -11,7 +11,7 @@ import (
 // searchFor returns a fixture whose store ignores the name in a search, and holds its licence for these names and numbers.
 func searchFor(t *testing.T, holders, numbers string) *fixture {
 	f := newFixture(t)
-	f.cfg.Settings.Rights = []config.Right{rightTo("search", "identity")}
+	f.cfg.Settings().Rights = []config.Right{rightTo("search", "identity")}
 	f.restart()
 	f.store = func(q ask.Question) ask.Answer {
 		a := f.honest(q)

@@ -56,7 +56,7 @@ type Config struct {
 	SubjectKeys registry.SubjectKeys
 	Now         func() trust.Time
 	Logger      *slog.Logger
-	Settings    config.Services
+	Settings    func() *config.Services // those in force
 
 	// Only a Home uses the rest.
 	Key        [32]byte // secret, and the same on all nodes

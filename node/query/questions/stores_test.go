@@ -68,7 +68,7 @@ func (f *fixture) withLibrary() *library {
 		{LocalNumber: localNumber, Authority: f.police.Code, Type: titleType, Holders: []ask.Holder{{Name: "示例乙", Number: "2"}, owner}, Status: active},
 	}}
 	f.cfg.Stores = []Store{{Settings: config.Store{LocalNumbers: true, AllIdentifiers: true}, Adapter: s}}
-	f.cfg.Settings.Rights = []config.Right{rightTo("search", "info", "copy", "identity")}
+	f.cfg.Settings().Rights = []config.Right{rightTo("search", "info", "copy", "identity")}
 	f.restart()
 	return s
 }
@@ -111,7 +111,7 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Registry = revokedUnder{f, identifier.LocalName(cardType, f.police.Code, localNumber)}
-	f.cfg.Settings.Rights = []config.Right{rightTo("info")}
+	f.cfg.Settings().Rights = []config.Right{rightTo("info")}
 	f.restart()
 	for field, status := range map[[2]string]string{
 		{"certificateNumber", localNumber}: revoked, {"certificateNumber", "OTHER"}: active, {"certificateExpiringDate", "2020-01-31"}: ask.Expired,
@@ -187,7 +187,7 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 func TestRefusedQuestionsLockNobodyOut(t *testing.T) {
 	f := newFixture(t)
 	s := f.withLibrary()
-	f.cfg.Settings.OpenTypes, f.cfg.Settings.Rights = nil, []config.Right{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
+	f.cfg.Settings().OpenTypes, f.cfg.Settings().Rights = nil, []config.Right{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
 	f.restart()
 	s.before = func(adapter.FindRequest) { t.Error("the store was asked for an office without a right") }
 	for range 2 * defaultPerPerson {

@@ -49,32 +49,22 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-func TestTokensAreReadAgain(t *testing.T) {
+func TestFileFromWindows(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	if _, err := AddToken(path, "first", "A"); err != nil {
+	token := must(AddToken(path, "first", "A"))
+	if err := os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(string(must(os.ReadFile(path))), "\n", "\r\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) {
-		tokens, err := OpenTokens(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		second, err := AddToken(path, "second", "B")
-		if err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(2 * time.Second) // fake time: past the reload interval
-		if p, err := tokens.Principal(second); err != nil || p.Authority != "B" {
-			t.Errorf("Principal(second) = %+v, %v, want authority B", p, err)
-		}
-	})
+	must(AddToken(path, "second", "B"))
+	if p, err := must(OpenTokens(path)).Principal(token); err != nil || p.Authority != "A" {
+		t.Errorf("Principal() = %+v, %v, want authority A", p, err)
+	}
 }
 
-// TestTokensThatCannotBeRead checks that the previous tokens stay in force, and errors are logged, while the file is damaged.
 func TestTokensThatCannotBeRead(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	first := must(AddToken(path, "first", "A"))
-	second := must(AddToken(path, "second", "B"))
+	must(AddToken(path, "first", "A"))
+	must(AddToken(path, "second", "B"))
 	good := must(os.ReadFile(path))
 	for name, spoil := range map[string]func() error{
 		"cut off between two tokens": func() error { return os.WriteFile(path, good[:bytes.Index(good, []byte("- name: second"))], 0o600) },
@@ -88,31 +78,12 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 		"gone":               func() error { return os.Remove(path) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				var log bytes.Buffer
-				tokens, err := OpenTokens(path)
-				if err != nil {
-					t.Fatal(err)
-				}
-				tokens.LogTo(slog.New(slog.NewTextHandler(&log, nil)))
-				if err := spoil(); err != nil {
-					t.Fatal(err)
-				}
-				for range 3 {
-					time.Sleep(2 * time.Second) // fake time: past the reload interval
-					for token, want := range map[string]string{first: "A", second: "B"} {
-						if p, err := tokens.Principal(token); err != nil || p.Authority != want {
-							t.Errorf("Principal() = %+v, %v, want authority %s", p, err, want)
-						}
-					}
-				}
-				if n := strings.Count(log.String(), "stay in force"); n != 3 {
-					t.Errorf("after 3 looks the log complains %d times, want 3: %s", n, log.String())
-				}
-				if _, err := OpenTokens(path); err == nil {
-					t.Error("OpenTokens() of the file = nil, want an error")
-				}
-			})
+			if err := spoil(); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := List(path); err == nil {
+				t.Error("List() of the file = nil, want an error")
+			}
 			_ = os.Remove(path)
 			if err := os.WriteFile(path, good, 0o600); err != nil {
 				t.Fatal(err)

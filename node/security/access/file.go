@@ -32,6 +32,14 @@ const (
 // Create writes a token file without tokens.
 func Create(path string) error { return writeTokens(path, &tokenFile{Tokens: []Principal{}}) }
 
+// OpenTokens returns Tokens with the entries that the file at path has now, for a server without province settings.
+func OpenTokens(path string) (*Tokens, error) {
+	all, err := List(path)
+	t := NewTokens(nil)
+	t.Set(Source{}, all)
+	return t, err
+}
+
 func readTokens(path string) (*tokenFile, error) {
 	data, err := keyfile.ReadUpTo(path, maxTokenFile)
 	if err != nil {

@@ -170,7 +170,7 @@ func TestOperateCRLs(t *testing.T) {
 
 func TestOperateMirrors(t *testing.T) {
 	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
-	if _, err := access.AddMirrorToken(nodes[0].Config.API.Tokens, access.Principal{Name: "shenzhen", Region: "440300"}); err != nil {
+	if _, err := nodes[0].AddToken(access.Principal{Role: access.RoleMirror, Name: "shenzhen", Region: "440300"}); err != nil {
 		t.Fatal(err)
 	}
 	operateShows(p, "operate-mirror-new", "从未报告")

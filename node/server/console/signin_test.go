@@ -151,7 +151,7 @@ func TestSignInWithCode(t *testing.T) {
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
 	file := filepath.Join(t.TempDir(), "li.pem")
 	certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Guard))
-	if err := access.Enrol(n.Config.API.Tokens, access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
+	if err := n.Enrol(access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
 	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))

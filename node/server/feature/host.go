@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
@@ -27,17 +28,18 @@ import (
 // A Host is what a node or a mirror offers to every feature. The first steps of the list fill it. It is complete once the audit log is
 // open, and does not change afterwards.
 type Host struct {
-	Config  *config.Config
+	Config  *config.Config    // with the shared settings of the start; Settings.Config has those that change
 	Clock   func() time.Time  // never nil
 	Network transport.Network // nil: the machine's
 	Log     *slog.Logger
 	Metrics *prometheus.Registry
 
-	Guard  keyfile.Guard
-	Keys   Keys
-	Tokens *access.Tokens
-	Pairs  map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
-	Audit  *auditlog.Log              // nil without keys.audit
+	Guard    keyfile.Guard
+	Keys     Keys
+	Settings *inforce.Store
+	Tokens   *access.Tokens
+	Pairs    map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
+	Audit    *auditlog.Log              // nil without keys.audit
 
 	Source    *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
 	Registry  *consensus.Registry // nil in a mirror, where the next two are unusable

@@ -54,35 +54,26 @@ func TestReadyAsksTheNode(t *testing.T) {
 	}
 }
 
-// A truncated token file and an own head from the future are reported, and the node stays ready.
+// An own head from the future is reported, and the node stays ready.
 func TestWarnings(t *testing.T) {
 	const now = trust.Time(1_800_000_000)
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
-		file := filepath.Join(t.TempDir(), "access.yaml")
-		apitest.Must[string](t)(access.AddOperatorToken(file, "a"))
-		tokens, intact := apitest.Must[*access.Tokens](t)(access.OpenTokens(file)), apitest.Must[[]byte](t)(os.ReadFile(file))
 		for _, test := range []struct {
-			tokens []byte
 			head   trust.Time
 			want   string
 		}{
-			{intact[:20], now, "token file"},
-			{intact, now + 60, ""},
-			{intact, now + 8*3600, "hutong national renumber"},
+			{now + 60, ""},
+			{now + 8*3600, "hutong national renumber"},
 		} {
-			if err := os.WriteFile(file, test.tokens, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(2 * time.Second)
 			v := healthyView(now)
 			issued(test.head, "310000")(&v)
 			f := w.FrontWith(t, func(cfg *apitest.Config) {
-				cfg.Reader, cfg.Clock, cfg.Tokens = apitest.FixedView{View: registry.New(v), LeaderID: "a"}, now.Std, tokens
+				cfg.Reader, cfg.Clock = apitest.FixedView{View: registry.New(v), LeaderID: "a"}, now.Std
 			})
 			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
 				got := f.Send(apitest.Request{Path: path})
-				for _, text := range []string{"token file", "hutong national renumber"} {
+				for _, text := range []string{"hutong national renumber"} {
 					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
 						t.Errorf("GET %s = %d %s, want 200 with only the warning %q", path, got.Code, got.Body, test.want)
 					}

@@ -90,6 +90,12 @@ func (s *Store) verify(raw []byte) (*settings.Signed, error) {
 	return settings.Verify(raw, s.pin)
 }
 
+// Check returns the refusal of a document that the pinned key has not signed for this cluster.
+func (s *Store) Check(raw []byte) error {
+	_, err := settings.Verify(raw, s.pin)
+	return err
+}
+
 // configure returns the configuration that a start with d would have.
 func (s *Store) configure(d *settings.Signed) (*config.Config, error) {
 	cfg := *s.base

@@ -14,16 +14,17 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes Metrics, Tokens and TLCP from the host,
+// Feature serves the routes of h, and warns of cfg.Deadlines in the log and the metrics. It takes Metrics and TLCP from the host,
 // and at a node also Members, Health and Holidays.
 func (h *Handler) Feature(cfg Config) feature.Feature {
 	var host *feature.Host
 	return feature.Feature{
 		Open: func(opened *feature.Host) error {
 			host = opened
-			cfg.Metrics, cfg.Tokens, cfg.TLCP = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{}), host.Tokens, host.APITLCP()
+			cfg.Metrics, cfg.TLCP = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{}), host.APITLCP()
 			if r := host.Registry; r != nil {
-				cfg.Members, cfg.Health, cfg.Holidays = membership{r.Cluster(), cfg.Records}, r, host.Config.HolidayDeadlines
+				cfg.Members, cfg.Health = membership{r.Cluster(), cfg.Records}, r
+				cfg.Holidays = func(now trust.Time) []expiry.Deadline { return host.Settings.Config().HolidayDeadlines(now) }
 			}
 			return host.Metrics.Register(expiry.Collector(cfg.Deadlines))
 		},

@@ -58,6 +58,9 @@ func (h *Handler) state(c *route.Call) error {
 	if h.cfg.Peers != nil {
 		state.Connected = h.cfg.Peers.Connected()
 	}
+	if h.cfg.Settings != nil {
+		state.Settings = new(h.cfg.Settings())
+	}
 	if h.cfg.Mirrors != nil {
 		state.Mirrors = h.cfg.Mirrors()
 	}

@@ -205,9 +205,6 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 	if h.Audit != nil {
 		all = append(all, h.Audit.Warnings()...)
 	}
-	if h.cfg.Tokens != nil && h.cfg.Tokens.Stale() { // the error may quote the file, so only the log has it
-		all = append(all, "the token file (api.tokens) is unusable: removed tokens still work and new ones do not; the node's log has the reason")
-	}
 	if v.National == nil || h.clockDoubt(v) != "" {
 		return all
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -29,10 +28,10 @@ type Config struct {
 	Certificate Certificate
 	Pairs       Pairs
 	Holidays    Holidays
-	Tokens      *access.Tokens
 	TLCP        *tlcp.Config // of the API
 
-	Mirrors func() []api.AdmittedMirror
+	Mirrors  func() []api.AdmittedMirror
+	Settings func() api.SettingsState
 
 	DoubtWarnings func() []string // about statuses in doubt
 	PairWarnings  func() []string // about the pair of federation.tlcp

@@ -12,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/publish/lists"
@@ -68,7 +69,6 @@ func configOf(p *sample.Province, tokens *access.Tokens, log *slog.Logger) Confi
 }
 
 func (f *Front) build(cfg Config) {
-	cfg.Operate.Tokens = cfg.Tokens
 	if cfg.Operate.Health != nil {
 		cfg.Verifying.Health = cfg.Operate.Health
 	}
@@ -108,6 +108,7 @@ func (w *World) Host() *feature.Host {
 		Config: &config.Config{Province: string(sample.Code)}, Keys: feature.Keys{Head: []*sm2sig.PrivateKey{w.HeadKey()}}, Tokens: w.Tokens,
 		Clock: time.Now, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
 	}
+	h.Settings = trusttest.Must(inforce.Open(h.Config, nil, nil))
 	h.SetRegistry(w.Registry)
 	return h
 }

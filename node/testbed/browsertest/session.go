@@ -25,15 +25,15 @@ func (p *Page) EndSession() {
 	p.Eval(`import("/console/lib/session.js").then((session) => session.signOut())`, nil)
 }
 
-// Token adds an access token to the cluster of n and returns it. An empty authority makes it an operator's token. A node that has looked
-// up a token within the last second learns of the new one only after that second, so Token waits until n and the nodes in also accept it.
+// Token adds an access token to the cluster of n and returns it. An empty authority makes it an operator's token.
+// Token waits until n and the nodes in also accept it.
 func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*nodetest.Node) (token string) {
 	t.Helper()
 	var err error
 	if authority == "" {
-		token, err = access.AddOperatorToken(n.Config.API.Tokens, name)
+		token, err = n.AddOperator(name)
 	} else {
-		token, err = access.AddToken(n.Config.API.Tokens, name, authority)
+		token, err = n.AddToken(access.Principal{Name: name, Authority: authority})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -19,7 +19,14 @@ func (n *Node) render() ([]byte, error) {
 	if err := link(filepath.Dir(n.ConfigFile), cfg.Named()); err != nil {
 		return nil, err
 	}
-	return cfg.RenderAll()
+	if n.Settings != nil {
+		key, err := n.Settings.Key.Public().MarshalText()
+		if err := errors.Join(err, n.pack()); err != nil {
+			return nil, err
+		}
+		cfg.SettingsKey = string(key)
+	}
+	return cfg.Render()
 }
 
 // link gives files their fixed names in dir, and removes the links that are no longer wanted. Nodes on one machine thereby share their

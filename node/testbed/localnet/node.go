@@ -35,6 +35,8 @@ type Node struct {
 	Client     *client.Client // set by Configure
 	HTTP       *http.Client   // set by Configure: the one that Client uses
 	Pin        string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
+	// Settings, if set, make Configure pin their key and write a document with the shared settings of Config.
+	Settings *Settings
 	// TLCP configures Client for a node with api.tlcp. Nil means an anonymous client that trusts api.tlcp.ca.
 	TLCP *tlcp.Config
 

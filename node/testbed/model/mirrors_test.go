@@ -49,6 +49,8 @@ func (w *world) addMirrors(dir string) {
 	for i, name := range []string{"city-mirror", "county-mirror"} {
 		m := localnet.NewMirror(dir, name, fmt.Sprint("127.0.0.1:", 8201+i), w.Chain[0].Digest, upstreams...)
 		admitMirror(&m.Config, dir, home, nodes)
+		m.Settings = home.signer.Settings
+		check(home.signer.PublishSettings())
 		check(m.Configure())
 		w.mirrors = append(w.mirrors, &member{
 			name: name, home: home, cfg: must(config.Load(m.ConfigFile)), host: w.network.NewHost(),
@@ -61,9 +63,9 @@ func (w *world) addMirrors(dir string) {
 // admitMirror links a mirror to the nodes of its home, with subject keys. It accepts their tokens.
 func admitMirror(cfg *config.Config, dir string, home *province, nodes []string) {
 	node := home.nodes[0].cfg
-	cfg.Disk.CacheMiB, cfg.Verify.TablesMiB, cfg.API.Tokens, cfg.Keys.Passphrase = 8, new(0), node.API.Tokens, node.Keys.Passphrase
+	cfg.Disk.CacheMiB, cfg.Verify.TablesMiB, cfg.Keys.Passphrase = 8, new(0), node.Keys.Passphrase
 	cfg.Mirror.Home, cfg.Mirror.TokenFile = nodes, filepath.Join(dir, cfg.Node+".token")
-	token := must(access.AddMirrorToken(node.API.Tokens, access.Principal{Name: cfg.Node, Region: home.name(), SubjectKeys: true}))
+	token := must(access.AddMirrorToken(home.signer.Settings.Draft, access.Principal{Name: cfg.Node, Region: home.name(), SubjectKeys: true}))
 	check(os.WriteFile(cfg.Mirror.TokenFile, []byte(token), 0o600))
 }
 

@@ -81,6 +81,7 @@ var operations = []operation{
 	{"compromised", 4, (*world).compromised},
 	{"new-session", 10, (*world).newSession},
 
+	{"replace-token", 10, (*world).replaceToken},
 	{"rotate-status-key", 3, (*world).rotateStatusKey},
 	{"rotate-list-key", 3, (*world).rotateListKey},
 	{"rotate-head-key", 3, (*world).rotateHeadKey},
@@ -244,6 +245,9 @@ func (w *world) step(number int, urn []operation) {
 		w.ask(l, cheapDoors[:1])
 	}
 	w.affected = nil
+	for _, p := range w.provinces {
+		w.tryRemovedTokens(p)
+	}
 }
 
 func (w *world) healAndExpect() bool {

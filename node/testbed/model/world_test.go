@@ -79,6 +79,8 @@ type province struct {
 	subjectKeys []*statuslog.SubjectKey // the current one is last
 
 	operatorToken, askerToken, holdersToken string
+	signer *localnet.Node // signs the province settings; it never runs
+	removed []*removedToken
 
 	store     *licences.Store
 	stopStore func()
@@ -164,7 +166,8 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 	p := &province{Province: w.Provinces[c.Province], dir: c.Dir, askerToken: askerToken}
 	w.provinces = append(w.provinces, p)
 	p.listKey, p.ListLifetime = p.ListKey(), year
-	tokens := c.Nodes[0].Config.API.Tokens
+	p.signer = c.Nodes[0]
+	tokens := p.signer.Settings.Draft
 	p.operatorToken = must(access.AddOperatorToken(tokens, "operator"))
 	p.holdersToken = must(access.AddHoldersToken(tokens, "platform"))
 	for i, a := range p.Authorities {
@@ -193,11 +196,13 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 
 	check(licences.Create(p.storeDir(), nodetest.Guard))
 	for _, n := range c.Nodes {
+		configureShared(&n.Config, p)
+		check(n.Configure())
 		m := &member{
 			name: n.Name, home: p, cfg: must(config.Load(n.ConfigFile)), host: n.Host,
 			truth: w.truth.AddNode(p.name()), feeds: map[*province]*feedReader{},
 		}
-		configure(m.cfg, p)
+		configure(m.cfg)
 		p.nodes = append(p.nodes, m)
 	}
 	digest := p.addSubjectKey()
@@ -210,9 +215,12 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 	})
 }
 
-func configure(cfg *config.Config, p *province) {
+func configure(cfg *config.Config) {
 	cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 	cfg.Disk.ReserveMiB, cfg.Disk.CacheMiB, cfg.Verify.TablesMiB = new(0), 8, new(0)
+}
+
+func configureShared(cfg *config.Config, p *province) {
 	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerAsker: 1_000_000}
 	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))

@@ -58,7 +58,11 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if cp.Store != "" {
 		f.Stores[p.Code] = newStore(p)
 	}
-	shared, err := writeSecrets(c.Dir, p)
+	settings, err := localnet.NewSettings(c.Dir)
+	if err != nil {
+		return err
+	}
+	shared, err := writeSecrets(c.Dir, settings.Draft, p)
 	if err != nil {
 		return err
 	}
@@ -79,7 +83,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	}
 	if plan.Questions {
 		asker := Asker{Code: trusttest.AuthorityCode(p.Code, 9000)}
-		if asker.Token, err = access.AddAskerToken(shared.API.Tokens, "test-asker", asker.Code); err != nil {
+		if asker.Token, err = access.AddAskerToken(settings.Draft, "test-asker", asker.Code); err != nil {
 			return err
 		}
 		f.Askers[p.Code], shared.API.Sharing = asker, &config.Sharing{}
@@ -96,7 +100,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		return err
 	}
 	for _, n := range c.Nodes {
-		n.Binary, n.Logger = plan.Binary, log
+		n.Binary, n.Logger, n.Settings = plan.Binary, log, settings
 		f.place(n)
 		if cp.Configure != nil {
 			cp.Configure(&n.Config)
@@ -112,26 +116,26 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 }
 
 // writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration that its nodes share.
-func writeSecrets(dir string, own *trusttest.Province) (config.Config, error) {
+func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, error) {
 	cfg := config.Config{
 		Province: string(own.Code), DataDir: "data",
 		Cluster: config.Cluster{Bootstrap: true, Heartbeat: config.Duration(DefaultHeartbeat)},
 		// Many nodes share one disk, so a slow sync must not terminate the process.
 		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute)},
 		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},
-		API:        config.API{Allow: []string{"127.0.0.0/8"}, Tokens: filepath.Join(dir, "access.yaml")},
+		API:        config.API{Allow: []string{"127.0.0.0/8"}},
 		Keys: config.Keys{
 			Head:     []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
 			Operator: filepath.Join(dir, "operator.pem"), Secret: filepath.Join(dir, "secret.pem"), PassphraseFile: filepath.Join(dir, "passphrase"),
 		},
 		Log: config.Log{Level: "info"},
 	}
-	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.Write(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")), access.Create(cfg.API.Tokens))
+	err := errors.Join(os.MkdirAll(dir, 0o700), keyfile.Write(cfg.Keys.PassphraseFile, []byte(Passphrase+"\n")))
 	if err != nil {
 		return cfg, err
 	}
 	for _, a := range own.Authorities {
-		if a.Token, err = access.AddToken(cfg.API.Tokens, a.ID, a.Code); err != nil {
+		if a.Token, err = access.AddToken(tokens, a.ID, a.Code); err != nil {
 			return cfg, err
 		}
 	}

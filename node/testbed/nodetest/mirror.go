@@ -29,6 +29,9 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 	if change != nil {
 		change(m)
 	}
+	if m.Config.Mirror.TokenFile != "" { // it is joined
+		m.Settings = like.Settings
+	}
 	if err := m.Configure(); err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg
 		return err
 	}
 	s.subjectKey = key.Digest()
-	if s.HoldersToken, err = access.AddHoldersToken(cfg.API.Tokens, "store-holders"); err != nil {
+	if s.HoldersToken, err = access.AddHoldersToken(filepath.Join(clusterDir, "access.yaml"), "store-holders"); err != nil {
 		return err
 	}
 	dir := filepath.Join(clusterDir, "licences")

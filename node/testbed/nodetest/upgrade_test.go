@@ -18,7 +18,6 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -57,7 +56,7 @@ func rollUpgrade(t *testing.T, oldBinary, newBinary string, newRule bool) {
 	ok(localnet.Parallel(f.Nodes(), func(n *nodetest.Node) error { return f.WaitLists(ctx, n) }))
 	nodes := f.Clusters[0].Nodes
 	first := nodes[0]
-	token := trusttest.Must(access.AddOperatorToken(first.Config.API.Tokens, "operator"))
+	token := trusttest.Must(first.AddOperator("operator"))
 	eventually := func(what string, try func(context.Context) error) {
 		t.Helper()
 		ok(localnet.Retry(ctx, what, time.Minute, try, f.Nodes()...))

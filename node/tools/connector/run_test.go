@@ -177,7 +177,7 @@ func laterFailure(o *office) {
 
 // restoredCluster loses a revocation while the table does not change. The very next pass must send it again.
 func restoredCluster(o *office) {
-	n, operator := o.Nodes()[0], must(access.AddOperatorToken(o.tokens, "operator"))
+	n, operator := o.Nodes()[0], must(o.Nodes()[0].AddOperator("operator"))
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 	var backup bytes.Buffer

@@ -41,7 +41,6 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 type world struct {
 	*nodetest.Federation
 	node   *client.Client
-	tokens string
 	taken  atomic.Int32
 }
 
@@ -63,7 +62,7 @@ func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
 		}
 	}
 	must(client.WhileBusy(t.Context(), func() (int, error) { return 0, f.Publish(t.Context(), l) }))
-	return &world{Federation: f, node: f.Nodes()[0].Client, tokens: f.Nodes()[0].Config.API.Tokens}
+	return &world{Federation: f, node: f.Nodes()[0].Client}
 }
 
 // An office is an authority with a table, and the settings of its connector.
@@ -235,5 +234,5 @@ func (o *office) state(n int, status string) {
 }
 
 func (o *office) secondOfficer() string {
-	return must(access.AddToken(o.tokens, "second-"+o.ID, o.Code))
+	return must(o.Nodes()[0].AddToken(access.Principal{Name: "second-"+o.ID, Authority: o.Code}))
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -64,7 +65,10 @@ func (r *Report) configuration(o Options) *config.Config {
 	} else if errors.Is(err, datadir.ErrWrong) {
 		r.add(Problem, "data", err.Error(), advice{operator, "Do as the symptom says. Do not restart a running node before that."})
 	}
-	r.access(cfg)
+	if held, err := inforce.Open(cfg, nil, nil); err == nil { // checkFiles has reported an error
+		cfg = held.Config()
+		r.access(cfg, held.Current().Access)
+	}
 	for _, d := range cfg.HolidayDeadlines(o.Now) {
 		if d.Due(o.Now) {
 			r.holidays(d.Text(o.Now))

@@ -72,10 +72,11 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 	for _, m := range s.Missing {
 		r.add(Problem, "member", m.String(), advice{operator, "Run `hutong doctor` on that node. Restart no other node until it is back."})
 	}
+	r.settings(s.Node, s.Settings, s.Mirror != nil)
 	if s.Loss != nil {
 		r.add(Problem, "loss", s.Loss.String(), advice{operator, "Read `hutong cluster loss`, tell the authorities, and acknowledge it."})
 	}
-	for _, warning := range s.Warnings { // removed tokens still work, or revocations do not spread
+	for _, warning := range s.Warnings {
 		if warning == operate.MarkWarning {
 			r.add(Problem, "key-holder", warning, resetMark)
 			continue

@@ -50,7 +50,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 		Node: "bench", Province: sample.Code, Reader: s.Registry, Gate: must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)), Clock: time.Now,
 	})
 	front := httpapi.New(httpapi.Config{
-		Shared: shared, Routes: verify.New(shared, verify.Config{Records: uses}).Routes(), Tokens: must(access.OpenTokens("")), Logger: log,
+		Shared: shared, Routes: verify.New(shared, verify.Config{Records: uses}).Routes(), Tokens: access.NewTokens(nil), Logger: log,
 	})
 	wait := sample.Background(func(context.Context) error { return front.Serve(l) }, stopRecords)
 	defer func() {

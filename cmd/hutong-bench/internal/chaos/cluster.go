@@ -15,7 +15,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/hutong-bench/internal/netlab"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -84,7 +83,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 			c.nodes[i].host = c.lab.Host(i + 1)
 		}
 	}
-	if c.operator, err = access.AddOperatorToken(c.nodes[0].Config.API.Tokens, "operator"); err != nil {
+	if c.operator, err = c.nodes[0].AddOperator("operator"); err != nil {
 		return err
 	}
 	if o.Liar {

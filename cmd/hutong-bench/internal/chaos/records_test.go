@@ -19,7 +19,6 @@ import (
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -67,7 +66,7 @@ func TestRecords(t *testing.T) {
 			r := &recordsTrial{Federation: f, t: t, database: database}
 			r.must(err)
 			defer f.Close()
-			r.operator, err = access.AddOperatorToken(r.Nodes()[0].Config.API.Tokens, "operator")
+			r.operator, err = r.Nodes()[0].AddOperator("operator")
 			r.must(errors.Join(err, r.Start(), r.PublishNational(t.Context()), r.PublishAll(t.Context())))
 			r.play()
 		})

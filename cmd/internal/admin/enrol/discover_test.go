@@ -58,12 +58,12 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 
 	// A crash left a file whose token never counted.
-	dir, running := t.TempDir(), must(access.OpenTokens(w.p.TokensFile()))
+	dir := t.TempDir()
 	file := filepath.Join(dir, first.Code+".token")
 	if err := cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddTokens(dir, must(w.p.WithoutToken(plan)))); err != nil {
 		t.Fatal(err)
 	}
-	who, err := running.Principal(strings.TrimSpace(string(must(os.ReadFile(file)))))
+	who, err := must(access.OpenTokens(w.p.TokensFile())).Principal(strings.TrimSpace(string(must(os.ReadFile(file)))))
 	if mode, files := must(os.Stat(file)).Mode(), len(must(os.ReadDir(dir))); err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
 		t.Errorf("token = %+v, %v, mode %v, one of %d files, want the authority's, 0600, one of 2", who, err, mode, files)
 	}

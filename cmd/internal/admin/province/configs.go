@@ -36,7 +36,7 @@ func (c *Cluster) NodeConfig(i int) config.Config {
 		Cluster:    config.Cluster{Bootstrap: i < c.state.founding(), TLS: c.tls(i)},
 		Federation: config.Federation{Identity: peerFileOf(i, c.state.Nodes[i].PeerKeys), Listen: c.state.Nodes[i].listenOn(c.state.Nodes[i].P2P)},
 		API: config.API{
-			Listen: c.state.Nodes[i].listenOn(c.state.Nodes[i].API), Allow: c.state.allowed(), Tokens: TokensFile,
+			Listen: c.state.Nodes[i].listenOn(c.state.Nodes[i].API), Allow: c.state.allowed(),
 		},
 		Keys: config.Keys{Head: c.state.headFiles(), Subject: c.state.SubjectFiles, Operator: c.state.operatorFile()},
 		Log:  config.Log{Level: "info"},

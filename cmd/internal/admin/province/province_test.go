@@ -41,13 +41,10 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		if c.Code() != shanghai || c.Pin() != w.province.National.Digest || c.Self().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
-		for _, file := range append(c.Keys.Head, c.Keys.Operator, c.Keys.Secret, c.Federation.Identity, c.API.Tokens) {
+		for _, file := range append(c.Keys.Head, c.Keys.Operator, c.Keys.Secret, c.Federation.Identity) {
 			if _, err := os.Stat(file); err != nil {
 				t.Errorf("%s names a file that is not there: %v", path, err)
 			}
-		}
-		if _, err := access.OpenTokens(c.API.Tokens); err != nil {
-			t.Errorf("OpenTokens(%s) = %v", c.API.Tokens, err)
 		}
 	}
 	c, _ := config.Load(written[1])

@@ -89,7 +89,7 @@ func configVerify() *cobra.Command {
 		}
 		cfg, err := config.Load(*file)
 		if err == nil {
-			err = server.CheckSigned(cfg)
+			err = cfg.CheckSignature()
 		}
 		if err != nil {
 			return err

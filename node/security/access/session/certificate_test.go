@@ -25,7 +25,8 @@ func TestCertificateEnds(t *testing.T) {
 			if err := errors.Join(access.Create(path), access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c)); err != nil {
 				t.Fatal(err)
 			}
-			m := session.New(session.Config{Tokens: trusttest.Must(access.OpenTokens(path)), Clock: time.Now})
+			tokens := trusttest.Must(access.OpenTokens(path))
+			m := session.New(session.Config{Tokens: tokens, Clock: time.Now})
 			s := trusttest.Must(m.StartWithToken(trusttest.Must(m.RequestTicket(c.Digest()))))
 			for _, secret := range []string{string(c.Raw), s.Ticket} {
 				if _, err := m.StartWithToken(secret); err == nil {
@@ -33,7 +34,7 @@ func TestCertificateEnds(t *testing.T) {
 				}
 			}
 			if want == access.ErrUnknownCertificate {
-				trusttest.Must(access.Remove(path, "li"))
+				tokens.Set(access.Source{}, nil)
 			} else {
 				time.Sleep(time.Minute)
 			}

@@ -61,11 +61,8 @@ func TestMaxLifetime(t *testing.T) {
 }
 
 func TestRemovedToken(t *testing.T) {
-	signedIn(t, func(t *testing.T, m *Manager, s Session, file string) {
-		if err := access.Create(file); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(2 * time.Second)
+	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
+		m.cfg.Tokens.Set(access.Source{}, nil)
 		wantOpen(t, "without its token", m, s, ErrEnded)
 	})
 }
