@@ -16,7 +16,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror/folder"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"

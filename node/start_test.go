@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 

@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"

@@ -7,12 +7,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust/offline/delta"

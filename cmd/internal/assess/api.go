@@ -11,7 +11,6 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/tools/doctor"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
@@ -21,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -38,12 +38,12 @@ type Options struct {
 }
 
 type collector struct {
-	report  *Report
-	cfg     *config.Config
+	report   *Report
+	cfg      *config.Config
 	settings *inforce.Store
-	guard   keyfile.Guard
-	client  connect.Config
-	scratch string // directory for copies
+	guard    keyfile.Guard
+	client   connect.Config
+	scratch  string // directory for copies
 }
 
 // Collect examines the node of cfg, which comes from config.LoadChecked. It needs the node's machine and user. Whatever it finds there is

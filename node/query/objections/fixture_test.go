@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -87,7 +87,7 @@ func (w *world) newProvince(code trust.Province) *province {
 	settings := new(config.Objections)
 	p.Service = New(Config{
 		Settings: func() *config.Objections { return settings },
-		Own: code, Keys: [][32]byte{{1}}, Ledger: p, StatusLog: p, Registry: p, SubjectKeys: p, Logger: log, Now: func() trust.Time { return w.now },
+		Own:      code, Keys: [][32]byte{{1}}, Ledger: p, StatusLog: p, Registry: p, SubjectKeys: p, Logger: log, Now: func() trust.Time { return w.now },
 		AskOwn: func(context.Context, ask.Question) ask.Answer { return ask.Answer{Outcome: w.stored} },
 		Send: func(ctx context.Context, q ask.Question) ask.Answer {
 			q.From = code

@@ -3,15 +3,12 @@ package httpapi_test
 import (
 	"context"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -60,8 +57,8 @@ func TestWarnings(t *testing.T) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		for _, test := range []struct {
-			head   trust.Time
-			want   string
+			head trust.Time
+			want string
 		}{
 			{now + 60, ""},
 			{now + 8*3600, "hutong national renumber"},

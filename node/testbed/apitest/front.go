@@ -12,13 +12,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/publish/lists"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/sample"

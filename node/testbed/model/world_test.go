@@ -79,8 +79,8 @@ type province struct {
 	subjectKeys []*statuslog.SubjectKey // the current one is last
 
 	operatorToken, askerToken, holdersToken string
-	signer *localnet.Node // signs the province settings; it never runs
-	removed []*removedToken
+	signer                                  *localnet.Node // signs the province settings; it never runs
+	removed                                 []*removedToken
 
 	store     *licences.Store
 	stopStore func()

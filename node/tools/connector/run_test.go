@@ -18,7 +18,6 @@ import (
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"

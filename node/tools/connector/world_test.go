@@ -40,8 +40,8 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 // A world is one node, whose authorities promise signs of life, except for the first. Each test takes another authority of its own.
 type world struct {
 	*nodetest.Federation
-	node   *client.Client
-	taken  atomic.Int32
+	node  *client.Client
+	taken atomic.Int32
 }
 
 func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
@@ -234,5 +234,5 @@ func (o *office) state(n int, status string) {
 }
 
 func (o *office) secondOfficer() string {
-	return must(o.Nodes()[0].AddToken(access.Principal{Name: "second-"+o.ID, Authority: o.Code}))
+	return must(o.Nodes()[0].AddToken(access.Principal{Name: "second-" + o.ID, Authority: o.Code}))
 }

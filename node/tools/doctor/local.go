@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -20,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 

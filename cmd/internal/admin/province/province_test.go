@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/clustertls"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"

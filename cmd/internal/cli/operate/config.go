@@ -13,7 +13,6 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
-	"github.com/hutong-project/hutong/node/server"
 )
 
 // uncheckedProvinceDir is cli.ProvinceDir for the commands that sign files as they are.
