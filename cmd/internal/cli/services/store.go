@@ -134,13 +134,14 @@ func storeInit() *cobra.Command {
 			return err
 		}
 		token := filepath.Join(*dir, licences.NodeTokenFile)
-		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": token}, "created a store in %s; give %s to the nodes as its tokenFile\n", *dir, token)
+		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": token}, "created a store in %s; copy %s into the province's key directory as store-NAME.token, with the store's name in settings.yaml\n", *dir, token)
 	})
 }
 
 func storeAdd() *cobra.Command {
 	c := cli.Command("add FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
 	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, files []string) error {
+		cli.SayDir(c, c.Flag("dir").Value.String())
 		var added []ask.Found
 		for _, name := range files {
 			var l *licences.Licence
@@ -172,6 +173,7 @@ func storeList() *cobra.Command {
 func storeRemove() *cobra.Command {
 	c := cli.Command("remove IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
 	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, args []string) error {
+		cli.SayDir(c, c.Flag("dir").Value.String())
 		if err := s.Remove(args[0]); err != nil {
 			return err
 		}
