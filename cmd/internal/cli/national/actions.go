@@ -11,39 +11,38 @@ import (
 
 // An action is one of the things that a command does. A word among the arguments selects it.
 type action struct {
-	use         string // the word and its arguments
+	word        string
 	least, most int    // numbers of arguments after the word; most < 0 sets no limit
-	flags       string // the command's own flags that it takes, with spaces
+	flags       string // the command's own flags that it takes, with commas
 	run         func(args []string) error
 }
 
 // commonFlags suit every action.
-const commonFlags = "dir node offline"
+const commonFlags = "dir,node,offline"
 
-// choose runs the action that the first of args names. The action with an empty use runs if there are no args.
+// choose runs the action that the first of args names. The action without a word runs if there are no args.
 func choose(c *cobra.Command, args []string, actions ...action) error {
-	var uses []string
 	for _, a := range actions {
-		word, _, _ := strings.Cut(a.use, " ")
-		if a.use != "" {
-			uses = append(uses, a.use)
-		}
-		if a.use == "" && len(args) == 0 {
+		if a.word == "" && len(args) == 0 {
 			return a.check(c, nil)
-		} else if a.use != "" && len(args) > 0 && args[0] == word {
+		} else if a.word != "" && len(args) > 0 && args[0] == a.word {
 			return a.check(c, args[1:])
 		}
 	}
-	return fmt.Errorf("%s takes one of: %s", c.CommandPath(), strings.Join(uses, "; "))
+	return errArguments(c)
+}
+
+func errArguments(c *cobra.Command) error {
+	return fmt.Errorf("these arguments do not fit; type `%s %s`", c.Parent().CommandPath(), c.Use)
 }
 
 // check runs a, unless the number of arguments is wrong or a flag belongs to another action.
 func (a action) check(c *cobra.Command, args []string) (err error) {
 	if len(args) < a.least || a.most >= 0 && len(args) > a.most {
-		return fmt.Errorf("%s takes one of: %s", c.CommandPath(), a.use)
+		return errArguments(c)
 	}
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if f.Changed && !slices.Contains(strings.Fields(commonFlags+" "+a.flags), f.Name) {
+		if f.Changed && !slices.Contains(strings.Split(commonFlags+","+a.flags, ","), f.Name) {
 			err = fmt.Errorf("--%s has no effect here; leave it out, or see `%s --help`", f.Name, c.CommandPath())
 		}
 	})

@@ -10,7 +10,7 @@ import (
 
 func showChanges(ws *workspace) action {
 	c := ws.c
-	return action{"changes [CODE]", 0, 1, "", ws.asking(func(args []string) (err error) {
+	return action{"changes", 0, 1, "", ws.asking(func(args []string) (err error) {
 		var code trust.Province
 		if len(args) == 1 {
 			if code, err = trust.ParseProvince(args[0]); err != nil {

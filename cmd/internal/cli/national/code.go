@@ -31,20 +31,20 @@ func setCode(ws *workspace) action {
 	o.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
 	o.shared = c.Flags().Bool("shared", false, "grant the start although another member has it, or a part of it")
 	remove := c.Flags().Bool("remove", false, "end the province's grant of the start, or remove the ministry's code")
-	return action{"code [CODE | ID]", 0, 1, "start no-start kind shared name length alphabet end app remove", func(args []string) error {
+	return action{"code", 0, 1, "start,no-start,kind,shared,name,length,alphabet,end,app,remove", func(args []string) error {
 		if len(args) == 0 {
 			return action{run: func([]string) error { return ws.inDirectory(o.list) }}.check(c, nil)
 		}
 		var a action
 		switch member := strings.Trim(args[0], "0123456789") == ""; {
 		case member && *remove:
-			a = action{flags: "start no-start remove", run: ws.editing(o.withdraw)}
+			a = action{flags: "start,no-start,remove", run: ws.editing(o.withdraw)}
 		case member:
-			a = action{flags: "start no-start kind shared", run: ws.editing(o.grant)}
+			a = action{flags: "start,no-start,kind,shared", run: ws.editing(o.grant)}
 		case *remove:
 			a = action{flags: "remove", run: ws.editing(o.remove)}
 		default:
-			a = action{flags: "start no-start kind name length alphabet end app", run: ws.editing(o.add)}
+			a = action{flags: "start,no-start,kind,name,length,alphabet,end,app", run: ws.editing(o.add)}
 		}
 		a.most = 1
 		return a.check(c, args)

@@ -22,7 +22,7 @@ func setFormat(ws *workspace) action {
 	var leave []string
 	c := ws.c
 	c.Flags().StringArrayVar(&leave, "leave-behind", nil, "province that cannot read the version yet and is indeterminate until it can; may be repeated")
-	return action{"format VERSION", 1, 1, "leave-behind", ws.editing(func(f *coordinator.Coordinator, args []string) error {
+	return action{"format", 1, 1, "leave-behind", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		version, err := strconv.Atoi(args[0])
 		if err != nil {
 			return fmt.Errorf("format: %.20q is not a version", args[0])

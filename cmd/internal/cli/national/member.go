@@ -56,16 +56,16 @@ withdraw  permanently withdraws a suspended province; the status of its credenti
 				return changeStatus(c, f, code, change)
 			})
 		}
-		suspend := action{use: "suspend", flags: "reason", run: inDraft(national.Suspended)}
+		suspend := action{word: "suspend", flags: "reason", run: inDraft(national.Suspended)}
 		if r.signsAtOnce() {
-			suspend.flags, suspend.run = "reason key yes days discarded rival after", r.asking(func([]string) error {
+			suspend.flags, suspend.run = "reason,key,yes,days,discarded,rival,after", r.asking(func([]string) error {
 				return r.run(func(s *signer.Session) error {
 					return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason})
 				})
 			})
 		}
-		return choose(c, args[1:], suspend, action{use: "readmit", flags: "reason", run: inDraft(national.Admitted)},
-			action{use: "withdraw", flags: "reason", run: inDraft(national.Withdrawn)})
+		return choose(c, args[1:], suspend, action{word: "readmit", flags: "reason", run: inDraft(national.Admitted)},
+			action{word: "withdraw", flags: "reason", run: inDraft(national.Withdrawn)})
 	})
 }
 

@@ -34,7 +34,7 @@ func setPolicy(ws *workspace) action {
 		out := policyOf(f.Draft.Policy, f.Draft.Provinces)
 		return cli.Emit(c, out, out.print)
 	}
-	return action{"policy [CODE]", 0, 1, "head-interval max-head-age grace skew reset", func(args []string) error {
+	return action{"policy", 0, 1, "head-interval,max-head-age,grace,skew,reset", func(args []string) error {
 		if len(given) == 0 && !*reset {
 			return ws.inDirectory(show)
 		}

@@ -80,7 +80,7 @@ func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) 
 func rootAdd(ws *workspace) action {
 	c := ws.c
 	single := c.Flags().Bool("single", false, "each file is one signer's own certificate: provinces may list it, and its CA stays untrusted")
-	return action{"add FILE...", 1, -1, "single", ws.editing(func(f *coordinator.Coordinator, files []string) error {
+	return action{"add", 1, -1, "single", ws.editing(func(f *coordinator.Coordinator, files []string) error {
 		read := coordinator.ReadRoots
 		if *single {
 			read = coordinator.ReadSingle
@@ -113,7 +113,7 @@ func rootReplace(ws *workspace) action {
 			w.Printf("Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n")
 		})
 	}
-	return action{use: "replace", run: func([]string) error {
+	return action{word: "replace", run: func([]string) error {
 		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return true }, replace)
 	}}
 }
@@ -139,7 +139,7 @@ type rootRemoveOutput struct {
 func rootRemove(ws *workspace) action {
 	c := ws.c
 	force := c.Flags().Bool("force", false, "remove it even if anchors lose their path, or if that is unknown")
-	return action{"remove (FILE | FINGERPRINT)", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
+	return action{"remove", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		n, err := f.Drafted(cli.Now())
 		if err != nil {
 			return err

@@ -39,7 +39,7 @@ func typeAdd(ws *workspace) action {
 	c.Flags().StringVar(&given.DefinedBy, "defined-by", "", "name of the body that defines the type")
 	c.Flags().BoolVar(&given.Sensitive, "sensitive", false, "close the type in every province that does not open it; --sensitive=false removes the mark")
 	c.Flags().StringVar(&given.Kind, "nationwide", "", "which of the ten nationally recognized kinds it is, such as 驾驶证")
-	return action{"add CODE", 1, 1, "name name-en defined-by sensitive nationwide", ws.editing(func(f *coordinator.Coordinator, args []string) error {
+	return action{"add", 1, 1, "name,name-en,defined-by,sensitive,nationwide", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		t, _ := f.Draft.Catalogue.Find(args[0])
 		t.Code = args[0]
 		for flag, set := range map[string]func(){
@@ -68,7 +68,7 @@ type typeImportOutput struct {
 
 func typeImport(ws *workspace) action {
 	c := ws.c
-	return action{"import FILE.csv", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
+	return action{"import", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		before := f.Draft.Catalogue
 		entries, err := keydir.Parse(args[0], func(file []byte) ([]national.CredentialType, error) { return coordinator.ReadTypes(file, before) })
 		if err != nil {
@@ -95,7 +95,7 @@ func typeImport(ws *workspace) action {
 func typeRemove(ws *workspace) action {
 	c := ws.c
 	force := c.Flags().Bool("force", false, "remove it even if it is sensitive or in use, or if that is unknown")
-	return action{"remove CODE", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
+	return action{"remove", 1, 1, "force", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		t, listed := f.Draft.Catalogue.Find(args[0])
 		if !listed {
 			return fmt.Errorf("the draft has no credential type %.40q", args[0])

@@ -1,0 +1,265 @@
+package national
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/draft"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A fakeNode serves the routes of national lists and their drafts.
+type fakeNode struct {
+	mu     sync.Mutex
+	down   bool
+	lists  []*national.Document
+	drafts [][]byte
+}
+
+func (n *fakeNode) with(change func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	change()
+}
+
+func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	body, _ := io.ReadAll(r.Body)
+	reply := func(v any) { _ = json.NewEncoder(w).Encode(v) }
+	switch route := r.Method + " " + r.URL.Path; {
+	case n.down:
+		panic(http.ErrAbortHandler)
+	case route == "POST /v1/national-list":
+		n.lists = append(n.lists, trusttest.Must(national.Read(body)))
+		reply(api.Adopted{})
+	case route == "GET /v1/node" && n.lists == nil:
+		reply(api.NodeState{})
+	case n.lists == nil:
+		http.NotFound(w, r)
+	case route == "GET /v1/node":
+		reply(api.NodeState{National: &api.NationalState{Sequence: n.last().Sequence, Digest: n.last().Digest, NextUpdate: n.last().NextUpdate}})
+	case route == "GET /v1/national-list":
+		d := n.last()
+		if number, err := strconv.Atoi(r.URL.Query().Get("sequence")); err == nil {
+			d = n.lists[number-1]
+		}
+		_, _ = w.Write(d.Raw)
+	case route == "GET /v1/country":
+		reply(struct{}{})
+	default:
+		n.serveDrafts(w, r, body)
+	}
+}
+
+func (n *fakeNode) last() *national.Document { return n.lists[len(n.lists)-1] }
+
+func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []byte) {
+	n.drafts = append(n.drafts, posted)
+	var waiting []map[string]any
+	for _, d := range draft.Collect(n.last(), n.drafts) {
+		if strings.HasSuffix(r.URL.Path, d.Digest.String()) {
+			_, _ = w.Write(d.Raw)
+			return
+		}
+		if waiting = append(waiting, map[string]any{"digest": d.Digest}); d.Missing() == 0 {
+			n.lists = append(n.lists, d.Document)
+		}
+	}
+	_ = json.NewEncoder(w).Encode(map[string]any{"inForce": n.last().Sequence, "drafts": waiting})
+}
+
+// A country has the directories of three signers and the coordinator, who has admitted 310000 and its node with a private CA.
+type country struct {
+	*testing.T
+	dir  string
+	node fakeNode
+}
+
+func found(t *testing.T) *country {
+	c := &country{T: t, dir: t.TempDir()}
+	t.Setenv(keyfile.PassphraseVariable, "a passphrase of the test")
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv(cli.NodeVariable, "")
+	t.Setenv("HUTONG_LANG", "en")
+	server := httptest.NewTLSServer(&c.node)
+	t.Cleanup(server.Close)
+	for _, name := range []string{"wang", "li", "zhao"} {
+		c.run(0, name, "signer")
+		c.carry(name+"/signer.json", "centre/"+name+".json")
+	}
+	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "ROOTCA", CA: true, PathLen: -1, NotBefore: cli.Now() - 60, NotAfter: cli.Now() + 86400,
+	}, newKey()))
+	trusttest.Must(0, keydir.WriteCertificate(filepath.Join(c.dir, "centre/root.pem"), root))
+	c.request("310000", &national.API{URLs: []string{server.URL}, CAs: [][]byte{server.Certificate().Raw}})
+	c.request("330000", nil)
+	c.run(0, "centre", "init 国家政务服务平台 --root root.pem wang.json li.json zhao.json")
+	c.run(0, "centre", "admit 310000.json")
+	return c
+}
+
+func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.GenerateKey(rand.Reader)) }
+
+func (c *country) request(code trust.Province, at *national.API) {
+	list, head, ca := newKey(), newKey(), newKey()
+	r := province.Request{
+		Version: 1, Code: code, NameZH: "省", NameEN: "Province", Authority: string(code), ListThreshold: 1, CAKey: ca.Public(), API: at,
+		ListKeys: []national.Key{trusttest.Must(national.NewKey(list, national.RoleList, code))},
+		HeadKeys: []national.Key{trusttest.Must(national.NewKey(head, national.RoleHead, code))}, Peers: []national.Peer{},
+	}
+	raw := trusttest.Must(keydir.SignRequest(province.RequestType, r, list, head, ca))
+	trusttest.Must(0, os.WriteFile(filepath.Join(c.dir, "centre", string(code)+".json"), raw, 0o600))
+}
+
+// run runs a subcommand of `hutong national` in a person's directory, and returns what it printed.
+func (c *country) run(exit int, who, line string) string {
+	c.Helper()
+	trusttest.Must(0, os.MkdirAll(filepath.Join(c.dir, who), 0o700))
+	c.Chdir(filepath.Join(c.dir, who))
+	var out bytes.Buffer
+	if got := cli.Run(cli.Root(Command()), strings.Fields("national "+line), strings.NewReader("y\n"), &out, &out); got != exit {
+		c.Fatalf("%s: %s = exit code %d, want %d:\n%s", who, line, got, exit, &out)
+	}
+	c.Logf("%s$ %s\n%s", who, line, &out)
+	return out.String()
+}
+
+func (c *country) carry(from, to string) {
+	trusttest.Must(0, os.MkdirAll(filepath.Dir(filepath.Join(c.dir, to)), 0o700))
+	trusttest.Must(0, os.WriteFile(filepath.Join(c.dir, to), trusttest.Must(os.ReadFile(filepath.Join(c.dir, from))), 0o600))
+}
+
+func (c *country) list(file string) *national.Document {
+	return trusttest.Must(keydir.Parse(filepath.Join(c.dir, file), national.Read))
+}
+
+// signAsFile has Wang and Li sign the coordinator's file while the node is down.
+func (c *country) signAsFile() {
+	c.node.with(func() { c.node.down = true })
+	c.carry("centre/national.json", "wang/national.json")
+	c.run(0, "wang", "sign national.json")
+	c.carry("wang/national.json", "li/national.json")
+	c.run(0, "li", "sign national.json")
+}
+
+func (c *country) wantInForce(number uint64, members int) {
+	c.Helper()
+	c.node.with(func() {
+		if d := c.node.last(); d.Sequence != number || len(d.Provinces) != members {
+			c.Errorf("the node has list %d with %d members, want list %d with %d", d.Sequence, len(d.Provinces), number, members)
+		}
+	})
+}
+
+// The province delivers list 1. Nobody returns it to the coordinator, and nobody names a node or its CA.
+func TestCoordinatorsJourney(t *testing.T) {
+	c := found(t)
+	c.signAsFile()
+	c.node.with(func() { c.node.down, c.node.lists = false, []*national.Document{c.list("li/national.json")} })
+	c.run(0, "centre", "admit 330000.json")
+	c.carry("centre/national.json", "wang/national.json")
+	c.run(0, "wang", "sign national.json")
+	c.run(cli.ExitRefused, "centre", "set policy --skew 7") // the signature at the node has frozen the list
+	c.run(0, "li", "sign")
+	c.wantInForce(2, 2)
+	if d := c.list("li/national.json"); d.Sequence != 2 || d.CheckPinned(d.Digest) != nil || d.HasTrialRoot() {
+		t.Errorf("the last signer has list %d, want the complete list 2 on the existing root", d.Sequence)
+	}
+
+	c.run(0, "centre", "set policy --skew 7")
+	c.run(0, "wang", "member 330000 suspend --reason theft")
+	c.run(0, "li", "sign")
+	if out := c.run(cli.ExitRefused, "centre", "sign ../li/national.json"); !strings.Contains(out, "lacks changes of the draft") {
+		t.Errorf("sign(a list without the draft's change) prints %q, want it to say so", out)
+	}
+	if d := c.list("centre/national.json"); d.Sequence != 4 || d.Policy.Skew != 7 || d.Provinces[1].Status != national.Suspended {
+		t.Errorf("the coordinator offers list %d, want list 4 with the suspension and the skew", d.Sequence)
+	}
+}
+
+// The coordinator changes the draft without knowing that list 1 is complete.
+func TestOfflineWorkMakesNoRival(t *testing.T) {
+	c := found(t)
+	c.signAsFile()
+	c.run(0, "centre", "admit 330000.json")
+	c.carry("centre/national.json", "zhao/national.json")
+	c.run(0, "zhao", "sign national.json")
+	c.run(cli.ExitRefused, "wang", "sign ../zhao/national.json")
+
+	c.carry("li/national.json", "centre/national.json")
+	c.run(0, "centre", "show")
+	if d := c.list("centre/national.json"); d.Previous != c.list("li/national.json").Digest || len(d.Provinces) != 2 {
+		t.Fatalf("the coordinator offers list %d with %d members, want the successor of the returned list with 2", d.Sequence, len(d.Provinces))
+	}
+	c.run(cli.ExitRefused, "centre", "sign ../zhao/national.json")
+
+	// Wang signs list 2 offline. The node comes up without a list, and Li's signature joins Wang's there.
+	c.carry("centre/national.json", "wang/national.json")
+	c.run(0, "wang", "sign national.json")
+	c.node.with(func() { c.node.down = false })
+	c.run(0, "li", "sign national.json")
+	c.wantInForce(1, 1)
+	c.run(0, "li", "sign ../wang/national.json")
+	c.wantInForce(2, 2)
+}
+
+func TestDiscardedListStaysOut(t *testing.T) {
+	c := found(t)
+	c.signAsFile()
+	c.run(0, "centre", "sign ../li/national.json")
+	c.run(cli.ExitRefused, "centre", "discard")
+	c.run(0, "centre", "discard --never-published")
+	c.run(cli.ExitRefused, "centre", "sign ../li/national.json")
+	c.run(cli.ExitRefused, "wang", "sign ../centre/national.json")
+	c.run(0, "wang", "sign ../centre/national.json --discarded")
+	c.run(cli.ExitRefused, "centre", "admit 330000.json")
+}
+
+// With one of two keys, no signer's memory prevents two lists, so a list leaves the directory only when it is frozen.
+func TestMinorityFreezesFirst(t *testing.T) {
+	c := found(t)
+	c.run(0, "few", "init x --threshold 1 ../centre/wang.json ../centre/li.json")
+	c.run(0, "few", "admit ../centre/310000.json")
+	if keydir.Exists("national.json") {
+		t.Error("a list is offered before it is frozen")
+	}
+	c.run(0, "few", "sign")
+	if !c.list("few/national.json").HasTrialRoot() {
+		t.Error("HasTrialRoot() = false for a root of the coordinator's own")
+	}
+	c.run(cli.ExitRefused, "few", "admit ../centre/330000.json")
+}
+
+func TestActionsRefuseForeignFlags(t *testing.T) {
+	c := found(t)
+	for _, line := range []string{"root --force", "root drop", "types add", "set", "set policy --remove", "set code 310000 --app x", "member 310000 end --reason x"} {
+		c.run(cli.ExitCouldNotRun, "centre", line)
+	}
+	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")
+	c.run(0, "centre", "set code yibao --name 医保码 --no-start --length 28 --alphabet digits --kind live --app 平台")
+	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --remove")
+	if d := trusttest.Must(coordinator.Load(".")).Draft; len(d.OutsideCodes) != 1 || len(d.Provinces[0].CodeStarts) != 0 {
+		t.Errorf("the draft has %v and %v, want the ministry's code alone", d.OutsideCodes, d.Provinces[0].CodeStarts)
+	}
+}
