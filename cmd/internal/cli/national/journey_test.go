@@ -119,7 +119,7 @@ func found(t *testing.T) *country {
 	return c
 }
 
-func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.GenerateKey(rand.Reader)) }
+func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.Generate(rand.Reader)) }
 
 func (c *country) request(code trust.Province, at *national.API) {
 	list, head, ca := newKey(), newKey(), newKey()

@@ -29,11 +29,13 @@ type changeOutput struct {
 
 func nationalMember() *cobra.Command {
 	c := cli.Command("member CODE (suspend | readmit | withdraw) --reason TEXT", cobra.ExactArgs(2), "Suspend, readmit or withdraw a province")
-	c.Long = `suspend   makes none of the province's credentials valid until it is readmitted. With --key, or in a signer's
-          directory, it signs a list with only this change at once, and needs only a node.
-readmit   ends the suspension.
-withdraw  permanently withdraws a suspended province; the status of its credentials stays unknown. Each --node
-          must belong to another province, and all must report the same last head.`
+	c.Long = `suspend: makes none of the province's credentials valid until it is readmitted. With --key, or in a signer's
+directory, it signs a list with only this change at once, and needs only a node.
+
+readmit: ends the suspension.
+
+withdraw: permanently withdraws a suspended province; the status of its credentials stays unknown. Each --node
+must belong to another province, and all must report the same last head.`
 	reason := cli.RequiredFlag(c, "reason", "the reason, as free text")
 	r := emergencyFlags(c)
 	return cli.Does(c, func(args []string) error {

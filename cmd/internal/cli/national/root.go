@@ -20,10 +20,13 @@ func nationalRoot() *cobra.Command {
 	c := cli.Command("root [add FILE... | crl FILE | remove ROOT | replace]", cobra.ArbitraryArgs, "Show or change the root certificates that all provinces trust")
 	c.Long = `Without arguments, shows the roots of the draft and their imported CRLs.
 
-add FILE...  adds self-signed CA certificates, in PEM or DER.
-crl FILE     imports a root's CRL; a CA that it revokes ends in every province.
-remove ROOT  removes the root with that file or fingerprint, unless anchors depend on it.
-replace      gives your own root a new key, after a loss or a theft; the old root stays until you remove it.`
+add FILE...: adds self-signed CA certificates, in PEM or DER.
+
+crl FILE: imports a root's CRL; a CA that it revokes ends in every province.
+
+remove ROOT: removes the root with that file or fingerprint, unless anchors depend on it.
+
+replace: gives your own root a new key, after a loss or a theft; the old root stays until you remove it.`
 	w := workspaceFlags(c)
 	actions := []action{rootList(w), rootAdd(w), rootCRL(w), rootRemove(w), rootReplace(w)}
 	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })

@@ -9,11 +9,15 @@ import (
 func nationalSet() *cobra.Command {
 	c := cli.Command("set (policy [CODE] | format VERSION | code [CODE | ID])", cobra.ArbitraryArgs,
 		"Show or change the clocks, the format version, and whose own codes go where")
-	c.Long = `policy [CODE]   shows or changes how old data may be, for all members or for one.
-format VERSION  requires a format version from the next list on, once all provinces can read it.
-code            shows the granted starts and the ministries' codes of the draft.
-code CODE       lets a province receive the codes with a start, such as those of 随申码.
-code ID         names the code of a ministry that has not joined, and the app that checks it.`
+	c.Long = `policy [CODE]: shows or changes how old data may be, for all members or for one.
+
+format VERSION: requires a format version from the next list on, once all provinces can read it.
+
+code: shows the granted starts and the ministries' codes of the draft.
+
+code CODE: lets a province receive the codes with a start, such as those of 随申码.
+
+code ID: names the code of a ministry that has not joined, and the app that checks it.`
 	w := workspaceFlags(c)
 	actions := []action{setPolicy(w), setFormat(w), setCode(w)}
 	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })

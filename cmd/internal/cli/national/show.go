@@ -42,8 +42,9 @@ func nationalShow() *cobra.Command {
 	c.Long = `Shows the coordinator's newest list and draft, after fetching newer lists. With only --node, or outside that directory,
 it shows the node's list, and the drafts that were signed through that node.
 
-FILE            shows the list in that file.
-changes [CODE]  shows what looks wrong in the members' trust lists, and the history of their changes.`
+FILE: shows the list in that file.
+
+changes [CODE]: shows what looks wrong in the members' trust lists, and the history of their changes.`
 	ws := workspaceFlags(c)
 	number := c.Flags().Uint64("number", 0, "show this earlier list instead of the newest")
 	all := c.Flags().Bool("all", false, "show every field of the list")

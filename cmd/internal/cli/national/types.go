@@ -23,9 +23,11 @@ func nationalTypes() *cobra.Command {
 	c.Long = `Without arguments, shows the credential types of the draft. With --node, or outside the coordinator's directory, it
 shows those in force and who issues them.
 
-add CODE         adds a type, with --name and --defined-by, or changes the given fields of one.
-import FILE.csv  adds the types of a spreadsheet; types that it lacks stay.
-remove CODE      removes a type, unless it is in use or sensitive.`
+add CODE: adds a type, with --name and --defined-by, or changes the given fields of one.
+
+import FILE.csv: adds the types of a spreadsheet; types that it lacks stay.
+
+remove CODE: removes a type, unless it is in use or sensitive.`
 	w := workspaceFlags(c)
 	actions := []action{typeList(w), typeAdd(w), typeImport(w), typeRemove(w)}
 	return cli.Does(c, func(args []string) error { return choose(c, args, actions...) })
