@@ -31,7 +31,7 @@ func rootCommand() *cobra.Command {
 		cli.Section("For verifiers:", verify.Command(), verify.AskCommand(), verify.UseCommand(), verify.LoginCommand()),
 		cli.Section("For issuing authorities:", issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
 		cli.Section("For provincial operators:",
-			province.Command(), operate.NodeCommand(), operate.MirrorCommand(), operate.StatusCommand(), operate.DoctorCommand(), operate.ConfigCommand(),
+			province.Command(), operate.NodeCommand(), operate.MirrorCommand(), operate.StatusCommand(), operate.DoctorCommand(),
 			operate.ClusterCommand(), operate.FederationCommand(), operate.CRLCommand(), operate.SnapshotCommand()),
 		cli.Section("For national coordinators:", national.Command()),
 		cli.Section("For security officers:",

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/tools/holder/policy"
@@ -64,7 +65,7 @@ func samples() (all []sample) {
 	for payloadType, roles := range map[string]string{
 		receipt.PayloadType: "head", pack.MediaType: "head", "application/vnd.hutong.feed+json": "head",
 		province.RequestType: "list head ca", authority.RequestType: "credential status", "application/vnd.hutong.signed-file+json": "config",
-		head.PayloadType: "", national.PayloadType: "", "text/plain": "",
+		bundle.PayloadType: "config", "application/vnd.hutong.settings+json": "config", head.PayloadType: "", national.PayloadType: "", "text/plain": "",
 	} {
 		add(roles, "", envelope(payloadType, "{ }"))
 	}

@@ -12,12 +12,10 @@ import (
 type KeyDir[T any] struct {
 	Usage string
 	Load  func(dir string) (T, error)
-	// around, if set, runs the action of With and WithKeys.
-	around func(c *cobra.Command, loaded T, guard func() (keyfile.Guard, error), action func() error) error
 }
 
-// ProvinceDir is the key directory of a province. Its commands renew the signatures of the files that they change.
-var ProvinceDir = KeyDir[*province.Province]{Usage: "the province's key directory", Load: province.Load, around: KeepSigned}
+// ProvinceDir is the key directory of a province.
+var ProvinceDir = KeyDir[*province.Province]{Usage: "the province's key directory", Load: province.Load}
 
 // DirFlag adds --dir, whose default is the current directory. A profile in that directory is the command's profile.
 func DirFlag(c *cobra.Command, usage string) *string { return c.Flags().String("dir", ".", usage) }
@@ -40,22 +38,19 @@ func (k KeyDir[T]) Change(dir string, action func(T) error) error {
 	return action(loaded)
 }
 
-// run is Change, with action inside k.around.
-func (k KeyDir[T]) run(c *cobra.Command, dir string, guard func() (keyfile.Guard, error), action func(T) error) error {
+// run is Change for a command, which says where it changes something.
+func (k KeyDir[T]) run(c *cobra.Command, dir string, action func(T) error) error {
 	if changes(c) && keydir.Exists(dir) {
 		SayDir(c, dir)
 	}
-	if k.around == nil {
-		return k.Change(dir, action)
-	}
-	return k.Change(dir, func(loaded T) error { return k.around(c, loaded, guard, func() error { return action(loaded) }) })
+	return k.Change(dir, action)
 }
 
 // With adds --dir and runs action while that directory is locked.
 func (k KeyDir[T]) With(c *cobra.Command, action func(loaded T, args []string) error) *cobra.Command {
 	dir := DirFlag(c, k.Usage)
 	return Does(c, func(args []string) error {
-		return k.run(c, *dir, func() (keyfile.Guard, error) { return ReadGuard(c) }, func(loaded T) error { return action(loaded, args) })
+		return k.run(c, *dir, func(loaded T) error { return action(loaded, args) })
 	})
 }
 
@@ -67,6 +62,6 @@ func (k KeyDir[T]) WithKeys(c *cobra.Command, action func(loaded T, guard keyfil
 		if err != nil {
 			return err
 		}
-		return k.run(c, *dir, func() (keyfile.Guard, error) { return guard, nil }, func(loaded T) error { return action(loaded, guard, args) })
+		return k.run(c, *dir, func(loaded T) error { return action(loaded, guard, args) })
 	})
 }

@@ -22,7 +22,8 @@ type vault struct {
 
 func (w *world) newVault(ctx context.Context, root, name string) (vault, error) {
 	if w.gm == nil {
-		return vault{guard: keyfile.Under(w.passphrase), env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.HolderVariable + "="}}, nil
+		guard := keyfile.Guard{Passphrase: []byte(w.passphrase), Rounds: 2048} // the passphrase is random, so few rounds suffice
+		return vault{guard: guard, env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.HolderVariable + "="}}, nil
 	}
 	dir := filepath.Join(root, "holders", name)
 	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {

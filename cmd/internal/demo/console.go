@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
-	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/console"
 	"github.com/hutong-project/hutong/node/tools/licences/fontfiles"
@@ -23,16 +23,16 @@ type Console struct {
 	Tokens    string `json:"tokens"`          // directory of operator.token, officer.token, asker.token and holders.token
 }
 
-// writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir. It must run before m's nodes start.
+// writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir.
 func (w *world) writeTokens(m *member, dir string) error {
-	operator, err := access.AddOperatorToken(m.TokensFile(), "operator")
+	operator, err := profile.Read(m.path(profile.File))
 	if err != nil {
 		return err
 	}
 	return errors.Join(
 		keyfile.Write(filepath.Join(dir, "asker.token"), []byte(w.visit.clerk.token+"\n")),
 		keyfile.Write(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
-		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operator+"\n")),
+		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operator.Token+"\n")),
 		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
@@ -41,12 +42,7 @@ func (s *story) found(ctx context.Context) (err error) {
 	}
 	step(phrase.New("national list, 2 of 3 keys"), "", s.signNational)
 	step(phrase.New("the nodes run"), "", func() error { return s.launch(ctx) })
-	step(phrase.New("national list adopted"), "", func() error {
-		if err := s.Clusters[0].PublishNational(ctx, s.national); err != nil {
-			return err
-		}
-		return s.AwaitNational(ctx, 1)
-	})
+	step(phrase.New("national list adopted"), "", func() error { return s.AwaitNational(ctx, 1) })
 	for _, m := range s.members {
 		step(phrase.New("%s signs its trust list", m.short), m.Code, func() error { return s.publishFirstList(ctx, m) })
 	}
@@ -80,45 +76,40 @@ func (w *world) signNational() (err error) {
 	if err := w.coordinator.PutTypes(catalogue, now()); err != nil {
 		return err
 	}
-	w.national, err = w.coordinator.SignList(nationalDays)
+	_, err = w.coordinator.SignList(nationalDays)
 	return err
 }
 
-// configure gives a province the national list and its CA certificate, and writes its nodes' configurations.
-func (w *world) configure(m *member) error {
-	files, err := w.coordinator.Deliver(m.Province)
-	if err != nil {
+// configure gives a province the national list, writes its settings and installs its nodes' bundles.
+func (w *world) configure(ctx context.Context, m *member) error {
+	if err := w.coordinator.Deliver(m.Province); err != nil {
 		return err
 	}
-	if _, err := m.AddEncryptionKey(m.own.guard, now()); err != nil {
+	var shared config.Config
+	own := founding.Section{}
+	if err := w.visit.configure(m, &shared); err != nil {
 		return err
 	}
 	if w.gm != nil {
-		if err := w.gm.addKeys(m); err != nil {
+		if err := w.gm.protect(ctx, m, &shared, own); err != nil {
 			return err
 		}
 	}
-	for i, n := range m.cluster.Nodes {
-		n.Name, n.ConfigFile, n.Config = m.State.Nodes[i].ID, files[i], m.Cluster.NodeConfig(i)
-		n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
-		n.Config.Keys.Passphrase = m.own.guard.Passphrase // for nodes that run in this process
-		w.visit.configure(m, &n.Config)
-		if err := n.Configure(); err != nil {
-			return err
-		}
+	if err := m.WriteSettings(&shared, own); err != nil {
+		return err
 	}
-	return nil
+	return m.InstallNodes(m.cluster.Nodes)
 }
 
 // launch starts the nodes and waits until each node knows its leader.
 func (w *world) launch(ctx context.Context) error {
 	for _, m := range w.members {
-		if err := w.configure(m); err != nil {
+		if err := w.configure(ctx, m); err != nil {
 			return err
 		}
 	}
 	if w.gm != nil {
-		if err := w.gm.protect(ctx, w); err != nil {
+		if err := w.gm.protectStore(ctx, &w.visit); err != nil {
 			return err
 		}
 	}

@@ -11,9 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -32,8 +35,6 @@ const (
 	counterPair  = "counter.pem" // may connect, and has no rights
 	operatorPair = "operator.pem"
 	storePair    = "store.pem"
-	storeToken   = "store.token"
-	networkKey   = "network.key"
 )
 
 // gm switches on all protection by the commercial algorithms (国密).
@@ -81,20 +82,14 @@ func (g *gm) run(ctx context.Context, env []string, args ...string) (string, err
 	return string(out), err
 }
 
-// addKeys creates the province's keys for TLCP, storage and the audit log, and enrols an operator who signs in by TLCP.
+// addKeys switches TLCP and signed configurations on. An operator who signs in by TLCP replaces the operator's token.
 func (g *gm) addKeys(m *member) error {
-	ports, err := freeports.Take(len(m.State.Nodes))
-	if err != nil {
-		return err
-	}
-	for i, port := range ports {
-		m.State.Nodes[i].Console = port
-	}
-	_, wiresErr := m.Cluster.TLCP().Enable(province.Wires(), nil, m.own.guard, time.Now())
-	_, storageErr := m.AddStorageKey(m.own.guard)
-	_, auditErr := m.AddAuditKey(m.own.guard)
+	_, tokenErr := access.Remove(m.TokensFile(), "operator")
+	err := errors.Join(
+		tokenErr, os.Remove(m.path(profile.File)), m.SetTLCP(province.Wires(), nil, m.own.guard, time.Now()), m.SetSignedConfiguration(true),
+	)
 	// A handshake shows the certificates in clear, so they name posts.
-	if err := errors.Join(wiresErr, storageErr, auditErr, m.issuePair(counterPair, "counter"), m.issuePair(operatorPair, "operator")); err != nil {
+	if err := errors.Join(err, m.issuePair(counterPair, "counter"), m.issuePair(operatorPair, "operator")); err != nil {
 		return err
 	}
 	certificate, err := login.ReadCertificate(m.path(operatorPair))
@@ -105,7 +100,7 @@ func (g *gm) addKeys(m *member) error {
 }
 
 func (m *member) issuePair(file, name string, hosts ...string) error {
-	_, err := m.Cluster.TLCP().Issue(province.Pair{File: m.path(file), Name: name, Hosts: hosts, Guard: m.users.guard}, m.own.guard, time.Now())
+	_, err := m.TLCP().Issue(province.Pair{File: m.path(file), Name: name, Hosts: hosts, Guard: m.users.guard}, m.own.guard, time.Now())
 	return err
 }
 
@@ -118,7 +113,7 @@ func (m *member) operatorEnv(n *localnet.Node) []string {
 	}, m.users.env...)
 }
 
-// receive stores a secret that is in clear under the province's key holder.
+// receive copies a secret that is in clear into the key directory, under its key holder if it has one.
 func (m *member) receive(source, name string) error {
 	secret, err := keyfile.Read(source)
 	if err != nil {
@@ -127,21 +122,11 @@ func (m *member) receive(source, name string) error {
 	return keyfile.SaveSecret(m.path(name), secret, m.own.guard)
 }
 
-// protect completes and signs the configurations of all nodes and of the store.
-func (g *gm) protect(ctx context.Context, w *world) error {
-	shared := filepath.Join(filepath.Dir(w.members[0].Dir()), networkKey)
-	if err := keyfile.NewFederationKey(shared); err != nil {
+// protect adds to the shared settings of m, and to its nodes' own settings.
+func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own founding.Section) error {
+	if err := g.addKeys(m); err != nil {
 		return err
 	}
-	for _, m := range w.members {
-		if err := errors.Join(m.receive(shared, networkKey), g.protectNodes(ctx, m)); err != nil {
-			return err
-		}
-	}
-	return errors.Join(os.Remove(shared), g.protectStore(ctx, &w.visit))
-}
-
-func (g *gm) protectNodes(ctx context.Context, m *member) error {
 	counter, err := tlcpcert.Open(tlcpcert.Config{
 		Paths:   tlcpcert.Beside(m.path(counterPair), m.path(province.TLCPCAFile)),
 		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.users.guard) },
@@ -149,46 +134,40 @@ func (g *gm) protectNodes(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range m.cluster.Nodes {
-		n.TLCP = counter.ClientConfig()
-		if err := g.protectNode(ctx, m, n); err != nil {
+	shared.API.MachineTokensOnly = true
+	for i := range shared.Stores {
+		s := &shared.Stores[i]
+		s.Address, s.UseTLCP = strings.Replace(s.Address, "http:", "https:", 1), true
+	}
+	for i, n := range m.cluster.Nodes {
+		id := m.Nodes[i].ID
+		n.TLCP, n.Env = counter.ClientConfig(), nil
+		if own[id], err = g.protectNode(ctx, m, id); err != nil {
 			return err
 		}
 	}
-	if err := m.Signatures().Enable(m.own.guard); err != nil {
-		return err
-	}
-	pins, err := m.Signatures().Pins()
-	for i, pin := range pins {
-		m.cluster.Nodes[i].Pin = pin.String()
-	}
-	return err
+	return nil
 }
 
-// protectNode gives n a key holder of its own, which cannot open the province's offline keys.
-func (g *gm) protectNode(ctx context.Context, m *member, n *localnet.Node) error {
-	dir := filepath.Join(filepath.Dir(m.own.dir), n.Name)
+// protectNode gives a node a key holder of its own, which cannot open the province's offline keys. It returns the node's settings.
+func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Section, error) {
+	dir := filepath.Join(filepath.Dir(m.own.dir), id)
 	if err := keyserver.Clone(m.own.dir, dir); err != nil {
-		return err
+		return nil, err
 	}
 	h, err := g.startHolder(ctx, dir, "node")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ports, err := freeports.Take(1)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	c := &n.Config
-	n.Env, c.Keys.Holder = nil, h.Socket
-	c.Federation.NetworkKey = networkKey
-	c.API.Monitor = fmt.Sprint("127.0.0.1:", ports[0])
-	c.API.RequireClientCertificate, c.API.Console.RequireClientCertificate, c.API.MachineTokensOnly = true, true, true
-	for i := range c.Stores {
-		s := &c.Stores[i]
-		s.Address, s.TokenFile, s.TLCP = strings.Replace(s.Address, "http:", "https:", 1), storeToken, new(*c.API.TLCP)
-	}
-	return n.Configure()
+	return founding.Section{
+		"keys": founding.Section{"holder": h.Socket},
+		"api":  founding.Section{"monitor": fmt.Sprint("127.0.0.1:", ports[0])},
+		"tlcp": founding.Section{"requireClientCertificate": []string{"api", "console"}},
+	}, nil
 }
 
 func (g *gm) protectStore(ctx context.Context, v *visit) error {
@@ -197,7 +176,7 @@ func (g *gm) protectStore(ctx context.Context, v *visit) error {
 		{File: filepath.Join(v.storeDir, licences.NodeTokenFile), Role: keyholder.RoleSecret},
 		{File: filepath.Join(v.storeDir, licences.AdminTokenFile), Role: keyholder.RoleSecret},
 	}
-	if err := errors.Join(m.receive(tokens[0].File, storeToken), keydir.Import(tokens, m.users.guard), m.issuePair(storePair, "store", "127.0.0.1")); err != nil {
+	if err := errors.Join(keydir.Import(tokens, m.users.guard), m.issuePair(storePair, "store", "127.0.0.1")); err != nil {
 		return err
 	}
 	v.store.Args = append(v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile))

@@ -11,12 +11,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/server/console"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -34,13 +37,13 @@ var accepted = expect{"accepted", ""}
 func (s *story) inspected(ctx context.Context) error {
 	m := s.visit.home
 	t := inspection{sequence: sequence{story: s}, at: m, backup: m.path("backup.snapshot")}
-	records := largest(m.path("node-*/data/records/*.log")) // not every node has received records of use
+	records := largest(m.path(founding.InstallDir + "/node-*/data/records/*.log")) // not every node has received records of use
 	for _, t.node = range m.cluster.Nodes {
 		if strings.HasPrefix(records, t.node.DataDir()) {
 			break
 		}
 	}
-	s.heading("Signing in with SM2 certificates over TLCP\n  access.yaml is signed but not secret, so it has staff numbers")
+	s.heading("Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it has staff numbers")
 	if t.signIn(ctx); t.err != nil {
 		return t.err
 	}
@@ -82,8 +85,8 @@ func (t *inspection) signIn(ctx context.Context) {
 
 func (t *inspection) tamperWithSettings(ctx context.Context) {
 	t.refuses(ctx, []string{"node", "--config", t.node.ConfigFile},
-		tampering{phrase.New("access.yaml changed"), "bad-signature", t.at.TokensFile(), replace("role: holders", "role: operator")},
-		tampering{phrase.New("configuration changed"), "bad-signature", t.node.ConfigFile, replace("machineTokensOnly: true", "machineTokensOnly: false")},
+		tampering{phrase.New("access changed"), "bad-signature", t.node.Config.Path(config.SettingsFile), promoteHolders},
+		tampering{phrase.New("configuration changed"), "bad-signature", t.node.ConfigFile, replace("- console", "- api")},
 		tampering{phrase.New("signature removed"), "unsigned", t.node.ConfigFile, byLine(func(l [][]byte) [][]byte { return l[1:] })},
 	)
 }
@@ -156,6 +159,17 @@ func (c tampering) result(output string, err error) (expect, error) {
 
 func replace(from, to string) func([]byte) []byte {
 	return func(b []byte) []byte { return bytes.Replace(b, []byte(from), []byte(to), 1) }
+}
+
+// promoteHolders makes the holders' platform an operator in signed province settings, and keeps their signature.
+func promoteHolders(signed []byte) []byte {
+	envelope, err := dsse.Parse(signed, len(signed))
+	if err != nil {
+		return signed // the node then accepts it, and the step fails
+	}
+	envelope.Payload = replace(`"role":"holders"`, `"role":"operator"`)(envelope.Payload)
+	changed, _ := envelope.Marshal()
+	return changed
 }
 
 func byLine(change func([][]byte) [][]byte) func([]byte) []byte {

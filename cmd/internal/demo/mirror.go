@@ -3,12 +3,12 @@ package demo
 import (
 	"context"
 	"fmt"
-	"os"
+	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -49,30 +49,22 @@ func (s *story) mirrored(ctx context.Context) error {
 	return judge(phrase.New("%s revokes → mirror", from.short), expect{"invalid", "credential-revoked"})
 }
 
-// startMirror admits a mirror to m, starts it and waits until it is ready. It gets the national digest and its token, and no key.
+// startMirror admits a mirror to m, starts it and waits until it is ready. Its bundle has no key of the province.
 func (w *world) startMirror(ctx context.Context, m *member) error {
 	ports, err := freeports.Take(1)
 	if err != nil {
 		return err
 	}
-	var nodes []string
-	for _, n := range m.cluster.Nodes {
-		nodes = append(nodes, n.URL())
-	}
-	like := m.cluster.Nodes[0]
-	mirror := localnet.NewMirror(m.Dir(), mirrorName, fmt.Sprint("127.0.0.1:", ports[0]), like.Config.Pin(), nodes...)
-	mirror.Binary, mirror.Config.Province = like.Binary, string(m.Code)
-	settings := mirror.Config.Mirror
-	settings.Home, settings.TokenFile, settings.ReportEvery = nodes, mirrorName+".token", config.Duration(exchange)
-
-	token, err := access.AddMirrorToken(m.TokensFile(), access.Principal{Name: mirrorName, Region: mirrorRegion, Address: mirror.URL()})
-	if err != nil {
+	who := access.Principal{Name: mirrorName, Region: mirrorRegion, Address: fmt.Sprint("http://127.0.0.1:", ports[0])}
+	if _, err := m.PutMirror(who, m.own.guard); err != nil {
 		return err
 	}
-	if err := os.WriteFile(m.path(settings.TokenFile), []byte(token), 0o600); err != nil {
+	like := m.cluster.Nodes[slices.IndexFunc(m.cluster.Nodes, (*localnet.Node).Running)]
+	if err := m.PublishSettings(ctx, like); err != nil {
 		return err
 	}
-	if err := mirror.Configure(); err != nil {
+	mirror := &localnet.Node{Binary: like.Binary, Env: m.own.env, Logger: slog.New(slog.DiscardHandler)}
+	if err := m.Install(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
 		return err
 	}
 	w.mirror = mirror

@@ -84,13 +84,13 @@ func (w *world) createVisit() (err error) {
 }
 
 // configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
-func (v *visit) configure(m *member, cfg *config.Config) {
+func (v *visit) configure(m *member, cfg *config.Config) error {
 	cfg.API.Sharing = &config.Sharing{}
 	if m == v.away {
 		cfg.Services.Offices = map[string]string{string(v.hall): hallName}
 	}
 	if m != v.home {
-		return
+		return nil
 	}
 	cfg.Stores = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
 	cfg.Stores[0].Patterns = []string{appCode.ID, bareCode.ID}
@@ -99,6 +99,7 @@ func (v *visit) configure(m *member, cfg *config.Config) {
 	}, {
 		Province: string(v.away.Code), Authority: "*", Operations: []string{"identity", "compare"}, Law: "演示 demo",
 	}}}
+	return m.receive(cfg.Stores[0].TokenFile, cfg.Stores[0].File(0, ".token"))
 }
 
 // fillStore adds the citizen's identity card, driving licence and two titles to the stopped store, and waits until every node can judge them.

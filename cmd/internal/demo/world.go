@@ -18,12 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-const (
-	nodesEach = 3
-	// heartbeat is short, so that the viewer does not wait long for a new leader.
-	heartbeat = 400 * time.Millisecond
-	exchange  = 2 * time.Second
-)
+const nodesEach = 3
 
 // cast lists the provinces, each with one authority and its credential type. The authorities' codes are fictitious but have valid check
 // characters. The type codes contain the real codes of the defining ministries.
@@ -52,7 +47,6 @@ type world struct {
 	passphrase  string // of all key files or key holders
 	gm          *gm    // nil in the plain demo
 	coordinator *founding.Coordinator
-	national    []byte // envelope of the national list
 	members     []*member
 	visit       visit
 	mirror      *localnet.Node // nil until its chapter

@@ -30,7 +30,12 @@ const (
 )
 
 // Create writes a token file without tokens.
-func Create(path string) error { return writeTokens(path, &tokenFile{Tokens: []Principal{}}) }
+func Create(path string) error { return Write(path, nil) }
+
+// Write replaces the token file at path by one with the given entries.
+func Write(path string, all []Principal) error {
+	return writeTokens(path, &tokenFile{Tokens: append([]Principal{}, all...)})
+}
 
 // OpenTokens returns Tokens with the entries that the file at path has now, for a server without province settings.
 func OpenTokens(path string) (*Tokens, error) {

@@ -27,6 +27,7 @@ const (
 	slack = time.Hour
 
 	certificateType = "CERTIFICATE"
+	serverAuthority = "Hutong HTTPS "
 )
 
 // An Authority is the CA of one cluster, or of a province's HTTPS servers.
@@ -45,7 +46,12 @@ func NewAuthority(p trust.Province, now time.Time) (*Authority, error) {
 
 // NewServerAuthority creates the CA of a province's HTTPS servers. It is never the cluster's CA, because mirrors get its certificates.
 func NewServerAuthority(p trust.Province, now time.Time) (*Authority, error) {
-	return newAuthority("Hutong HTTPS "+string(p), now)
+	return newAuthority(serverAuthority+string(p), now)
+}
+
+// IsServerOf reports whether c names the CA of NewServerAuthority as its issuer. It verifies nothing.
+func IsServerOf(p trust.Province, c *x509.Certificate) bool {
+	return c.Issuer.CommonName == serverAuthority+string(p)
 }
 
 func newAuthority(name string, now time.Time) (*Authority, error) {

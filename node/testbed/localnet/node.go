@@ -71,15 +71,30 @@ func (n *Node) Configure() error {
 	if err != nil {
 		return err
 	}
+	if err := n.connect(); err != nil {
+		return err
+	}
+	return config.Write(n.ConfigFile, text)
+}
+
+// Load takes the place of Configure for an installed bundle: it reads Config and Name from ConfigFile, and creates Client.
+func (n *Node) Load() error {
+	cfg, err := config.Load(n.ConfigFile)
+	if err != nil {
+		return err
+	}
+	n.Config, n.Name = *cfg, cfg.Node
+	return n.connect()
+}
+
+func (n *Node) connect() error {
 	transport, err := n.transport()
 	if err != nil {
 		return err
 	}
 	n.HTTP = &http.Client{Transport: transport}
-	if n.Client, err = client.New(n.URL(), client.Config{HTTP: n.HTTP}); err != nil {
-		return err
-	}
-	return config.Write(n.ConfigFile, text)
+	n.Client, err = client.New(n.URL(), client.Config{HTTP: n.HTTP})
+	return err
 }
 
 func (n *Node) transport() (*http.Transport, error) {
@@ -111,7 +126,12 @@ func (n *Node) transport() (*http.Transport, error) {
 func (n *Node) API() string { return n.Config.API.Listen }
 
 // DataDir returns the path of the data directory.
-func (n *Node) DataDir() string { return filepath.Join(filepath.Dir(n.ConfigFile), n.Config.DataDir) }
+func (n *Node) DataDir() string {
+	if filepath.IsAbs(n.Config.DataDir) {
+		return n.Config.DataDir
+	}
+	return filepath.Join(filepath.Dir(n.ConfigFile), n.Config.DataDir)
+}
 
 // Running reports whether the node has been started and has not been stopped or killed since.
 func (n *Node) Running() bool { return n.current.Load() != nil }

@@ -161,6 +161,7 @@ func (w *world) restore(context.Context) error {
 		if err != nil {
 			return err
 		}
+		cfg.Keys.Passphrase = s.Config.Keys.Passphrase
 		if _, err := node.Restore(cfg, bytes.NewReader(m.backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler)); err != nil {
 			return err
 		}

@@ -38,7 +38,7 @@ func (w *world) found(ctx context.Context) (err error) {
 	if err := w.clock.setBack(w.Days); err != nil {
 		return err
 	}
-	w.guard = keyfile.Under(rand.Text())
+	w.guard = keyfile.Guard{Passphrase: []byte(rand.Text()), Rounds: 2048} // few rounds suffice for a random passphrase
 	// The authorities are old enough that their certificates expire after nine tenths of the run.
 	since := w.now().Add(time.Duration(w.Days*9/10-anchorDays) * day)
 	policy := national.Policy{Clocks: national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadDays * 86400, Grace: 86400}, Skew: 3600, FormatVersion: 1}
@@ -51,14 +51,10 @@ func (w *world) found(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	signed, err := w.coordinator.SignList(signing.DefaultDays)
-	if err != nil {
+	if _, err := w.coordinator.SignList(signing.DefaultDays); err != nil {
 		return err
 	}
 	if err := localnet.Parallel(w.members, func(m *member) error { return w.launch(m, since) }); err != nil {
-		return err
-	}
-	if err := localnet.Parallel(w.members, func(m *member) error { return m.cluster().PublishNational(ctx, signed) }); err != nil {
 		return err
 	}
 	if err := localnet.Parallel(w.members, func(m *member) error { return w.publishList(ctx, m) }); err != nil {
@@ -71,7 +67,7 @@ func (w *world) admit(code trust.Province, since trust.Time) (err error) {
 	const nodes = 3
 	m := new(member)
 	for range nodes {
-		n := &localnet.Node{Binary: w.Binary, Env: []string{keyfile.PassphraseVariable + "=" + string(w.guard.Passphrase)}}
+		n := &localnet.Node{Binary: w.Binary}
 		m.servers = append(m.servers, &server{Node: n, profiles: freeports.Address(), old: len(w.members) > 0})
 	}
 	if m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(code)), w.guard, code, nodes); err != nil {
@@ -81,13 +77,12 @@ func (w *world) admit(code trust.Province, since trust.Time) (err error) {
 	return w.coordinator.AdmitProvince(m.Province, coordinator.Terms{Since: since})
 }
 
-func (w *world) launch(m *member, since trust.Time) error {
-	files, err := w.coordinator.Deliver(m.Province)
-	if err != nil {
+func (w *world) launch(m *member, since trust.Time) (err error) {
+	if err := w.coordinator.Deliver(m.Province); err != nil {
 		return err
 	}
 	// TLS uses the system's clock. These certificates are valid by that clock, and due for renewal by the soak's.
-	if _, err := m.Cluster.Renew(w.guard, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
+	if err := m.Renew(w.guard, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
 		return err
 	}
 	if err := w.addIssuer(m, since); err != nil {
@@ -100,20 +95,30 @@ func (w *world) launch(m *member, since trust.Time) error {
 	if m.token, err = access.AddToken(m.TokensFile(), "issuer", a.Authority); err != nil {
 		return err
 	}
-	if m.operator, err = access.AddOperatorToken(m.TokensFile(), "operator"); err != nil {
+	if m.operator, err = access.AddOperatorToken(m.TokensFile(), "soak"); err != nil {
 		return err
 	}
-	for i, s := range m.servers {
-		c := m.Cluster.NodeConfig(i)
-		c.Cluster.Heartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
-		c.Disk.Limit, c.Disk.ReserveMiB, c.API.Rate = config.Duration(patience), new(0), config.Rate{}
-		c.Disk.CacheMiB, c.Records.Keep = 40, config.Duration(time.Duration(w.Days/4)*day)
-		s.Name, s.ConfigFile, s.Config = m.State.Nodes[i].ID, files[i], c
-		if err := errors.Join(s.Configure(), s.start()); err != nil {
-			return err
-		}
+	shared := &config.Config{Records: config.Records{Keep: config.Duration(time.Duration(w.Days/4) * day)}}
+	own := founding.Section{"all": founding.Section{"disk": founding.Section{"reserveMiB": 0, "cacheMiB": 40}}}
+	if err := m.WriteSettings(shared, own); err != nil {
+		return err
 	}
-	return nil
+	if err := m.install(); err != nil {
+		return err
+	}
+	for _, s := range m.servers {
+		err = errors.Join(err, s.start())
+	}
+	return err
+}
+
+// install gives all nodes of m their newest bundles.
+func (m *member) install() error {
+	nodes := make([]*localnet.Node, len(m.servers))
+	for i, s := range m.servers {
+		nodes[i] = s.Node
+	}
+	return m.InstallNodes(nodes)
 }
 
 // addIssuer gives the province's authority new keys and adds their anchor to the draft.
@@ -139,7 +144,7 @@ func (w *world) publishNational(ctx context.Context) error {
 		return err
 	}
 	for _, m := range w.members {
-		if _, err := w.coordinator.Deliver(m.Province); err != nil {
+		if err := w.coordinator.Deliver(m.Province); err != nil {
 			return err
 		}
 	}

@@ -1,5 +1,5 @@
 // Package bundle defines the one file from which a node or a mirror is installed: a flat tar archive with the content of its directory
-// and a signed manifest. It also makes that content, for a machine, a container or a Kubernetes Secret.
+// and a signed manifest. It also encrypts the secrets in it, and adapts it to containers and Kubernetes.
 //
 // The manifest names the keys that signed it, so Read proves only that the bundle is complete and unchanged. The first installation
 // trusts the bundle because the nodes' passphrase opens its keys; later ones compare the signers with the installed settingsKey.
@@ -47,6 +47,8 @@ type Manifest struct {
 	Serial   uint64         `json:"serial"`       // rises with every bundle of a key directory
 	// Source is the digest of all that the bundle was made from. A bundle with another digest than the directory's is out of date.
 	Source trust.Digest `json:"source"`
+	// Origins are the digests of the encrypted files from which the secrets were converted.
+	Origins []File `json:"origins,omitzero"`
 	// Keys have all signed the manifest: the config key first, then the earlier config keys that the key directory still has.
 	Keys    []*sm2sig.PublicKey `json:"keys"`
 	Digests []File              `json:"files"` // of all files but ManifestFile, in ascending order of name

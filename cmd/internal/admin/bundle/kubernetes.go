@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -103,45 +105,55 @@ func (m *Deployment) pod(node string) string {
 	return fmt.Sprint(m.set.Metadata.Name, "-", slices.Index(m.nodes, node))
 }
 
-// Secrets packs the nodes with the given configuration files, and returns a JSON list with a Secret for each pod. It returns a refusal
-// unless the manifest has a pod, a volume and a Service for each node, and a volume for the passphrase or the key holder's socket.
-func (m *Deployment) Secrets(files []string, o Options) ([]byte, error) {
-	o.Container, o.ClusterHosts = true, nil
-	var names []string
-	for _, file := range files {
-		names = append(names, nameOf(file))
-		o.ClusterHosts = append(o.ClusterHosts, m.pod(nameOf(file))+"."+m.set.Spec.ServiceName)
-	}
-	if len(names) != m.set.Spec.Replicas || !slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(m.nodes))) {
+// Hosts returns the name of each node's pod in the cluster's network. It returns a refusal unless there is a pod for exactly these nodes.
+func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
+	if len(nodes) != m.set.Spec.Replicas || !slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(m.nodes))) {
 		return nil, trust.Refuse(trust.Malformed, "the StatefulSet has %d replicas and its annotation %s names %v, but the province has the nodes %v",
-			m.set.Spec.Replicas, nodesAnnotation, m.nodes, names)
+			m.set.Spec.Replicas, nodesAnnotation, m.nodes, nodes)
 	}
+	for _, node := range nodes {
+		hosts = append(hosts, m.pod(node)+"."+m.set.Spec.ServiceName)
+	}
+	return hosts, nil
+}
+
+// Secrets returns a JSON list with a Secret for each bundle: that of a node is named like its pod, and that of a mirror mirror-NAME after
+// the name of the StatefulSet. It returns a refusal unless the manifest has a volume and a Service for each node, and a volume for the
+// passphrase or the key holder's socket.
+func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 	var secrets []any
-	for _, file := range files {
-		n, err := Pack(file, o)
-		if err == nil {
-			err = m.check(n)
+	for _, b := range bundles {
+		name := m.set.Metadata.Name + "-mirror-" + b.Name
+		if !b.Mirror {
+			cfg, err := config.Parse(b.Files[config.File])
+			if err == nil {
+				err = m.check(b, cfg)
+			}
+			if err != nil {
+				return nil, err
+			}
+			name = m.pod(b.Name)
 		}
-		if err != nil {
-			return nil, err
-		}
-		metadata := map[string]string{"name": m.pod(n.Name), "namespace": m.set.Metadata.Namespace}
-		secrets = append(secrets, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": n.Files})
+		metadata := map[string]string{"name": name, "namespace": m.set.Metadata.Namespace}
+		secrets = append(secrets, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": b.Files})
 	}
 	return json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": secrets}, "", " ")
 }
 
-func (m *Deployment) check(n *Node) error {
-	pod := m.pod(n.Name)
+func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
+	pod, guard := m.pod(b.Name), cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
+	if keyfile.ProtectionOf(b.Files[config.PeerKey]) == keyfile.ByHolder {
+		guard = cmp.Or(cfg.Keys.Holder, config.HolderSocket)
+	}
 	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
 	}
-	for _, file := range []string{n.Config.Keys.Holder, n.Config.Keys.PassphraseFile} {
+	for _, file := range []string{guard, cfg.Keys.PassphraseFile} {
 		if file != "" && !slices.ContainsFunc(m.set.Spec.Template.Spec.Containers, func(c container) bool { return c.mounts(file) }) {
 			return trust.Refuse(trust.Malformed, "the pods mount no volume for %s, which the nodes need to open their keys", file)
 		}
 	}
-	port, _ := strconv.Atoi(portOf(n.Config.Federation.Listen))
+	port, _ := strconv.Atoi(portOf(cfg.Federation.Listen))
 	for _, s := range m.services {
 		if s.Spec.Selector[podLabel] == pod && slices.Contains(s.Spec.Ports, servicePort{port}) {
 			return nil

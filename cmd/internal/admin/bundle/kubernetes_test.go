@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -12,13 +13,13 @@ var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/
 
 // The manifest has no key holder, so its pods could never start.
 func TestManifestWithoutKeyHolder(t *testing.T) {
-	n := &Node{Name: "node-1"}
-	n.Config.Keys.Holder, n.Config.Federation.Listen = DefaultHolder, "0.0.0.0:7201"
-	if err := trusttest.Must(ReadDeployment([]byte(manifest))).check(n); err == nil || !strings.Contains(err.Error(), DefaultHolder) {
+	b := &Bundle{Manifest: Manifest{Name: "node-1"}, Files: map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG HELD KEY-----")}}
+	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7201"}}
+	if err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg); err == nil || !strings.Contains(err.Error(), config.HolderSocket) {
 		t.Errorf("check() = %v, want a refusal that names the socket", err)
 	}
 	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)
-	if err := trusttest.Must(ReadDeployment([]byte(mounted))).check(n); err != nil {
+	if err := trusttest.Must(ReadDeployment([]byte(mounted))).check(b, cfg); err != nil {
 		t.Errorf("check() with a volume for the socket = %v", err)
 	}
 }

@@ -1,71 +1,70 @@
 package bundle
 
 import (
-	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"path/filepath"
-	"slices"
+	"strings"
+	"sync"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Where the files in deploy/ provide a node's passphrase and its key holder.
-const (
-	DefaultPassphraseFile = "/run/hutong/passphrase"
-	DefaultHolder         = "/run/hutong-keys/socket"
-)
+// rounds is the number of PBKDF2 rounds for the files of a bundle. Their passphrase has 128 bits, so more rounds would only slow a node's
+// start. The cost of guessing the key directory's passphrase lies in Passphrase.
+const rounds = 2048
 
-// NodePassphrase checks the passphrase of a key directory against one node's peer key, and returns the passphrase of the packed keys.
-// It is the same for all nodes and each time. Guessing the former from the latter costs as much as guessing it from a key file.
-func NodePassphrase(source *config.Config, passphrase []byte) (string, error) {
-	if _, err := keyfile.LoadIdentity(source.Federation.Identity, source.Node, keyfile.Guard{Passphrase: passphrase}); err != nil {
-		return "", err
-	}
-	key, err := pbkdf2.Key(sha256.New, string(passphrase), []byte("hutong/v1/nodes/"+source.Province+"/"+source.Cluster.ID), 100_000, 16)
+// Passphrase derives the passphrase of a mirror's bundle, or else of all nodes' bundles, from that of the key directory. Guessing the
+// latter from the former costs as much as guessing it from a key file.
+func Passphrase(directory []byte, cluster trust.Digest, mirror string) (string, error) {
+	key, err := pbkdf2.Key(sha256.New, string(directory), []byte("hutong/v1/bundle/"+cluster.String()+"/"+mirror), sm2sig.Rounds, 16)
 	return hex.EncodeToString(key), err
 }
 
-// protect puts the collected secrets under the key holder or the nodes' own passphrase, and tells the node where to find that.
-func (n *Node) protect(source *config.Config, o Options) error {
-	to, keys := keyfile.Guard{Holder: o.Guard.Holder}, &n.Config.Keys
-	if to.Holder != nil {
-		keys.Holder = cmp.Or(o.Holder, DefaultHolder)
-		if _, err := keyfile.LoadIdentity(source.Federation.Identity, source.Node, o.Guard); err != nil { // is it the right holder?
-			return err
-		}
-	} else {
-		passphrase, err := NodePassphrase(source, o.Guard.Passphrase)
-		if err != nil {
-			return err
-		}
-		to, keys.PassphraseFile = keyfile.Under(passphrase), cmp.Or(o.PassphraseFile, DefaultPassphraseFile)
-	}
-	for _, path := range source.Files() {
-		name := filepath.Base(*path)
-		content, packed := n.Files[name]
-		var err error
-		switch p, held := keyfile.ProtectionOf(content), to.Holder != nil; {
-		case p == keyfile.ByHolder && !held:
-			err = fmt.Errorf("opening key file %s: %w", *path, keyfile.ErrNoHolder)
-		case p == keyfile.ByPassphrase && held && o.PassphraseFile != "" && isAPIKey(source, *path):
-			keys.PassphraseFile = o.PassphraseFile // the operator wants clients to connect while the holder is down
-		case p == keyfile.ByPassphrase && held:
-			err = fmt.Errorf("%s is not in the key holder; run `hutong keys import`", *path)
-		case p == keyfile.ByPassphrase, packed && held && slices.Contains(source.ForeignSecrets(), *path):
-			n.Files[name], err = keyfile.Convert(*path, keyholder.RoleSecret, o.Guard, to)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+// IsSecret reports whether the file with a name and content must not lie in clear in a bundle.
+func IsSecret(name string, content []byte) bool {
+	return keyfile.ProtectionOf(content) != keyfile.InClear ||
+		strings.HasSuffix(name, ".token") || strings.HasSuffix(name, ".secret") || strings.HasSuffix(name, "-key.pem")
 }
 
-func isAPIKey(c *config.Config, path string) bool {
-	return c.API.TLCP != nil && (path == c.API.TLCP.SignKey || path == c.API.TLCP.EncryptKey)
+// A Sealer puts the secrets of a key directory under its key holder, or under the passphrase of some bundles. It converts each file once,
+// and is safe for concurrent use.
+type Sealer struct {
+	from       keyfile.Guard
+	Passphrase func() (string, error) // empty with a key holder
+	done       sync.Map               // by path: func() ([]byte, error)
+}
+
+// NewSealer returns the Sealer for a mirror, or else for all nodes. from opens the key directory.
+func NewSealer(from keyfile.Guard, cluster trust.Digest, mirror string) *Sealer {
+	return &Sealer{from: from, Passphrase: sync.OnceValues(func() (string, error) {
+		if from.Holder != nil {
+			return "", nil
+		}
+		return Passphrase(from.Passphrase, cluster, mirror)
+	})}
+}
+
+// Seal returns what a bundle holds for the secret at path, which has the given content.
+func (s *Sealer) Seal(path string, content []byte) ([]byte, error) {
+	switch p, held := keyfile.ProtectionOf(content), s.from.Holder != nil; {
+	case p == keyfile.ByHolder && !held:
+		return nil, fmt.Errorf("opening key file %s: %w", path, keyfile.ErrNoHolder)
+	case p == keyfile.ByHolder:
+		return content, nil
+	case p == keyfile.ByPassphrase && held:
+		return nil, fmt.Errorf("%s is not in the key holder; run `hutong keys import`", path)
+	}
+	convert, _ := s.done.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
+		passphrase, err := s.Passphrase()
+		if err != nil {
+			return nil, err
+		}
+		return keyfile.Convert(path, keyholder.RoleSecret, s.from, keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: rounds})
+	}))
+	return convert.(func() ([]byte, error))()
 }

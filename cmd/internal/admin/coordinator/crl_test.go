@@ -96,7 +96,9 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	trusttest.Must(0, c.RemoveRoot(own, now))
 	take()
 	enable := func() error {
-		_, err := trusttest.Must(province.Load(dir)).Cluster.TLCP().Enable([]province.Wire{province.FederationWire}, nil, guard, now.Std())
+		p := trusttest.Must(province.Load(dir))
+		trusttest.Must(0, p.SetTLCP([]province.Wire{province.FederationWire}, nil, guard, now.Std()))
+		_, err := p.Pack(guard, now.Std(), nil)
 		return err
 	}
 	if err := enable(); err == nil || !strings.Contains(err.Error(), "admit request.json again") {

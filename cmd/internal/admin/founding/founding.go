@@ -1,8 +1,8 @@
 // Package founding performs the ceremonies of a federation on one machine, where one program holds all keys and carries the files from
 // role to role. The demo and the soak use it. Tests that need no key files start from a World instead: see package nodetest.
 //
-// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList; Deliver to each province; start the
-// nodes and publish the national list; then CreateAuthority, Grant and PublishList in each province. The package starts no node.
+// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList; Deliver to each province; Install and
+// start the nodes; then CreateAuthority, Grant and PublishList in each province. The package starts no node.
 package founding
 
 import (
@@ -39,15 +39,15 @@ func CreateCoordinator(dir string, guard keyfile.Guard, o coordinator.Options, n
 	return &Coordinator{c, guard, now}, nil
 }
 
-// CreateProvince creates a province in dir, whose nodes have free ports on loopback. It does not admit the province.
+// CreateProvince creates a province in dir, whose nodes have free ports on loopback and serve plain HTTP. It does not admit it.
 func (c *Coordinator) CreateProvince(dir string, guard keyfile.Guard, code trust.Province, nodes int) (*Province, error) {
-	ports, err := freeports.Take(3 * nodes)
+	ports, err := freeports.Take(4 * nodes)
 	if err != nil {
 		return nil, err
 	}
-	options := province.Options{Code: code}
-	for p := range slices.Chunk(ports, 3) {
-		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2]})
+	options := province.Options{Code: code, PlainHTTP: true}
+	for p := range slices.Chunk(ports, 4) {
+		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2], Console: p[3]})
 	}
 	p, err := province.Create(dir, guard, options)
 	if err != nil {
@@ -80,9 +80,10 @@ func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 	return signed.Raw, c.Published()
 }
 
-// Deliver gives p the last national list. It returns the configuration files of the nodes.
-func (c *Coordinator) Deliver(p *Province) (configurations []string, err error) {
-	return p.ImportNational(c.Last().Raw)
+// Deliver gives p the last national list.
+func (c *Coordinator) Deliver(p *Province) error {
+	_, err := p.ImportNational(c.Last().Raw)
+	return err
 }
 
 // A Province is a province whose keys are all at hand.

@@ -1,73 +1,76 @@
 package province
 
 import (
+	"cmp"
 	"crypto/ecdsa"
-	"errors"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
-	"path/filepath"
+	"slices"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/clustertls"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/node/security/tlcpnodes"
+	"github.com/hutong-project/hutong/trust"
 )
 
 const (
-	clusterKey = "keys/cluster-ca.pem" // signs the certificates of the nodes; can be kept offline
-	clusterCA  = "cluster-ca.pem"
+	// HTTPSCAFile has the CAs that clients and mirrors trust for HTTPS: the province's own, and any that the operator has appended.
+	HTTPSCAFile = "https-ca.pem"
+	clusterCA   = config.ClusterCA
 )
 
-func certificateFile(i int) string { return nodeName(i) + "/cluster.pem" }
+// An issuer issues the certificates of nodes and mirrors. It opens a CA only when it needs it, because the CA's key may be offline.
+type issuer struct {
+	p     *Province
+	guard keyfile.Guard
+	now   time.Time
 
-func certificateKeyFile(i int) string { return nodeName(i) + "/cluster-key.pem" }
+	cluster, https      func() (*clustertls.Authority, error)
+	private, federation func() (*tlcpcert.Authority, error)
+}
 
-// makeCertificates creates the cluster's CA and a certificate for each node.
-func makeCertificates(dir string, guard keyfile.Guard, s *State, now time.Time) error {
-	ca, err := clustertls.NewAuthority(s.Code, now)
-	if err != nil {
-		return err
+func (p *Province) issuer(guard keyfile.Guard, now time.Time) *issuer {
+	return &issuer{
+		p: p, guard: guard, now: now,
+		cluster:    sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(clusterCA, guard) }),
+		https:      sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, guard) }),
+		private:    sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.TLCP().privateCA(guard, now) }),
+		federation: sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.nodesCA(guard, now) }),
 	}
-	err = errors.Join(
-		keyfile.SaveECDSA(filepath.Join(dir, clusterKey), keyholder.RoleOfflineSecret, ca.Key, guard),
-		keydir.Write(filepath.Join(dir, clusterCA), ca.PEM()),
-	)
-	for i := range s.Nodes {
+}
+
+// createCAs creates the CAs of a new province, and keeps them open.
+func (c *issuer) createCAs() error {
+	create := func(file string, open *func() (*clustertls.Authority, error), found func(trust.Province, time.Time) (*clustertls.Authority, error)) error {
+		ca, err := found(c.p.Code, c.now)
 		if err != nil {
 			return err
 		}
-		err = makeCertificate(dir, guard, s, ca, i, now)
+		*open = func() (*clustertls.Authority, error) { return ca, nil }
+		return cmp.Or(keyfile.SaveECDSA(c.p.path("keys/"+file), keyholder.RoleOfflineSecret, ca.Key, c.guard), keydir.Write(c.p.path(file), ca.PEM()))
+	}
+	err := cmp.Or(create(clusterCA, &c.cluster, clustertls.NewAuthority), create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority))
+	if err == nil && len(c.p.TLCPWires) > 0 {
+		_, err = c.private()
 	}
 	return err
 }
 
-// makeCertificate creates the key and certificate of the i-th node.
-func makeCertificate(dir string, guard keyfile.Guard, s *State, ca *clustertls.Authority, i int, now time.Time) error {
-	key, err := clustertls.NewKey()
-	if err != nil {
-		return err
-	}
-	if err := keyfile.SaveECDSA(filepath.Join(dir, certificateKeyFile(i)), keyholder.RoleSecret, key, guard); err != nil {
-		return err
-	}
-	return certify(dir, s, ca, i, &key.PublicKey, now)
-}
-
-func certify(dir string, s *State, ca *clustertls.Authority, i int, public *ecdsa.PublicKey, now time.Time) error {
-	text, err := ca.Issue(s.Code, s.Nodes[i].ID, public, now, now.AddDate(0, 0, clustertls.DefaultDays))
-	if err != nil {
-		return err
-	}
-	return keydir.Write(filepath.Join(dir, certificateFile(i)), text)
-}
-
-func (c *Cluster) openCA(guard keyfile.Guard) (*clustertls.Authority, error) {
-	certificates, err := keydir.Parse(filepath.Join(c.dir, clusterCA), clustertls.Parse)
+func (p *Province) openCA(file string, guard keyfile.Guard) (*clustertls.Authority, error) {
+	certificates, err := keydir.Parse(p.path(file), clustertls.Parse)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
 	}
-	key, err := keyfile.LoadECDSA(filepath.Join(c.dir, clusterKey), guard)
+	key, err := keyfile.LoadECDSA(p.path("keys/"+file), guard)
 	if err != nil {
 		return nil, err
 	}
@@ -76,37 +79,161 @@ func (c *Cluster) openCA(guard keyfile.Guard) (*clustertls.Authority, error) {
 			return &clustertls.Authority{Key: key, Certificate: cert}, nil
 		}
 	}
-	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", clusterCA, clusterKey)
+	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", file, "keys/"+file)
 }
 
-// Renew issues new TLS and TLCP certificates for each node's existing keys and returns the replaced files. Running nodes use them from their next
-// connection on.
-func (c *Cluster) Renew(guard keyfile.Guard, now time.Time) (written []string, err error) {
-	ca, err := c.openCA(guard)
+// Renew issues new certificates for the keys of all nodes and mirrors. It leaves those of outside CAs alone. hosts are further names of
+// the nodes' HTTP interface from now on. Call Pack afterwards.
+func (p *Province) Renew(guard keyfile.Guard, now time.Time, hosts ...string) error {
+	all, err := p.machines()
+	if err = cmp.Or(err, checkNames(hosts), p.checkGuard(guard)); err != nil {
+		return err
+	}
+	err = p.change(func(s *State) error {
+		s.Hosts = union(s.Hosts, hosts)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return p.issuer(guard, now).certifyAll(all, true)
+}
+
+// certifyAll issues the certificates that are missing, have lost their key or lack a host. With renew it issues the others too.
+func (c *issuer) certifyAll(machines []machine, renew bool) error {
+	var g errgroup.Group
+	for _, m := range machines {
+		if m.https {
+			g.Go(func() error { return c.certifyHTTPS(m, renew) })
+		}
+		if m.mirror == nil && !c.p.uses(ClusterWire) {
+			g.Go(func() error { return c.certifyMember(m, renew) })
+		}
+		for file, subject := range c.p.pairsOf(m) {
+			g.Go(func() error { return c.certifyPair(m, file, subject, renew) })
+		}
+	}
+	return g.Wait()
+}
+
+func (c *issuer) until() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultDays) }
+
+func (c *issuer) certifyMember(m machine, renew bool) error {
+	file, keyFile := c.p.path(m.file(config.ClusterCertificate)), c.p.path(m.file(config.ClusterKey))
+	if !renew && keydir.Exists(file) && keydir.Exists(keyFile) {
+		return nil
+	}
+	ca, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	var key *ecdsa.PrivateKey
+	if keydir.Exists(keyFile) {
+		key, err = keyfile.LoadECDSA(keyFile, c.guard)
+	} else if key, err = newKeyFor(file); err == nil {
+		err = keyfile.SaveECDSA(keyFile, keyholder.RoleSecret, key, c.guard)
+	}
+	if err != nil {
+		return err
+	}
+	text, err := ca.Issue(c.p.Code, m.id, &key.PublicKey, c.now, c.until())
+	if err != nil {
+		return err
+	}
+	return keydir.Write(file, text)
+}
+
+// newKeyFor generates a key. It first removes the certificate, so that an interruption cannot leave it beside another key.
+func newKeyFor(certificate string) (*ecdsa.PrivateKey, error) {
+	if err := keydir.Remove(certificate); err != nil {
+		return nil, err
+	}
+	return clustertls.NewKey()
+}
+
+func (c *issuer) certifyHTTPS(m machine, renew bool) error {
+	file, keyFile, hosts := c.p.path(m.file(config.HTTPSCertificate)), c.p.path(m.file(config.HTTPSKey)), c.p.hostsOf(m)
+	var public *ecdsa.PublicKey
+	if old, err := keydir.Parse(file, clustertls.Parse); err == nil && keydir.Exists(keyFile) {
+		own, ok := old[0].PublicKey.(*ecdsa.PublicKey)
+		if !ok || !clustertls.IsServerOf(c.p.Code, old[0]) || !renew && covers(old[0], hosts) {
+			return nil
+		}
+		public = own
+	} else if keydir.Exists(file) && keydir.Exists(keyFile) {
+		return err
+	}
+	ca, err := c.https()
+	if err == nil && public == nil {
+		public, err = c.newHTTPSKey(file, keyFile)
+	}
+	if err != nil {
+		return err
+	}
+	text, err := ca.IssueServer(m.id, hosts, public, c.now, c.until())
+	if err != nil {
+		return err
+	}
+	return keydir.Write(file, text)
+}
+
+// newHTTPSKey stores a new key as a keyfile.Secret, the form that a key from a licensed CA has too.
+func (c *issuer) newHTTPSKey(certificate, file string) (*ecdsa.PublicKey, error) {
+	key, err := newKeyFor(certificate)
 	if err != nil {
 		return nil, err
 	}
-	for i, n := range c.state.Nodes {
-		if n.Gone {
-			continue
-		}
-		key, err := keyfile.LoadECDSA(filepath.Join(c.dir, certificateKeyFile(i)), guard)
-		if err != nil {
-			return written, err
-		}
-		if err := certify(c.dir, c.state, ca, i, &key.PublicKey, now); err != nil {
-			return written, err
-		}
-		written = append(written, filepath.Join(c.dir, certificateFile(i)))
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, err
 	}
-	pairs, err := c.TLCP().renew(c.state, c.state.TLCPWires, guard, now)
-	return append(written, pairs...), err
+	sealed, err := c.guard.Seal(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	if err != nil {
+		return nil, err
+	}
+	return &key.PublicKey, keydir.Write(file, sealed)
 }
 
-// tls returns the TLS section of the i-th node's configuration, or nil if the node has no certificate.
-func (c *Cluster) tls(i int) *config.TLS {
-	if !keydir.Exists(filepath.Join(c.dir, certificateFile(i))) {
+func covers(certificate interface{ VerifyHostname(string) error }, hosts []string) bool {
+	return !slices.ContainsFunc(hosts, func(host string) bool { return certificate.VerifyHostname(host) != nil })
+}
+
+// pairsOf returns the TLCP pairs that a machine needs, by file name. That of the federation waits for the national list.
+func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
+	pairs := map[string]tlcpcert.Subject{}
+	if m.tlcp {
+		pairs[APIWire.Pair()] = tlcpcert.Subject{Name: m.id, Hosts: p.hostsOf(m)}
+	}
+	if m.mirror != nil && p.uses(APIWire) {
+		pairs[config.MirrorPair] = tlcpcert.Subject{Name: m.id, Client: true}
+	}
+	if m.mirror == nil && p.uses(ClusterWire) {
+		pairs[ClusterWire.Pair()] = tlcpnodes.Subject(p.Code, m.id)
+	}
+	if m.mirror == nil && p.uses(FederationWire) && p.National != nil {
+		pairs[FederationWire.Pair()] = tlcpnodes.Subject(p.Code, m.id)
+	}
+	return pairs
+}
+
+func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, renew bool) error {
+	paths, open := tlcpcert.Beside(c.p.path(m.file(name)), ""), c.private
+	old, err := tlcpcert.ReadPair(paths.Certificate)
+	whole := err == nil && keydir.Exists(paths.SignKey) && keydir.Exists(paths.EncryptKey)
+	if whole && !renew && covers(old, subject.Hosts) {
 		return nil
 	}
-	return &config.TLS{Certificate: certificateFile(i), Key: certificateKeyFile(i), CA: clusterCA}
+	if name == FederationWire.Pair() {
+		open = c.federation
+	}
+	ca, err := open()
+	if err != nil || whole && old.Sign.Issuer() != ca.Certificate.Subject() {
+		return err
+	}
+	if !whole {
+		if err := keydir.Remove(paths.Certificate); err != nil { // as in newKeyFor
+			return err
+		}
+	}
+	return writePair(c.p.dir, ca, paths.Certificate, subject, c.guard, c.now)
 }

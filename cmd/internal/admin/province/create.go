@@ -1,13 +1,19 @@
 package province
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"net/netip"
+	"os"
+	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/security/access"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
@@ -23,10 +29,24 @@ type Options struct {
 	Nodes         []Addresses    // 1 to 9: see Layout
 	ListKeys      int
 	ListThreshold int
-	Authority     string // the operator's 统一社会信用代码, under which its CA is listed; default: Code
+	Authority     string   // the operator's 统一社会信用代码, under which its CA is listed; default: Code
+	Allow         []string // address ranges of the clients, for settings.yaml
+
+	TLCP                           []Wire
+	PlainHTTP, SignedConfiguration bool
 }
 
-// Create creates dir with new keys, protected by guard. It rejects an unknown code with trust.UnknownProvince.
+// foundingFile marks a directory in which Create is at work. It becomes the stateFile in the last step.
+const foundingFile = stateFile + ".new"
+
+// created lists what Create writes beside the stateFile. It replaces none of them, unless an interrupted Create has left them.
+var created = []string{
+	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.File, AuditKeysFile,
+	clusterCA, HTTPSCAFile, TLCPCAFile,
+}
+
+// Create makes dir a key directory with all keys, protected by guard, and with the operator's token and profile. dir may hold unrelated
+// files. Create rejects an unknown code with trust.UnknownProvince. After an interruption it starts afresh.
 func Create(dir string, guard keyfile.Guard, o Options) (*Province, error) {
 	s, err := o.state()
 	if err != nil {
@@ -36,17 +56,43 @@ func Create(dir string, guard keyfile.Guard, o Options) (*Province, error) {
 	if o.ListThreshold > o.ListKeys || o.ListKeys > 9 {
 		return nil, fmt.Errorf("creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.ListThreshold, o.ListKeys)
 	}
-	subdirs := []string{"keys", "published", "certificates"}
-	for i := range s.Nodes {
-		subdirs = append(subdirs, nodeName(i))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("creating a directory: %w", err)
 	}
-	if err := keydir.Create(dir, subdirs...); err != nil {
+	unlock, err := keydir.Lock(dir)
+	if err != nil {
 		return nil, err
 	}
-	if err := populate(dir, guard, s, o); err != nil {
+	defer unlock()
+	p := &Province{State: *s, Enrollment: &Enrollment{dir: dir}}
+	if err := p.claim(); err != nil {
+		return nil, err
+	}
+	if err := p.populate(guard, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 	return Load(dir)
+}
+
+// claim marks the directory as being created, and removes what an earlier attempt has left.
+func (p *Province) claim() error {
+	if keydir.Exists(p.path(stateFile)) {
+		return fmt.Errorf("%s is a province's key directory already; continue with `hutong province join`, or choose another --dir", p.dir)
+	}
+	interrupted := keydir.Exists(p.path(foundingFile))
+	for _, name := range created {
+		if _, err := os.Lstat(p.path(name)); err == nil && !interrupted {
+			return fmt.Errorf("%s is in the way; move it, or choose another --dir", p.path(name))
+		}
+		if err := os.RemoveAll(p.path(name)); err != nil {
+			return err
+		}
+	}
+	err := keydir.Write(p.path(foundingFile), nil)
+	for _, sub := range []string{"keys", "nodes", "received", "published", "certificates"} {
+		err = errors.Join(err, os.MkdirAll(p.path(sub), 0o700))
+	}
+	return err
 }
 
 func (o Options) state() (*State, error) {
@@ -54,8 +100,18 @@ func (o Options) state() (*State, error) {
 	if !ok {
 		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000", o.Code)
 	}
-	s := &State{Version: 1, Code: o.Code, NameZH: zh, NameEN: en, Authority: o.Authority, ListKeys: max(o.ListKeys, 1),
-		ClusterID: newClusterID(), Founding: len(o.Nodes)}
+	s := &State{
+		Version: 1, Code: o.Code, NameZH: zh, NameEN: en, Authority: o.Authority, ClusterID: newClusterID(), Founding: len(o.Nodes),
+		TLCPWires: union(o.TLCP, nil), PlainHTTP: o.PlainHTTP, SignedConfiguration: o.SignedConfiguration,
+	}
+	for _, r := range o.Allow {
+		if _, err := netip.ParsePrefix(r); err != nil {
+			return nil, fmt.Errorf("--allow %.60q: want an address range such as 10.31.0.0/16", r)
+		}
+	}
+	if err := checkWires(o.TLCP); err != nil {
+		return nil, err
+	}
 	if s.Authority == "" {
 		s.Authority = string(o.Code)
 	} else if _, err := identifier.ParseUSCC(s.Authority); err != nil {
@@ -75,75 +131,70 @@ func newClusterID() (d trust.Digest) {
 	return d
 }
 
-// heldAs maps a key's role in the national list to its role in a key holder.
-var heldAs = map[national.Role]keyholder.Role{national.RoleList: keyholder.RoleList, national.RoleHead: keyholder.RoleHead}
-
 // populate generates the keys and writes the files that name them.
-func populate(dir string, guard keyfile.Guard, s *State, o Options) error {
-	newKey := func(file string, role keyholder.Role) (*sm2sig.PrivateKey, error) {
-		return keydir.NewKey(filepath.Join(dir, file), role, guard)
+func (p *Province) populate(guard keyfile.Guard, o Options) error {
+	kinds := slices.Concat(slices.Repeat([]Kind{ListKey}, o.ListKeys), []Kind{HeadKey, ConfigKey}, nodeKinds)
+	for _, kind := range kinds {
+		p.Keys = append(p.Keys, p.nextKey(p.dir, kind, ""))
 	}
-	r := Request{Version: 1, Code: s.Code, NameZH: s.NameZH, NameEN: s.NameEN, Authority: s.Authority, ListThreshold: o.ListThreshold}
-	var signers []*sm2sig.PrivateKey
-	proved := func(file string, role national.Role) (national.Key, error) {
-		key, err := newKey(file, heldAs[role])
-		if err != nil {
-			return national.Key{}, err
-		}
-		signers = append(signers, key)
-		return national.NewKey(key, role, s.Code)
-	}
-	for i := range o.ListKeys {
-		key, err := proved(listKeyFile(i), national.RoleList)
-		if err != nil {
+	// Each key costs a key derivation, so they are made in parallel.
+	var g errgroup.Group
+	var ca *sm2sig.PrivateKey
+	private, issuer := make([]*sm2sig.PrivateKey, len(kinds)), p.issuer(guard, time.Now())
+	for i := range p.Keys {
+		g.Go(func() (err error) {
+			private[i], err = p.Keys[i].generate(p.dir, guard)
 			return err
-		}
-		r.ListKeys = append(r.ListKeys, key)
+		})
 	}
-	head, err := proved(headKey, national.RoleHead)
-	if err != nil {
+	g.Go(func() (err error) {
+		ca, err = keydir.NewKey(p.path(caKey), keyholder.RoleCA, guard)
+		return err
+	})
+	g.Go(func() error { return p.newAuditor(guard) })
+	g.Go(issuer.createCAs)
+	if err := g.Wait(); err != nil {
 		return err
 	}
-	r.HeadKeys = []national.Key{head}
-	ca, err := newKey(caKey, keyholder.RoleCA)
-	if err != nil {
-		return err
-	}
-	r.CAKey, signers = ca.Public(), append(signers, ca)
-	operator, err := newKey(operatorKey, keyholder.RoleOperator)
-	if err != nil {
-		return err
-	}
-	s.Operator = []*sm2sig.PublicKey{operator.Public()}
-	for i := range s.Nodes {
-		id, err := keyfile.NewIdentity(filepath.Join(dir, peerFile(i)), s.Nodes[i].ID, guard)
-		if err != nil {
+	for i := range p.Nodes {
+		g.Go(func() (err error) {
+			p.Nodes[i].Peer, err = p.newPeer(i, p.Nodes[i], 0, guard)
 			return err
-		}
-		s.Nodes[i].Peer = id.String()
+		})
 	}
-	if err := s.newSecret(dir, guard); err != nil {
+	if err := cmp.Or(g.Wait(), issuer.certifyAll(p.nodeMachines(), false)); err != nil {
 		return err
 	}
-	if err := makeCertificates(dir, guard, s, time.Now()); err != nil {
-		return err
-	}
-	draft := s.firstDraft()
-	s.SubjectFiles = []string{"keys/subject-1.pem"} // without a subject key, no status by identifier can be stated
-	subject, err := keyfile.NewSubjectKey(filepath.Join(dir, s.SubjectFiles[0]), guard)
-	if err != nil {
-		return err
-	}
-	draft.SubjectKeyDigest = subject.Digest()
-	r.Peers = s.peers()
-	raw, err := keydir.SignRequest(RequestType, r, signers...)
-	if err != nil {
-		return err
-	}
-	return errors.Join(
-		keydir.Write(filepath.Join(dir, RequestFile), raw),
-		access.Create(filepath.Join(dir, TokensFile)),
-		keydir.WriteJSON(filepath.Join(dir, draftFile), draft),
-		s.save(dir), // last, because it marks the directory as complete
+	err := errors.Join(
+		p.writeFirstRequest(o.ListThreshold, private[:o.ListKeys], private[o.ListKeys], ca),
+		p.writeAuditKeys(""),
+		p.writeFirstProfile(guard),
+		keydir.Write(p.path(SettingsFile), firstSettings(p.Nodes[0].ID, o.Allow)),
+		keydir.WriteJSON(p.path(draftFile), p.firstDraft()),
+		keydir.WriteJSON(p.path(foundingFile), &p.State),
 	)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(os.Rename(p.path(foundingFile), p.path(stateFile)), atomicfile.SyncDir(p.dir))
+}
+
+func (p *Province) writeFirstRequest(threshold int, lists []*sm2sig.PrivateKey, head, ca *sm2sig.PrivateKey) (err error) {
+	r := Request{
+		Version: 1, Code: p.Code, NameZH: p.NameZH, NameEN: p.NameEN, Authority: p.Authority, ListThreshold: threshold, CAKey: ca.Public(),
+		ListKeys: make([]national.Key, len(lists)), HeadKeys: make([]national.Key, 1), Peers: p.peers(),
+	}
+	for i, key := range lists {
+		if r.ListKeys[i], err = national.NewKey(key, national.RoleList, p.Code); err != nil {
+			return err
+		}
+	}
+	if r.HeadKeys[0], err = national.NewKey(head, national.RoleHead, p.Code); err != nil {
+		return err
+	}
+	raw, err := keydir.SignRequest(RequestType, r, slices.Concat(lists, []*sm2sig.PrivateKey{head, ca})...)
+	if err != nil {
+		return err
+	}
+	return keydir.Write(p.path(RequestFile), raw)
 }

@@ -138,45 +138,40 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 // errKeyOffline is returned when a key of the request is not in the key directory.
 var errKeyOffline = errors.New("bring it back for this command")
 
-// signRequest signs r with all its keys, writes it and returns the files of its head keys. If a key is missing, it changes nothing and
+// signRequest signs r with all its keys, and writes it. If a key is missing, it changes nothing and
 // returns errKeyOffline.
-func (e *Enrollment) signRequest(r Request, guard keyfile.Guard) (headFiles []string, err error) {
-	held, files := map[trust.KeyID]*sm2sig.PrivateKey{}, map[trust.KeyID]string{}
+func (e *Enrollment) signRequest(r Request, guard keyfile.Guard) error {
+	held := map[trust.KeyID]*sm2sig.PrivateKey{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
 		paths, err := filepath.Glob(filepath.Join(e.dir, "keys", pattern))
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, path := range paths {
 			key, err := keyfile.LoadSM2(path, guard)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			if id := key.Public().ID(); held[id] == nil {
-				held[id], files[id] = key, "keys/"+filepath.Base(path)
-			}
+			held[key.Public().ID()] = key
 		}
 	}
 	var signers []*sm2sig.PrivateKey
 	for _, public := range r.keys() {
 		if held[public.ID()] == nil {
-			return nil, fmt.Errorf("signing the request: the file of key %s is not in %s; %w", public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
+			return fmt.Errorf("signing the request: the file of key %s is not in %s; %w", public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
 		}
 		signers = append(signers, held[public.ID()])
 	}
-	for _, k := range r.HeadKeys {
-		headFiles = append(headFiles, files[k.Key.ID()])
-	}
 	raw, err := keydir.SignRequest(RequestType, r, signers...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	read, digest, err := ReadRequest(raw)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	e.Request, e.Digest = *read, digest
-	return headFiles, keydir.Write(filepath.Join(e.dir, RequestFile), raw)
+	return keydir.Write(filepath.Join(e.dir, RequestFile), raw)
 }
 
 // saveNational stores the national list and the CA certificate, if the province has one.

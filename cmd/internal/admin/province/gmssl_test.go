@@ -33,7 +33,8 @@ import (
 func TestCertificatesByGmSSLsRules(t *testing.T) {
 	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 1))}, licence)
 	w.join()
-	trusttest.Must(w.province.Cluster.TLCP().Enable(province.Wires(), []string{"front.example"}, guard, now.Std()))
+	trusttest.Must(0, w.province.SetTLCP(province.Wires(), []string{"front.example"}, guard, now.Std()))
+	w.install()
 	trusttest.Must(login.Create(filepath.Join(w.dir, "wang.pem"), "王芳", 365, guard))
 	const longName = "上海市浦东新区城市管理行政执法局陆家嘴金融贸易区执法大队"
 	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), guard, coordinator.Options{Operator: longName, Since: now - 20*365*86400}, now))
@@ -55,7 +56,7 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 		}
 		return nil
 	})
-	for _, want := range []string{"national/root.pem", "long/root.pem", "310000/tlcp-ca.pem", "310000/node-1/tlcp-federation.pem", "anchor a", "wang.pem"} {
+	for _, want := range []string{"national/root.pem", "long/root.pem", "310000/tlcp-ca.pem", "310000/nodes/node-1/tlcp-federation.pem", "anchor a", "wang.pem"} {
 		if files[want] == nil {
 			t.Errorf("found no certificate in %s", want)
 		}

@@ -1,17 +1,13 @@
 package province
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -68,12 +64,8 @@ func (p *Province) ChangeKeys(c KeyChange, guard keyfile.Guard) (*KeyChanged, er
 	if err := p.checkListStaysValid(c, &r); err != nil {
 		return nil, err
 	}
-	if c.Add {
-		file := keydir.UnusedName(p.dir, "keys/list-%d.pem", 1)
-		if c.Role == national.RoleHead {
-			file = keydir.UnusedName(p.dir, "keys/head-%d.pem", 2)
-		}
-		private, err := keydir.NewKey(filepath.Join(p.dir, file), heldAs[c.Role], guard)
+	if c.Add { // the State names the key before the request does
+		added, private, err := p.addKey(Kind(c.Role), "", guard)
 		if err != nil {
 			return nil, err
 		}
@@ -82,14 +74,9 @@ func (p *Province) ChangeKeys(c KeyChange, guard keyfile.Guard) (*KeyChanged, er
 			return nil, err
 		}
 		*keys = append(*keys, key)
-		done.File, done.ID = filepath.Join(p.dir, file), key.Key.ID()
+		done.File, done.ID = p.path(added.File), added.ID
 	}
-	files, err := p.signRequest(r, guard)
-	if err != nil {
-		return nil, err
-	}
-	p.State.HeadFiles = files
-	if err := p.State.save(p.dir); err != nil {
+	if err := p.signRequest(r, guard); err != nil {
 		return nil, err
 	}
 	done.Digest = p.Digest
@@ -114,16 +101,6 @@ func SharesKey(a, b []national.Key) bool {
 		return slices.ContainsFunc(b, func(y national.Key) bool { return x.Key.Equal(y.Key) })
 	})
 }
-
-// headFiles returns the files of the head keys, relative to the key directory.
-func (s *State) headFiles() []string {
-	if len(s.HeadFiles) == 0 {
-		return []string{headKey}
-	}
-	return s.HeadFiles
-}
-
-func (s *State) operatorFile() string { return cmp.Or(s.OperatorFile, operatorKey) }
 
 // KeyAt returns the index of the only key whose id starts with prefix. of names the keys' source in errors.
 func KeyAt(keys []national.Key, prefix, of string) (int, error) {
@@ -158,59 +135,21 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 	return found, nil
 }
 
-// AddOperatorKey generates an operator status key and adds it to the draft. A node signs with the key in its configuration.
-func (p *Province) AddOperatorKey(guard keyfile.Guard, now trust.Time) (*StatusKey, error) {
-	if err := p.List.CheckEditable(); err != nil {
-		return nil, err
+// DroppableKind returns the kind of the key whose id starts with prefix: ListKey or HeadKey for a key of the request, or StatusKind.
+func (p *Province) DroppableKind(prefix string) (Kind, error) {
+	var ids []trust.KeyID
+	var kinds []Kind
+	for _, k := range p.Keys {
+		if p.inRequest(k) {
+			ids, kinds = append(ids, k.ID), append(kinds, k.Kind)
+		}
 	}
-	file := keydir.UnusedName(p.dir, "keys/operator-%d.pem", 2)
-	private, err := keydir.NewKey(filepath.Join(p.dir, file), keyholder.RoleOperator, guard)
+	for _, k := range p.List.Draft.StatusKeys() {
+		ids, kinds = append(ids, k.Key.ID()), append(kinds, StatusKind)
+	}
+	at, err := keyWith(ids, prefix, "request or the draft")
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	key := list.StatusKey{Key: private.Public()}
-	draft := p.List.Draft.clone()
-	draft.OperatorStatusKeys = append(draft.OperatorStatusKeys, key)
-	if err := p.List.saveDraft(draft, now); err != nil {
-		return nil, err
-	}
-	p.Operator, p.OperatorFile = append(p.Operator, key.Key), file
-	return &StatusKey{StatusKey: &key, File: filepath.Join(p.dir, file)}, p.State.save(p.dir)
-}
-
-// AddedSubjectKey is the result of AddSubjectKey.
-type AddedSubjectKey struct {
-	File    string       `json:"file"`
-	Digest  trust.Digest `json:"digest"`  // SM3 of the key, which the next trust list names
-	Earlier int          `json:"earlier"` // number of earlier keys in that list
-}
-
-// AddSubjectKey generates a subject key and makes it current in the draft. Earlier keys are never removed, so that their events can
-// still be found. Add the file to keys.subject of the nodes before publishing the list.
-func (p *Province) AddSubjectKey(guard keyfile.Guard, now trust.Time) (*AddedSubjectKey, error) {
-	if err := p.List.CheckEditable(); err != nil {
-		return nil, err
-	}
-	d := p.List.Draft.clone()
-	if len(d.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys {
-		return nil, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys", list.MaxEarlierSubjectKeys)
-	}
-	file := keydir.UnusedName(p.dir, "keys/subject-%d.pem", 1)
-	path := filepath.Join(p.dir, file)
-	key, err := keyfile.NewSubjectKey(path, guard)
-	if err != nil {
-		return nil, err
-	}
-	if !d.SubjectKeyDigest.IsZero() {
-		d.EarlierSubjectKeys = append(slices.Clone(d.EarlierSubjectKeys), d.SubjectKeyDigest)
-	}
-	d.SubjectKeyDigest = key.Digest()
-	p.State.SubjectFiles = append(p.State.SubjectFiles, file)
-	if err := p.State.save(p.dir); err != nil {
-		return nil, err
-	}
-	if err := p.List.saveDraft(d, now); err != nil {
-		return nil, err
-	}
-	return &AddedSubjectKey{File: path, Digest: d.SubjectKeyDigest, Earlier: len(d.EarlierSubjectKeys)}, nil
+	return kinds[at], nil
 }

@@ -63,9 +63,8 @@ type Draft struct {
 
 func (s *State) firstDraft() Draft {
 	d := Draft{Anchors: []list.Anchor{}, SupplyPoints: []string{}}
-	for _, key := range s.Operator {
-		d.OperatorStatusKeys = append(d.OperatorStatusKeys, list.StatusKey{Key: key})
-	}
+	d.OperatorStatusKeys = []list.StatusKey{{Key: s.newest(OperatorKey, "").Public}}
+	d.SubjectKeyDigest = trust.Digest(s.newest(SubjectKey, "").ID)
 	return d
 }
 

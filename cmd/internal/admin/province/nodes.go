@@ -3,8 +3,10 @@ package province
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 
 	"github.com/hutong-project/hutong/node/config"
@@ -19,7 +21,9 @@ type Addresses struct {
 	API    int    `json:"api"`  // port of the HTTP interface
 	Raft   int    `json:"raft"` // port of the cluster's traffic
 	P2P    int    `json:"p2p"`  // port of the federation
-	// Console is the port of the console if HTTP uses TLCP, and otherwise zero.
+	// ClusterHost is the host in the cluster's private network if it differs from Host.
+	ClusterHost string `json:"clusterHost,omitzero"`
+	// Console is the port of the console if HTTP uses TLCP. Zero means the default.
 	Console int `json:"console,omitzero"`
 }
 
@@ -31,13 +35,18 @@ type Node struct {
 	NextPeer string `json:"nextPeer,omitzero"`
 	PeerKeys int    `json:"peerKeys,omitzero"` // number of completed rotations
 	Gone     bool   `json:"gone,omitzero"`     // removed; the entry stays so that its id is never reused
+	Joining  bool   `json:"joining,omitzero"`  // added here, but the cluster has not confirmed it
 	Addresses
 }
 
-// Layout returns the addresses of n nodes: node i has the ports base + i (Raft), base + 100 + i (federation) and
-// base + 1000 + i (HTTP). hosts has one entry for all nodes, or one for each.
+// BasePort is the port of the cluster's traffic on a machine with one node.
+const BasePort = 7100
+
+// Layout returns the addresses of n nodes. hosts has one entry for all nodes, or one for each; then n may be 0. A node has the ports
+// base (Raft), base + 100 (federation) and base + 1000 (HTTP). If it shares its host, or n goes with a single host, node i adds i to each.
 func Layout(hosts []string, base, n int) ([]Addresses, error) {
-	if len(hosts) != 1 && len(hosts) != n {
+	numbered := n > 0 && len(hosts) == 1
+	if n = cmp.Or(n, len(hosts)); n < 1 || len(hosts) != 1 && len(hosts) != n {
 		return nil, fmt.Errorf("laying out nodes: %d hosts for %d nodes, want one for all or one for each", len(hosts), n)
 	}
 	if base < 1 || base+1000+n > 65535 {
@@ -52,7 +61,11 @@ func Layout(hosts []string, base, n int) ([]Addresses, error) {
 		if err := checkHosts(host, ""); err != nil {
 			return nil, err
 		}
-		nodes = append(nodes, Addresses{Host: host, Raft: base + i, P2P: base + 100 + i, API: base + 1000 + i})
+		port := base
+		if numbered || slices.Contains(hosts[:i-1], host) || slices.Contains(hosts[i:], host) {
+			port += i
+		}
+		nodes = append(nodes, Addresses{Host: host, Raft: port, P2P: port + 100, API: port + 1000})
 	}
 	return nodes, nil
 }
@@ -100,12 +113,36 @@ func (a Addresses) Multiaddr() string {
 	return fmt.Sprintf("/%s/%s/tcp/%d", kind, a.Host, a.P2P)
 }
 
-// URL returns the address of the node's HTTP interface.
-func (a Addresses) URL() string {
-	if a.Console != 0 {
-		return "https://" + a.hostPort(a.API)
+// Member returns the address at which the other nodes of the cluster reach the node.
+func (a Addresses) Member() string {
+	return net.JoinHostPort(cmp.Or(a.ClusterHost, a.Host), strconv.Itoa(a.Raft))
+}
+
+// URL returns the address of a node's HTTP interface.
+func (s *State) URL(n Node) string {
+	if s.PlainHTTP && !s.uses(APIWire) {
+		return "http://" + n.hostPort(n.API)
 	}
-	return "http://" + a.hostPort(a.API)
+	return "https://" + n.hostPort(n.API)
+}
+
+// URLs returns the addresses of the current nodes' HTTP interfaces.
+func (s *State) URLs() (all []string) {
+	for _, n := range s.current() {
+		all = append(all, s.URL(n))
+	}
+	return all
+}
+
+// current yields the nodes that have not been removed, each with its index.
+func (s *State) current() iter.Seq2[int, Node] {
+	return func(yield func(int, Node) bool) {
+		for i, n := range s.Nodes {
+			if !n.Gone && !yield(i, n) {
+				return
+			}
+		}
+	}
 }
 
 func (a Addresses) hostPort(port int) string { return net.JoinHostPort(a.Host, strconv.Itoa(port)) }
@@ -116,24 +153,17 @@ func (a Addresses) listenOn(port int) string {
 
 func nodeName(i int) string { return fmt.Sprintf("node-%d", i+1) }
 
-func peerFile(i int) string { return nodeName(i) + "/peer.pem" }
+// ownFile returns the path in the key directory of a file that belongs to one node or mirror.
+func ownFile(name, file string) string { return "nodes/" + name + "/" + file }
 
-// peerFileOf returns the file of the i-th node's peer key after the given number of rotations.
-func peerFileOf(i, replaced int) string {
-	if replaced == 0 {
-		return peerFile(i)
-	}
-	return fmt.Sprintf("%s/peer-%d.pem", nodeName(i), replaced+1)
+// peerFile returns the file of the i-th node's peer key after the given number of rotations.
+func peerFile(i, replaced int) string {
+	return ownFile(nodeName(i), fmt.Sprintf("peer-%d.pem", replaced+1))
 }
-
-func yamlFile(i int) string { return nodeName(i) + ".yaml" }
 
 func (s *State) peers() []national.Peer {
 	peers := make([]national.Peer, 0, len(s.Nodes))
-	for _, n := range s.Nodes {
-		if n.Gone {
-			continue
-		}
+	for _, n := range s.current() {
 		peers = append(peers, national.Peer{ID: n.Peer, Addrs: []string{n.Multiaddr()}})
 		if n.NextPeer != "" {
 			peers = append(peers, national.Peer{ID: n.NextPeer, Addrs: []string{n.Multiaddr()}})
@@ -141,6 +171,3 @@ func (s *State) peers() []national.Peer {
 	}
 	return peers
 }
-
-// founding returns the number of nodes that bootstrap the cluster. Later nodes join it.
-func (s *State) founding() int { return cmp.Or(s.Founding, len(s.Nodes)) }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -37,7 +36,7 @@ type Pair struct {
 // Issue writes a pair under the private CA. Without a request, it creates the keys beside the file unless they exist, so a
 // repetition renews the pair.
 func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths, error) {
-	paths := tlcpcert.Beside(p.File, filepath.Join(t.cluster.dir, TLCPCAFile))
+	paths := tlcpcert.Beside(p.File, filepath.Join(t.p.dir, TLCPCAFile))
 	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
 		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
 	}
@@ -46,7 +45,7 @@ func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths,
 			return paths, err
 		}
 	}
-	if err := cmp.Or(checkNames(p.Hosts), t.cluster.checkGuard(guard)); err != nil {
+	if err := cmp.Or(checkNames(p.Hosts), t.p.checkGuard(guard)); err != nil {
 		return paths, err
 	}
 	ca, err := t.privateCA(guard, now)
@@ -55,12 +54,12 @@ func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths,
 	}
 	subject := tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}
 	if p.Request == nil {
-		return paths, writePair(t.cluster.dir, ca, p.File, subject, p.Guard, now)
+		return paths, writePair(t.p.dir, ca, p.File, subject, p.Guard, now)
 	}
 	if err := t.checkOwner(p.Name, *p.Request); err != nil {
 		return paths, err
 	}
-	return paths, certifyPair(t.cluster.dir, ca, p.File, subject, *p.Request, now)
+	return paths, certifyPair(t.p.dir, ca, p.File, subject, *p.Request, now)
 }
 
 // checkOwner refuses a key of a pair or log-in with another name. Anybody can copy a public key into a request, and a revocation would then hit
@@ -93,72 +92,15 @@ func RequestPair(file, name string, guard keyfile.Guard) (path string, r tlcpcer
 	return path, tlcpcert.Request{Sign: sign.Public(), Encrypt: encrypt.Public()}, keydir.Write(path, text)
 }
 
-// renew issues the pairs of all current nodes of s.
-func (t TLCP) renew(s *State, wires []Wire, guard keyfile.Guard, now time.Time) (written []string, err error) {
-	issuer, err := t.issuer(wires, guard, now)
-	for i := 0; i < len(s.Nodes) && err == nil; i++ {
-		if !s.Nodes[i].Gone {
-			var files []string
-			files, err = issuer.issue(s, i)
-			written = append(written, files...)
-		}
-	}
-	return written, err
-}
-
-// A pairIssuer has the open CAs of some wires. Open it before other changes, because a CA's key may be offline.
-type pairIssuer struct {
-	dir   string
-	cas   map[Wire]*tlcpcert.Authority
-	guard keyfile.Guard
-	now   time.Time
-}
-
-func (t TLCP) issuer(wires []Wire, guard keyfile.Guard, now time.Time) (p *pairIssuer, err error) {
-	p = &pairIssuer{t.cluster.dir, map[Wire]*tlcpcert.Authority{}, guard, now}
-	for _, w := range wires {
-		if w == FederationWire {
-			p.cas[w], err = t.cluster.enrollment.nodesCA(guard, now)
-		} else {
-			p.cas[w], err = t.privateCA(guard, now)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return p, nil
-}
-
-// issue writes the pairs of the i-th node and returns their files. It leaves the pairs of outside CAs alone.
-func (p *pairIssuer) issue(s *State, i int) (written []string, err error) {
-	n := s.Nodes[i]
-	for _, w := range Wires() {
-		ca, file := p.cas[w], filepath.Join(p.dir, w.pairFile(i))
-		if old, err := tlcpcert.ReadPair(file); ca == nil || err == nil && old.Sign.Issuer() != ca.Certificate.Subject() {
-			continue
-		}
-		subject := tlcpnodes.Subject(s.Code, n.ID)
-		if w == APIWire {
-			subject = tlcpcert.Subject{Name: n.ID, Hosts: union([]string{n.Host, cmp.Or(n.Listen, n.Host), "localhost", "127.0.0.1", "::1"}, s.TLCPHosts)}
-			subject.Hosts = slices.DeleteFunc(subject.Hosts, func(host string) bool { return host == "0.0.0.0" || host == "::" })
-		}
-		if err := writePair(p.dir, ca, file, subject, p.guard, p.now); err != nil {
-			return written, err
-		}
-		written = append(written, file)
-	}
-	return written, nil
-}
-
 // privateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
 func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority, error) {
-	file, keyFile := filepath.Join(t.cluster.dir, TLCPCAFile), filepath.Join(t.cluster.dir, tlcpCAKey)
+	file, keyFile := filepath.Join(t.p.dir, TLCPCAFile), filepath.Join(t.p.dir, tlcpCAKey)
 	if !keydir.Exists(file) {
 		key, err := loadOrCreateKey(keyFile, keyholder.RoleCA, guard)
 		if err != nil {
 			return nil, err
 		}
-		ca, err := tlcpcert.NewAuthority(tlcpnodes.PrivateCAPrefix+string(t.cluster.state.Code), key, now)
+		ca, err := tlcpcert.NewAuthority(tlcpnodes.PrivateCAPrefix+string(t.p.Code), key, now)
 		if err != nil {
 			return nil, err
 		}

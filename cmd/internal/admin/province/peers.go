@@ -3,11 +3,10 @@ package province
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -23,92 +22,73 @@ type Rotation struct {
 }
 
 // RotatePeer generates a new peer key for a node. New lists then name both keys at the same address. Once the other provinces have such
-// a list, restart the node with the new key and call FinishPeer.
-func (c *Cluster) RotatePeer(node string, guard keyfile.Guard) (*Rotation, error) {
-	i, err := c.editableNode(node)
+// a list, call FinishPeer.
+func (p *Province) RotatePeer(node string, guard keyfile.Guard) (*Rotation, error) {
+	i, err := p.nodeIndex(node)
 	if err != nil {
 		return nil, err
 	}
-	n := c.state.Nodes[i]
+	n := p.Nodes[i]
 	if n.Gone {
 		return nil, fmt.Errorf("rotating the peer key of %s: it was removed", node)
 	}
-	file := peerFileOf(i, n.PeerKeys+1)
+	file := peerFile(i, n.PeerKeys+1)
 	if n.NextPeer != "" {
-		return nil, fmt.Errorf("rotating the peer key of %s: %s is already replacing %s; once the node runs with it, use --finish", node, file, n.Peer)
+		return nil, fmt.Errorf("rotating the peer key of %s: %s is already replacing %s; once a published list names it, run `hutong province key drop %s`", node, file, n.Peer, node)
 	}
-	if err := c.tryGuard(peerFileOf(i, n.PeerKeys), guard); err != nil {
+	if err := p.checkGuard(guard); err != nil {
 		return nil, err
 	}
-	open := keyfile.NewIdentity
-	if keydir.Exists(filepath.Join(c.dir, file)) { // left by an interrupted call
-		open = keyfile.PeerID
-	}
-	id, err := open(filepath.Join(c.dir, file), n.ID, guard)
-	if err != nil {
+	if n.NextPeer, err = p.newPeer(i, n, n.PeerKeys+1, guard); err != nil {
 		return nil, err
 	}
-	n.NextPeer = id.String()
-	return c.savePeer(i, n, file, guard)
+	return p.savePeer(i, n, file, guard)
 }
 
-// FinishPeer replaces a node's old peer key with the new one. It also updates the configuration, so that copying that file cannot
-// restore the old key. It fails unless the last published list names the new key, because other provinces would lose the node.
-func (c *Cluster) FinishPeer(node string, guard keyfile.Guard) (*Rotation, error) {
-	i, err := c.editableNode(node)
+// FinishPeer replaces a node's old peer key with the new one, in its bundle and in the next lists. Install that bundle before publishing
+// them. FinishPeer fails unless the last published list names the new key, because other provinces would lose the node.
+func (p *Province) FinishPeer(node string, guard keyfile.Guard) (*Rotation, error) {
+	i, err := p.nodeIndex(node)
 	if err != nil {
 		return nil, err
 	}
-	n := c.state.Nodes[i]
+	n := p.Nodes[i]
 	if n.NextPeer == "" {
 		return nil, fmt.Errorf("finishing the rotation of %s: none was started", node)
 	}
-	if c.lists.Last() == nil || !slices.ContainsFunc(c.lists.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
-		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; sign and publish one first", node)
-	}
-	if err := c.tryGuard(peerFileOf(i, n.PeerKeys+1), guard); err != nil {
-		return nil, err
+	if p.List.Last() == nil || !slices.ContainsFunc(p.List.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
+		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first", node)
 	}
 	n.Peer, n.NextPeer, n.PeerKeys = n.NextPeer, "", n.PeerKeys+1
-	file := peerFileOf(i, n.PeerKeys)
-	r, err := c.savePeer(i, n, file, guard)
-	if err != nil {
-		return nil, err
-	}
-	if path := filepath.Join(c.dir, yamlFile(i)); keydir.Exists(path) {
-		if err := config.SetIdentity(path, file); err != nil {
-			return nil, err
-		}
-	}
-	return r, nil
+	return p.savePeer(i, n, peerFile(i, n.PeerKeys), guard)
 }
 
-// tryGuard decrypts a peer key, if it exists, to detect a wrong passphrase before anything changes.
-func (c *Cluster) tryGuard(file string, guard keyfile.Guard) error {
-	_, err := keyfile.LoadIdentity(filepath.Join(c.dir, file), "", guard)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+// newPeer creates the peer key of n, the i-th node, for a number of rotations. It takes over a key that an interrupted call has left.
+func (p *Province) newPeer(i int, n Node, replaced int, guard keyfile.Guard) (id string, err error) {
+	path, open := p.path(peerFile(i, replaced)), keyfile.NewIdentity
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return "", err
 	}
-	return err
+	if keydir.Exists(path) {
+		open = keyfile.PeerID
+	}
+	peer, err := open(path, n.ID, guard)
+	return peer.String(), err
 }
 
 // savePeer signs a request with n as the i-th node and then stores n. If a key cannot be decrypted, nothing changes.
-func (c *Cluster) savePeer(i int, n Node, file string, guard keyfile.Guard) (*Rotation, error) {
-	s := *c.state
-	s.Nodes = slices.Clone(s.Nodes)
-	s.Nodes[i] = n
-	request := c.enrollment.Request
-	request.Peers = s.peers()
-	r := &Rotation{Node: n, KeyFile: filepath.Join(c.dir, file)}
-	switch _, err := c.enrollment.signRequest(request, guard); {
-	case err == nil:
-		r.Request = c.enrollment.Digest
-	case !errors.Is(err, errKeyOffline):
-		return nil, err
-	}
-	if err := s.save(c.dir); err != nil {
-		return nil, err
-	}
-	*c.state = s
-	return r, nil
+func (p *Province) savePeer(i int, n Node, file string, guard keyfile.Guard) (*Rotation, error) {
+	r := &Rotation{Node: n, KeyFile: p.path(file)}
+	return r, p.change(func(s *State) error {
+		s.Nodes[i] = n
+		request := p.Request
+		request.Peers = s.peers()
+		err := p.signRequest(request, guard)
+		if err == nil {
+			r.Request = p.Digest
+		} else if errors.Is(err, errKeyOffline) {
+			return nil
+		}
+		return err
+	})
 }

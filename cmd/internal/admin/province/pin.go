@@ -1,117 +1,76 @@
 package province
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
+	"time"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// initPin sets the pin if it is zero: to the pin of an existing configuration, or else to first.
-func (c *Cluster) initPin(first trust.Digest) error {
-	if !c.state.Pin.IsZero() {
-		return nil
+// ImportNational stores a national list from the coordinator. The first one becomes the list that the cluster starts from. Call it
+// again for each newer list, and Pack afterwards.
+//
+// It rejects a list that misses its own threshold, lacks this province, or has none of its keys. It rejects with NotPinned a list that
+// replaces the pinned one once there are bundles; see Repin.
+func (p *Province) ImportNational(nationalList []byte) (*national.Document, error) {
+	return p.importNational(nationalList, p.Serial == 0)
+}
+
+// Repin is ImportNational for a list that the coordinator signed instead of the pinned one, which it dropped before any node had it. A
+// node that has started from the dropped list must be installed anew, without its data. Any other list leaves the pin as it is.
+func (p *Province) Repin(nationalList []byte) (*national.Document, error) {
+	return p.importNational(nationalList, true)
+}
+
+func (p *Province) importNational(raw []byte, repin bool) (*national.Document, error) {
+	d, err := p.readNewer(raw)
+	if err != nil {
+		return nil, err
 	}
-	if files := c.allConfigFiles(); len(files) > 0 {
-		cfg, err := config.Load(files[0])
+	pin := p.Pin.IsZero() || p.replacesPinned(d)
+	if pin && !repin {
+		return nil, trust.Refuse(trust.NotPinned, "national list %d has digest %s, but the bundles pin %s, a conflicting list; if the coordinator dropped that list before any node had it, repeat with --repin",
+			d.Sequence, d.Digest.Short(), p.Pin.Short())
+	}
+	if err := p.saveNational(d); err != nil {
+		return nil, err
+	}
+	if pin || d.Digest == p.Pin {
+		err := p.change(func(s *State) error {
+			s.Pin = d.Digest
+			return keydir.Write(p.path(pinnedFile), d.Raw)
+		})
 		if err != nil {
-			return fmt.Errorf("looking up which national list the cluster started from: %w", err)
+			return nil, err
 		}
-		first = cfg.Pin()
 	}
-	c.state.Pin = first
-	return nil
+	return d, p.draftEncryptionKey(trust.TimeOf(time.Now()))
+}
+
+// pinned returns the national list that the cluster starts from.
+func (p *Province) pinned() ([]byte, error) {
+	if p.National == nil || p.Pin.IsZero() {
+		return nil, ErrNoNational
+	}
+	d, err := keydir.Parse(p.path(pinnedFile), national.Read)
+	if err != nil || d.Digest != p.Pin {
+		return nil, fmt.Errorf("%s is not the national list %s that the cluster starts from; repeat `hutong province join` with that list, or restore the file", p.path(pinnedFile), p.Pin.Short())
+	}
+	return d.Raw, nil
 }
 
 // replacesPinned reports whether d was signed instead of the pinned list, which means that no node received the pinned list.
-func (c *Cluster) replacesPinned(d *national.Document) bool {
-	switch held := c.enrollment.National; {
-	case d.Digest == c.state.Pin:
+func (p *Province) replacesPinned(d *national.Document) bool {
+	switch held := p.National; {
+	case d.Digest == p.Pin:
 		return false
 	case d.Sequence == 1:
 		return true // no earlier list exists, and no later one has been imported
-	case held == nil || held.Digest != c.state.Pin:
+	case held == nil || held.Digest != p.Pin:
 		return false
 	default:
 		return d.Sequence == held.Sequence || d.Sequence == held.Sequence+1 && d.Previous != held.Digest
 	}
-}
-
-// checkPin sets the pin before d is imported. If d replaces the pinned list, checkPin pins d, or returns NotPinned if configurations
-// exist.
-func (c *Cluster) checkPin(d *national.Document) error {
-	if err := c.initPin(d.Digest); err != nil {
-		return err
-	}
-	if !c.replacesPinned(d) {
-		return nil
-	}
-	if files := c.allConfigFiles(); len(files) > 0 {
-		return trust.Refuse(trust.NotPinned, "national list %d has digest %s, but %s pins %s, a conflicting list; if the coordinator dropped that list before any node had it, repeat with --repin",
-			d.Sequence, d.Digest.Short(), files[0], c.state.Pin.Short())
-	}
-	c.state.Pin = d.Digest
-	return nil
-}
-
-// allConfigFiles returns the existing configuration files, including those of removed nodes.
-func (c *Cluster) allConfigFiles() (files []string) {
-	for i := range c.state.Nodes {
-		if path := filepath.Join(c.dir, yamlFile(i)); keydir.Exists(path) {
-			files = append(files, path)
-		}
-	}
-	return files
-}
-
-// Repin pins nationalList instead of a list that the coordinator dropped before any node had it. It changes only the pin and returns
-// the changed configurations, which are none if the pinned list was not dropped. Call ImportNational afterwards.
-//
-// Repin fails with NotReady if a node has data, because that data belongs to a cluster with the old pin.
-func (c *Cluster) Repin(nationalList []byte) (changed []string, err error) {
-	d, err := c.enrollment.readNewer(nationalList)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.initPin(d.Digest); err != nil {
-		return nil, err
-	}
-	if !c.replacesPinned(d) {
-		return nil, nil
-	}
-	files := c.allConfigFiles()
-	pinned := make([]string, len(files))
-	for i, path := range files {
-		cfg, err := config.Load(path)
-		if err != nil {
-			return nil, err
-		}
-		entries, err := os.ReadDir(cfg.DataDir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("looking for data of %s: %w", cfg.Node, err)
-		}
-		if len(entries) > 0 {
-			return nil, trust.Refuse(trust.NotReady, "%s has data of a node that was started from national list %s; if no node ever accepted that list, stop all nodes and empty their data directories first", cfg.DataDir, c.state.Pin.Short())
-		}
-		pinned[i] = cfg.NationalPin
-	}
-	for i, path := range files {
-		text, err := keydir.Read(path)
-		if err != nil {
-			return changed, err
-		}
-		if err := config.Write(path, bytes.ReplaceAll(text, []byte(pinned[i]), []byte(d.Digest.String()))); err != nil {
-			return changed, err
-		}
-		changed = append(changed, path)
-	}
-	c.state.Pin = d.Digest // after the files, so that an interrupted call can be repeated
-	return changed, c.state.save(c.dir)
 }

@@ -12,8 +12,10 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -40,29 +42,31 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		if c.Code() != shanghai || c.Pin() != w.province.National.Digest || c.Self().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
-		for _, file := range append(c.Keys.Head, c.Keys.Operator, c.Keys.Secret, c.Federation.Identity) {
-			if _, err := os.Stat(file); err != nil {
-				t.Errorf("%s names a file that is not there: %v", path, err)
-			}
+		c.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase("", guard)))
+		if opened, err := node.Check(c); !opened || err != nil {
+			t.Errorf("Check(%s) = %v, %v, want opened keys", path, opened, err)
+		}
+		if c.API.TLS == nil || c.Keys.Audit == "" || len(c.Keys.Storage) != 1 || len(c.Keys.Encryption) != 1 || w.province.List.Draft.EncryptionKey == nil {
+			t.Errorf("%s has HTTPS %v and the keys %+v, want HTTPS and audit, storage and encryption keys", path, c.API.TLS, c.Keys)
+		}
+		if lines := strings.Count(string(c.Source.Text), "\n"); lines > 12 {
+			t.Errorf("%s has %d lines, want about ten:\n%s", path, lines, c.Source.Text)
 		}
 	}
 	c, _ := config.Load(written[1])
-	if got := c.Cluster.Members[1]; got.Address != "node2.sh.example:7102" || c.Federation.Listen != "node2.sh.example:7202" ||
-		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7202" || c.API.Listen != "node2.sh.example:8102" {
-		t.Errorf("second member = %+v with API %s, want ports 7102, 7202 and 8102 of its host", got, c.API.Listen)
+	if got := c.Cluster.Members[1]; got.Address != "node2.sh.example:7100" || c.Federation.Listen != "node2.sh.example:7200" ||
+		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7200" || c.API.Listen != "node2.sh.example:8100" {
+		t.Errorf("second member = %+v with API %s, want ports 7100, 7200 and 8100 of its host", got, c.API.Listen)
 	}
-	if got := c.Cluster.Members[2]; got.Address != "[2001:db8::3]:7103" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7203" {
+	if got := c.Cluster.Members[2]; got.Address != "[2001:db8::3]:7100" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7200" {
 		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
 	}
 
-	// The operator's edits to a configuration stay.
-	if err := os.WriteFile(written[0], []byte("changed"), 0o600); err != nil {
-		t.Fatal(err)
+	if written := w.install(); len(written) > 0 {
+		t.Errorf("Pack() without a change wrote %q", written)
 	}
 	w.admit("a*")
-	if again := w.join(); len(again) != 0 {
-		t.Errorf("Nodes() again wrote %q, want nothing", again)
-	}
+	w.join()
 	if w.province.National.Sequence != 2 {
 		t.Errorf("national list %d, want the newer one", w.province.National.Sequence)
 	}
@@ -261,7 +265,7 @@ func TestListLifecycle(t *testing.T) {
 	if _, err := w.province.List.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
 	}
-	if _, err := w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head.pem"), guard, now, 7); codeOf(err) != trust.UnknownKey {
+	if _, err := w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), guard, now, 7); codeOf(err) != trust.UnknownKey {
 		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now, 7); err != nil {
@@ -358,16 +362,15 @@ func TestNodesHaveCertificates(t *testing.T) {
 	}
 	w := newWorld(t, province.Options{Nodes: layout})
 	ids := map[string]bool{}
-	for i, file := range w.join() {
-		cfg, err := config.Load(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+	w.join()
+	for i, name := range []string{"node-1", "node-2"} {
+		cfg := w.installed(name)
 		ids[cfg.Cluster.ID] = true
 		open := func() (*clustertls.Files, error) {
+			w.install()
 			return clustertls.Open(clustertls.Config{
 				Province: shanghai, Node: cfg.Node, Certificate: cfg.Cluster.TLS.Certificate, Key: cfg.Cluster.TLS.Key, CA: cfg.Cluster.TLS.CA,
-				Guard: guard, Logger: slog.New(slog.DiscardHandler),
+				Guard: keyfile.Guard{Passphrase: cfg.Keys.Passphrase}, Logger: slog.New(slog.DiscardHandler),
 			})
 		}
 		opened, err := open()
@@ -375,13 +378,13 @@ func TestNodesHaveCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := opened.Expires()
-		if _, err := w.province.Cluster.Renew(guard, time.Now().Add(24*time.Hour)); err != nil {
+		if err := w.province.Renew(guard, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 		if early, err := open(); err != nil || early.CheckValidity() == nil {
 			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so", err)
 		}
-		if _, err := w.province.Cluster.Renew(guard, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
+		if err := w.province.Renew(guard, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		after, err := open()

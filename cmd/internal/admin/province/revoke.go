@@ -33,7 +33,7 @@ func register(dir string, pair []byte) error {
 
 // registered returns all pairs that register has kept.
 func (t TLCP) registered() (pairs []*tlcp.Peer, _ error) {
-	dir := filepath.Join(t.cluster.dir, issuedDir)
+	dir := filepath.Join(t.p.dir, issuedDir)
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -63,7 +63,7 @@ func (t TLCP) knownCertificates() (all []*certs.Certificate, _ error) {
 	for _, pair := range pairs {
 		all = append(all, pair.Leaves()...)
 	}
-	entries, err := access.List(filepath.Join(t.cluster.dir, TokensFile))
+	entries, err := access.List(filepath.Join(t.p.dir, TokensFile))
 	for _, e := range entries {
 		if c := e.Enrolled(); c != nil {
 			all = append(all, c)
@@ -75,9 +75,9 @@ func (t TLCP) knownCertificates() (all []*certs.Certificate, _ error) {
 // nodePairs yields the id of each current node with each of its readable pairs.
 func (t TLCP) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 	return func(yield func(string, *tlcp.Peer) bool) {
-		for i, n := range t.cluster.state.Nodes {
-			for _, w := range t.cluster.state.TLCPWires {
-				if pair, err := tlcpcert.ReadPair(filepath.Join(t.cluster.dir, w.pairFile(i))); !n.Gone && err == nil && !yield(n.ID, pair) {
+		for _, m := range t.p.nodeMachines() {
+			for _, w := range t.p.TLCPWires {
+				if pair, err := tlcpcert.ReadPair(t.p.path(m.file(w.Pair()))); err == nil && !yield(m.id, pair) {
 					return
 				}
 			}
@@ -88,10 +88,10 @@ func (t TLCP) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 // Issued returns all pairs that were issued under a common name or for a node id, including replaced ones. It fails if there is none.
 func (t TLCP) Issued(name string) ([]*tlcp.Peer, error) {
 	pairs, err := t.registered()
-	names := []string{name, tlcpnodes.Subject(t.cluster.state.Code, name).Name}
+	names := []string{name, tlcpnodes.Subject(t.p.Code, name).Name}
 	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool { return !slices.Contains(names, tlcpnodes.NameOf(p.Sign)) })
 	if err == nil && len(pairs) == 0 {
-		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.cluster.dir, issuedDir), name)
+		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.p.dir, issuedDir), name)
 	}
 	return pairs, err
 }
@@ -118,7 +118,7 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	if err := t.checkUnused(tlcp.NewAuthorities(nil, r.Keys...)); err != nil {
 		return r, err
 	}
-	caFile, tokens := filepath.Join(t.cluster.dir, TLCPCAFile), filepath.Join(t.cluster.dir, TokensFile)
+	caFile, tokens := filepath.Join(t.p.dir, TLCPCAFile), filepath.Join(t.p.dir, TokensFile)
 	text, err := keydir.Parse(caFile, func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, r.Keys) })
 	if err != nil {
 		return r, err

@@ -15,7 +15,6 @@ import (
 type StatusKey struct {
 	*list.StatusKey
 	Anchor string // the owner; empty for the operator
-	File   string // set only by AddOperatorKey
 }
 
 // StatusKeys returns the keys of the draft that sign status batches, the operator's first.

@@ -51,7 +51,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	before := w.sign(1, now)
-	k, err := w.province.AddOperatorKey(guard, now)
+	k, err := w.province.Rotate(province.OperatorKey, "", guard, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,11 +63,11 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	if err := after.CheckKeeps(before); err != nil {
 		t.Errorf("CheckKeeps = %v, want no error", err)
 	}
-	if got := after.OperatorStatusKeys; len(got) != 2 || covers(got[0], 7) || !covers(got[0], 6) || !holds(got[1], k) {
+	if got := after.OperatorStatusKeys; len(got) != 2 || covers(got[0], 7) || !covers(got[0], 6) || !holds(got[1], &province.StatusKey{StatusKey: &list.StatusKey{Key: k.Public}}) {
 		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
 	}
-	if got, want := w.province.Cluster.NodeConfig(0).Keys.Operator, "keys/operator-2.pem"; got != want {
-		t.Errorf("NodeConfig(0).Keys.Operator = %s, want %s", got, want)
+	if got, want := filepath.Base(w.installed("node-1").Keys.Operator), "operator-2.pem"; got != want {
+		t.Errorf("the operator key of node 1 = %s, want %s", got, want)
 	}
 }
 

@@ -1,18 +1,22 @@
 package province_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const (
@@ -79,14 +83,54 @@ func (w *world) join() []string {
 	return written
 }
 
-// take signs and imports the national list.
+// take signs and imports the national list, and returns the result of install.
 func (w *world) take() []string {
 	w.t.Helper()
-	written, err := w.province.ImportNational(w.signed())
+	if _, err := w.province.ImportNational(w.signed()); err != nil {
+		w.t.Fatal(err)
+	}
+	return w.install()
+}
+
+// install writes the bundles that are due, unpacks them, and returns their configuration files.
+func (w *world) install() (files []string) {
+	w.t.Helper()
+	written, err := w.province.Pack(guard, time.Now(), nil)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return written
+	for _, b := range written {
+		dir := filepath.Dir(w.configFile(b.Name))
+		if err := errors.Join(os.RemoveAll(dir), trusttest.Must(bundle.Open(b.File)).Unpack(dir)); err != nil {
+			w.t.Fatal(err)
+		}
+		files = append(files, w.configFile(b.Name))
+	}
+	return files
+}
+
+func (w *world) configFile(name string) string {
+	return filepath.Join(w.dir, "installed", name, config.File)
+}
+
+// installed returns the configuration of a node or mirror after install, with its passphrase.
+func (w *world) installed(name string) *config.Config {
+	w.t.Helper()
+	w.install()
+	cfg, err := config.Load(w.configFile(name))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	cfg.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase(map[bool]string{true: name}[cfg.Mirror != nil], guard)))
+	return cfg
+}
+
+// write writes a file into the key directory.
+func (w *world) write(name, text string) {
+	w.t.Helper()
+	if err := os.WriteFile(filepath.Join(w.province.Dir(), name), []byte(text), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 // signed returns the next national list with all signatures.

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -67,7 +68,9 @@ stopped on a full disk. The node recreates the file once there is space.`
 				for _, warning := range warnings {
 					w.Printf("warning: %s\n", phrase.Message(warning))
 				}
-				notePin(w, cfg)
+				if cfg.Source.Signed != nil && cfg.Source.Pin == "" {
+					w.Printf("the signing key was not compared with %s, which the node needs to start\n", signedfile.PinVariable)
+				}
 				if !opened {
 					w.Printf("the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
 				}

@@ -50,7 +50,7 @@ func provinceAccessEnrol() *cobra.Command {
 	c := cli.Command("enrol --dir DIR (--authority USCC [--asker] | --operator | --holders) --name NAME CERTIFICATE", cobra.ExactArgs(1),
 		"Let the owner of an SM2 certificate sign in, by TLCP or by signed requests")
 	principal := principalFlags(c)
-	return cli.ProvinceDir.With(cli.SignsFiles(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		who, err := principal()
 		if err != nil {
 			return err
@@ -110,7 +110,7 @@ func provinceAccessList() *cobra.Command {
 
 func provinceAccessRemove() *cobra.Command {
 	c := cli.Command("remove --dir DIR NAME|DIGEST", cobra.ExactArgs(1), "Remove all tokens and certificates of a name, or one by its digest")
-	return cli.ProvinceDir.With(cli.SignsFiles(c), func(p *province.Province, args []string) error {
+	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		n, err := access.Remove(p.TokensFile(), args[0])
 		if err != nil {
 			return err

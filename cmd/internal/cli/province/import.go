@@ -42,7 +42,7 @@ func provinceAnchorImport() *cobra.Command {
 	yes := c.Flags().Bool("yes", false, "spreadsheet only: import without asking")
 	c.PreRun = func(*cobra.Command, []string) {
 		if *tokens != "" {
-			cli.SignsFiles(c)
+			cli.Changes(c)
 		}
 	}
 	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {

@@ -1,35 +1,80 @@
 package province
 
 import (
-	"path/filepath"
+	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
 )
 
+type joinOutput struct {
+	National uint64       `json:"nationalList"`
+	Digest   trust.Digest `json:"digest"` // of that list
+	Pin      trust.Digest `json:"pin"`    // of the list that the cluster starts from
+	Bundles  bundles      `json:"bundles"`
+}
+
 func provinceJoin() *cobra.Command {
-	c := cli.Command("join --dir DIR --node URL", cobra.NoArgs, "Send a new cluster the national list that admits the province")
-	dir, node := cli.RequiredFlag(c, "dir", cli.ProvinceDir.Usage), cli.NodeFlag(c)
-	return cli.Does(c, func([]string) error {
-		signed, err := keydir.Read(filepath.Join(*dir, province.NationalFile))
+	c := cli.Command("join [FILE]", cobra.MaximumNArgs(1), "Import the national list, and write the bundles of the nodes")
+	c.Long = `Imports the national list in FILE, or else the newest that the province's nodes have. It then writes the bundles that are
+missing or out of date. With both FILE and --node, it also sends the list to that node.`
+	repin := c.Flags().Bool("repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
+	node := cli.OptionalNodeFlag(c)
+	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, guard keyfile.Guard, args []string) error {
+		list, err := nationalListFrom(c, p, args, *node)
 		if err != nil {
 			return err
 		}
-		n, err := nodeclient.Open(*node)
+		pin, take := p.Pin, p.ImportNational
+		if *repin {
+			take = p.Repin
+		}
+		d, err := take(list)
 		if err != nil {
 			return err
 		}
-		defer n.Close()
-		adopted, err := client.WhileBusy(c.Context(), func() (api.Adopted, error) { return n.PublishNational(c.Context(), signed) })
+		written, err := pack(c, p, guard, nil)
+		if err == nil && len(args) > 0 && c.Flags().Changed("node") {
+			err = sendNational(c, *node, list)
+		}
 		if err != nil {
 			return err
 		}
-		return cli.Emitf(c, adopted, "the cluster has adopted the national list\n")
+		return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w words.Printer) {
+			w.Printf("national list %d, digest\n  %s\n", d.Sequence, d.Digest)
+			written.print(w)
+			if !pin.IsZero() && pin != p.Pin {
+				w.Printf("The bundles pin this list now. A node that has started from the dropped list must first lose its data directory.\n")
+			}
+			if pin.IsZero() {
+				w.Printf("When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n")
+			}
+		})
 	})
+}
+
+func nationalListFrom(c *cobra.Command, p *province.Province, files []string, node string) ([]byte, error) {
+	switch {
+	case len(files) > 0:
+		return keydir.Read(files[0])
+	case p.National == nil || node == "":
+		return nil, errors.New("name the file from the coordinator: hutong province join national.json")
+	}
+	return cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/national-list") })
+}
+
+func sendNational(c *cobra.Command, node string, list []byte) error {
+	cli.SayNode(c, node)
+	_, err := cli.CallNode(node, func(n *client.Client) (api.Adopted, error) {
+		return client.WhileBusy(c.Context(), func() (api.Adopted, error) { return n.PublishNational(c.Context(), list) })
+	})
+	return err
 }

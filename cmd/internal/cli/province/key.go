@@ -1,94 +1,164 @@
 package province
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-type keyChangeOutput struct {
-	Role    national.Role `json:"role"`
-	ID      trust.KeyID   `json:"id"`
-	File    string        `json:"file,omitzero"` // of a new key
-	Request trust.Digest  `json:"request"`       // digest of the new request
+func keyCommand() *cobra.Command {
+	return cli.Group("key", "List, replace and drop the province's keys and certificates", keyList(), keyRotate(), keyDrop(), keyIssue())
 }
 
-func provinceKeyChange(use, short string, add bool) *cobra.Command {
-	var role string
-	change := province.KeyChange{Add: add}
-	c := cli.Command(use, cobra.NoArgs, short)
-	c.Flags().StringVar(&role, "role", "", "list or head")
-	c.Flags().IntVar(&change.ListThreshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
-	cli.Require(c, "role")
-	if !add {
-		c.Flags().StringVar(&change.Drop, "id", "", "id of the key, or a prefix of at least 8 digits")
-		c.Flags().BoolVar(&change.Stolen, "stolen", false, "drop the key even though that invalidates the published trust list")
-		cli.Require(c, "id")
+// The kinds of `key rotate` that are no province.Kind.
+const (
+	peerKind        province.Kind = "peer"
+	certificateKind province.Kind = "certificates"
+)
+
+// afterRotation has the steps that follow the rotation of each kind.
+var afterRotation = map[province.Kind]phrase.Text{
+	province.ListKey:       phrase.New("When the national list names the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`."),
+	province.HeadKey:       phrase.New("Install the bundles before the national list names the key. Then run `hutong province join`, and drop the old key with `hutong province key drop`."),
+	province.OperatorKey:   phrase.New("Run `hutong province publish` before you install the bundles. Close the old key with `hutong province key drop` once it is unused, or immediately after a theft."),
+	province.SubjectKey:    phrase.New("Install the bundles first; then run `hutong province publish`."),
+	province.EncryptionKey: phrase.New("Install the bundles first; then run `hutong province publish`."),
+	province.StorageKey:    phrase.New("Keep a copy of the key apart from the backups: they cannot be restored without it."),
+	province.AuditKey:      phrase.New("If the readers have changed, run `hutong province publish`."),
+	province.SecretKey:     phrase.New("Installing the bundles ends all console sessions, holders' codes and download links."),
+	province.ConfigKey:     phrase.New("Install the bundles on all nodes and mirrors; then run `hutong province publish`, and destroy the old key's file."),
+	peerKind:               phrase.New("Run `hutong province publish`; the trust list then names both peers. When the other provinces have it, run `hutong province key drop NODE`."),
+	certificateKind:        phrase.New("The nodes load new certificates without a restart."),
+}
+
+const kinds = "list, head, operator, subject, encryption, storage, audit, secret, config, peer NODE, certificates"
+
+type keyOutput struct {
+	Kind    province.Kind `json:"kind"`
+	ID      string        `json:"id,omitzero"`
+	File    string        `json:"file,omitzero"`    // of a new key
+	Request trust.Digest  `json:"request,omitzero"` // digest of the new request, if there is one
+	Bundles bundles       `json:"bundles"`
+}
+
+type rotation struct {
+	kind      province.Kind
+	owner     string // a node or a mirror
+	threshold int
+	readers   []*sm2sig.PublicKey
+	hosts     []string
+}
+
+func keyRotate() *cobra.Command {
+	var r rotation
+	c := cli.Command("rotate KIND [NAME]", cobra.RangeArgs(1, 2), "Generate the next key of a kind, or renew the certificates; write the bundles")
+	c.Long = `KIND is one of:
+  list, head     sign trust lists and heads; the coordinator must admit the new request
+  operator       signs status changes for authorities that cannot
+  subject        derives subjects from identifiers
+  encryption     decrypts questions and answers of other provinces
+  storage        encrypts the data and the backups of the nodes, or of the mirror NAME
+  audit          signs the audit logs of the nodes, or of the mirror NAME
+  secret         protects sessions, holders' codes, links and objections
+  config         signs the province settings and the bundles
+  peer NODE      identifies a node to other provinces
+  certificates   renews all certificates of nodes and mirrors for two years`
+	c.Flags().IntVar(&r.threshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
+	cli.ParsedFlag(c, &r.readers, auditlog.ReadKeys, "readers", "", "PEM file with the auditors' SM2 public keys, for audit (default: unchanged)")
+	c.Flags().StringSliceVar(&r.hosts, "host", nil, "further name or IP address of the HTTP interface, such as a load balancer's")
+	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, guard keyfile.Guard, args []string) error {
+		r.kind, r.owner = province.Kind(args[0]), strings.Join(args[1:], "")
+		if err := r.check(); err != nil {
+			return err
+		}
+		out, err := r.run(p, guard)
+		if err != nil {
+			return err
+		}
+		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w words.Printer) {
+			if out.File != "" {
+				w.Printf("%s key %s in %s\n", string(out.Kind), shortID(out.ID), out.File)
+			}
+			out.Bundles.print(w)
+			switch r.kind {
+			case province.ListKey, province.HeadKey:
+				printKeyRequest(w, p)
+			case province.AuditKey:
+				w.Printf("Give %s to the auditor.\n", p.AuditKeysOf(r.owner))
+			case peerKind:
+				printRequest(w, out.Request)
+			}
+			w.Printf("%s\n", afterRotation[r.kind])
+		})
+	})
+}
+
+// shortID abbreviates a key id. It leaves a peer id whole, because all of those start alike.
+func shortID(id string) string {
+	if d, err := trust.ParseDigest(id); err == nil {
+		return d.Short()
 	}
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		var err error
-		if change.Role, err = cli.OneOf(national.RoleList, national.RoleHead)(role); err != nil {
-			return fmt.Errorf("--role %.20q: %w", role, err)
-		}
-		done, err := p.ChangeKeys(change, guard)
-		if err != nil {
-			return err
-		}
-		out := keyChangeOutput{change.Role, done.ID, done.File, done.Digest}
-		return cli.Emit(c, out, func(w words.Printer) {
-			if add {
-				w.Printf("%s key %s in %s\n", phrase.Word(out.Role), out.ID.Short(), out.File)
-			} else {
-				w.Printf("%s key %s is dropped from the request\n", phrase.Word(out.Role), out.ID.Short())
-			}
-			w.Printf("request digest\n  %s\n", out.Request)
-			w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n", done.Request)
-			w.Printf("When that list is published, import it with `hutong province nodes`.\n")
-			if add && change.Role == national.RoleHead {
-				w.Printf("Before that, add %s to keys.head of every node and restart the nodes one by one.\n", out.File)
-			}
-		})
-	})
+	return id
 }
 
-func provinceSubjectKeyAdd() *cobra.Command {
-	c := cli.Command("add --dir DIR", cobra.NoArgs,
-		"Generate the first or next subject key and make it current in the draft")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		out, err := p.AddSubjectKey(guard, cli.Now())
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("subject key %s in %s\n", out.Digest.Short(), out.File)
-			w.Printf("Add it to keys.subject of every node, keep the earlier keys there, and restart the nodes one by one;\n")
-			w.Printf("then sign and publish the trust list. Configurations written by `hutong province nodes` from now on name it.\n")
-		})
-	})
+func printKeyRequest(w words.Printer, p *province.Province) {
+	w.Printf("request digest\n  %s\n", p.Digest)
+	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n", filepath.Join(p.Dir(), province.RequestFile))
 }
 
-func provinceEncryptionKeyAdd() *cobra.Command {
-	c := cli.Command("add --dir DIR", cobra.NoArgs, "Generate the first or next encryption key and put it in the draft")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		out, err := p.AddEncryptionKey(guard, cli.Now())
+func (r *rotation) check() error {
+	is := func(kinds ...province.Kind) bool { return slices.Contains(kinds, r.kind) }
+	switch _, known := afterRotation[r.kind]; {
+	case !known:
+		return fmt.Errorf("there is no kind of key %.20q; choose one of: %s", r.kind, kinds)
+	case is(peerKind) && r.owner == "":
+		return errors.New("name the node: hutong province key rotate peer NODE")
+	case r.owner != "" && !is(peerKind, province.StorageKey, province.AuditKey):
+		return errors.New("only peer, storage and audit take a name; leave it out")
+	case r.threshold != 0 && !is(province.ListKey, province.HeadKey), r.readers != nil && !is(province.AuditKey), r.hosts != nil && !is(certificateKind):
+		return errors.New("--list-threshold goes with list, --readers with audit, and --host with certificates")
+	}
+	return nil
+}
+
+func (r *rotation) run(p *province.Province, guard keyfile.Guard) (keyOutput, error) {
+	switch r.kind {
+	case certificateKind:
+		return keyOutput{Kind: r.kind}, p.Renew(guard, time.Now(), r.hosts...)
+	case peerKind:
+		done, err := p.RotatePeer(r.owner, guard)
 		if err != nil {
-			return err
+			return keyOutput{}, err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("encryption key %s in %s\n", out.ID.Short(), out.File)
-			for _, file := range out.Configs {
-				w.Printf("changed keys.encryption in %s\n", file)
-			}
-			w.Printf("Copy the key and the configurations to the nodes and restart them one by one;\n")
-			w.Printf("then sign and publish the trust list.\n")
-		})
-	})
+		return keyOutput{Kind: r.kind, ID: done.Node.NextPeer, File: done.KeyFile, Request: done.Request}, nil
+	case province.ListKey, province.HeadKey:
+		done, err := p.ChangeKeys(province.KeyChange{Role: national.Role(r.kind), Add: true, ListThreshold: r.threshold}, guard)
+		if err != nil {
+			return keyOutput{}, err
+		}
+		return keyOutput{Kind: r.kind, ID: done.ID.String(), File: done.File, Request: done.Digest}, nil
+	}
+	k, err := p.Rotate(r.kind, r.owner, guard, cli.Now())
+	if err == nil && r.readers != nil {
+		err = p.SetAuditReaders(r.readers)
+	}
+	return keyOutput{Kind: r.kind, ID: k.ID.String(), File: filepath.Join(p.Dir(), k.File)}, err
 }

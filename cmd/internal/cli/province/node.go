@@ -1,206 +1,241 @@
 package province
 
 import (
-	"time"
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/words"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 )
 
-type nodesOutput struct {
-	National uint64       `json:"nationalList"`
-	Digest   trust.Digest `json:"digest"` // of that list
-	Pin      trust.Digest `json:"pin"`    // of the list that the cluster starts from
-	Written  []string     `json:"written"`
-	Repinned []string     `json:"repinned,omitzero"` // configurations that pinned a list that was dropped
+func nodeCommand() *cobra.Command {
+	return cli.Group("node", "Add, move and remove the province's nodes and mirrors", nodeAdd(), nodeMove(), nodeRemove())
 }
 
-func provinceNodes() *cobra.Command {
-	var nationalFile string
-	var repin bool
-	c := cli.Command("nodes --dir DIR --national LIST.json", cobra.NoArgs,
-		"Import the national list and the CA certificate, and write the nodes' configurations")
-	c.Flags().StringVar(&nationalFile, "national", "", "the signed national list")
-	c.Flags().BoolVar(&repin, "repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
-	cli.Require(c, "national")
-	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
-		list, err := keydir.Read(nationalFile)
+type nodeOutput struct {
+	Node    string       `json:"node"`
+	Address string       `json:"address,omitzero"` // in the cluster
+	Cluster bool         `json:"cluster"`          // the running cluster has the change
+	Request trust.Digest `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
+	Bundles bundles      `json:"bundles,omitzero"`
+}
+
+// withOrWithoutKeys runs action like cli.ProvinceDir.WithKeys. If the current directory is no key directory, it runs clusterOnly.
+func withOrWithoutKeys(c *cobra.Command, action func(*province.Province, keyfile.Guard, []string) error, clusterOnly func([]string) (nodeOutput, error)) *cobra.Command {
+	withKeys := cli.ProvinceDir.WithKeys(cli.Changes(c), action).RunE
+	return cli.Does(c, func(args []string) error {
+		if c.Flags().Changed("dir") || province.Exists(".") {
+			return withKeys(c, args)
+		}
+		out, err := clusterOnly(args)
 		if err != nil {
 			return err
 		}
-		var repinned []string
-		if repin {
-			if repinned, err = p.Cluster.Repin(list); err != nil {
+		out.Cluster = true
+		return cli.Emitf(c, out, "The cluster has the change of %s. There is no key directory here; if you have not yet, run this command there too.\n", out.Node)
+	})
+}
+
+// reached records the result of the cluster's part of a change. A cluster that cannot be reached is no error.
+func (out *nodeOutput) reached(err error) error {
+	if out.Cluster = err == nil; errors.Is(err, errNoCluster) {
+		return nil
+	}
+	return err
+}
+
+func (out *nodeOutput) printRemaining(w words.Printer, command string) {
+	if !out.Cluster {
+		w.Printf("Only the key directory has changed: no leader of the cluster answers. When one does, run this here or with the operator's profile:\n  %s\n", command)
+	}
+}
+
+func addressFlags(c *cobra.Command, a *province.Addresses) (base *int) {
+	c.Flags().StringVar(&a.Listen, "listen", "", "IP address to listen on if it differs from HOST")
+	c.Flags().StringVar(&a.ClusterHost, "cluster-host", "", "the node's host in the cluster's private network, if it differs from HOST")
+	return c.Flags().Int("base-port", 0, "as for hutong province init (default: the present ports)")
+}
+
+func nodeAdd() *cobra.Command {
+	var wish province.Addresses
+	c := cli.Command("add HOST | NAME [URL] --mirror", cobra.RangeArgs(1, 2), "Add a node to the running cluster, or admit a mirror; write its bundle")
+	c.Long = `Creates the keys and the bundle of a node, and adds it to the running cluster as a non-voter. Install it afterwards. The cluster
+promotes it once it has caught up. Away from the key directory, hutong province node add ID HOST:PORT does the cluster's part.
+
+Every node holds the key that signs for the province. To verify in a city without it, add a mirror. URL is the address at which
+clients reach the mirror; without one it serves only its own machine. Repeat the command to change a mirror.`
+	base, mirror := addressFlags(c, &wish), mirrorFlags(c)
+	readOnly := c.Flags().Bool("read-only", false, "never promote the node automatically; it only replicates and verifies")
+	for _, name := range []string{"read-only", "listen", "cluster-host", "base-port"} {
+		c.MarkFlagsMutuallyExclusive("mirror", name)
+	}
+	inCluster := clusterFlags(c)
+	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+		if mirror.wanted {
+			return mirror.put(c, p, guard, args)
+		}
+		n, err := addNode(c, p, guard, args, wish, *base)
+		if err != nil {
+			return err
+		}
+		out := nodeOutput{Node: n.ID, Address: n.Member()}
+		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
+			return err
+		}
+		err = out.reached(inCluster(p.Code, func(m *members) error { return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly}) }))
+		if out.Cluster {
+			err = p.Joined(n.ID)
+		}
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
+			out.Bundles.print(w)
+			out.printRemaining(w, "hutong province node add "+n.ID+" "+n.Member()+map[bool]string{true: " --read-only"}[*readOnly])
+			w.Printf("Run `hutong province publish`; other provinces admit the node once a published trust list names it.\n")
+		})
+	}, func(args []string) (nodeOutput, error) {
+		if mirror.wanted || len(args) != 2 || config.CheckAddress(args[1]) != nil {
+			return nodeOutput{}, errors.New("there is no key directory here; change to it or pass --dir, or give the cluster's part as `hutong province node add ID HOST:PORT`")
+		}
+		in := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
+		return nodeOutput{Node: in.ID, Address: in.Address}, inCluster("", func(m *members) error { return m.join(in) })
+	})
+}
+
+// addNode returns the node that args name, and creates it unless an earlier command has.
+func addNode(c *cobra.Command, p *province.Province, guard keyfile.Guard, args []string, wish province.Addresses, base int) (province.Node, error) {
+	n, added, err := p.Added(args[0], base)
+	if len(args) == 2 && (!added || args[1] != n.Member()) || c.Flags().Changed("region") || c.Flags().Changed("subject-keys") {
+		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
+	}
+	if err != nil || added {
+		return n, err
+	}
+	if _, err := p.Node(args[0]); err == nil {
+		return n, fmt.Errorf("%s was removed, and an id is never used again; name the new node's host", args[0])
+	}
+	a, err := p.NextAddresses(args[0], base)
+	if err != nil {
+		return n, err
+	}
+	a.Listen, a.ClusterHost = wish.Listen, wish.ClusterHost
+	return p.AddNode(a, guard)
+}
+
+func nodeMove() *cobra.Command {
+	var to province.Addresses
+	c := cli.Command("move NODE HOST", cobra.ExactArgs(2), "Give a node another address, in the cluster, the bundles and the next lists")
+	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many nodes have moved that there is
+no leader, run it for each and install all bundles; the cluster then adopts the addresses automatically.
+Away from the key directory it does the cluster's part, and HOST may have a port.`
+	base, inCluster := addressFlags(c, &to), clusterFlags(c)
+	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+		n, err := p.Node(args[0])
+		if err != nil {
+			return err
+		}
+		var out nodeOutput
+		if args[1] != n.Member() { // else only the cluster's part remains
+			if n, out.Request, err = moveNode(c, p, guard, n, args[1], to, *base); err != nil {
 				return err
 			}
+		} else {
+			out.Request = p.Digest
 		}
-		written, err := p.ImportNational(list)
-		if err != nil {
+		out.Node, out.Address = n.ID, n.Member()
+		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
 			return err
 		}
-		out := nodesOutput{p.National.Sequence, p.National.Digest, p.Pin, written, repinned}
+		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) })); err != nil {
+			return err
+		}
 		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("national list %d, digest\n  %s\n", out.National, out.Digest)
-			for _, file := range written {
-				w.Printf("wrote %s; start it with `hutong node --config %s`\n", file, file)
-			}
-			for _, file := range repinned {
-				w.Printf("%s pins this list now; nothing else in it changed\n", file)
-			}
-			if len(written)+len(repinned) == 0 {
-				w.Printf("the nodes' configurations are unchanged; delete one to regenerate it\n")
-			}
+			w.Printf("node %s is now at %s\n", n.ID, p.URL(n))
+			out.Bundles.print(w)
+			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.Member())
+			w.Printf("Run `hutong province publish` to inform the other provinces.\n")
+			printRequest(w, out.Request)
 		})
-	})
-}
-
-type renewOutput struct {
-	Written []string `json:"written"`
-}
-
-func provinceRenew() *cobra.Command {
-	c := cli.Command("renew --dir DIR", cobra.NoArgs, "Renew the nodes' cluster certificates for two years")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		written, err := p.Cluster.Renew(guard, time.Now())
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, renewOutput{written}, func(w words.Printer) {
-			for _, file := range written {
-				w.Printf("wrote %s; copy it to its node, which reloads it automatically\n", file)
+	}, func(args []string) (out nodeOutput, err error) {
+		out = nodeOutput{Node: args[0], Address: args[1]}
+		err = inCluster("", func(m *members) error {
+			if _, _, err := net.SplitHostPort(out.Address); err != nil {
+				n, _ := m.find(out.Node)
+				_, port, _ := net.SplitHostPort(n.Address)
+				out.Address = net.JoinHostPort(out.Address, cmp.Or(port, fmt.Sprint(province.BasePort)))
 			}
-		})
-	})
-}
-
-type addNodeOutput struct {
-	Node   province.Node `json:"node"`
-	Config string        `json:"config"`
-}
-
-type removeNodeOutput struct {
-	Node    string       `json:"node"`
-	Request trust.Digest `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
-}
-
-func provinceRemoveNode() *cobra.Command {
-	c := cli.Command("remove-node --dir DIR NODE", cobra.ExactArgs(1),
-		"Remove a node that has left the cluster from the configurations and the next lists")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
-		request, err := p.Cluster.RemoveNode(args[0], guard)
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, removeNodeOutput{args[0], request}, func(w words.Printer) {
-			w.Printf("node %s is removed; sign and publish a trust list, which no longer names its peer\n", args[0])
-			printRequest(w, request)
-		})
-	})
-}
-
-func provinceAddNode() *cobra.Command {
-	var host string
-	var listen []string
-	var base int
-	c := cli.Command("add-node --dir DIR", cobra.NoArgs,
-		"Create the keys, certificate and configuration of a node that will join the running cluster")
-	c.Flags().StringVar(&host, "host", "", "advertised IP address or name of the node (default: that of the first node)")
-	c.Flags().StringSliceVar(&listen, "listen", nil, "IP address to listen on if it differs from --host")
-	c.Flags().IntVar(&base, "base-port", 0, "as for hutong province init (default: that of the first node)")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		addresses, err := p.Cluster.NextAddresses(host, base)
-		if err != nil {
-			return err
-		}
-		next := []province.Addresses{addresses}
-		if err := province.ListenOn(next, listen); err != nil {
-			return err
-		}
-		file, err := p.Cluster.AddNode(next[0], guard, time.Now())
-		if err != nil {
-			return err
-		}
-		out := addNodeOutput{p.State.Nodes[len(p.State.Nodes)-1], file}
-		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("node %s at %s, peer\n  %s\n", out.Node.ID, out.Node.URL(), out.Node.Peer)
-			w.Printf("wrote %s; add the node with `hutong cluster join --config %s`\n", file, file)
-			w.Printf("Other provinces admit it once a published trust list names it.\n")
-		})
-	})
-}
-
-type moveNodeOutput struct {
-	Node    string       `json:"node"`
-	Written []string     `json:"written"`
-	Request trust.Digest `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
-}
-
-func provinceMoveNode() *cobra.Command {
-	var host, listen string
-	c := cli.Command("move-node --dir DIR --host HOST NODE", cobra.ExactArgs(1),
-		"Write the new address of a node into the configurations of all nodes, and into the next lists")
-	c.Long = `Writes a node's new address into all configurations and the next lists. Copy the configurations to the nodes.
-If one node moves, tell the running cluster with hutong cluster move. If so many have moved that there is no leader, start
-all nodes with the new configurations; the cluster then adopts the addresses automatically.`
-	c.Flags().StringVar(&host, "host", "", "advertised IP address or name of the node")
-	c.Flags().StringVar(&listen, "listen", "", "IP address to listen on if it differs from --host")
-	cli.Require(c, "host")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
-		written, request, err := p.Cluster.MoveNode(args[0], host, listen, guard)
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, moveNodeOutput{args[0], written, request}, func(w words.Printer) {
-			for _, file := range written {
-				w.Printf("%s says that %s is at %s\n", file, args[0], host)
+			if err := config.CheckAddress(out.Address); err != nil {
+				return err
 			}
-			w.Printf("Sign and publish a trust list to inform the other provinces.\n")
-			printRequest(w, request)
+			return m.move(out.Node, out.Address)
 		})
+		return out, err
 	})
 }
 
-type rotatePeerOutput struct {
-	Node    province.Node `json:"node"`
-	Key     string        `json:"key"`
-	Request trust.Digest  `json:"request,omitzero"` // digest of the new request; absent if its keys are offline
-}
-
-func provinceRotatePeer() *cobra.Command {
-	var finish bool
-	c := cli.Command("rotate-peer --dir DIR NODE", cobra.ExactArgs(1),
-		"Replace a node's peer key: the lists name the old and the new one until --finish")
-	c.Flags().BoolVar(&finish, "finish", false, "drop the old key from the next lists, once the node runs with the new key")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
-		rotate := p.Cluster.RotatePeer
-		if finish {
-			rotate = p.Cluster.FinishPeer
-		}
-		r, err := rotate(args[0], guard)
-		if err != nil {
-			return err
-		}
-		out := rotatePeerOutput{r.Node, r.KeyFile, r.Request}
-		return cli.Emit(c, out, func(w words.Printer) { printRotated(w, out, finish) })
-	})
-}
-
-func printRotated(w words.Printer, out rotatePeerOutput, finish bool) {
-	if finish {
-		w.Printf("node %s is peer\n  %s\n", out.Node.ID, out.Node.Peer)
-		w.Printf("Sign and publish a trust list; the old peer is then rejected.\n")
-	} else {
-		w.Printf("node %s gets a second peer\n  %s\nwrote %s\n", out.Node.ID, out.Node.NextPeer, out.Key)
-		w.Printf("Sign and publish a trust list, which names both. When the other provinces have it, copy the key to the node,\n")
-		w.Printf("set it as federation.identity, restart the node, and run this command with --finish.\n")
+func moveNode(c *cobra.Command, p *province.Province, guard keyfile.Guard, n province.Node, host string, to province.Addresses, base int) (province.Node, trust.Digest, error) {
+	if to.Host = host; !c.Flags().Changed("cluster-host") {
+		to.ClusterHost = n.ClusterHost
 	}
-	printRequest(w, out.Request)
+	if base != 0 {
+		at, err := province.Layout([]string{host}, base, 0)
+		if err != nil {
+			return n, trust.Digest{}, err
+		}
+		to.Raft, to.P2P, to.API = at[0].Raft, at[0].P2P, at[0].API
+	}
+	return p.MoveNode(n.ID, to, guard)
+}
+
+func nodeRemove() *cobra.Command {
+	var in api.MemberChange
+	c := cli.Command("remove NAME", cobra.ExactArgs(1), "Remove a node permanently from the cluster and the next lists, or remove a mirror")
+	c.Long = `Removes a node from the running cluster, the bundles and the next lists. Its id cannot be used again. Away from the key directory
+it does the cluster's part. A mirror loses its token and deletes its subject keys once hutong province publish has run.`
+	c.Flags().BoolVar(&in.Force, "force", false, "even if no majority is reachable afterwards")
+	c.Flags().BoolVar(&in.LoseRecords, "lose-records", false, "even if the node has records of use that exist nowhere else, or does not respond")
+	inCluster := clusterFlags(c)
+	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+		if who, _ := p.Mirror(args[0]); who.Name != "" || p.HadMirror(args[0]) {
+			return removeMirror(c, p, args[0])
+		}
+		n, err := p.Node(args[0])
+		if err != nil {
+			return err
+		}
+		// The cluster decides first, because it may refuse, and the directory's part cannot be undone.
+		out := nodeOutput{Node: n.ID}
+		in.ID = n.ID
+		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.remove(in, true) })); err != nil {
+			return err
+		}
+		if out.Request, err = p.RemoveNode(n.ID, guard); err != nil {
+			return err
+		}
+		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n", n.ID)
+			out.Bundles.print(w)
+			out.printRemaining(w, "hutong province node remove "+n.ID)
+			printRequest(w, out.Request)
+		})
+	}, func(args []string) (nodeOutput, error) {
+		in.ID = args[0]
+		return nodeOutput{Node: in.ID}, inCluster("", func(m *members) error { return m.remove(in, false) })
+	})
 }
 
 // printRequest prints the next step after a change of peers.

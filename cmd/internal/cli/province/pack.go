@@ -1,126 +1,158 @@
 package province
 
 import (
-	"cmp"
-	"errors"
+	"fmt"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
 )
 
-var errNoConfigurations = errors.New("the nodes have no configurations yet; run `hutong province nodes`")
+// bundles are the bundles that a command has written.
+type bundles []province.Packed
 
-type provincePackOutput struct {
-	Written []string `json:"written"`
+// pack writes the bundles that are due, and those that again selects. Before the province has joined there are none.
+func pack(c *cobra.Command, p *province.Province, guard keyfile.Guard, again func(name string) bool) (bundles, error) {
+	if p.National == nil && again == nil {
+		return bundles{}, nil
+	}
+	written, err := p.Pack(guard, time.Now(), again)
+	if err != nil && again == nil {
+		return nil, fmt.Errorf("the change is stored, but the bundles are not written; correct this, then run `hutong province pack`: %w", err)
+	}
+	for _, section := range p.UnusedSettings() {
+		cli.Stderr(c).Printf("warning: %s has settings for %q, which is neither a node nor a mirror\n", province.SettingsFile, section)
+	}
+	if len(written) > 0 && again == nil && p.Placement.Kubernetes != "" {
+		cli.Stderr(c).Printf("For Kubernetes, write %s anew with `hutong province pack`.\n", province.SecretsFile)
+	}
+	return written, err
+}
+
+// repack writes the bundles after a change of the key directory, and prints what to do with them.
+func repack(c *cobra.Command, p *province.Province, guard keyfile.Guard) error {
+	written, err := pack(c, p, guard, nil)
+	if err == nil && !cli.WantsJSON(c) {
+		written.print(cli.Stdout(c))
+	}
+	return err
+}
+
+// print names the bundles, the passphrase of those that are new, and the next step.
+func (all bundles) print(w words.Printer) {
+	for _, b := range all {
+		w.Printf("wrote %s\n", b.File)
+	}
+	shown := map[string]bool{"": true}
+	for _, b := range all {
+		switch {
+		case !b.First || shown[b.Passphrase]:
+		case b.Mirror:
+			w.Printf("passphrase of %s, to be carried apart from its bundle:\n  %s\n", b.Name, b.Passphrase)
+		default:
+			w.Printf("passphrase of the nodes, to be carried apart from the bundles:\n  %s\n", b.Passphrase)
+		}
+		shown[b.Passphrase] = shown[b.Passphrase] || b.First
+		if b.Pin != "" {
+			w.Printf("pin of %s:\n  %s=%s\n", b.Name, signedfile.PinVariable, b.Pin)
+		}
+	}
+	if i := slices.IndexFunc(all, func(b province.Packed) bool { return b.Changed }); i >= 0 {
+		w.Printf("Copy each bundle to its machine and run `hutong node install %s` there, one machine after another.\n", filepath.Base(all[i].File))
+	} else if len(all) > 0 {
+		w.Printf("Their keys and configurations are as before, so running nodes do not need them.\n")
+	}
+}
+
+type packOutput struct {
+	Bundles bundles `json:"bundles"`
+	Secrets string  `json:"secrets,omitzero"`
 }
 
 func provincePack() *cobra.Command {
-	var o bundle.Options
-	c := cli.Command("pack --dir DIR --out DIR", cobra.NoArgs, "Collect each node's configuration and keys for its machine, container or pod")
-	c.Long = `Writes a directory for each node with node.yaml and the files that it names. Copy its content to /etc/hutong.
-The list keys and CA keys stay behind. No passphrase is written: the nodes need a key holder, or the output of node-passphrase.`
-	out := cli.RequiredFlag(c, "out", "directory to create")
-	c.Flags().StringSliceVar(&o.Allow, "allow", nil, "address ranges to add to api.allow")
-	c.Flags().BoolVar(&o.Container, "container", false, "listen on all addresses, with HTTP on port 8100")
-	c.Flags().StringSliceVar(&o.ClusterHosts, "cluster-host", nil, "the host of each node in the cluster's private network")
-	c.Flags().StringVar(&o.PassphraseFile, "node-passphrase-file", "", "where a node reads its passphrase")
-	c.Flag("node-passphrase-file").DefValue = bundle.DefaultPassphraseFile // for the help; with a key holder there is no default
-	c.Flags().StringVar(&o.Holder, "node-key-holder", bundle.DefaultHolder, "where a node finds its key holder, with --key-holder")
-	c.Flags().StringVar(&o.DataDir, "node-data-dir", bundle.DefaultDataDir, "where a node stores its data")
-	manifest := c.Flags().String("kubernetes", "", "check this manifest, and write secrets.json for it instead of directories")
+	c := cli.Command("pack [NAME]", cobra.MaximumNArgs(1), "Write the bundles again: of all nodes and mirrors, or of one")
+	c.Long = `Writes NAME.tar for each node and mirror, for hutong node install. The list keys, the config key and the keys of CAs stay
+behind, and no secret is in clear. The flags that describe the deployment are remembered; an empty value resets one.
+Files for the nodes, such as store-1.token or oidc.secret, lie beside settings.yaml. Those for one node, such as https.pem and
+https-key.pem from a licensed CA, lie in nodes/NAME.`
+	f := c.Flags()
+	show := f.Bool("show-passphrase", false, "only print the passphrase of the nodes' bundles, or of the mirror NAME")
+	f.Bool("container", false, "listen on all addresses, with HTTP on port 8100")
+	f.StringSlice("cluster-host", nil, "the host of each node in the cluster's private network")
+	f.String("kubernetes", "", "check this manifest, and also write secrets.json for it")
+	f.String("node-passphrase-file", "", "where a node reads its passphrase")
+	f.String("node-key-holder", "", "where a node finds its key holder, with --key-holder")
+	f.String("node-data-dir", "", "where a node stores its data")
+	c.Flag("node-passphrase-file").DefValue, c.Flag("node-key-holder").DefValue = config.PassphraseFile, config.HolderSocket // for the help
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) (err error) {
-		o.Guard = guard
-		if s := p.Signatures(); s.Enabled() {
-			o.Serial = s.NextSerial()
-			if o.ConfigKey, err = s.Key(guard); err != nil {
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) (err error) {
+		var name string
+		var mirror bool
+		if len(args) > 0 {
+			if name, mirror, err = p.BundleName(args[0]); err != nil {
 				return err
 			}
 		}
-		var written []string
-		switch files := p.Cluster.ConfigFiles(); {
-		case len(files) == 0:
-			err = errNoConfigurations
-		case *manifest != "":
-			written, err = packSecrets(files, o, *manifest, *out)
-		default:
-			written, err = packDirectories(files, o, *out)
+		if *show {
+			return showPassphrase(c, p, map[bool]string{true: name}[mirror], guard)
+		}
+		cli.SayDir(c, p.Dir())
+		var out packOutput
+		if err = place(c, p); err == nil {
+			out.Bundles, err = pack(c, p, guard, func(n string) bool { return name == "" || n == name })
+		}
+		if err == nil && p.Placement.Kubernetes != "" {
+			out.Secrets, err = p.WriteSecrets()
 		}
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, provincePackOutput{written}, func(w words.Printer) {
-			for _, path := range written {
-				w.Printf("wrote %s\n", path)
-			}
-			if guard.Holder == nil {
-				w.Printf("Each node needs the output of `hutong province node-passphrase` in %s.\n", cmp.Or(o.PassphraseFile, bundle.DefaultPassphraseFile))
+		return cli.Emit(c, out, func(w words.Printer) {
+			if out.Bundles.print(w); out.Secrets != "" {
+				w.Printf("wrote %s\n", out.Secrets)
 			}
 		})
 	})
 }
 
-func packDirectories(files []string, o bundle.Options, out string) (written []string, err error) {
-	for _, file := range files {
-		n, err := bundle.Pack(file, o)
-		if err != nil {
-			return nil, err
+// place adds the flags that the user gave to the remembered placement.
+func place(c *cobra.Command, p *province.Province) (err error) {
+	f, where := c.Flags(), p.Placement
+	for name, field := range map[string]*string{
+		"kubernetes": &where.Kubernetes, "node-passphrase-file": &where.PassphraseFile, "node-key-holder": &where.Holder, "node-data-dir": &where.DataDir,
+	} {
+		if f.Changed(name) {
+			*field = f.Lookup(name).Value.String()
 		}
-		dir := filepath.Join(out, n.Name)
-		if err := n.Write(dir); err != nil {
-			return nil, err
-		}
-		written = append(written, dir)
 	}
-	return written, nil
-}
-
-func packSecrets(files []string, o bundle.Options, manifest, out string) (written []string, err error) {
-	m, err := keydir.Parse(manifest, bundle.ReadDeployment)
-	if err != nil {
-		return nil, err
+	var hosts []string
+	if f.Changed("cluster-host") || where.Kubernetes == "" && p.Placement.Kubernetes != "" {
+		given, _ := f.GetStringSlice("cluster-host")
+		hosts, where.Kubernetes = append([]string{}, given...), ""
 	}
-	secrets, err := m.Secrets(files, o)
-	if err != nil {
-		return nil, err
+	if f.Changed("container") {
+		where.Container, _ = f.GetBool("container")
 	}
-	if err := keydir.Create(out); err != nil {
-		return nil, err
-	}
-	file := filepath.Join(out, "secrets.json")
-	return []string{file}, keyfile.Write(file, secrets)
-}
-
-type nodePassphraseOutput struct {
-	Passphrase string `json:"passphrase"`
-}
-
-func provinceNodePassphrase() *cobra.Command {
-	c := cli.Command("node-passphrase --dir DIR", cobra.NoArgs, "Print the passphrase of the packed keys, which does not open the key directory")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		files := p.Cluster.ConfigFiles()
-		if len(files) == 0 {
-			return errNoConfigurations
-		}
-		if guard.Holder != nil {
-			return errors.New("nodes with a key holder need no passphrase")
-		}
-		cfg, err := config.Load(files[0])
-		if err != nil {
+	if where.Kubernetes != "" {
+		if where.Kubernetes, err = filepath.Abs(where.Kubernetes); err != nil {
 			return err
 		}
-		passphrase, err := bundle.NodePassphrase(cfg, guard.Passphrase)
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, nodePassphraseOutput{passphrase}, func(w words.Printer) { w.Printf("%s\n", passphrase) })
-	})
+	}
+	return p.Place(where, hosts)
+}
+
+func showPassphrase(c *cobra.Command, p *province.Province, mirror string, guard keyfile.Guard) error {
+	passphrase, err := p.Passphrase(mirror, guard)
+	if err != nil {
+		return err
+	}
+	return cli.Emitf(c, map[string]string{"passphrase": passphrase}, "%s\n", passphrase)
 }

@@ -26,7 +26,7 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleTLCPSign:   {"tlcp-server", "tlcp-client", "certificate-request"},
 	keyholder.RoleLogin:      {"http-request", "certificate"}, // its own certificate is self-signed
 	keyholder.RoleAudit:      {"audit-seal"},
-	keyholder.RoleConfig:     {"signed-file"},
+	keyholder.RoleConfig:     {"signed-file", "bundle", "settings"},
 }
 
 // A Statement describes a message without its content.

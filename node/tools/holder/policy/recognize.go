@@ -32,6 +32,8 @@ var (
 		"application/vnd.hutong.sign-of-life+json":     "sign-of-life",
 		"application/vnd.hutong.audit-seal+json":       "audit-seal",
 		"application/vnd.hutong.signed-file+json":      "signed-file",
+		"application/vnd.hutong.bundle+json":           "bundle",
+		"application/vnd.hutong.settings+json":         "settings",
 	}
 	coseKinds = map[string]string{ // the external data repeats the type
 		"application/vnd.hutong.status-batch+cbor": "status-batch",

@@ -1,0 +1,142 @@
+package province
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+)
+
+// Mirrors returns the mirrors that the draft admits, ordered by name.
+func (p *Province) Mirrors() ([]access.Principal, error) {
+	all, err := access.List(p.TokensFile())
+	return access.MirrorsOf(all), err
+}
+
+// Mirror returns the admitted mirror with a name. If there is none, its Name is empty.
+func (p *Province) Mirror(name string) (who access.Principal, err error) {
+	all, err := p.Mirrors()
+	if i := slices.IndexFunc(all, func(m access.Principal) bool { return m.Name == name }); i >= 0 {
+		who = all[i]
+	}
+	return who, err
+}
+
+// machines returns the current nodes, and the admitted mirrors whose token is in the key directory.
+func (p *Province) machines() ([]machine, error) {
+	mirrors, err := p.Mirrors()
+	all := p.nodeMachines()
+	for _, who := range mirrors {
+		if !reserved.MatchString(who.Name) && keydir.Exists(p.path(ownFile(who.Name, config.MirrorToken))) {
+			all = append(all, p.mirrorMachine(who))
+		}
+	}
+	return all, err
+}
+
+// reserved matches the names that a mirror cannot have, because they stand for nodes.
+var reserved = regexp.MustCompile(`^(` + allNodes + `|(node|[0-9]{6})-[0-9]+)$`)
+
+// PutMirror admits a mirror in the draft, with its own token and keys, or gives an admitted one the Region, Address and SubjectKeys of who.
+// The default region is the province. Call Pack afterwards.
+func (p *Province) PutMirror(who access.Principal, guard keyfile.Guard) (access.Principal, error) {
+	who.Role, who.Machine = access.RoleMirror, true
+	who.Region, who.Address = cmp.Or(who.Region, string(p.Code)), strings.TrimRight(who.Address, "/")
+	if err := p.checkMirror(who); err != nil {
+		return who, err
+	}
+	switch old, err := p.Mirror(who.Name); {
+	case err != nil:
+		return who, err
+	case old.Name != "":
+		return access.ChangeMirror(p.TokensFile(), who.Name, func(m *access.Principal) {
+			m.Region, m.Address, m.SubjectKeys = who.Region, who.Address, who.SubjectKeys
+		})
+	}
+	if err := p.checkGuard(guard); err != nil {
+		return who, err
+	}
+	// The entry in the draft is written last. Until then a repetition starts afresh.
+	return who, access.AddAll(p.TokensFile(), []access.Principal{who}, func(_ access.Principal, token string) error {
+		return p.createMirror(who.Name, token, guard)
+	})
+}
+
+// checkMirror rejects a mirror for which Pack could write no bundle.
+func (p *Province) checkMirror(who access.Principal) error {
+	if reserved.MatchString(who.Name) {
+		return fmt.Errorf("the name %s stands for nodes; give the mirror another, such as that of its city", who.Name)
+	}
+	if p.National == nil {
+		return ErrNoNational
+	}
+	draft, err := p.draftSettings()
+	if err = cmp.Or(who.CheckMirror(), err); err != nil {
+		return err
+	}
+	_, err = p.configOf(p.mirrorMachine(who), draft)
+	return err
+}
+
+// createMirror creates the files of a mirror. Nothing that a removed mirror of that name knew is used again, but its public audit keys stay.
+func (p *Province) createMirror(name, token string, guard keyfile.Guard) error {
+	if err := os.MkdirAll(p.path(ownFile(name, "")), 0o700); err != nil {
+		return err
+	}
+	if err := p.removeMirrorFiles(name); err != nil {
+		return err
+	}
+	file := p.path(ownFile(name, config.MirrorToken))
+	sealed, err := guard.Seal(file, []byte(token+"\n"))
+	if err != nil {
+		return err
+	}
+	err = p.change(func(s *State) error {
+		for _, kind := range mirrorKinds {
+			k := s.nextKey(p.dir, kind, name)
+			if _, err := k.generate(p.dir, guard); err != nil {
+				return err
+			}
+			s.Keys = append(s.Keys, k)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return cmp.Or(p.writeAuditKeys(name), keydir.Write(file, sealed))
+}
+
+// RemoveMirror takes a mirror out of the draft, and removes its bundle, token and keys.
+func (p *Province) RemoveMirror(name string) error {
+	who, err := p.Mirror(name)
+	if err == nil && who.Name != "" {
+		err = access.RemoveMirror(p.TokensFile(), name)
+	}
+	if err != nil || !p.HadMirror(name) {
+		return err
+	}
+	return cmp.Or(p.removeMirrorFiles(name), p.removeBundle(name))
+}
+
+// HadMirror reports whether the key directory has ever made the keys of a mirror with this name.
+func (p *Province) HadMirror(name string) bool {
+	return name != "" && len(p.keysOf(AuditKey, name)) > 0
+}
+
+func (p *Province) removeMirrorFiles(name string) error {
+	entries, err := os.ReadDir(p.path(ownFile(name, "")))
+	for _, e := range entries {
+		if config.IsFile(e.Name()) {
+			err = cmp.Or(err, keydir.Remove(p.path(ownFile(name, e.Name()))))
+		}
+	}
+	return err
+}

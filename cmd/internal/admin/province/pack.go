@@ -1,0 +1,266 @@
+package province
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// SecretsFile has the bundles as Kubernetes Secrets.
+const SecretsFile = "secrets.json"
+
+// A Placement describes where the bundles are installed. The zero value means machines with the default paths.
+type Placement struct {
+	Container      bool   `json:"container,omitzero"`      // see bundle.InContainer
+	Kubernetes     string `json:"kubernetes,omitzero"`     // path of the province's copy of deploy/kubernetes/hutong.yaml
+	DataDir        string `json:"dataDir,omitzero"`        // as in node.yaml
+	PassphraseFile string `json:"passphraseFile,omitzero"` // likewise
+	Holder         string `json:"holder,omitzero"`         // likewise
+}
+
+// Place remembers where the bundles are installed. clusterHosts are the current nodes' hosts in the cluster's private network: nil leaves
+// them as they are, and an empty slice removes them. With Kubernetes they are the pods' names. Call Pack afterwards.
+func (p *Province) Place(where Placement, clusterHosts []string) error {
+	nodes := p.nodeMachines()
+	if where.Kubernetes != "" {
+		d, err := keydir.Parse(where.Kubernetes, bundle.ReadDeployment)
+		if err != nil {
+			return err
+		}
+		var names []string
+		for _, m := range nodes {
+			names = append(names, m.name)
+		}
+		if clusterHosts, err = d.Hosts(names); err != nil {
+			return err
+		}
+		where.Container = true
+	}
+	if n := len(clusterHosts); n > 0 && n != len(nodes) {
+		return fmt.Errorf("%d cluster hosts for %d nodes, want one for each", n, len(nodes))
+	}
+	return p.change(func(s *State) error {
+		if s.Placement = where; clusterHosts != nil {
+			hosts := append(slices.Clone(clusterHosts), make([]string, len(nodes))...)
+			for i, m := range nodes {
+				s.Nodes[m.index].ClusterHost = hosts[i]
+			}
+		}
+		return checkNames(clusterHosts)
+	})
+}
+
+// BundleFile returns the path of the bundle of a node, such as node-1, or of a mirror.
+func (p *Province) BundleFile(name string) string { return p.path(name + ".tar") }
+
+func (p *Province) removeBundle(name string) error { return keydir.Remove(p.BundleFile(name)) }
+
+// A Packed describes a bundle that Pack has written.
+type Packed struct {
+	Name       string `json:"name"`
+	Mirror     bool   `json:"mirror,omitzero"`
+	File       string `json:"file"`
+	Pin        string `json:"pin,omitzero"`   // for signedfile.PinVariable, if node.yaml is signed
+	First      bool   `json:"first,omitzero"` // the directory had none before
+	Changed    bool   `json:"changed"`        // in more than what a running node gets by itself
+	Passphrase string `json:"-"`              // empty with a key holder
+}
+
+// Pack issues the missing certificates, and writes the bundles that are missing or out of date. It also writes those that again selects by
+// name; again may be nil. It fails with ErrNoNational before ImportNational.
+func (p *Province) Pack(guard keyfile.Guard, now time.Time, again func(name string) bool) ([]Packed, error) {
+	pinned, err := p.pinned()
+	if err != nil {
+		return nil, err
+	}
+	draft, err := p.draftSettings()
+	if err != nil {
+		return nil, err
+	}
+	machines, err := p.machines()
+	if err != nil {
+		return nil, err
+	}
+	signers, err := p.openConfigKeys(guard) // first, because it detects a wrong passphrase
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(p.issuer(guard, now).certifyAll(machines, false), p.updateProfile(&p.State)); err != nil {
+		return nil, err
+	}
+	signed, err := p.SignedSettings(guard)
+	if err != nil {
+		return nil, err
+	}
+	var due []*contents
+	for _, m := range machines {
+		c, err := p.collect(m, draft, map[string][]byte{config.NationalFile: pinned, config.SettingsFile: signed})
+		if err != nil {
+			return nil, err
+		}
+		if c.old == nil || c.old.Source != c.Source || again != nil && again(m.name) {
+			due = append(due, c)
+		}
+	}
+	return p.writeBundles(due, guard, signers, now)
+}
+
+func (p *Province) openConfigKeys(guard keyfile.Guard) (keys []*sm2sig.PrivateKey, _ error) {
+	for _, file := range p.configKeys() {
+		key, err := keyfile.LoadSM2(file, guard)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []*sm2sig.PrivateKey, now time.Time) ([]Packed, error) {
+	if len(due) == 0 {
+		return []Packed{}, nil
+	}
+	// The clock keeps the serial rising after the key directory was restored from an older copy.
+	err := p.change(func(s *State) error {
+		s.Serial = max(s.Serial+1, uint64(now.UnixMilli()))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	var g errgroup.Group
+	nodes, written := bundle.NewSealer(guard, p.ClusterID, ""), make([]Packed, len(due))
+	for i, c := range due {
+		sealer := nodes
+		if c.mirror != nil {
+			sealer = bundle.NewSealer(guard, p.ClusterID, c.name)
+		}
+		g.Go(func() (err error) {
+			if err = p.seal(c, sealer, guard); err == nil {
+				written[i], err = p.writeBundle(c, signers)
+			}
+			if err == nil {
+				written[i].Passphrase, err = sealer.Passphrase()
+			}
+			return err
+		})
+	}
+	return written, g.Wait()
+}
+
+// seal replaces the secrets of c. It takes from the old bundle what was converted from the same encrypted file, which saves a key derivation.
+func (p *Province) seal(c *contents, sealer *bundle.Sealer, guard keyfile.Guard) (err error) {
+	for _, name := range slices.Sorted(maps.Keys(c.sources)) {
+		content := c.Files[name]
+		origin, encrypted := bundle.File{Name: name, Digest: sm3.Sum(content)}, keyfile.ProtectionOf(content) == keyfile.ByPassphrase
+		switch {
+		case !bundle.IsSecret(name, content):
+			continue
+		case encrypted && guard.Holder != nil && p.Placement.PassphraseFile != "" && strings.HasPrefix(name, "tlcp-api-"):
+			continue // the operator wants clients to connect while the holder is down
+		case encrypted && guard.Holder == nil && c.old != nil && slices.Contains(c.old.Origins, origin):
+			c.Files[name] = c.old.Files[name]
+		default:
+			if c.Files[name], err = sealer.Seal(p.path(c.sources[name]), content); err != nil {
+				return err
+			}
+		}
+		if encrypted { // the digest of a secret in clear would help to guess it
+			c.Origins = append(c.Origins, origin)
+		}
+	}
+	return nil
+}
+
+func (p *Province) writeBundle(c *contents, signers []*sm2sig.PrivateKey) (done Packed, err error) {
+	done, c.Serial = Packed{Name: c.name, Mirror: c.mirror != nil, File: p.BundleFile(c.name)}, p.Serial
+	done.First, done.Changed = c.old == nil, c.changed(p.SignedConfiguration)
+	if p.SignedConfiguration {
+		if done.Pin, err = c.signConfig(signers[0]); err != nil {
+			return done, err
+		}
+	}
+	if err := c.Sign(signers...); err != nil {
+		return done, err
+	}
+	archive, err := c.Tar()
+	if err != nil {
+		return done, err
+	}
+	return done, keydir.Write(done.File, archive)
+}
+
+// BundleName returns the name of the bundle of a current node or a mirror, which it finds by name or id, and whether it is a mirror's.
+func (p *Province) BundleName(nameOrID string) (name string, mirror bool, err error) {
+	all, err := p.machines()
+	if err != nil {
+		return "", false, err
+	}
+	var names []string
+	for _, m := range all {
+		if nameOrID == m.name || nameOrID == m.id {
+			return m.name, m.mirror != nil, nil
+		}
+		names = append(names, m.name)
+	}
+	return "", false, fmt.Errorf("there is no bundle for %.40q; choose one of %s", nameOrID, strings.Join(names, ", "))
+}
+
+// Passphrase returns the passphrase of a mirror's bundle, or else of the nodes' bundles. It does not open the key directory.
+func (p *Province) Passphrase(mirror string, guard keyfile.Guard) (string, error) {
+	if guard.Holder != nil {
+		return "", errors.New("nodes with a key holder need no passphrase")
+	}
+	if err := p.checkGuard(guard); err != nil {
+		return "", err
+	}
+	return bundle.Passphrase(guard.Passphrase, p.ClusterID, mirror)
+}
+
+// UnusedSettings returns the sections of SettingsFile that name no node and no mirror.
+func (p *Province) UnusedSettings() (sections []string) {
+	draft, err := p.draftSettings()
+	if err != nil {
+		return nil // Pack reports it
+	}
+	for _, section := range slices.Sorted(maps.Keys(draft.own)) {
+		if _, _, err := p.BundleName(section); err != nil && section != allNodes {
+			sections = append(sections, section)
+		}
+	}
+	return sections
+}
+
+// WriteSecrets writes the present bundles to SecretsFile for the remembered Kubernetes manifest, and returns that path.
+func (p *Province) WriteSecrets() (string, error) {
+	d, err := keydir.Parse(p.Placement.Kubernetes, bundle.ReadDeployment)
+	if err != nil {
+		return "", err
+	}
+	machines, err := p.machines()
+	bundles := make([]*bundle.Bundle, len(machines))
+	for i := 0; i < len(machines) && err == nil; i++ {
+		bundles[i], err = bundle.Open(p.BundleFile(machines[i].name))
+	}
+	if err != nil {
+		return "", err
+	}
+	secrets, err := d.Secrets(bundles)
+	if err != nil {
+		return "", err
+	}
+	return p.path(SecretsFile), keydir.Write(p.path(SecretsFile), secrets)
+}

@@ -1,0 +1,215 @@
+package province
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/settings"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// signedSettingsFile has the newest signed province settings. It is written before a document leaves the directory, so that no number
+// is used twice.
+const signedSettingsFile = "settings.json"
+
+// LastSettings returns the newest signed province settings, or nil if there are none.
+func (p *Province) LastSettings() (*settings.Signed, error) {
+	path := filepath.Join(p.dir, signedSettingsFile)
+	if !keydir.Exists(path) {
+		return nil, nil
+	}
+	last, err := keydir.Parse(path, settings.Read)
+	if err != nil {
+		return nil, keydir.Remedy(err, "")
+	}
+	return last, nil
+}
+
+// DraftSettings returns the unnumbered province settings that access.yaml and settings.yaml yield.
+func (p *Province) DraftSettings() (d settings.Document, err error) {
+	if d.Access, err = access.List(p.TokensFile()); err != nil {
+		return d, err
+	}
+	d.Shared, err = p.SharedSettings()
+	return d, err
+}
+
+func (p *Province) verifySettings(raw []byte) (*settings.Signed, error) {
+	return settings.Verify(raw, settings.Pin{Key: p.ConfigPublic(), Province: p.Code, Cluster: p.ClusterID.String()})
+}
+
+// SignedByCurrentKey reports whether the directory's current config key signed s, which may be nil.
+func (p *Province) SignedByCurrentKey(s *settings.Signed) bool {
+	if s == nil {
+		return false
+	}
+	_, err := p.verifySettings(s.Raw)
+	return err == nil
+}
+
+// SignSettings signs and stores the content of d, under a number above the directory's last one and above inForce.
+func (p *Province) SignSettings(d settings.Document, inForce uint64, guard keyfile.Guard, now trust.Time) (*settings.Signed, error) {
+	last, err := p.LastSettings()
+	if err != nil {
+		return nil, err
+	}
+	if last != nil {
+		inForce = max(inForce, last.Number)
+	}
+	key, err := p.ConfigKey(guard)
+	if err != nil {
+		return nil, err
+	}
+	d.Province, d.Cluster, d.Number, d.Issued = p.Code, p.ClusterID.String(), inForce+1, now
+	d.Access = append([]access.Principal{}, d.Access...)
+	raw, err := settings.Sign(d, key)
+	if err != nil {
+		return nil, err
+	}
+	if err := keydir.Write(filepath.Join(p.dir, signedSettingsFile), raw); err != nil {
+		return nil, err
+	}
+	return settings.Read(raw)
+}
+
+// SignedSettings returns the envelope of the newest province settings. It signs the draft only if there are none, so a bundle never
+// publishes a change. After the config key has changed, it signs the newest settings again, without the entries that the draft has lost.
+func (p *Province) SignedSettings(guard keyfile.Guard) ([]byte, error) {
+	last, err := p.LastSettings()
+	if err != nil {
+		return nil, err
+	}
+	if p.SignedByCurrentKey(last) {
+		return last.Raw, nil
+	}
+	d, err := p.DraftSettings()
+	if err != nil {
+		return nil, err
+	}
+	if last != nil {
+		drafted := byEntry(d.Access)
+		d.Shared, d.Access = last.Shared, slices.DeleteFunc(last.Access, func(e access.Principal) bool { return drafted[e.Entry()].Name == "" })
+	}
+	signed, err := p.SignSettings(d, 0, guard, trust.TimeOf(time.Now()))
+	if err != nil {
+		return nil, err
+	}
+	return signed.Raw, nil
+}
+
+// RestoreSettings makes the province settings of a node the directory's newest, if they are not older, and resets access.yaml to them.
+// It leaves settings.yaml, which is written by hand.
+func (p *Province) RestoreSettings(there api.Settings) (*settings.Signed, error) {
+	s, err := p.verifySettings(there.Envelope)
+	if err != nil {
+		return nil, err
+	}
+	if err := access.Write(p.TokensFile(), settings.Remaining(s.Access, there.Removals)); err != nil {
+		return nil, err
+	}
+	return s, keydir.Write(filepath.Join(p.dir, signedSettingsFile), s.Raw)
+}
+
+// DropRemoved deletes from access.yaml the entries that were removed at the nodes, and returns the removals that applied.
+func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
+	all, err := access.List(p.TokensFile())
+	if err != nil {
+		return nil, err
+	}
+	drafted := byEntry(all)
+	applied := slices.DeleteFunc(slices.Clone(removals), func(r api.Removal) bool { return drafted[r.Entry].Name == "" })
+	if len(applied) == 0 {
+		return nil, nil
+	}
+	return applied, access.Write(p.TokensFile(), settings.Remaining(all, applied))
+}
+
+func byEntry(all []access.Principal) map[string]access.Principal {
+	m := make(map[string]access.Principal, len(all))
+	for _, e := range all {
+		m[e.Entry()] = e
+	}
+	return m
+}
+
+// SettingsChanges describes how d differs from last, which may be nil. It is empty if they have the same content.
+func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phrase.Text) {
+	old := cmp.Or(last, new(settings.Signed))
+	before, after := byEntry(old.Access), byEntry(d.Access)
+	for _, e := range old.Access {
+		if !e.Equal(after[e.Entry()]) {
+			changes = append(changes, phrase.New("- access of %s", DescribeAccess(e)))
+		}
+	}
+	for _, e := range d.Access {
+		if !e.Equal(before[e.Entry()]) {
+			changes = append(changes, phrase.New("+ access of %s", DescribeAccess(e)))
+		}
+	}
+	if old.Shared != d.Shared {
+		changes = append(changes, phrase.New("settings.yaml changes:"))
+		for _, line := range diffLines(old.Shared, d.Shared) {
+			changes = append(changes, phrase.New("%s", line))
+		}
+	}
+	return changes
+}
+
+// DescribeAccess returns an entry's name, its rights and the start of its digest, in the words of access.yaml.
+func DescribeAccess(e access.Principal) string {
+	parts := []string{cmp.Or(e.Role, access.RoleAuthority), e.Asker(), e.Region, e.Address, e.Person}
+	for _, flag := range []struct {
+		set  bool
+		name string
+	}{{e.Certificate != "", "certificate"}, {e.Machine, "machine"}, {e.SubjectKeys, "subjectKeys"}} {
+		if flag.set {
+			parts = append(parts, flag.name)
+		}
+	}
+	parts = append(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), e.Digest[:min(len(e.Digest), minKeyPrefix)])
+	return strconv.Quote(e.Name) + " (" + strings.Join(parts, ", ") + ")"
+}
+
+// diffLines returns the lines that only one of two YAML texts has, marked - and +. Each line follows the lines that enclose it, so that
+// equal lines in different blocks are told apart.
+func diffLines(old, new string) (diff []string) {
+	before, after := pathLines(old), pathLines(new)
+	for _, line := range before {
+		if !slices.Contains(after, line) {
+			diff = append(diff, "- "+line)
+		}
+	}
+	for _, line := range after {
+		if !slices.Contains(before, line) {
+			diff = append(diff, "+ "+line)
+		}
+	}
+	return diff
+}
+
+func pathLines(text string) (lines []string) {
+	var path []string
+	var depths []int
+	for line := range strings.Lines(text) {
+		content, depth := strings.TrimSpace(line), len(line)-len(strings.TrimLeft(line, " -"))
+		if content == "" {
+			continue
+		}
+		for len(depths) > 0 && depths[len(depths)-1] >= depth {
+			path, depths = path[:len(path)-1], depths[:len(depths)-1]
+		}
+		if path, depths = append(path, content), append(depths, depth); !strings.HasSuffix(content, ":") {
+			lines = append(lines, strings.Join(path, " "))
+		}
+	}
+	return lines
+}

@@ -1,0 +1,170 @@
+package province
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/tlcp"
+	"github.com/hutong-project/hutong/node/security/tlcpcert"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+func keyDrop() *cobra.Command {
+	var change province.KeyChange
+	c := cli.Command("drop KEYID | NODE | --name NAME | --pair FILE", cobra.MaximumNArgs(1), "Stop trusting a replaced or stolen key; its file is kept")
+	c.Long = `KEYID is at least 8 digits of an id from hutong province key list. A list or head key leaves the request. A status key of the
+operator or of an authority is closed in the draft, from the log position --until on. NODE finishes the rotation of that node's
+peer key. --name and --pair revoke the TLCP keys of a stolen client or server, or of a removed node.`
+	f := c.Flags()
+	f.IntVar(&change.ListThreshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
+	f.BoolVar(&change.Stolen, "stolen", false, "drop the key even though that invalidates the published trust list")
+	until := f.String("until", "", "the first log position at which a status key is invalid, such as that of the thief's first batch; now asks a node")
+	name := f.String("name", "", "revoke all pairs that were issued under this name or node id")
+	file := f.String("pair", "", "revoke the pair in this file")
+	node := cli.OptionalNodeFlag(c)
+	c.MarkFlagsMutuallyExclusive("name", "pair")
+	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+		if (len(args) == 0) == (*name+*file == "") {
+			return errors.New("name one key id, node, --name or --pair; `hutong province key list` shows the keys")
+		} else if len(args) == 0 {
+			return revokePairs(c, p, *name, *file)
+		}
+		if _, err := p.Node(args[0]); err == nil {
+			return finishPeer(c, p, args[0])
+		}
+		kind, err := p.DroppableKind(args[0])
+		if err != nil {
+			return err
+		}
+		if kind == province.StatusKind {
+			return closeStatusKey(c, p, args[0], *until, *node)
+		}
+		change.Role, change.Drop = national.Role(kind), args[0]
+		return dropFromRequest(c, p, change)
+	})
+}
+
+func dropFromRequest(c *cobra.Command, p *province.Province, change province.KeyChange) error {
+	guard, err := cli.ReadGuard(c)
+	if err != nil {
+		return err
+	}
+	done, err := p.ChangeKeys(change, guard)
+	if err != nil {
+		return err
+	}
+	return cli.Emit(c, keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}}, func(w words.Printer) {
+		w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.ID.Short())
+		printKeyRequest(w, p)
+		w.Printf("When that list is published, import it with `hutong province join`.\n")
+	})
+}
+
+func finishPeer(c *cobra.Command, p *province.Province, node string) error {
+	guard, err := cli.ReadGuard(c)
+	if err != nil {
+		return err
+	}
+	r, err := p.FinishPeer(node, guard)
+	if err != nil {
+		return err
+	}
+	written, err := pack(c, p, guard, nil)
+	if err != nil {
+		return err
+	}
+	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.Request, written}, func(w words.Printer) {
+		w.Printf("node %s is peer\n  %s\n", r.Node.ID, r.Node.Peer)
+		written.print(w)
+		w.Printf("When the node runs with its new bundle, run `hutong province publish`; the old peer is then rejected.\n")
+		printRequest(w, r.Request)
+	})
+}
+
+func revokePairs(c *cobra.Command, p *province.Province, name, file string) error {
+	guard, err := cli.ReadGuard(c)
+	if err != nil {
+		return err
+	}
+	pairs := make([]*tlcp.Peer, 1)
+	if file == "" {
+		pairs, err = p.TLCP().Issued(name)
+	} else {
+		pairs[0], err = tlcpcert.ReadPair(file)
+	}
+	if err != nil {
+		return err
+	}
+	r, err := p.TLCP().Revoke(pairs)
+	if err != nil {
+		return err
+	}
+	written, err := pack(c, p, guard, nil)
+	if err != nil {
+		return err
+	}
+	return cli.Emit(c, r, func(w words.Printer) {
+		for _, key := range r.Keys {
+			w.Printf("revoked the key %s\n", key)
+		}
+		for _, name := range r.Removed {
+			w.Printf("removed the log-in of %q from access.yaml; run `hutong province publish`\n", name)
+		}
+		written.print(w)
+		w.Printf("Also copy tlcp-ca.pem to every other server and client.\n")
+	})
+}
+
+func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node string) error {
+	until, err := strconv.ParseUint(position, 10, 64)
+	switch {
+	case position == "now" && node == "":
+		return cli.ErrNoNode
+	case position == "now":
+		if until, err = nextPosition(c.Context(), node, p.Code); err != nil {
+			return err
+		}
+	case err != nil:
+		return errors.New("a status key is closed from a log position on; pass --until now for a replaced key, or the position of the thief's first batch")
+	}
+	k, err := p.List.CloseStatusKey(id, until, cli.Now())
+	if err != nil {
+		return err
+	}
+	out := statusKeyEntry(*k)
+	return cli.Emit(c, out, func(w words.Printer) {
+		w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n", k.Key.ID().Short(), statusOwner(*k), until)
+		w.Printf("Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n")
+		w.Printf("Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer show` and another key.\n")
+	})
+}
+
+func statusOwner(k province.StatusKey) phrase.Text {
+	if k.Anchor == "" {
+		return phrase.New("the operator")
+	}
+	return phrase.New("anchor %s", k.Anchor)
+}
+
+// nextPosition asks a node of the province for the next position in its status log.
+func nextPosition(ctx context.Context, node string, code trust.Province) (uint64, error) {
+	state, err := cli.NodeState(ctx, node)
+	if err != nil {
+		return 0, err
+	}
+	for _, p := range state.Provinces {
+		if p.Province == code && p.Local {
+			return p.Log.Next, nil
+		}
+	}
+	return 0, fmt.Errorf("asking %s for the log's next position: it is a node of %s and does not keep the log of %s", node, state.Province, code)
+}

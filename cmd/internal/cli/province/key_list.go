@@ -1,0 +1,81 @@
+package province
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+type keyEntry struct {
+	Kind  province.Kind `json:"kind"`
+	ID    string        `json:"id"`
+	State string        `json:"state"`
+	Owner string        `json:"owner,omitzero"` // a node, a mirror or an anchor; absent for the province
+	File  string        `json:"file,omitzero"`
+	// The log positions for which a status key is valid.
+	From  uint64  `json:"from,omitzero"`
+	Until *uint64 `json:"until,omitzero"`
+}
+
+// stateWords are the states of keyEntry for people.
+var stateWords = map[string]phrase.Text{
+	"current": phrase.New("in use"), "earlier": phrase.New("for earlier data"), "requested": phrase.New("awaits the national list"),
+	"dropped": phrase.New("leaves with the next national list"), "retired": phrase.New("no longer used"), "next": phrase.New("comes next"),
+	"open": phrase.New("open"),
+}
+
+func statusKeyEntry(k province.StatusKey) keyEntry {
+	e := keyEntry{Kind: province.StatusKind, ID: k.Key.ID().String(), State: "open", Owner: k.Anchor, From: k.From, Until: k.Until}
+	if k.Until != nil {
+		e.State = "closed"
+	}
+	return e
+}
+
+func keyList() *cobra.Command {
+	c := cli.Command("list", cobra.NoArgs, "Show all keys with their kind, id and state")
+	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
+		entries := keysOf(p)
+		var t cli.Table
+		t.Header("kind", "key", "state", "owner", "file")
+		for _, e := range entries {
+			state := stateWords[e.State]
+			if e.Until != nil {
+				state = phrase.New("until %d", *e.Until)
+			}
+			t.Row(fmt.Sprint(e.Kind), shortID(e.ID), state, e.Owner, e.File)
+		}
+		return cli.Emit(c, map[string][]keyEntry{"keys": entries}, t.Print)
+	})
+}
+
+func keysOf(p *province.Province) (all []keyEntry) {
+	operator := map[string]string{} // files, by id
+	for _, k := range p.Keys {
+		if k.Kind == province.OperatorKey {
+			operator[k.ID.String()] = k.File
+		} else {
+			all = append(all, keyEntry{Kind: k.Kind, ID: k.ID.String(), State: p.KeyState(k), Owner: k.Mirror, File: k.File})
+		}
+	}
+	for _, k := range p.List.Draft.StatusKeys() {
+		e := statusKeyEntry(k)
+		if e.File = operator[e.ID]; k.Anchor == "" {
+			e.Kind = province.OperatorKey
+		}
+		all = append(all, e)
+	}
+	for _, n := range p.Nodes {
+		if !n.Gone {
+			all = append(all, keyEntry{Kind: peerKind, ID: n.Peer, State: "current", Owner: n.ID})
+		}
+		if n.NextPeer != "" {
+			all = append(all, keyEntry{Kind: peerKind, ID: n.NextPeer, State: "next", Owner: n.ID})
+		}
+	}
+	return all
+}
