@@ -3,6 +3,8 @@
 package main
 
 import (
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +16,12 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const quickstart = "../../docs/quickstart.md"
@@ -54,12 +62,23 @@ func TestCoordinatorPages(t *testing.T) {
 			if !strings.Contains(page, "```sh\n") || !strings.Contains(page, "```text\n") {
 				t.Fatalf("the page needs a command and the output that it must print (error: %v)", err)
 			}
-			if !strings.Contains(page, "\nhutong national init ") {
+			if filepath.Base(file) == "admitting.md" {
+				page = string(trusttest.Must(os.ReadFile("../../docs/coordinate/founding.md"))) + page
+			} else if !strings.Contains(page, "\nhutong national init ") {
 				page = founded + page
 			}
-			playPage(t, page, english, nil)
+			playPage(t, page, withExistingRoot, nil)
 		})
 	}
+}
+
+// withExistingRoot puts root.pem into the working directory, as the state would publish it.
+func withExistingRoot(env *testscript.Env) error {
+	now := trust.TimeOf(time.Now())
+	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "ROOTCA", CA: true, PathLen: -1, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certs.MaxValidity / 2),
+	}, trusttest.Must(sm2sig.Generate(rand.Reader))))
+	return errors.Join(keydir.WriteCertificate(filepath.Join(env.WorkDir, "root.pem"), root), english(env))
 }
 
 // playPage runs the commands of a page on free ports, and compares their output with the page's. A comment of the form <!-- then: NAME -->
@@ -118,7 +137,7 @@ var (
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (type list|status|changes|show|fetch)) `)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (types --node|status|show)) `)
 	onFiles    = regexp.MustCompile(`^(cat|cp|cp -r|mkdir|mv|rm)( \w[\w./-]*)+$|^curl -s --data-binary @[\w./]+ http://127\.0\.0\.1:[\w/-]+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable   = regexp.MustCompile(`\$[A-Z_]+`)

@@ -16,6 +16,23 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// catchUp chooses the node and follows it. A newer list may suspend that node's province, so it then chooses again.
+func (w *workspace) catchUp() error {
+	for {
+		last, asked, members := w.f.Last(), w.node, w.f.Draft.Provinces
+		if last != nil {
+			members = last.Provinces
+		}
+		if err := w.chooseNode(members); err != nil || w.probed && w.node == asked {
+			return err
+		}
+		w.probed, w.inForce, w.failure = false, nil, nil
+		if w.follow(); w.f.Last() == last {
+			return nil
+		}
+	}
+}
+
 // follow records in the coordinator's directory what the node has seen: newer lists, and signatures on the next one. It notes a failure
 // instead of returning it, because no node must be able to stop the coordinator's work.
 func (w *workspace) follow() {

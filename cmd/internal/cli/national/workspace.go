@@ -92,14 +92,9 @@ func (w *workspace) open(action func() error) error {
 		if w.warn(notes); err != nil {
 			return err
 		}
-		members := f.Draft.Provinces
-		if f.Last() != nil {
-			members = f.Last().Provinces
-		}
-		if err := w.chooseNode(members); err != nil {
+		if err := w.catchUp(); err != nil {
 			return err
 		}
-		w.follow()
 		err = action()
 		_, offerErr := f.Offer(cli.Now())
 		return cmp.Or(err, offerErr)
