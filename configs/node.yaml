@@ -87,7 +87,7 @@ records:                             # records of use (docs/integrate/records.md
 api:
   listen: 10.31.0.1:8100
   allow: [127.0.0.0/8, 10.31.0.0/16] # allowed clients; default: loopback only
-  tokens: access.yaml                # of the authorities that push status changes: `hutong province token add`
+  tokens: access.yaml                # of the authorities that push status changes: `hutong province access add`
   # machineTokensOnly: true          # people must sign in with SM2 certificates, the same on all nodes: docs/secure/login.md
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; perSecond 0: no limit
   # followers: [10.31.8.0/24]        # may read the files for mirrors without a token; default: loopback and private ranges; []: nobody

@@ -86,13 +86,12 @@ def with_an_own_key():
         hutong(f"national sign --dir national --key national/keys/national-{key}.pem --yes")
     hutong("province nodes --dir sh --national national/national.json --ca national/certificates/310000-ca.pem")
     Path("police.json").write_text(run(sys.executable, "-B", ROOT / "docs/examples/python/hutong.py", "request", "310000", authority, "police", "police"))
-    hutong("province anchor add --dir sh police.json --type 11100000000013338W011")
-    hutong("province list sign --dir sh --key sh/keys/list-1.pem --yes")
-    os.environ["HUTONG_TOKEN"] = hutong(f"province token add --dir sh --authority {authority} --name police").strip()
+    hutong("province anchor import --interval 0 --dir sh police.json --type 11100000000013338W011")
+    os.environ["HUTONG_TOKEN"] = hutong(f"province access add police --out - --dir sh --authority {authority}").strip()
     with running("node --config sh/node-1.yaml", stderr=subprocess.DEVNULL):
         hutong(f"status --node {node} --wait 60s")
         hutong(f"national publish --dir national --node {node}")
-        hutong(f"province list publish --dir sh --node {node}")
+        hutong(f"province publish --yes --dir sh --node {node}")
         java("SignerTest", node, authority, "%x" % json.loads(Path("authority.json").read_text())["statusKey"], library=BOUNCYCASTLE)
 
 

@@ -28,7 +28,7 @@ func (c *collector) principals() {
 	if api.OIDC != nil {
 		c.check("login/oidc", "没有使用其他算法的登录途径", "删除 api.oidc").setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
 	}
-	p := c.check("login/certificates-only", "人员只能用 SM2 证书登录", "运行 hutong province access enrol，再设置 api.machineTokensOnly: true")
+	p := c.check("login/certificates-only", "人员只能用 SM2 证书登录", "运行 hutong province access add --certificate，再设置 api.machineTokensOnly: true")
 	all := c.settings.Current().Access
 	var enrolled, machines int
 	for _, who := range all {

@@ -90,7 +90,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	if l := p.List; l != nil {
 		all = append(all, Deadline{
 			Kind: TrustList, Province: p.Code, Name: fmt.Sprintf("trust list %d of %s", l.Number, p.Code), From: l.Issued, Until: l.NextUpdate,
-			Remedy: "without a new one every credential of the province becomes indeterminate everywhere: `hutong province list sign` and `publish`",
+			Remedy: "without a new one every credential of the province becomes indeterminate everywhere: `hutong province publish`",
 		})
 		if first := firstAnchor(l, now); first != nil {
 			all = append(all, *first)
@@ -118,6 +118,6 @@ func firstAnchor(l *list.Held, now trust.Time) *Deadline {
 	first := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
 	return &Deadline{
 		Kind: Anchor, Province: a.Province, Name: fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province), From: first.NotBefore, Until: first.NotAfter,
-		Remedy: "list the renewed certificate (`hutong province anchor renew`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor add`)",
+		Remedy: "list the renewed certificate (`hutong province anchor import --renews`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor import`)",
 	}
 }

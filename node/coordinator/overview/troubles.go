@@ -31,7 +31,7 @@ const (
 	saveProof   = "hutong federation evidence --node URL --out FILE"
 	newSession  = "hutong national renumber CODE"
 	runDoctor   = "hutong doctor --config FILE"
-	signOwnList = "hutong province list sign --dir DIR --key FILE"
+	signOwnList = "hutong province publish"
 )
 
 var equivocation = &trouble{

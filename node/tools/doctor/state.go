@@ -17,7 +17,7 @@ var (
 	readLog         = advice{operator, "Follow the message. `journalctl -u hutong -n 50` has the details."}
 	wait            = advice{operator, "Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when it is ready."}
 	publishNational = advice{coordinator, "Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`."}
-	publishList     = advice{listSigners, "Run `hutong province list sign` and `hutong province list publish`."}
+	publishList     = advice{listSigners, "Run `hutong province publish`."}
 	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a key in keys.head that the national list names. Read the leader's log."}
 	newSession      = advice{coordinator, "Save any proof with `hutong federation evidence`. Once the cause is removed, run `hutong national renumber`, sign and publish."}
 	checkMirror     = advice{operator, "Run `hutong status` against the mirror, and check its upstreams, --home and --token-file. A mirror behind a one-way gate never reports."}
@@ -43,7 +43,7 @@ var forDeadline = map[expiry.Kind]advice{
 	expiry.NationalList:       publishNational,
 	expiry.TrustList:          publishList,
 	expiry.Head:               signHeads,
-	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor add`, signs and publishes."},
+	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor import`, signs and publishes."},
 	expiry.ClusterCertificate: {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
 	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/cluster.md describes."},
 	expiry.APICertificate:     {operator, "Replace the files of api.tls. No restart is needed."},

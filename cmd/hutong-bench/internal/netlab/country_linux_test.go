@@ -89,9 +89,8 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 	uscc := trusttest.Must(identifier.MakeUSCC("11", code, "00000001"))
 	c.run("province nodes --dir %[1]s --national national/national.json --ca national/certificates/%[1]s-ca.pem", code)
 	c.run("issuer init --dir %[1]s-issuer --authority %s --name 机构 --province %[1]s --id police", code, uscc)
-	c.run("province anchor add --dir %[1]s %[1]s-issuer/issuer.json --type %s", code, licence)
-	c.run("province list sign --dir %[1]s --key %[1]s/keys/list-1.pem --yes", code)
-	token := c.run("province token add --dir %s --authority %s --name police", code, uscc)
+	c.run("province anchor import --interval 0 --dir %[1]s %[1]s-issuer/issuer.json --type %s", code, licence)
+	token := c.run("province access add police --out - --dir %s --authority %s", code, uscc)
 	for i, host := range hosts {
 		file := filepath.Join(c.dir, code, fmt.Sprintf("node-%d.yaml", i+1))
 		opened := strings.NewReplacer("exchange: 10s", "exchange: 1s", "- 127.0.0.0/8", "- 10.77.0.0/24").Replace(string(trusttest.Must(os.ReadFile(file))))
@@ -103,7 +102,7 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 		_, err := c.try(clientHost, "national", "sign", "--dir", "national", "national/national.json", "--node", nodes[0].url)
 		return err
 	})
-	c.run("province list publish --dir %s --node %s", code, addresses(nodes))
+	c.run("province publish --yes --dir %s --node %s", code, addresses(nodes))
 	a := trusttest.Must(authority.Load(filepath.Join(c.dir, code+"-issuer"), labGuard))
 	c.issuers = append(c.issuers, issuer{a, c.client(addresses(nodes), client.Config{}), token})
 	return nodes

@@ -248,11 +248,11 @@ func (s *site) establish() {
 	}
 	dir := string(s.code)
 	s.hutong("issuer", "init", "--dir", s.path("issuer"), "--authority", string(uscc), "--name", "机构", "--province", dir, "--id", "police")
-	s.hutong("province", "anchor", "add", "--dir", dir, s.path("issuer")+"/issuer.json", "--type", licence)
-	s.hutong("province", "list", "sign", "--dir", dir, "--key", dir+"/keys/list-1.pem", "--yes")
-	s.hutong("province", "list", "publish", "--dir", dir, "--node", s.url)
+	s.hutong("province", "anchor", "import", "--interval", "0", "--dir", dir, s.path("issuer")+"/issuer.json", "--type", licence)
+	token := s.hutong("province", "access", "add", "police", "--dir", dir, "--authority", string(uscc), "--out", "-")
+	s.hutong("province", "publish", "--yes", "--dir", dir, "--node", s.url)
 	for file, text := range map[string]string{
-		"token":    s.hutong("province", "token", "add", "--dir", dir, "--authority", string(uscc), "--name", "police"),
+		"token":    token,
 		"code.txt": s.hutong("issuer", "issue", "--dir", s.path("issuer"), licence),
 	} {
 		if err := os.WriteFile(filepath.Join(s.dir, s.path(file)), []byte(text+"\n"), 0o600); err != nil {

@@ -51,7 +51,7 @@ func (h *machines) found() {
 		h.on(1, "national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
 	}
 	h.on(1, "province", "nodes", "--dir", "sh", "--national", "national/national.json")
-	h.token = h.on(1, "province", "token", "add", "--dir", "sh", "--operator", "--name", "operator")
+	h.token = h.on(1, "province", "access", "add", "netlab", "--out", "-", "--dir", "sh", "--operator")
 }
 
 func config(i int) string { return fmt.Sprintf("sh/node-%d.yaml", i) }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
@@ -49,7 +50,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 	listed := must(w.p.List.Anchors(now()))
 	a := listed[slices.IndexFunc(listed, func(a province.ListedAnchor) bool { return a.Authority == second.Code })]
-	if a.Since != second.Certificate.NotBefore || a.Signer != list.SignerOperator || a.Coverage.Interval != enrol.DefaultInterval ||
+	if a.Since != second.Certificate.NotBefore || a.Signer != list.SignerOperator || a.Coverage.Interval != province.DefaultInterval ||
 		!slices.Equal(a.CRLs, []string{w.Address(1)}) || !slices.Equal(a.Types, []string{pkitest.Type}) || a.Name != second.Name || a.Stage != province.StageNew {
 		t.Errorf("anchor = %+v, want the terms that its certificate and licence imply", a)
 	}
@@ -59,11 +60,11 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()
-	file := filepath.Join(dir, first.Code+".token")
-	if err := cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddTokens(dir, must(w.p.WithoutToken(plan)))); err != nil {
+	file := filepath.Join(dir, first.Code+".profile")
+	if err := cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddProfiles(dir, must(w.p.WithoutToken(plan)))); err != nil {
 		t.Fatal(err)
 	}
-	who, err := must(access.OpenTokens(w.p.TokensFile())).Principal(strings.TrimSpace(string(must(os.ReadFile(file)))))
+	who, err := must(access.OpenTokens(w.p.TokensFile())).Principal(must(profile.Read(file)).Token)
 	if mode, files := must(os.Stat(file)).Mode(), len(must(os.ReadDir(dir))); err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
 		t.Errorf("token = %+v, %v, mode %v, one of %d files, want the authority's, 0600, one of 2", who, err, mode, files)
 	}

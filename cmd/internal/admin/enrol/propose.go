@@ -89,7 +89,7 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 	}
 	switch {
 	case key.role == list.RoleIssuer:
-		x.proposeStatusTerms(r)
+		x.p.List.SetDefaults(&r.AnchorGrant, r.Authority, false, nil)
 	case key.authority == "":
 		r.Authority = x.p.Request.Authority
 	}
@@ -104,20 +104,6 @@ func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 		r.remark("anybody can add a time stamp to a file; check that the province trusts this service")
 	}
 	return r
-}
-
-// proposeStatusTerms keeps the terms of an authority that already reports. Any other must first give a sign of life, so that its
-// licences are not valid before its revocations have arrived. A bare file needs no such guard: it is valid only once it is affirmed.
-func (x *proposal) proposeStatusTerms(r *Row) {
-	r.Signer, r.Coverage, r.Interval = list.SignerOperator, list.CoverageLog, DefaultInterval
-	if r.OnlyBareFiles() {
-		r.Interval = 0
-	}
-	for _, a := range x.p.List.Draft.Anchors {
-		if a.Authority == r.Authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
-			r.Signer, r.Interval = a.StatusSigner, a.StatusCoverage.Interval
-		}
-	}
 }
 
 // ca returns the row of a CA, and adds it if it is missing.

@@ -20,9 +20,6 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// DefaultInterval is the promise that a row proposes for an authority's signs of life, in seconds.
-const DefaultInterval = 15 * 60
-
 // maxRows is about as many anchors as fit into a trust list.
 const maxRows = 12_000
 
@@ -197,7 +194,7 @@ func (r *Row) readStatusTerms(from sheet.Row) error {
 	if r.Coverage != list.CoverageLog {
 		return nil
 	}
-	interval, err := time.ParseDuration(cmp.Or(from.Text("interval"), intervalText(DefaultInterval)))
+	interval, err := time.ParseDuration(cmp.Or(from.Text("interval"), intervalText(province.DefaultInterval)))
 	if r.Interval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.Interval)*time.Second {
 		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for no promise", from.Text("interval"))
 	}

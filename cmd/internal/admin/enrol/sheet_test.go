@@ -26,7 +26,7 @@ func sampleRow(t ofdtest.T) *Row {
 		CRLs: []string{"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary", "http://ca.example/1.crl"},
 		AnchorGrant: province.AnchorGrant{
 			Roles: []list.Role{list.RoleIssuer, list.RoleSealMaker}, Types: []string{allDigits + "001"}, Formats: []string{"OFD"},
-			Signer: list.SignerOperator, Coverage: list.CoverageLog, Interval: DefaultInterval, Since: ofdtest.Signed + 8*3600,
+			Signer: list.SignerOperator, Coverage: list.CoverageLog, Interval: province.DefaultInterval, Since: ofdtest.Signed + 8*3600,
 		},
 	}}
 }

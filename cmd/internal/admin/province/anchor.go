@@ -127,13 +127,13 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 	case l.enrollment.ca == nil:
 		return errNoCA
 	case slices.Contains(g.Roles, list.RoleCA):
-		return errors.New("adding an anchor: a CA has its certificate already; list it with `hutong province anchor import`")
+		return errors.New("adding an anchor: a CA has its certificate already; import that file instead of the request")
 	case r.Province != l.enrollment.Request.Code:
 		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, l.enrollment.Request.Code)
 	case l.Draft.find(r.ID) != nil:
 		return fmt.Errorf("adding an anchor: id %s is in use; a renewed certificate is a new anchor, so request another id", r.ID)
 	case len(g.Types) == 0 && g.needsTypes():
-		return errors.New("adding an anchor: no credential type; name at least one")
+		return errors.New("adding an anchor: no credential type; name at least one with --type")
 	case g.Signer != "" && g.Signer != list.SignerSelf && g.Signer != list.SignerOperator:
 		return fmt.Errorf("adding an anchor: signer %.20q, want %s or %s", g.Signer, list.SignerSelf, list.SignerOperator)
 	case g.Coverage != "" && g.Coverage != list.CoverageLog && g.Coverage != list.CoverageNone:
@@ -169,9 +169,6 @@ type AnchorChange struct {
 // ChangeAnchor sets an anchor's status in the draft and appends the old status to its history. Anchors are never removed, so
 // credentials issued earlier keep their verdicts.
 func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*list.Anchor, error) {
-	if err := l.CheckEditable(); err != nil {
-		return nil, err
-	}
 	draft := l.Draft.clone()
 	a := draft.find(id)
 	switch {
@@ -200,16 +197,31 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 }
 
 // SameKey returns the ids of the other anchors in the draft whose certificates have the key of a's. Its theft applies to them too.
-func (l *TrustList) SameKey(a *list.Anchor) (ids []string) {
+func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
 	own, err := certs.Parse(a.Certificate)
 	if err != nil {
 		return nil
 	}
-	for i := range l.Draft.Anchors {
-		other := &l.Draft.Anchors[i]
+	for i := range d.Anchors {
+		other := &d.Anchors[i]
 		if c, err := certs.Parse(other.Certificate); err == nil && other.ID != a.ID && c.SigningKey() == own.SigningKey() {
 			ids = append(ids, other.ID)
 		}
 	}
 	return ids
+}
+
+// stolenKeys maps the id of each anchor without a record of theft to the id of a compromised anchor that has the same key.
+func (d Draft) stolenKeys() map[string]string {
+	shared := map[string]string{}
+	for i := range d.Anchors {
+		if a := &d.Anchors[i]; !a.CompromisedSince.IsZero() {
+			for _, id := range d.SameKey(a) {
+				if d.find(id).CompromisedSince.IsZero() {
+					shared[id] = a.ID
+				}
+			}
+		}
+	}
+	return shared
 }

@@ -35,9 +35,6 @@ func (l *TrustList) CheckCode(p pattern.Pattern) error {
 
 // RemoveCode undoes AddCode.
 func (l *TrustList) RemoveCode(id string, now trust.Time) error {
-	if err := l.CheckEditable(); err != nil {
-		return err
-	}
 	draft := l.Draft.clone()
 	if draft.Codes = withoutCode(draft.Codes, id); len(draft.Codes) == len(l.Draft.Codes) {
 		return fmt.Errorf("the draft has no code with id %.32q", id)

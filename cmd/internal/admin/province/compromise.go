@@ -15,18 +15,22 @@ func (l *TrustList) Pinned() trust.Digest {
 	return entry.Compromised.TrustList
 }
 
-// RestorePinned resets the draft and the published lists to d, so that no anchor, grant or key of the thief enters the next session.
-// It returns a DigestMismatch refusal unless Pinned names d.
-func (l *TrustList) RestorePinned(d *list.Document, now trust.Time) error {
-	if d.Digest != l.Pinned() {
+// RestoreFrom resets the draft and the published lists to d, a list that the nodes have. After a compromise Pinned must name d, so that
+// no anchor, grant or key of the thief enters the next session; the refusal is DigestMismatch. Otherwise the list keys must have signed
+// d, and the directory must be behind it.
+func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
+	switch pinned := l.Pinned(); {
+	case !pinned.IsZero() && d.Digest != pinned:
 		return trust.Refuse(trust.DigestMismatch, "trust list %s is not the one that the national list pins", d.Digest.Short())
+	case !pinned.IsZero():
+	case !l.Behind(d):
+		return nil
+	default:
+		if err := d.CheckSigned(l.enrollment.Entry()); err != nil {
+			return err
+		}
 	}
-	draft := Draft{
-		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints,
-		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
-	}
-	if err := l.saveDraft(draft, now); err != nil { // first, so that checkRestored fails after an interruption
+	if err := l.saveDraft(draftOf(d), now); err != nil { // first, so that publishing still fails after an interruption
 		return err
 	}
 	return l.Restore(d)
@@ -35,7 +39,7 @@ func (l *TrustList) RestorePinned(d *list.Document, now trust.Time) error {
 // checkRestored rejects a key directory whose last list does not count.
 func (l *TrustList) checkRestored() error {
 	if pinned := l.Pinned(); !pinned.IsZero() && (l.Last() == nil || l.Last().Digest != pinned) {
-		return trust.Refuse(trust.WrongSuccession, "the province was compromised, and its next list must continue trust list %s; run `hutong province list restore`", pinned.Short())
+		return trust.Refuse(trust.WrongSuccession, "the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`", pinned.Short())
 	}
 	return nil
 }

@@ -13,9 +13,6 @@ import (
 // SetCounterFields replaces the counter fields of a type in the draft. Without fields it removes them. It refuses a type that no anchor
 // issues, which is likely a typing error.
 func (l *TrustList) SetCounterFields(c list.CounterFields, now trust.Time) error {
-	if err := l.CheckEditable(); err != nil {
-		return err
-	}
 	draft := l.Draft.clone()
 	draft.Counter = nil
 	for _, other := range l.Draft.Counter {

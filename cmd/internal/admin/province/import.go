@@ -117,7 +117,7 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 		p.draft.insert(want)
 		return
 	case !bytes.Equal(listed.Certificate, want.Certificate) || listed.Authority != want.Authority || !slices.Equal(listed.Roles, want.Roles):
-		r.Err = fmt.Errorf("importing an anchor: id %s is in use for another certificate, authority or role; for a renewed certificate, use `hutong province anchor renew`", want.ID)
+		r.Err = fmt.Errorf("importing an anchor: id %s is in use for another certificate, authority or role; for a renewed certificate, use `hutong province anchor import --renews`", want.ID)
 		return
 	}
 	gain := func(have *[]string, wanted []string) {

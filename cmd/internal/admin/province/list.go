@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
@@ -13,7 +12,6 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
-	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -28,6 +26,7 @@ type TrustList struct {
 	dir        string
 	enrollment *Enrollment
 	peers      func() []national.Peer
+	sent       sentLists
 }
 
 func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *TrustList, err error) {
@@ -35,8 +34,11 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *
 	if err := keydir.ReadJSON(filepath.Join(dir, draftFile), &l.Draft); err != nil {
 		return nil, err
 	}
+	if err := l.loadSent(); err != nil {
+		return nil, err
+	}
 	l.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
-		Name: "trust list", Command: "hutong province list",
+		Name: "trust list", Command: "hutong province",
 		Read: list.Read, Next: l.next, Review: l.review,
 		Quorum: func(*list.Document) (signing.Quorum, error) { return e.quorum() },
 		Header: func(d *list.Document) signing.Header {
@@ -102,9 +104,6 @@ func (d *Draft) ids() []string {
 
 // SetApprovalAbove sets list.List.ApprovalAbove in the draft.
 func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
-	if err := l.CheckEditable(); err != nil {
-		return err
-	}
 	draft := l.Draft.clone()
 	draft.ApprovalAbove = changes
 	return l.saveDraft(draft, now)
@@ -113,9 +112,6 @@ func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
 // SetComplete adds credential types to list.List.CompleteTypes in the draft, or removes them. It refuses to add a type that no anchor
 // issues, which is likely a typing error, and to remove one that is not there.
 func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) error {
-	if err := l.CheckEditable(); err != nil {
-		return err
-	}
 	draft := l.Draft.clone()
 	stated := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool { return slices.Contains(types, t) })
 	for _, t := range types {
@@ -147,10 +143,19 @@ func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 	return nil
 }
 
-// build returns the unsigned list that d yields after the last published one.
-func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, error) {
+// draftOf returns the draft that yields the content of d.
+func draftOf(d *list.Document) Draft {
+	return Draft{
+		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints,
+		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
+		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
+	}
+}
+
+// content returns the first list of the current session that d yields, without its dates.
+func (l *TrustList) content(d Draft) *list.List {
 	next := &list.List{
-		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1, Issued: now,
+		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
 		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
@@ -158,26 +163,52 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Session = entry.Session
 	}
+	return next
+}
+
+// build returns the unsigned list that d yields after the last published one, and after every list that has left the directory.
+func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, error) {
+	next := l.content(d)
+	next.Issued = now
+	before := l.sent.Lists
 	if last := l.Last(); last != nil {
-		next.Issued = max(now, last.Issued)
-		if last.Session == next.Session {
-			next.Number, next.Previous = last.Number+1, last.Digest
+		before = append([]sentList{sentOf(last)}, before...)
+	}
+	for _, b := range before {
+		next.Issued = max(next.Issued, b.Issued)
+		if b.Session == next.Session && b.Number >= next.Number {
+			next.Number, next.Previous = b.Number+1, b.Digest
 		}
 	}
 	next.NextUpdate = next.Issued.Add(time.Duration(days) * 24 * time.Hour)
-	raw, err := next.Sign()
+	return unsigned(next)
+}
+
+func unsigned(l *list.List) (*list.Document, error) {
+	raw, err := l.Sign()
 	if err != nil {
 		return nil, err
 	}
 	return list.Read(raw)
 }
 
-// checkGrantable fails unless the draft is editable and there is a national list to check grants against.
+// IsDraft reports whether d, which may be nil, is in the current session and differs from the draft only in its number and dates.
+func (l *TrustList) IsDraft(d *list.Document) bool {
+	if d == nil {
+		return false
+	}
+	same := l.content(l.Draft)
+	same.Number, same.Previous, same.Issued, same.NextUpdate = d.Number, d.Previous, d.Issued, d.NextUpdate
+	built, err := unsigned(same)
+	return err == nil && built.Digest == d.Digest
+}
+
+// checkGrantable fails unless there is a national list to check grants against.
 func (l *TrustList) checkGrantable() error {
 	if l.enrollment.National == nil {
 		return ErrNoNational
 	}
-	return l.CheckEditable()
+	return nil
 }
 
 // next builds the next list from the draft and applies the checks that a node applies on publication.
@@ -199,60 +230,4 @@ func (l *TrustList) next(now trust.Time, days int) (*list.Document, error) {
 		return nil, err
 	}
 	return d, d.CheckKeeps(l.Last())
-}
-
-// fewExpiring is the number of expiring certificates that a signer reads by name.
-const fewExpiring = 4
-
-// review warns of anchors that nodes will reject, that expire soon or before the list, or whose names suggest another province.
-func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
-	old := &list.List{}
-	if last := l.Last(); last != nil {
-		old = &last.List
-	}
-	preview := &signing.Preview{Title: phrase.New("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate}
-	changes, types := review.Compare(old, &d.List), l.enrollment.National.Types()
-	preview.Changes, preview.Summary = review.NameTypes(types, changes.Lines()), changes.Summarize()
-	for i := range preview.Summary {
-		preview.Summary[i].Lines = review.NameTypes(types, preview.Summary[i].Lines)
-	}
-	warn := func(format string, args ...any) {
-		preview.Warnings = append(preview.Warnings, phrase.New(format, args...))
-	}
-	evaluated := list.Evaluate(d, l.enrollment.Entry(), l.enrollment.National.Roots)
-	for _, r := range evaluated.Refused {
-		warn("every node will reject anchor %s: %s: %s", r.ID, r.Code, phrase.Message(r.Detail))
-	}
-	for _, c := range d.Counter {
-		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(d.OpenedTypes, c.Type) {
-			warn("%s is sensitive, so no counter sees its fields at once; `hutong province open` changes that", types.Label(c.Type))
-		}
-	}
-	for _, p := range d.Codes {
-		if l.CheckCode(p) != nil {
-			warn("every node will ignore the code %s: over-claim: it is not granted", p.ID)
-		}
-	}
-	for _, r := range evaluated.Revoked(l.enrollment.National, now) {
-		if a := l.Draft.find(r.ID); a != nil && a.Status == list.Granted {
-			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
-		}
-	}
-	expiring := evaluated.Held().Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
-	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int { return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter) })
-	for i, a := range expiring {
-		if i == fewExpiring {
-			warn("%d more certificates expire soon", len(expiring)-i)
-			break
-		}
-		warn("expires soon, so list a renewed certificate with `hutong province anchor renew`: %s until %s", a.ID, a.Certificate.NotAfter)
-	}
-	for _, a := range d.Anchors {
-		for _, other := range l.enrollment.National.Provinces {
-			if a.Status == list.Granted && other.Code != d.Province && strings.HasPrefix(a.Name, other.NameZH) {
-				warn("check this name before you sign: %s is named %s, which suggests %s (%s)", a.ID, a.Name, other.NameZH, other.Code)
-			}
-		}
-	}
-	return preview
 }

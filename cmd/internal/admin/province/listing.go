@@ -39,8 +39,9 @@ type ListedAnchor struct {
 	NotBefore    trust.Time      `json:"notBefore"`
 	NotAfter     trust.Time      `json:"notAfter"`
 	Stage        Stage           `json:"stage"`
-	NeedsRenewal bool            `json:"needsRenewal"`     // see list.Held.Expiring
-	Problem      string          `json:"problem,omitzero"` // why nodes reject it, or why it can never pass
+	NeedsRenewal bool            `json:"needsRenewal"`         // see list.Held.Expiring
+	StolenKeyOf  string          `json:"stolenKeyOf,omitzero"` // the id of a compromised anchor with the same key
+	Problem      string          `json:"problem,omitzero"`     // why nodes reject it, or why it can never pass
 }
 
 // Anchors describes the anchors of the draft, in the order of their ids.
@@ -67,7 +68,7 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 	}
 	complete, _ := l.ToPublish() // nil if no list is complete
 	published, signed, drafted := encodedAnchors(l.Last()), encodedAnchors(complete), encodedAnchors(d)
-	all := []ListedAnchor{}
+	all, stolen := []ListedAnchor{}, l.Draft.stolenKeys()
 	for _, a := range d.Anchors {
 		c, _ := certs.Parse(a.Certificate) // a Problem if it fails
 		c = cmp.Or(c, new(certs.Certificate))
@@ -75,6 +76,7 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 			ID: a.ID, Name: a.Name, Authority: a.Authority, Roles: a.Roles, Types: a.CredentialTypes, Formats: a.Formats, Status: a.Status, Since: a.Since,
 			Signer: a.StatusSigner, Coverage: a.StatusCoverage, CRLs: a.CRLs, Subject: c.SubjectText, Fingerprint: c.Digest(),
 			NotBefore: c.NotBefore, NotAfter: c.NotAfter, Stage: StageChanged, NeedsRenewal: expiring[a.ID], Problem: problems[a.ID],
+			StolenKeyOf: stolen[a.ID],
 		}
 		switch {
 		case published[a.ID] == drafted[a.ID]:

@@ -1,6 +1,9 @@
 package province
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/review"
@@ -18,4 +21,36 @@ func setPromise(anchors []list.Anchor, a *list.Anchor, interval uint32) (changes
 		}
 	}
 	return changes
+}
+
+// DefaultInterval is the promise of a new issuer's signs of life, in seconds. Its licences are then not valid before its revocations
+// have arrived.
+const DefaultInterval = 15 * 60
+
+// SetDefaults fills the empty status terms of a new anchor of an authority. An issuer is covered by the log and promises
+// DefaultInterval, unless interval is set. It signs its batches if it brings a status key; otherwise the operator does. An authority that
+// already reports keeps its terms. Bare files need no promise, because they are valid only once they are affirmed.
+func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
+	signer, coverage, promise := list.SignerSelf, list.CoverageNone, uint32(DefaultInterval)
+	if slices.Contains(rolesOrIssuer(g.Roles), list.RoleIssuer) {
+		coverage = list.CoverageLog
+	}
+	if g.OnlyBareFiles() {
+		promise = 0
+	}
+	if g.Coverage = cmp.Or(g.Coverage, coverage); g.Coverage == list.CoverageLog && !hasStatusKey {
+		signer = list.SignerOperator
+	}
+	for _, a := range l.Draft.Anchors {
+		if a.Authority == authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
+			if promise = a.StatusCoverage.Interval; g.Coverage == list.CoverageLog && !hasStatusKey {
+				signer = a.StatusSigner
+			}
+		}
+	}
+	if g.Signer = cmp.Or(g.Signer, signer); interval != nil {
+		g.Interval = *interval
+	} else if g.Coverage == list.CoverageLog {
+		g.Interval = promise
+	}
 }

@@ -204,7 +204,7 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	shared := own
 	shared.ID = "shared"
 	*draft = append(*draft, shared)
-	if got := w.province.List.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
+	if got := w.province.List.Draft.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
 		t.Errorf("SameKey(police) = %q, want only shared", got)
 	}
 }
@@ -279,8 +279,8 @@ func TestListLifecycle(t *testing.T) {
 		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
 	}
 	raw, _ := w.issuer("police")
-	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); !errors.Is(err, signing.ErrPending) {
-		t.Errorf("AnchorAdd while a list is being signed = %v, want ErrPending", err)
+	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil || p.List.IsDraft(p.List.Newest()) {
+		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 	if err := p.List.Discard(false); !errors.Is(err, signing.ErrComplete) {
 		t.Errorf("Discard(complete) = %v, want ErrComplete", err)
@@ -288,8 +288,8 @@ func TestListLifecycle(t *testing.T) {
 	if err := p.List.Discard(true); err != nil {
 		t.Errorf("Discard(never published) = %v", err)
 	}
-	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
-		t.Errorf("AnchorAdd after Discard = %v", err)
+	if d := p.List.Newest(); d != nil {
+		t.Errorf("Newest() after Discard = list %d, want none", d.Number)
 	}
 }
 

@@ -31,7 +31,7 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	return keys
 }
 
-var errNoStatusKey = errors.New("coverage log requires a status key, or the operator as signer. List the anchor with the signer operator, add the authority's issuer.json with `hutong province status-key add`, and only then change the signer to self")
+var errNoStatusKey = errors.New("coverage log requires a status key, or the operator as signer. List the anchor with the signer operator, add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self")
 
 func (d *Draft) hasStatusKey(authority string) bool {
 	return slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return a.Authority == authority && len(a.StatusKeys) > 0 })
@@ -40,9 +40,6 @@ func (d *Draft) hasStatusKey(authority string) bool {
 // CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The key's batches stop counting from log
 // position until on, including batches that are already logged. Call it again to correct the position.
 func (l *TrustList) CloseStatusKey(id string, until uint64, now trust.Time) (*StatusKey, error) {
-	if err := l.CheckEditable(); err != nil {
-		return nil, err
-	}
 	draft := l.Draft.clone()
 	keys := draft.StatusKeys()
 	ids := make([]trust.KeyID, len(keys))
@@ -67,13 +64,10 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 	if confirmed != "" && confirmed != digest.String() {
 		return nil, trust.Refuse(trust.UnknownKey, "the request has another digest; ask the authority to send it again")
 	}
-	if err := l.CheckEditable(); err != nil {
-		return nil, err
-	}
 	draft := l.Draft.clone()
 	a := draft.find(r.ID)
 	if a == nil {
-		return nil, trust.Refuse(trust.UnknownAuthority, "the draft has no anchor %s; `hutong province anchor add` lists one, with its status key", r.ID)
+		return nil, trust.Refuse(trust.UnknownAuthority, "the draft has no anchor %s; `hutong province anchor import` with --type lists one, with its status key", r.ID)
 	}
 	c, err := certs.Parse(a.Certificate)
 	if err != nil {
@@ -86,6 +80,9 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest", r.ID)
 	}
 	key := list.StatusKey{Key: r.StatusKey}
+	if at := slices.IndexFunc(a.StatusKeys, func(k list.StatusKey) bool { return k.Key.Equal(r.StatusKey) && k.Until == nil }); at >= 0 {
+		return &StatusKey{StatusKey: &a.StatusKeys[at], Anchor: a.ID}, nil // the command was repeated
+	}
 	a.StatusKeys = append(a.StatusKeys, key)
 	return &StatusKey{StatusKey: &key, Anchor: a.ID}, l.saveDraft(draft, now)
 }

@@ -122,11 +122,16 @@ func formatNames(names []string) ([]string, error) {
 	return all, nil
 }
 
+// DiscardRules resets everything that the command set changes to the last published list. Keys stay, because the nodes may have them.
+func (l *TrustList) DiscardRules(now trust.Time) error {
+	draft, last := l.Draft.clone(), cmp.Or(l.Last(), new(list.Document))
+	draft.ApprovalAbove, draft.Codes, draft.Counter = last.ApprovalAbove, last.Codes, last.Counter
+	draft.CompleteTypes, draft.OpenedTypes = last.CompleteTypes, last.OpenedTypes
+	return l.saveDraft(draft, now)
+}
+
 // DiscardAnchors resets the anchor id, or all anchors if id is empty, to the last published list.
 func (l *TrustList) DiscardAnchors(id string, now trust.Time) error {
-	if err := l.CheckEditable(); err != nil {
-		return err
-	}
 	draft := l.Draft.clone()
 	draft.Anchors = slices.DeleteFunc(draft.Anchors, func(a list.Anchor) bool { return id == "" || a.ID == id })
 	if id != "" && len(draft.Anchors) == len(l.Draft.Anchors) {

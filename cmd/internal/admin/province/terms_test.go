@@ -1,7 +1,6 @@
 package province_test
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -42,8 +41,8 @@ func TestAnchorTerms(t *testing.T) {
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now+1, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1); !errors.Is(err, signing.ErrPending) {
-		t.Errorf("AnchorTerms while a list is being signed = %v, want %v", err, signing.ErrPending)
+	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1); err != nil || w.province.List.IsDraft(w.province.List.Newest()) {
+		t.Errorf("ChangeTerms while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 }
 

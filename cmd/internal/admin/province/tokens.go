@@ -1,14 +1,16 @@
 package province
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/security/access"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
@@ -31,9 +33,9 @@ func (p *Province) WithoutToken(i *Import) (authorities []string, err error) {
 	return slices.Compact(authorities), nil
 }
 
-// AddTokens creates a machine's token for each authority, in dir/CODE.token. The files are durable before access.yaml names their
+// AddProfiles creates a machine's token for each authority, in dir/CODE.profile. The files are durable before access.yaml names their
 // digests, so the caller can repeat the call after a crash. It never reuses a file, whose token may have been removed after a leak.
-func (p *Province) AddTokens(dir string, authorities []string) error {
+func (p *Province) AddProfiles(dir string, authorities []string) error {
 	if len(authorities) == 0 {
 		return nil
 	}
@@ -45,10 +47,27 @@ func (p *Province) AddTokens(dir string, authorities []string) error {
 		all[i] = access.Principal{Name: code, Authority: code, Machine: true}
 	}
 	return access.AddAll(p.TokensFile(), all, func(who access.Principal, token string) error {
-		file := filepath.Join(dir, who.Authority+".token")
-		if err := keydir.Remove(file); err != nil {
-			return err
-		}
-		return keyfile.Write(file, []byte(token+"\n"))
+		return p.WriteProfile(filepath.Join(dir, who.Authority+".profile"), who.Name, token)
 	})
+}
+
+// WriteProfile writes a profile for the province's nodes, with a token unless that is empty.
+func (p *Province) WriteProfile(path, name, token string) error {
+	made, err := p.Profile(name, token)
+	if err != nil {
+		return err
+	}
+	return profile.Write(path, made)
+}
+
+// ProfileInUse reports whether there is a file at path that a new profile must not replace. It may replace a profile of this province
+// whose token the draft lacks: that token was removed, or an interrupted command never added it.
+func (p *Province) ProfileInUse(path string) bool {
+	old, err := profile.Read(path)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	all, err := access.List(p.TokensFile())
+	digest := sm3.Sum([]byte(old.Token)).String()
+	return err != nil || old.Province != p.Code || slices.ContainsFunc(all, func(e access.Principal) bool { return e.Digest == digest })
 }

@@ -11,9 +11,6 @@ import (
 // SetOpened adds a credential type to list.List.OpenedTypes in the draft, or removes it. It refuses to add a type that no anchor issues,
 // which is likely a typing error, and to remove one that is not there.
 func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time) error {
-	if err := l.CheckEditable(); err != nil {
-		return err
-	}
 	draft := l.Draft.clone()
 	draft.OpenedTypes = slices.DeleteFunc(slices.Clone(draft.OpenedTypes), func(t string) bool { return t == credentialType })
 	switch {

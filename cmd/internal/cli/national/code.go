@@ -77,7 +77,7 @@ func (o codeFlags) grant(f *coordinator.Coordinator, args []string) error {
 		return err
 	}
 	return cli.Emitf(c, grantOutput{code, g.Start, g.Kind},
-		"%s is granted %s\nSign and publish the draft. The province then runs `hutong province code add`.\n", code, g.Describe())
+		"%s is granted %s\nSign and publish the draft. The province then runs `hutong province set code`.\n", code, g.Describe())
 }
 
 func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {

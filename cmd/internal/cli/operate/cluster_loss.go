@@ -47,7 +47,7 @@ func clusterLoss() *cobra.Command {
 			return err
 		}
 		if *acknowledge && out.LostList > 0 {
-			return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province list publish`", out.LostList)
+			return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province publish`", out.LostList)
 		}
 		if *acknowledge {
 			if out.Loss, err = n.AcknowledgeLoss(c.Context(), token, out.Finished); err != nil {
@@ -99,7 +99,7 @@ func (o lossOutput) print(w words.Printer) {
 		cli.Hanging(w, 0, "The mirror %s may have changes that are missing here. If it says that this province contradicts itself, stop it, delete the directory `registry` in its folder, and start it.", name)
 	}
 	if o.LostList > 0 {
-		cli.Hanging(w, 0, "LOST: trust list %d of the key directory. Run `hutong province list publish` now: it may close a stolen key.", o.LostList)
+		cli.Hanging(w, 0, "LOST: trust list %d of the key directory. Run `hutong province publish` now: it may close a stolen key.", o.LostList)
 	} else {
 		w.Printf("The cluster has the newest published trust list of the key directory.\n")
 	}

@@ -4,17 +4,22 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
-	"github.com/hutong-project/hutong/trust/registry/review"
+	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // principalFlags adds the flags that describe a new entry of access.yaml, and returns the function that reads them.
@@ -23,14 +28,12 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	var operator, holders, asker bool
 	c.Flags().StringVar(&who.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
-	c.Flags().StringVar(&who.Name, "name", "", "name of the person or program, for logs and approvals")
 	c.Flags().StringVar(&who.Person, "person", "", "the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals")
 	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which looks up the uses of credentials and issues holders' codes")
 	c.Flags().BoolVar(&asker, "asker", false, "with --authority: for an office that only asks questions and issues nothing")
 	c.Flags().BoolVar(&who.Machine, "machine", false, "for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens")
 	c.MarkFlagsMutuallyExclusive("asker", "operator", "holders")
 	cli.ExactlyOne(c, "authority", "operator", "holders")
-	cli.Require(c, "name")
 	return func() (access.Principal, error) {
 		switch _, err := identifier.ParseUSCC(who.Authority); {
 		case holders:
@@ -46,96 +49,215 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	}
 }
 
-func provinceAccessEnrol() *cobra.Command {
-	c := cli.Command("enrol --dir DIR (--authority USCC [--asker] | --operator | --holders) --name NAME CERTIFICATE", cobra.ExactArgs(1),
-		"Let the owner of an SM2 certificate sign in, by TLCP or by signed requests")
+type accessAddOutput struct {
+	Name      string `json:"name"`
+	Authority string `json:"authority,omitzero"` // empty for an operator or the holders' platform
+	Profile   string `json:"profile,omitzero"`
+	Token     string `json:"token,omitzero"`  // only with --out -
+	Digest    string `json:"digest,omitzero"` // of a certificate
+}
+
+func provinceAccessAdd() *cobra.Command {
+	c := cli.Command("add NAME (--authority USCC [--asker] | --operator | --holders) [--certificate FILE]", cobra.ExactArgs(1),
+		"Give a person or a program access in the draft, and write their profile")
 	principal := principalFlags(c)
+	certificate := c.Flags().String("certificate", "", "SM2 certificate with which the person signs in, by TLCP or by signed requests, instead of a token")
+	file := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		who, err := principal()
 		if err != nil {
 			return err
 		}
-		certificate, err := login.ReadCertificate(args[0])
+		who.Name = args[0]
+		out := accessAddOutput{Name: who.Name, Authority: who.Asker(), Profile: cmp.Or(*file, who.Name+".profile")}
+		if *file == "" && filepath.Base(out.Profile) != out.Profile {
+			return errors.New("this name is no file name; name the profile with --out")
+		}
+		deliver := func(_ access.Principal, token string) error {
+			switch taken := *file == "" && p.ProfileInUse(out.Profile); {
+			case *file == "-" || taken && token == "": // a person's certificate needs no second profile
+				out.Profile, out.Token = "", token
+				return nil
+			case taken:
+				return fmt.Errorf("%s exists; name another file with --out", out.Profile)
+			}
+			return p.WriteProfile(out.Profile, who.Name, token)
+		}
+		if *certificate == "" {
+			err = access.AddAll(p.TokensFile(), []access.Principal{who}, deliver)
+		} else if out.Digest, err = enrolFile(p, who, *certificate); err == nil {
+			err = deliver(who, "")
+		}
 		if err != nil {
 			return err
 		}
-		if certificate.NotAfter < cli.Now() {
-			return access.ErrCertificateExpired
-		}
-		if err := p.Enrol(who, certificate); err != nil {
-			return err
-		}
-		digest := certificate.Digest().String()
-		return cli.Emitf(c, map[string]string{"name": who.Name, "digest": digest}, "enrolled certificate %s; copy %s to every node\n", digest, p.TokensFile())
+		return cli.Emit(c, out, func(w words.Printer) {
+			if out.Token != "" {
+				w.Printf("%s\n", out.Token)
+				w = cli.Stderr(c)
+			}
+			if out.Digest != "" {
+				w.Printf("enrolled certificate %s in the draft; its owner signs in with --login or --tlcp-cert\n", out.Digest)
+			}
+			if out.Profile != "" {
+				w.Printf("wrote %s; its owner runs `hutong use %s`\n", out.Profile, filepath.Base(out.Profile))
+			}
+			w.Printf("Run `hutong province publish` to put this into force.\n")
+		})
 	})
 }
 
-type accessEntry struct {
-	Name      string     `json:"name"`
-	Role      string     `json:"role"`
-	Authority string     `json:"authority,omitzero"`
-	Kind      string     `json:"kind"` // token or certificate, with the prefix machine- for a program
-	Digest    string     `json:"digest"`
-	Expires   trust.Time `json:"expires,omitzero"`
+// enrolFile adds the certificate in a file to the draft, and returns its digest.
+func enrolFile(p *province.Province, who access.Principal, file string) (string, error) {
+	certificate, err := login.ReadCertificate(file)
+	if err != nil {
+		return "", err
+	}
+	if certificate.NotAfter < cli.Now() {
+		return "", access.ErrCertificateExpired
+	}
+	return certificate.Digest().String(), p.Enrol(who, certificate)
 }
 
-func provinceAccessList() *cobra.Command {
-	c := cli.Command("list --dir DIR", cobra.NoArgs, "List the tokens and the enrolled certificates")
-	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
-		all, err := access.List(p.TokensFile())
+// withDirOrProfile adds --dir and the flags for nodes. It runs action with the key directory, or with a nil p if there is none. It does
+// not lock the directory, which an officer at a prompt may hold.
+func withDirOrProfile(c *cobra.Command, action func(p *province.Province, flags *nodeFlags, args []string) error) *nodeFlags {
+	dir, flags := cli.DirFlag(c, cli.ProvinceDir.Usage), addNodeFlags(c)
+	cli.Does(c, func(args []string) error {
+		if !c.Flags().Changed("dir") && !province.IsDir(*dir) {
+			return action(nil, flags, args)
+		}
+		p, err := province.Load(*dir)
 		if err != nil {
 			return err
 		}
-		entries := []accessEntry{}
-		for _, who := range all {
-			e := accessEntry{Name: who.Name, Role: cmp.Or(who.Role, access.RoleAuthority), Authority: who.Asker(), Kind: "token", Digest: who.Digest}
-			if certificate := who.Enrolled(); certificate != nil {
-				e.Kind, e.Expires = "certificate", certificate.NotAfter
-			}
-			if who.Machine {
-				e.Kind = "machine-" + e.Kind
-			}
-			entries = append(entries, e)
+		return action(p, flags, args)
+	})
+	return flags
+}
+
+// The states of an access entry.
+const (
+	stateInForce     = "in-force"
+	stateUnpublished = "unpublished" // the draft has it, or has changed it
+	stateSigned      = "signed"      // the newest signed settings have it, and the nodes have not confirmed that
+	stateDropped     = "dropped"     // in force, although the draft lacks it
+	stateRemoved     = "removed"     // at the nodes, although the draft has it
+)
+
+var accessWords = map[string]phrase.Text{
+	stateInForce: phrase.New("in force"), stateUnpublished: phrase.New("not published yet"), stateSigned: phrase.New("signed; the nodes have not confirmed it"),
+	stateDropped: phrase.New("still in force, although the draft lacks it"), stateRemoved: phrase.New("removed at the nodes"),
+}
+
+type accessEntry struct {
+	Name        string     `json:"name"`
+	Role        string     `json:"role"`
+	Authority   string     `json:"authority,omitzero"`
+	Kind        string     `json:"kind"` // token or certificate, with the prefix machine- for a program
+	Digest      string     `json:"digest"`
+	Expires     trust.Time `json:"expires,omitzero"`
+	State       string     `json:"state"`
+	Region      string     `json:"region,omitzero"` // of a mirror, like the next two
+	Address     string     `json:"address,omitzero"`
+	SubjectKeys bool       `json:"subjectKeys,omitzero"`
+}
+
+func accessEntryOf(who access.Principal, state string) accessEntry {
+	e := accessEntry{
+		Name: who.Name, Role: cmp.Or(who.Role, access.RoleAuthority), Authority: who.Asker(), Kind: "token", Digest: who.Digest, State: state,
+		Region: who.Region, Address: who.Address, SubjectKeys: who.SubjectKeys,
+	}
+	if certificate := who.Enrolled(); certificate != nil {
+		e.Kind, e.Expires = "certificate", certificate.NotAfter
+	}
+	if who.Machine {
+		e.Kind = "machine-" + e.Kind
+	}
+	return e
+}
+
+func provinceAccessList() *cobra.Command {
+	c := cli.Command("list", cobra.NoArgs, "List the tokens, certificates and mirrors, and whether they are in force")
+	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, _ []string) error {
+		entries, err := accessEntries(c, p, flags)
+		if err != nil {
+			return err
 		}
 		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w words.Printer) {
 			for _, e := range entries {
-				w.Printf("%q  %s  %s  %s\n  %s\n", e.Name, e.Kind, e.Role, e.Authority, e.Digest)
-				if !e.Expires.IsZero() {
+				w.Printf("%q  %s  %s  %s\n  %s\n", e.Name, e.Kind, e.Role, strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
+				if w.Printf("  %s\n", accessWords[e.State]); !e.Expires.IsZero() {
 					w.Printf("  can sign in until %s\n", e.Expires)
+				}
+				if e.SubjectKeys {
+					w.Printf("  may hold the subject keys of all provinces\n")
 				}
 			}
 		})
 	})
+	return c
 }
 
-func provinceAccessRemove() *cobra.Command {
-	c := cli.Command("remove --dir DIR NAME|DIGEST", cobra.ExactArgs(1), "Remove all tokens and certificates of a name, or one by its digest")
-	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
-		n, err := access.Remove(p.TokensFile(), args[0])
-		if err != nil {
-			return err
+// accessEntries returns the entries of the draft and those in force. If the nodes do not tell, it compares with the newest signed settings.
+func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (entries []accessEntry, err error) {
+	var draft []access.Principal
+	var last *settings.Signed
+	if p != nil {
+		if draft, err = access.List(p.TokensFile()); err != nil {
+			return nil, err
 		}
-		return cli.Emitf(c, map[string]int{"removed": n}, "entries removed: %d; copy %s to every node\n", n, p.TokensFile())
-	})
+		if last, err = p.LastSettings(); err != nil {
+			return nil, err
+		}
+	}
+	listed := stateInForce
+	there, removals, err := settingsInForce(c, p, flags, last)
+	if err != nil && p == nil {
+		return nil, err
+	} else if err != nil {
+		listed, there = stateSigned, last
+	}
+	inForce := settings.Remaining(cmp.Or(there, new(settings.Signed)).Access, removals)
+	if p == nil {
+		draft = inForce
+	}
+	entries = []accessEntry{}
+	for _, who := range draft {
+		state := stateUnpublished
+		if slices.ContainsFunc(inForce, who.Equal) {
+			state = listed
+		} else if slices.ContainsFunc(removals, func(r api.Removal) bool { return r.Entry == who.Entry() }) {
+			state = stateRemoved
+		}
+		entries = append(entries, accessEntryOf(who, state))
+	}
+	for _, who := range inForce {
+		if listed == stateInForce && !slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == who.Digest }) {
+			entries = append(entries, accessEntryOf(who, stateDropped))
+		}
+	}
+	return entries, nil
 }
 
-func provinceSecondOfficer() *cobra.Command {
-	c := cli.Command("second-officer --dir DIR [--above N | --off]", cobra.NoArgs, "Require a second officer for the status changes that the cluster signs, in the draft")
-	above := c.Flags().Uint32("above", 100, "number of reversible changes a day that an authority may make without a second officer")
-	off := c.Flags().Bool("off", false, "require no second officer")
-	c.MarkFlagsMutuallyExclusive("above", "off")
-	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
-		if *off {
-			*above = 0
-		} else if *above == 0 {
-			return errors.New("--above: want at least 1")
-		}
-		if err := p.List.SetApprovalAbove(*above, cli.Now()); err != nil {
-			return err
-		}
-		return cli.Emit(c, map[string]uint32{"approvalAbove": *above}, func(w words.Printer) {
-			w.Printf("%s\n", review.ApprovalRule(*above))
-			w.Printf("The rule applies once the trust list is signed and published.\n")
-		})
-	})
+// settingsInForce returns the settings and removals of a node. It needs no token if the node has just last.
+func settingsInForce(c *cobra.Command, p *province.Province, flags *nodeFlags, last *settings.Signed) (*settings.Signed, []api.Removal, error) {
+	nodes, err := flags.open(c, p)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer nodes.close()
+	if err := nodes.survey(); err != nil {
+		return nil, nil, err
+	}
+	t := nodes.newest()
+	if last != nil && t.settings().InForce.Same(api.SettingsStamp{Digest: last.Digest}) {
+		return last, nil, nil
+	}
+	there, err := withToken(nodes, func(token string) (api.Settings, error) { return t.Settings(c.Context(), token) })
+	if err != nil || there.Envelope == nil {
+		return nil, nil, err
+	}
+	s, err := settings.Read(there.Envelope)
+	return s, there.Removals, err
 }

@@ -1,15 +1,16 @@
 package province
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
-	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -33,7 +34,7 @@ type anchorOutput struct {
 func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 	out := anchorOutput{x.ID, x.Name, x.Authority, x.CredentialTypes, x.Formats, x.Status, x.Since, x.Reason, nil, nil}
 	if !x.CompromisedSince.IsZero() {
-		out.SameKey = p.List.SameKey(x)
+		out.SameKey = p.List.Draft.SameKey(x)
 	}
 	for _, k := range x.StatusKeys {
 		if x.Status == list.Withdrawn && k.Until == nil {
@@ -45,63 +46,56 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 		for _, t := range out.Types {
 			w.Printf("  may issue %s\n", p.National.Types().Label(t))
 		}
+		if every := x.StatusCoverage.Interval; every > 0 && x.Status == list.Granted {
+			w.Printf("  its credentials are valid only while it gives a sign of life every %s\n", time.Duration(every)*time.Second)
+		}
 		for _, id := range out.SameKey {
 			w.Printf("  the theft also applies to anchor %s, which has the same key\n", id)
 		}
 		for _, id := range out.StatusKeys {
-			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province status-key close`\n", id.Short())
+			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n", id.Short())
 		}
-		w.Printf("Sign the list and publish it to put this into force.\n")
-	})
-}
-
-func provinceAnchorAdd() *cobra.Command {
-	var g province.AnchorGrant
-	c := cli.Command("add --dir DIR ISSUER.json (--type CODE | --role ROLE)", cobra.ExactArgs(1),
-		"Issue an authority's certificate and grant it credential types in the draft")
-	c.Flags().StringArrayVar(&g.Types, "type", nil, "credential type that the authority may issue; may be repeated")
-	c.Flags().StringArrayVar(&g.Formats, "format", []string{"HT1"}, "format that it may issue in: HT1, OFD or PDF; may be repeated")
-	roleFlag(c, &g.Roles)
-	cli.ParsedFlag(c, &g.Signer, signerKind, "signer", "self", "signer of its status batches: self, or operator if it cannot sign")
-	cli.ParsedFlag(c, &g.Coverage, coverageKind, "coverage", "log", "log: all its status changes reach the status log; none: they do not")
-	intervalFlag(c, &g.Interval)
-	cli.TimeFlag(c, &g.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	c.Flags().BoolVar(&g.Force, "force", false, "list it even if the national list does not grant the types; nodes will reject it")
-	c.MarkFlagsOneRequired("type", "role")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
-		request, err := keydir.Read(args[0])
-		if err != nil {
-			return err
-		}
-		x, err := p.List.AddAnchor(request, g, guard, cli.Now())
-		if err != nil {
-			return err
-		}
-		return emitAnchor(c, p, x)
+		toPublish(w, p)
 	})
 }
 
 func provinceAnchorChange() *cobra.Command {
 	var t province.AnchorTerms
-	c := cli.Command("change --dir DIR ID", cobra.ExactArgs(1),
-		"Change an anchor's types, formats, name, status signer, coverage or CRLs in the draft")
-	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "credential type to grant; may be repeated")
+	c := cli.Command("change ID", cobra.ExactArgs(1),
+		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs")
+	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "code or name of a credential type to grant; may be repeated")
 	c.Flags().StringArrayVar(&t.DropTypes, "drop-type", nil, "credential type that was listed by mistake; may be repeated")
 	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
 	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
 	c.Flags().StringVar(&t.Name, "name", "", "display name")
-	cli.TimeFlag(c, &t.Since, "since", "corrected start of its grant, or of its current suspension or withdrawal")
 	cli.ParsedFlag(c, &t.Signer, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
 	cli.ParsedFlag(c, &t.Coverage, coverageKind, "coverage", "", "log: from now on all its status changes reach the status log; none: they do not")
-	var interval uint32
-	intervalFlag(c, &interval)
+	intervalFlag(c, &t.Interval)
 	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
 	c.Flags().StringArrayVar(&t.AddCRLs, "add-crl", nil, "ldap or http address of the CRL that covers its certificate; may be repeated for other addresses of the same CRL")
 	c.Flags().StringArrayVar(&t.DropCRLs, "drop-crl", nil, "address from which the CRL is no longer fetched; may be repeated")
-	c.MarkFlagsOneRequired("add-crl", "drop-crl", "add-type", "drop-type", "add-format", "drop-format", "name", "since", "signer", "coverage", "interval")
-	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
-		if c.Flags().Changed("interval") {
-			t.Interval = &interval
+	terms := flagNames(c)
+	cli.TimeFlag(c, &t.Since, "since", "start of the new status (default: now); alone: corrected start of the current status")
+	statusOf := statusFlags(c)
+	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+		change, err := statusOf()
+		switch term := firstGiven(c, terms); {
+		case err != nil:
+			return err
+		case change.Status != "" && term != "":
+			return fmt.Errorf("--%s changes the terms; change the status in a command of its own", term)
+		case change.Status != "":
+			change.Since = t.Since
+			x, err := p.List.ChangeAnchor(args[0], change, cli.Now())
+			if err != nil {
+				return err
+			}
+			return emitAnchor(c, p, x)
+		case term == "" && t.Since.IsZero():
+			return errors.New("say what changes, such as --withdraw or --add-type; --help lists all")
+		}
+		if err := cmp.Or(resolveTypes(p, t.AddTypes), resolveTypes(p, t.DropTypes)); err != nil {
+			return err
 		}
 		x, changes, err := p.List.ChangeTerms(args[0], t, cli.Now())
 		if err != nil {
@@ -112,28 +106,37 @@ func provinceAnchorChange() *cobra.Command {
 	})
 }
 
-func provinceAnchorStatus(verb, short string, status list.Status) *cobra.Command {
-	change := province.AnchorChange{Status: status}
-	c := cli.Command(verb+" --dir DIR ID", cobra.ExactArgs(1), short)
-	c.Flags().StringVar(&change.Reason, "reason", "", "the reason, as free text")
-	cli.TimeFlag(c, &change.Since, "since", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	if status != list.Granted {
-		cli.Require(c, "reason")
-	}
-	if status == list.Withdrawn {
-		cli.TimeFlag(c, &change.CompromisedSince, "compromised-since", "time at which the key was stolen")
-		c.Flags().Uint64Var(&change.LastTrustedIndex, "last-trusted", 0, "with --compromised-since: the last status log position before the theft")
-	}
-	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
-		if c.Flags().Changed("compromised-since") != c.Flags().Changed("last-trusted") {
-			return errors.New("--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides")
+// statusFlags adds the flags that change an anchor's status. The returned function gives the change, whose Status is empty without them.
+func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
+	var change province.AnchorChange
+	withdraw := c.Flags().Bool("withdraw", false, "withdraw the anchor; earlier credentials keep their verdicts")
+	suspend := c.Flags().Bool("suspend", false, "suspend the anchor; credentials that it issues from then on are indeterminate")
+	grant := c.Flags().Bool("grant", false, "end its suspension or withdrawal")
+	c.Flags().StringVar(&change.Reason, "reason", "", "why its status changes, as free text")
+	cli.TimeFlag(c, &change.CompromisedSince, "compromised-since", "with --withdraw: time at which the key was stolen")
+	c.Flags().Uint64Var(&change.LastTrustedIndex, "last-trusted", 0, "with --compromised-since: the last status log position before the theft")
+	c.MarkFlagsMutuallyExclusive("withdraw", "suspend", "grant")
+	return func() (province.AnchorChange, error) {
+		switch {
+		case *withdraw:
+			change.Status = list.Withdrawn
+		case *suspend:
+			change.Status = list.Suspended
+		case *grant:
+			change.Status = list.Granted
 		}
-		x, err := p.List.ChangeAnchor(args[0], change, cli.Now())
-		if err != nil {
-			return err
+		switch stolen := !change.CompromisedSince.IsZero(); {
+		case stolen != c.Flags().Changed("last-trusted"):
+			return change, errors.New("--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides")
+		case stolen && !*withdraw:
+			return change, errors.New("a stolen key ends its anchor; add --withdraw")
+		case (*withdraw || *suspend) && change.Reason == "":
+			return change, errors.New("say why, with --reason")
+		case change.Status == "" && change.Reason != "":
+			return change, errors.New("--reason belongs to a change of status; add --withdraw, --suspend or --grant")
 		}
-		return emitAnchor(c, p, x)
-	})
+		return change, nil
+	}
 }
 
 var (
@@ -147,4 +150,16 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 		*roles = append(*roles, role)
 		return err
 	})
+}
+
+// intervalFlag adds --interval, an authority's promise of signs of life. Without the flag, *seconds stays nil.
+func intervalFlag(c *cobra.Command, seconds **uint32) {
+	cli.ParsedFlag(c, seconds, func(text string) (*uint32, error) {
+		const shortest, longest = list.MinInterval * time.Second, list.MaxInterval * time.Second
+		d, err := time.ParseDuration(text)
+		if err != nil || d%time.Second != 0 || d != 0 && (d < shortest || d > longest) {
+			return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)
+		}
+		return new(uint32(d / time.Second)), nil
+	}, "interval", "", "with coverage log: how old the authority's latest sign of life may be, such as 15m; 0 promises nothing")
 }

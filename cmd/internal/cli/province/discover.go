@@ -37,17 +37,14 @@ type discoverOutput struct {
 const progressEvery = 2 * time.Second
 
 func provinceAnchorDiscover() *cobra.Command {
-	c := cli.Command("discover --dir DIR PATH... --out ANCHORS.csv", cobra.MinimumNArgs(1),
+	c := cli.Command("discover PATH...", cobra.MinimumNArgs(1),
 		"Read existing licences and CA certificates, and write a spreadsheet of the anchors that they need")
-	dir := cli.RequiredFlag(c, "dir", cli.ProvinceDir.Usage)
-	file := cli.RequiredFlag(c, "out", "spreadsheet to write; an earlier one is kept under another name")
+	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	file := c.Flags().String("out", "anchors.csv", "spreadsheet to write; an earlier one is kept under another name")
 	return cli.Does(c, func(paths []string) error {
 		p, err := province.Load(*dir) // without the lock: this may take hours, and changes nothing there
 		if err == nil && p.National == nil {
 			err = province.ErrNoNational
-		}
-		if err == nil {
-			err = p.List.CheckEditable()
 		}
 		if err == nil {
 			_, err = os.Stat(filepath.Dir(*file))
@@ -90,7 +87,7 @@ func provinceAnchorDiscover() *cobra.Command {
 
 // printNational names the key directory's national list, which may be older than the coordinator's.
 func printNational(w words.Printer, n dryrun.NationalName) {
-	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province nodes` imports a newer one.", n.Sequence, n.Issued)
+	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.", n.Sequence, n.Issued)
 }
 
 // writeKeeping writes a file. If it replaces other content, which a person may have edited, it returns its new name.
@@ -118,11 +115,11 @@ func (out discoverOutput) print(w words.Printer) {
 	if out.Earlier != "" {
 		w.Printf("the earlier spreadsheet is now %s\n", out.Earlier)
 	}
-	w.Printf("Check every row, then run `hutong province anchor import`.\n")
+	w.Printf("Check every row, then run `hutong province anchor import %s`.\n", out.File)
 }
 
 func provinceAnchorList() *cobra.Command {
-	c := cli.Command("list --dir DIR", cobra.NoArgs, "List the anchors of the draft, with their expiry and whether they are published")
+	c := cli.Command("list", cobra.NoArgs, "List the anchors of the draft, with their expiry and whether they are published")
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		now := cli.Now()
 		anchors, err := p.List.Anchors(now)
@@ -150,6 +147,9 @@ func describeAnchor(a *province.ListedAnchor, now trust.Time) phrase.Text {
 	}
 	if a.Status != list.Granted {
 		parts = append(parts, phrase.Word(a.Status))
+	}
+	if a.StolenKeyOf != "" {
+		parts = append(parts, phrase.New("has the stolen key of %s", a.StolenKeyOf))
 	}
 	if a.NotAfter < now {
 		parts = append(parts, phrase.New("certificate expired"))

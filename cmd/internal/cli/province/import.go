@@ -1,6 +1,8 @@
 package province
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -8,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
@@ -19,68 +21,121 @@ import (
 // spreadsheetExtensions select the import of a spreadsheet. Only CSV is read; the others get advice.
 var spreadsheetExtensions = []string{".csv", ".tsv", ".txt", ".xlsx", ".xls", ".et", ".ods"}
 
+// An anchorImport holds the flags of anchor import.
+type anchorImport struct {
+	province.ImportedAnchor
+	interval         *uint32
+	renews, digest   string
+	profiles         string
+	yes              bool
+	grant, certified []string // names of the flags for any new anchor, and of those for a certificate alone
+}
+
 func provinceAnchorImport() *cobra.Command {
-	var i province.ImportedAnchor
-	c := cli.Command("import --dir DIR (ANCHORS.csv [--tokens DIR] | CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE) [--type TYPE | --role ROLE] --format FORMAT)",
-		cobra.ExactArgs(1), "Add the rows of a spreadsheet, or one certificate from a licensed CA, to the draft")
+	var i anchorImport
+	c := cli.Command("import ANCHORS.csv | ISSUER.json [--type TYPE] | CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE | --renews ID)",
+		cobra.ExactArgs(1), "Add to the draft a spreadsheet of anchors, an authority's request or next status key, or a certificate from a licensed CA")
+	c.Flags().StringArrayVar(&i.Types, "type", nil, "code or name of a credential type that it may issue; may be repeated")
+	roleFlag(c, &i.Roles)
+	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in: HT1, OFD or PDF; may be repeated (default with an issuer.json: HT1)")
+	cli.ParsedFlag(c, &i.Signer, signerKind, "signer", "", "signer of its status batches: self or operator (default: self if it brings a status key)")
+	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "", "log: all its status changes reach the status log; none: they do not (default for an issuer: log)")
+	intervalFlag(c, &i.interval)
+	c.Flag("interval").DefValue = "15m"
+	cli.TimeFlag(c, &i.Since, "since", "start of the grant, such as 2026-11-22T08:00:00Z (default: the start of the certificate)")
+	i.grant = flagNames(c)
 	cli.ParsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json, with its id, name, code and status key")
-	cli.ParsedFlag(c, &i.Signer, signerKind, "signer", "self", "signer of its status batches: self (the key in --request) or operator")
-	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "none", "log: all its status changes reach the status log; none: they do not")
-	intervalFlag(c, &i.Interval)
 	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
 	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
 	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's unified social credit code")
-	c.Flags().StringArrayVar(&i.Types, "type", nil, "credential type that it may issue; may be repeated")
-	roleFlag(c, &i.Roles)
-	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in, such as OFD; may be repeated")
 	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")
-	cli.TimeFlag(c, &i.Since, "since", "start of the grant, such as 2026-11-22T08:00:00Z (default: the start of the certificate)")
+	i.certified = slices.DeleteFunc(flagNames(c), func(name string) bool { return slices.Contains(i.grant, name) })
+	c.Flags().StringVar(&i.renews, "renews", "", "id of the anchor whose terms the renewed certificate gets; that anchor stays for earlier credentials")
+	c.Flags().StringVar(&i.digest, "digest", "", "for a next status key: the request's digest as the authority confirms it, if the anchor's key did not sign the request")
 	c.Flags().BoolVar(&i.Force, "force", false, "list it even if nodes will reject it, it names another authority, or it can never pass in its role")
-	var ofCertificate []string
-	c.Flags().VisitAll(func(f *pflag.Flag) { ofCertificate = append(ofCertificate, f.Name) })
-	tokens := c.Flags().String("tokens", "", "spreadsheet only: directory for the access token of each authority that has none, as CODE.token")
-	yes := c.Flags().Bool("yes", false, "spreadsheet only: import without asking")
-	c.PreRun = func(*cobra.Command, []string) {
-		if *tokens != "" {
-			cli.Changes(c)
-		}
-	}
-	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
+	ofOne := flagNames(c)
+	c.Flags().StringVar(&i.profiles, "profiles", "profiles", "spreadsheet only: directory for the profile of each authority that has no access yet; empty for none")
+	c.Flags().BoolVar(&i.yes, "yes", false, "spreadsheet only: import without asking")
+	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		file, err := keydir.Read(args[0])
-		if err != nil {
+		if err := cmp.Or(err, resolveTypes(p, i.Types)); err != nil {
 			return err
 		}
-		at, extension := slices.IndexFunc(ofCertificate, c.Flags().Changed), strings.ToLower(filepath.Ext(args[0]))
+		given, extension := firstGiven(c, ofOne), strings.ToLower(filepath.Ext(args[0]))
 		switch isSheet := slices.Contains(spreadsheetExtensions, extension); {
-		case isSheet && at < 0:
-			return importSheet(c, p, file, *tokens, *yes)
+		case isSheet && given == "":
+			return importSheet(c, p, file, i.profiles, i.yes)
 		case isSheet && extension != ".txt": // CAs send certificates as text files
-			return fmt.Errorf("--%s is for one certificate; a spreadsheet has its terms in its rows", ofCertificate[at])
-		case *tokens != "":
-			return errors.New("--tokens is for a spreadsheet; `hutong province token add` creates one token")
+			return fmt.Errorf("--%s is for one certificate; a spreadsheet has its terms in its rows", given)
+		case c.Flags().Changed("profiles"):
+			return errors.New("--profiles is for a spreadsheet; `hutong province access add` writes one profile")
+		case bytes.HasPrefix(bytes.TrimLeft(file, "\ufeff \t\r\n"), []byte("{")):
+			return i.request(c, p, file)
 		}
-		results, err := p.List.ImportAnchor(file, i, cli.Now())
-		if err != nil {
-			return err
-		}
-		return emitImported(c, p, results)
+		return i.certificate(c, p, file)
 	})
 }
 
-func provinceAnchorRenew() *cobra.Command {
-	c := cli.Command("renew --dir DIR ID CERT.pem", cobra.ExactArgs(2), "List a renewed certificate with the terms of an anchor, which stays for earlier credentials")
-	force := c.Flags().Bool("force", false, "list it even if nodes will reject it, it names another authority, or it can never pass in its role")
-	return cli.ProvinceDir.With(c, func(p *province.Province, args []string) error {
-		file, err := keydir.Read(args[1])
+// request certifies and lists the key in an issuer.json. Without a grant it adds the request's status key to its listed anchor.
+func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []byte) error {
+	r, _, err := authority.ReadRequest(file)
+	if err != nil {
+		return err
+	}
+	if given := firstGiven(c, append(i.certified, "renews")); given != "" {
+		return fmt.Errorf("--%s is for a certificate; omit it for an issuer.json", given)
+	}
+	if firstGiven(c, i.grant) == "" {
+		k, err := p.List.AddStatusKey(file, i.digest, cli.Now())
 		if err != nil {
 			return err
 		}
-		results, err := p.List.RenewAnchor(args[0], file, *force, cli.Now())
-		if err != nil {
-			return err
+		return cli.Emit(c, map[string]any{"id": k.Key.ID(), "anchor": k.Anchor, "from": k.From}, func(w words.Printer) {
+			w.Printf("status key %s of anchor %s is in the draft\n", k.Key.ID().Short(), k.Anchor)
+			w.Printf("Close the old key with `hutong province key drop` once it is unused, or immediately after a theft.\n")
+			toPublish(w, p)
+		})
+	}
+	if i.digest != "" {
+		return errDigest
+	}
+	guard, err := cli.ReadGuard(c)
+	if err != nil {
+		return err
+	}
+	p.List.SetDefaults(&i.AnchorGrant, r.Authority, true, i.interval)
+	x, err := p.List.AddAnchor(file, i.AnchorGrant, guard, cli.Now())
+	if err != nil {
+		return err
+	}
+	return emitAnchor(c, p, x)
+}
+
+var errDigest = errors.New("--digest is for the next status key of a listed anchor; omit it for a new anchor")
+
+// certificate lists a certificate from a licensed CA, with the terms of the flags or of the anchor that it renews.
+func (i *anchorImport) certificate(c *cobra.Command, p *province.Province, file []byte) (err error) {
+	var results []province.Imported
+	switch given := firstGiven(c, slices.Concat(i.grant, i.certified)); {
+	case i.digest != "":
+		return errDigest
+	case i.renews != "" && given != "":
+		return fmt.Errorf("a renewed certificate keeps the anchor's terms; omit --%s, and use `hutong province anchor change` afterwards", given)
+	case i.renews != "":
+		results, err = p.List.RenewAnchor(i.renews, file, i.Force, cli.Now())
+	default:
+		if r, _, err := authority.ReadRequest(i.Request); err == nil { // ImportAnchor reports a faulty request
+			if i.Authority = cmp.Or(i.Authority, r.Authority); len(i.Formats) == 0 {
+				i.Formats = []string{"HT1"}
+			}
 		}
-		return emitImported(c, p, results)
-	})
+		p.List.SetDefaults(&i.AnchorGrant, i.Authority, i.Request != nil, i.interval)
+		results, err = p.List.ImportAnchor(file, i.ImportedAnchor, cli.Now())
+	}
+	if err != nil {
+		return err
+	}
+	return emitImported(c, p, results)
 }
 
 // emitImported prints an imported anchor, after its warnings, its CAs and the addresses that nodes will call.

@@ -28,8 +28,8 @@ type sheetOutput struct {
 	Tokens    []string `json:"tokens"`    // codes of authorities
 }
 
-// importSheet imports all rows with consent or none, and then creates the tokens. A second run completes one that was interrupted.
-func importSheet(c *cobra.Command, p *province.Province, file []byte, tokenDir string, yes bool) error {
+// importSheet imports all rows with consent or none, and then writes the profiles. A second run completes one that was interrupted.
+func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir string, yes bool) error {
 	rows, declined, err := enrol.ReadSheet(file)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, tokenDir s
 			out.Unchanged++
 		}
 	}
-	if tokenDir != "" {
+	if profileDir != "" {
 		if out.Tokens, err = p.WithoutToken(plan); err != nil {
 			return err
 		}
@@ -71,14 +71,14 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, tokenDir s
 	if err := plan.Save(now); err != nil {
 		return err
 	}
-	if err := p.AddTokens(tokenDir, out.Tokens); err != nil {
+	if err := p.AddProfiles(profileDir, out.Tokens); err != nil {
 		return err
 	}
 	return cli.Emit(c, out, func(w words.Printer) {
 		if len(out.Tokens) > 0 {
-			w.Printf("Give each authority its file in %s. Nodes on other machines need a copy of %s, but no restart.\n", tokenDir, p.TokensFile())
+			w.Printf("Give each authority its profile in %s.\n", profileDir)
 		}
-		w.Printf("Sign the list and publish it to put this into force.\n")
+		toPublish(w, p)
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
-	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/dryrun"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
@@ -24,10 +23,10 @@ import (
 // fewGroups is the number of authorities that the report shows for one reason without --all, unless their samples stop passing.
 const fewGroups = 3
 
-func provinceListTry() *cobra.Command {
-	c := cli.Command("try --dir DIR PATH...", cobra.MinimumNArgs(1),
+func provinceTry() *cobra.Command {
+	c := cli.Command("try PATH...", cobra.MinimumNArgs(1),
 		"Show what the draft would change for sample credentials; exit code 0 all pass, 1 it does harm, 2 some still do not pass, 4 none was judged")
-	dir := cli.RequiredFlag(c, "dir", cli.ProvinceDir.Usage)
+	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
 	node := new(string)
 	nodeclient.Flag(c.Flags(), node, "address of a node, which must confirm that the key directory has the lists in force")
 	all := c.Flags().Bool("all", false, "show every authority and anchor")
@@ -40,7 +39,7 @@ func provinceListTry() *cobra.Command {
 		}}
 		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) { // the lock is not held while the samples are judged
 			cfg.National, cfg.InForce = p.National, p.List.Last()
-			cfg.Draft, err = p.List.Next(cfg.Now, signing.DefaultDays)
+			cfg.Draft, err = p.List.Drafted(cfg.Now)
 			return err
 		})
 		if err == nil && *node != "" {
@@ -54,7 +53,7 @@ func provinceListTry() *cobra.Command {
 			return err
 		}
 		if cfg.Now > cfg.National.NextUpdate {
-			cli.Stderr(c).Printf("hutong: national list %d in the key directory has expired; import the newest with `hutong province nodes`\n", cfg.National.Sequence)
+			cli.Stderr(c).Printf("hutong: national list %d in the key directory has expired; import the newest with `hutong province join`\n", cfg.National.Sequence)
 		}
 		if cfg.InForce != nil && report.InForce == nil {
 			cli.Stderr(c).Printf("hutong: published list %d lacks the signatures of the current list keys, so it does not count\n", cfg.InForce.Number)
@@ -94,7 +93,7 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 			there.List, there.ListDigest.Short(), here.Number, here.Digest.Short())
 	}
 	if state.National != nil && state.National.Digest != cfg.National.Digest {
-		return fmt.Errorf("the node has national list %d, but the key directory has %d; import the node's with `hutong province nodes`",
+		return fmt.Errorf("the node has national list %d, but the key directory has %d; import the node's with `hutong province join`",
 			state.National.Sequence, cfg.National.Sequence)
 	}
 	return nil

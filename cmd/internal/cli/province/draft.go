@@ -1,0 +1,152 @@
+package province
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// toPublish prints the last lines of a command that has changed the draft.
+func toPublish(w words.Printer, p *province.Province) {
+	if d, progress := p.List.BeingSigned(); d != nil && !progress.Complete && !p.List.IsDraft(d) {
+		cli.Indented(w, 0, "Trust list %d, which is being signed, lacks this change. Publishing replaces it, and its signers sign again.", d.Number)
+	}
+	w.Printf("Run `hutong province publish` to put this into force.\n")
+}
+
+// resolveTypes replaces the names among types by their codes in the national catalogue.
+func resolveTypes(p *province.Province, types []string) (err error) {
+	for i := range types {
+		if p.National == nil {
+			return province.ErrNoNational
+		}
+		if types[i], err = p.National.Types().Resolve(types[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// flagNames returns the names of the flags that c has so far.
+func flagNames(c *cobra.Command) (names []string) {
+	c.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	return names
+}
+
+// firstGiven returns the first of the named flags that is on the command line, or "".
+func firstGiven(c *cobra.Command, names []string) string {
+	if at := slices.IndexFunc(names, c.Flags().Changed); at >= 0 {
+		return names[at]
+	}
+	return ""
+}
+
+func provinceDiscard() *cobra.Command {
+	c := cli.Command("discard [--draft [ANCHOR] | --restore]", cobra.MaximumNArgs(1), "Drop the trust list that is being signed, or revert changes to the draft")
+	never := c.Flags().Bool("never-published", false, "also drop a fully signed list, or the last one written to a file; no node may ever have received it")
+	draft := c.Flags().Bool("draft", false, "reset one anchor of the draft, or all anchors, rules and codes, to the last published list")
+	restore := c.Flags().Bool("restore", false, "reset the draft to what the nodes have in force, or after a compromise to the last trust list that counts")
+	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
+	flags := addNodeFlags(c)
+	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+		switch id := strings.Join(args, ""); {
+		case id != "" && !*draft:
+			return fmt.Errorf("discard: %s requires --draft; a list that is being signed is dropped whole", "ANCHOR")
+		case *restore:
+			return restoreDraft(c, p, flags)
+		case *draft:
+			return revertDraft(c, p, id)
+		}
+		switch err := p.List.DropSigned(*never); {
+		case errors.Is(err, signing.ErrComplete):
+			return fmt.Errorf("%w; if you are sure that no node has it, add --never-published", err)
+		case errors.Is(err, signing.ErrNothingPending):
+			return fmt.Errorf("%w; add --draft to revert changes to the draft", signing.ErrNothingPending)
+		case err != nil:
+			return err
+		}
+		return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
+	})
+}
+
+func revertDraft(c *cobra.Command, p *province.Province, id string) error {
+	if d, progress := p.List.BeingSigned(); d != nil && progress.Complete {
+		return fmt.Errorf("%w; send it with `hutong province publish` first", signing.ErrComplete)
+	}
+	if err := p.List.DiscardAnchors(id, cli.Now()); err != nil {
+		return err
+	}
+	if id != "" {
+		return cli.Emitf(c, struct{}{}, "%s is reset to the last published list\n", id)
+	}
+	if err := p.List.DiscardRules(cli.Now()); err != nil {
+		return err
+	}
+	return cli.Emitf(c, struct{}{}, "every anchor, rule and code is reset to the last published list\n")
+}
+
+type restoreOutput struct {
+	Number   uint64       `json:"number,omitzero"` // absent if the trust list was not reset
+	Digest   trust.Digest `json:"digest,omitzero"`
+	Anchors  int          `json:"anchors,omitzero"`
+	Settings uint64       `json:"settings,omitzero"` // likewise
+}
+
+// restoreDraft resets those parts of the directory that are behind the nodes, or that a compromise has made void.
+func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
+	nodes, err := flags.open(c, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.close()
+	nodes.anyProvince = true // after a compromise, the province's own nodes may be down
+	if err := cmp.Or(nodes.survey(), nodes.importNational(p)); err != nil {
+		return err
+	}
+	var out restoreOutput
+	pinned := p.List.Pinned()
+	d, err := nodes.trustList(cmp.Or(pinned, nodes.newestList()), nil)
+	if err != nil {
+		return err
+	}
+	if !pinned.IsZero() || p.List.Behind(d) {
+		if err := p.List.RestoreFrom(d, cli.Now()); err != nil {
+			return err
+		}
+		out = restoreOutput{Number: d.Number, Digest: d.Digest, Anchors: len(d.Anchors)}
+		cli.PreviewWriter(c).Printf("the draft is trust list %d again, with %d anchors\n", out.Number, out.Anchors)
+	}
+	last, err := p.LastSettings()
+	if err != nil {
+		return err
+	}
+	if ahead := nodes.settingsAhead(last); ahead != nil {
+		there, err := withToken(nodes, func(token string) (api.Settings, error) { return ahead.Settings(c.Context(), token) })
+		if err != nil {
+			return fmt.Errorf("reading the province settings: %w; without an operator's token, replace them with `hutong province publish --overwrite-settings`", err)
+		}
+		s, err := p.RestoreSettings(there)
+		if err != nil {
+			return err
+		}
+		out.Settings = s.Number
+		cli.PreviewWriter(c).Printf("access.yaml is that of province settings %d; settings.yaml is unchanged\n", s.Number)
+	}
+	if out == (restoreOutput{}) {
+		return cli.Emitf(c, out, "the key directory is not behind the nodes; nothing changes\n")
+	}
+	return cli.Emitf(c, out, "Repeat your own later changes, check `hutong province show`, and run `hutong province publish`.\n")
+}

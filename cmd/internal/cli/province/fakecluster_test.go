@@ -1,0 +1,219 @@
+package province
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/founding"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/settings"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	policeCode = "11310000002420084Y"
+	licence    = "11100000000013338W011"
+)
+
+// A fakeCluster is two nodes that share their lists and removals, and check lists as nodes do. Each has its own settings.
+// The key directory sh is in the current directory.
+type fakeCluster struct {
+	t           *testing.T
+	coordinator *founding.Coordinator
+	urls        []string
+
+	mu        sync.Mutex
+	nationals []*national.Document
+	lists     []*list.Document
+	removals  []api.Removal
+	nodes     [2]struct {
+		settings *settings.Signed
+		down     bool
+		restart  []string
+	}
+	restored trust.Time
+}
+
+// newCluster founds a province with two list keys, lists the authority police, and gives the environment an operator's token.
+func newCluster(t *testing.T, threshold int) *fakeCluster {
+	t.Chdir(t.TempDir())
+	guard := keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	t.Setenv(keyfile.PassphraseVariable, string(guard.Passphrase))
+	t.Setenv("HUTONG_LANG", "en")
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	f := &fakeCluster{t: t}
+	f.coordinator = trusttest.Must(founding.CreateCoordinator("national", guard, coordinator.Options{Operator: "国家政务服务平台"}, cli.Now))
+	nodes := []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}}
+	p := trusttest.Must(province.Create("sh", guard, province.Options{Code: "310000", Nodes: nodes, ListKeys: 2, ListThreshold: threshold}))
+	trusttest.Must(f.coordinator.Admit(trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile))), coordinator.Terms{}, guard, cli.Now()))
+	trusttest.Must(p.ImportNational(f.nextNational()))
+	trusttest.Must(authority.Create("police", guard, p.Code, policeCode, "上海市公安局", "police"))
+	for i := range f.nodes {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.serve(i, w, r) }))
+		t.Cleanup(server.Close)
+		f.urls = append(f.urls, server.URL)
+	}
+	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
+	f.run(0, "anchor import --dir sh police/issuer.json --type "+licence, "sign of life every 15m", "hutong province publish")
+	token, _, _ := strings.Cut(f.run(0, "access add --dir sh li --operator --out -"), "\n")
+	t.Setenv(cli.TokenVariable, token)
+	return f
+}
+
+// nextNational puts the next national list in force.
+func (f *fakeCluster) nextNational() []byte {
+	raw := trusttest.Must(f.coordinator.SignList(30))
+	f.change(func() { f.nationals = append(f.nationals, trusttest.Must(national.Read(raw))) })
+	return raw
+}
+
+func (f *fakeCluster) change(fn func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fn()
+}
+
+// run runs a command of province, checks its exit code and output, and returns standard output.
+func (f *fakeCluster) run(exit int, line string, want ...string) string {
+	f.t.Helper()
+	var out, errs bytes.Buffer
+	got := cli.Run(cli.Root(Command()), strings.Fields("province "+line), strings.NewReader(""), &out, &errs)
+	text := strings.Join(strings.Fields(out.String()+errs.String()), " ")
+	if got != exit || slices.ContainsFunc(want, func(w string) bool { return !strings.Contains(text, w) }) {
+		f.t.Fatalf("province %s = %d, want %d and %q\n%s%s", line, got, exit, want, &out, &errs)
+	}
+	return out.String()
+}
+
+// inForce checks the number of the list in force and the status of police in it.
+func (f *fakeCluster) inForce(number uint64, status list.Status) {
+	f.t.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	d := f.list()
+	if at := slices.IndexFunc(d.Anchors, func(a list.Anchor) bool { return a.ID == "police" }); d.Number != number || d.Anchors[at].Status != status {
+		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s", d.Number, d.Anchors[at].Status, number, status)
+	}
+}
+
+// admits reports whether node i has an entry with a name.
+func (f *fakeCluster) admits(i int, name string) (has bool) {
+	f.change(func() {
+		has = slices.ContainsFunc(f.entries(i), func(e access.Principal) bool { return e.Name == name })
+	})
+	return has
+}
+
+func (f *fakeCluster) list() *list.Document {
+	if len(f.lists) == 0 {
+		return nil
+	}
+	return f.lists[len(f.lists)-1]
+}
+
+func (f *fakeCluster) signed(i int) *settings.Signed {
+	return cmp.Or(f.nodes[i].settings, new(settings.Signed))
+}
+
+func (f *fakeCluster) entries(i int) []access.Principal {
+	return settings.Remaining(f.signed(i).Access, f.removals)
+}
+
+func (f *fakeCluster) state(i int) api.SettingsState {
+	s := f.signed(i)
+	stamp := api.SettingsStamp{Number: s.Number, Digest: s.Digest, Restart: f.nodes[i].restart}
+	if removed := len(s.Access) - len(f.entries(i)); removed > 0 {
+		stamp.Removals = sm3.Sum([]byte{byte(removed)})
+	}
+	return api.SettingsState{InForce: stamp, Replicated: true, Restored: f.restored}
+}
+
+func (f *fakeCluster) serve(i int, w http.ResponseWriter, r *http.Request) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	body, _ := io.ReadAll(r.Body)
+	status, answer := f.answer(i, r, body)
+	w.Header().Set("Content-Type", "application/json")
+	if status != http.StatusOK {
+		w.Header().Set("Content-Type", "application/problem+json")
+		answer = api.Problem{Status: status, Code: answer.(string), Title: "refused"}
+	}
+	raw, isRaw := answer.([]byte)
+	if !isRaw {
+		raw = trusttest.Must(json.Marshal(answer))
+	}
+	w.WriteHeader(status)
+	_, _ = w.Write(raw)
+}
+
+func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
+	newest := f.nationals[len(f.nationals)-1]
+	digest := sm3.Sum([]byte(access.BearerToken(r.Header.Get("Authorization")))).String()
+	operator := slices.ContainsFunc(f.entries(i), func(e access.Principal) bool { return e.Operator() && e.Digest == digest })
+	switch route := r.Method + " " + r.URL.Path; {
+	case f.nodes[i].down:
+		return http.StatusInternalServerError, "internal"
+	case route == "GET /v1/node":
+		d := cmp.Or(f.list(), new(list.Document))
+		return http.StatusOK, api.NodeState{
+			Kind: api.KindNode, Node: strconv.Itoa(i), Province: "310000", Settings: new(f.state(i)), National: &api.NationalState{Sequence: newest.Sequence},
+			Provinces: []api.ProvinceState{{Province: "310000", List: d.Number, ListDigest: d.Digest}},
+		}
+	case route == "GET /v1/national-list":
+		return http.StatusOK, f.nationals[trusttest.Must(strconv.Atoi(r.FormValue("sequence")))-1].Raw
+	case route == "GET /v1/trust-lists/310000":
+		return http.StatusOK, f.list().Raw
+	case route == "POST /v1/trust-lists":
+		d := trusttest.Must(list.Read(body))
+		if refusal, is := trust.AsRefusal(cmp.Or(d.CheckSigned(&newest.Provinces[0]), d.CheckFollows(f.list()))); is {
+			return http.StatusConflict, string(refusal.Code)
+		}
+		f.lists = append(f.lists, d)
+		return http.StatusOK, api.Adopted{Number: d.Number, Digest: d.Digest}
+	case route == "POST /v1/settings":
+		s := trusttest.Must(settings.Read(body))
+		if s.Number <= f.signed(i).Number {
+			return http.StatusConflict, "rollback"
+		}
+		f.nodes[i].settings, f.restored = s, 0
+		return http.StatusOK, f.state(i)
+	case !operator:
+		return http.StatusUnauthorized, "unauthorized"
+	case route == "GET /v1/settings":
+		return http.StatusOK, api.Settings{State: f.state(i), Envelope: f.signed(i).Raw, Removals: f.removals}
+	}
+	var request api.RemovalRequest
+	var removed []api.Removal
+	_ = json.Unmarshal(body, &request)
+	for _, e := range f.signed(i).Access {
+		if e.Name == request.NameOrDigest {
+			removed = append(removed, api.Removal{Entry: e.Entry(), Name: e.Name, By: "li", At: cli.Now()})
+		}
+	}
+	if removed == nil {
+		return http.StatusNotFound, "not-found"
+	}
+	f.removals = append(f.removals, removed...)
+	return http.StatusOK, api.Removed{Removals: removed, State: f.state(i)}
+}

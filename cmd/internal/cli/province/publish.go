@@ -1,0 +1,339 @@
+package province
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// A publication is one run of publish. A failure of the settings does not stop the trust list, nor the reverse, because either may
+// take away a stolen key or token.
+type publication struct {
+	c                       *cobra.Command
+	sign                    *cli.SignFlags
+	out                     string
+	settingsOnly, overwrite bool
+	guard                   func() (keyfile.Guard, error)
+
+	p     *province.Province // nil if a file is published
+	nodes *targets           // nil with --out
+	docs  documents          // the newest signed ones
+	busy  bool               // something else than a renewal was to be done
+	report
+}
+
+func provincePublish() *cobra.Command {
+	c := cli.Command("publish [FILE] [--out FILE]", cobra.MaximumNArgs(1),
+		"Show what the draft changes, sign it and send it, or renew the trust list; exit code 0 only if all is in force, 2 if a step remains")
+	b := &publication{c: c, sign: cli.AddSignFlags(c, true), guard: sync.OnceValues(func() (keyfile.Guard, error) { return cli.ReadGuard(c) })}
+	c.Flag("key").Usage = "file of the list key to sign with (default: those in the key directory that the passphrase opens)"
+	c.Flags().BoolVar(&b.sign.All, "all", false, "show every change, with each new certificate, instead of a summary")
+	c.Flags().StringVar(&b.out, "out", "", "use no network, and write the signed documents to this file for `hutong province publish FILE`")
+	c.Flags().BoolVar(&b.settingsOnly, "settings-only", false, "sign access and settings, even if they are unchanged, and no trust list")
+	c.Flags().BoolVar(&b.overwrite, "overwrite-settings", false, "replace the nodes' access and settings even if another copy of the key directory has published newer ones")
+	dir, flags := cli.DirFlag(c, cli.ProvinceDir.Usage), addNodeFlags(c)
+	flags.addWait(c)
+	return cli.Does(c, func(args []string) error {
+		if len(args) == 1 {
+			return b.fromFile(args[0], *dir, flags)
+		}
+		return cli.ProvinceDir.Change(*dir, func(p *province.Province) error {
+			if b.p = p; p.National == nil {
+				return province.ErrNoNational
+			}
+			if cli.SayDir(c, *dir); b.out != "" {
+				return b.toFile()
+			}
+			return b.toNodes(flags)
+		})
+	})
+}
+
+// connect opens and surveys the nodes. The caller closes them if it returns nil.
+func (b *publication) connect(flags *nodeFlags, code trust.Province) (err error) {
+	if b.nodes, err = flags.open(b.c, b.p); err != nil {
+		return err
+	}
+	cli.SayNode(b.c, flags.addresses)
+	if b.nodes.province = code; b.nodes.survey() == nil {
+		return nil
+	}
+	b.nodes.close()
+	b.compare(b.nodes, b.docs)
+	if b.p != nil {
+		b.lacks(cli.ExitCouldNotRun, "nothing was signed; on a machine without a network, use `hutong province publish --out FILE`")
+	}
+	return b.finish(b.c, b.docs)
+}
+
+func (b *publication) toNodes(flags *nodeFlags) error {
+	if err := b.connect(flags, b.p.Code); err != nil {
+		return err
+	}
+	defer b.nodes.close()
+	b.failed(b.nodes.importNational(b.p))
+	inForce, err := b.nodes.trustList(b.nodes.newestList(), b.p.List.Last())
+	if err != nil {
+		return err
+	}
+	if b.p.List.Pinned().IsZero() && b.p.List.Behind(inForce) {
+		return errBehindList(inForce)
+	}
+	if err := b.p.List.Confirmed(inForce); err != nil {
+		return err
+	}
+	if err := b.step(b.publishSettings); err != nil {
+		return err
+	}
+	b.failed(b.sendNational(b.p.National))
+	if err := b.step(b.publishList); err != nil {
+		return err
+	}
+	return b.confirm()
+}
+
+// confirm waits for the nodes, and reports on each.
+func (b *publication) confirm() error {
+	b.nodes.settle(b.docs)
+	b.compare(b.nodes, b.docs)
+	if b.docs.settings != nil {
+		b.checkRemovals(b.nodes, b.docs)
+	}
+	return b.finish(b.c, b.docs)
+}
+
+func errBehindList(inForce *list.Document) error {
+	return trust.Refuse(trust.Rollback, "the nodes have trust list %d (%s), which this key directory did not publish; use the directory that did, or take it over with `hutong province discard --restore`",
+		inForce.Number, inForce.Digest.Short())
+}
+
+// A declined error ends a publication: the signer did not confirm.
+type declined struct{ error }
+
+// step runs one part of the publication, and records its failure. It returns an error only after an interruption, or if the
+// signer did not confirm and there is nothing to report.
+func (b *publication) step(run func() error) error {
+	err := run()
+	if no, is := errors.AsType[declined](err); is && len(b.Changes)+len(b.Problems) == 0 {
+		return no.error
+	} else if is {
+		err = errors.New("a signature was not confirmed; run `hutong province publish` again, at a terminal or with --yes")
+	}
+	b.failed(err)
+	return b.c.Context().Err()
+}
+
+// publishSettings signs the settings if the draft differs from the newest, and sends the newest.
+func (b *publication) publishSettings() error {
+	last, err := b.p.LastSettings()
+	if err != nil {
+		return err
+	}
+	var inForce uint64
+	var restored trust.Time
+	if b.nodes != nil {
+		if ahead := b.nodes.settingsAhead(last); ahead != nil && !b.overwrite {
+			b.busy = true
+			return errBehindSettings(ahead)
+		} else if ahead != nil {
+			inForce = ahead.settings().InForce.Number
+		}
+		for _, t := range b.nodes.reached() {
+			restored = max(restored, t.settings().Restored)
+		}
+		if err := b.dropRemoved(); err != nil {
+			return err
+		}
+	}
+	draft, err := b.p.DraftSettings()
+	if err != nil {
+		return err
+	}
+	changes, w := province.SettingsChanges(last, draft), cli.PreviewWriter(b.c)
+	if len(changes) > 0 || b.settingsOnly || inForce > 0 || !restored.IsZero() || !b.p.SignedByCurrentKey(last) {
+		b.busy = true
+		cli.PrintChanges(w, phrase.New("province settings of %s:", b.p.Code), changes)
+		if !restored.IsZero() {
+			cli.Hanging(w, 0, "! The cluster was restored: %s.", phrase.Message(api.RestoredAccess(restored)))
+			cli.Hanging(w, 0, "! Removals that were made without this key directory may be lost. These entries will be in force; repeat `hutong province access remove` where needed:")
+			for _, e := range draft.Access {
+				w.Printf("  %s\n", province.DescribeAccess(e))
+			}
+		}
+		if !slices.ContainsFunc(draft.Access, access.Principal.Operator) {
+			cli.Hanging(w, 0, "! No operator has access. Run `hutong province access add NAME --operator --out hutong.profile`.")
+		}
+		if err := b.sign.Confirm(b.c); err != nil {
+			return declined{err}
+		}
+		guard, err := b.guard()
+		if err != nil {
+			return err
+		}
+		if last, err = b.p.SignSettings(draft, inForce, guard, cli.Now()); err != nil {
+			return err
+		}
+		b.Changes = append(changes, phrase.New("signed province settings %d", last.Number))
+	}
+	b.docs.settings = last
+	b.sendSettings()
+	return nil
+}
+
+func errBehindSettings(ahead *target) error {
+	return trust.Refuse(trust.Rollback, "%s has province settings %d, which this key directory did not publish; use the directory that did, or take them over with `hutong province discard --restore`",
+		ahead.address, ahead.settings().InForce.Number)
+}
+
+// dropRemoved deletes from the draft what operators have removed at the nodes. If it cannot read that, checkRemovals reports it later.
+func (b *publication) dropRemoved() error {
+	for _, t := range b.nodes.reached() {
+		if t.settings().InForce.Removals.IsZero() {
+			continue
+		}
+		there, err := withToken(b.nodes, func(token string) (api.Settings, error) { return t.Settings(b.c.Context(), token) })
+		if err != nil {
+			cli.Stderr(b.c).Printf("warning: cannot read which entries were removed at %s: %s\n", t.address, explain(err))
+			return nil
+		}
+		dropped, err := b.p.DropRemoved(there.Removals)
+		if err != nil {
+			return err
+		}
+		for _, r := range dropped {
+			cli.PreviewWriter(b.c).Printf("%q leaves the draft: %q removed it at the nodes at %s\n", r.Name, r.By, r.At)
+		}
+	}
+	return nil
+}
+
+// publishList delivers a list that has all its signatures, then signs the draft or a renewal if one is needed, and delivers that.
+func (b *publication) publishList() error {
+	l := b.p.List
+	if err := b.deliverList(); err != nil {
+		return err
+	}
+	pending, _ := l.BeingSigned()
+	changed := !l.IsDraft(b.docs.list)
+	if b.settingsOnly {
+		if changed {
+			b.lacks(exitNotYet, "the draft of the trust list has changes; run `hutong province publish` without --settings-only")
+		}
+		return nil
+	}
+	asked := b.c.Flags().Changed("days") || b.sign.Key != ""
+	if !changed && !l.IsDraft(pending) && b.busy && !asked && !province.Due(b.docs.list, cli.Now()) {
+		return nil
+	}
+	d, err := l.ToSign(cli.Now(), b.sign.Days)
+	if err != nil {
+		return err
+	}
+	preview := province.Review(l.Last(), d, b.p.National, cli.Now())
+	if pending != nil && pending.Digest != d.Digest {
+		preview.Warnings = append(preview.Warnings,
+			phrase.New("this replaces trust list %d (%s), which lacks signatures and is outdated; its signers sign again", pending.Number, pending.Digest.Short()))
+	}
+	if err := b.approve(preview); err != nil {
+		return err
+	}
+	keys, err := b.listKeys()
+	if err != nil {
+		return err
+	}
+	progress, err := l.SignWith(d, keys)
+	if err != nil {
+		return err
+	}
+	if b.signed(progress); progress.Complete {
+		return b.deliverList()
+	}
+	if b.out == "" {
+		b.lacks(exitNotYet, "trust list %d has %d of %d signatures; the next officer runs `hutong province publish`, with --key FILE or their own passphrase",
+			d.Number, progress.Signatures, progress.Threshold)
+	}
+	return nil
+}
+
+// approve shows a list to its signer, and asks for confirmation.
+func (b *publication) approve(preview *signing.Preview) error {
+	if b.sign.All {
+		preview.Summary = nil
+	}
+	if err := b.sign.Show(b.c, preview); err != nil {
+		return declined{err}
+	}
+	if err := b.sign.Confirm(b.c); err != nil {
+		return declined{err}
+	}
+	b.Changes = append(b.Changes, preview.Changes...)
+	return nil
+}
+
+func (b *publication) signed(progress *signing.Progress) {
+	if cli.PrintProgress(cli.PreviewWriter(b.c), progress, phrase.New("the list has all its signatures")); !progress.Complete {
+		b.Signing = progress
+	}
+}
+
+// listKeys opens the keys at hand. A list that goes to a file needs none, because other machines can sign it.
+func (b *publication) listKeys() ([]*sm2sig.PrivateKey, error) {
+	if b.sign.Key == "" && len(b.p.List.KeyFiles()) == 0 {
+		if b.out == "" {
+			return nil, province.ErrNoListKey
+		}
+		return nil, nil
+	}
+	guard, err := b.guard()
+	if err != nil {
+		return nil, err
+	}
+	return b.p.List.OpenKeys(b.sign.Key, guard)
+}
+
+// deliverList sends the newest list that has all its signatures, unless the nodes have it, and records it as published. A list that
+// goes to a file counts as published at once, so that the directory can go on without hearing back.
+func (b *publication) deliverList() error {
+	l := b.p.List
+	d := l.Newest()
+	if d == nil {
+		return nil
+	}
+	fresh := d != l.Last()
+	if b.busy = b.busy || fresh; fresh {
+		if err := l.Sending(); err != nil {
+			return err
+		}
+	}
+	if b.nodes == nil {
+		if b.docs.list = d; fresh {
+			return l.Published()
+		}
+		return nil
+	}
+	switch err := b.sendList(d); {
+	case err == nil:
+		return l.Confirmed(d)
+	case cli.ExitCode(err) != cli.ExitRefused:
+		return fmt.Errorf("sending trust list %d: %w; run `hutong province publish` again when a majority of the nodes runs", d.Number, err)
+	case fresh:
+		return fmt.Errorf("sending trust list %d: %w; if no node has ever accepted it, drop it with `hutong province discard --never-published`", d.Number, err)
+	default: // a new list may mend this
+		cli.Stderr(b.c).Printf("warning: the nodes refuse trust list %d: %s\n", d.Number, explain(err))
+		return nil
+	}
+}

@@ -1,0 +1,178 @@
+package province
+
+import (
+	"os"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+const (
+	publish  = "publish --dir sh --yes"
+	first    = " --key sh/keys/list-1.pem"
+	second   = " --key sh/keys/list-2.pem"
+	withdraw = "anchor change --dir sh police --withdraw --reason stolen --compromised-since 2026-01-01 --last-trusted 0"
+	addWang  = "access add --dir sh wang --authority " + policeCode
+)
+
+func TestPublishSignsWhatTheDraftChanges(t *testing.T) {
+	f := newCluster(t, 1)
+	f.run(3, "publish --dir sh", "--yes")
+	f.run(0, publish, "In force: trust list 1")
+	f.nextNational()
+	f.run(0, publish, "imported national list 2", "only the dates change")
+	f.run(0, withdraw)
+	f.run(0, "show --dir sh", "Not published", "key compromised since")
+	f.run(0, publish, "key compromised since")
+	f.inForce(3, list.Withdrawn)
+	f.run(0, "show --dir sh", "The draft is in force")
+}
+
+func TestPublishWithTwoOfficers(t *testing.T) {
+	f := newCluster(t, 2)
+	f.run(2, publish+first, "1 of 2 signatures")
+	f.run(2, publish+first, "has already signed")
+	f.run(0, publish+second)
+
+	// Access needs no officer, and does not wait for the list that is being signed.
+	f.run(0, addWang, "wang.profile")
+	f.run(0, publish, `+ access of "wang"`, "In force: trust list 1")
+	f.run(2, publish+first)
+	f.run(0, "access add --dir sh zhao --holders")
+	if f.run(2, publish+first); !f.admits(1, "zhao") {
+		t.Error("access waits for the second officer")
+	}
+
+	// The second officer must not complete a list that lacks the withdrawal.
+	f.run(0, withdraw, "lacks this change")
+	f.run(2, publish+second, "this replaces trust list 2", "1 of 2 signatures")
+	f.inForce(1, list.Granted)
+	f.run(0, publish+first, "key compromised since")
+	f.inForce(2, list.Withdrawn)
+}
+
+func TestPublishFailsWhileANodeDiffers(t *testing.T) {
+	f := newCluster(t, 1)
+	f.change(func() { f.nodes[1].down = true })
+	f.run(3, publish, f.urls[1]+" did not confirm")
+	f.inForce(1, list.Granted)
+	f.change(func() { f.nodes[1].down, f.nodes[0].restart = false, []string{"records"} })
+	if f.run(2, publish, "needs a restart to apply records"); !f.admits(1, "li") {
+		t.Error("the node that came back lacks the settings")
+	}
+	f.inForce(1, list.Granted)
+}
+
+func TestPublishIsNotStoppedByFaultySettings(t *testing.T) {
+	f := newCluster(t, 1)
+	f.run(0, publish)
+	f.run(0, withdraw)
+	if err := os.WriteFile("sh/settings.yaml", []byte("nonsense: 1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.run(3, publish, "settings.yaml")
+	f.inForce(2, list.Withdrawn)
+}
+
+func TestPublishFromAnOldCopy(t *testing.T) {
+	f := newCluster(t, 1)
+	f.run(0, publish)
+	if err := os.CopyFS("old", os.DirFS("sh")); err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"config.pem", "list-1.pem", "list-2.pem"} {
+		if err := os.Chmod("old/keys/"+key, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.run(0, addWang)
+	f.run(0, publish)
+	f.run(1, "publish --dir old --yes --settings-only", "has province settings 2, which this key directory did not publish")
+	f.run(0, withdraw)
+	f.run(0, publish)
+	f.run(1, "publish --dir old --yes", "have trust list 2", "discard --restore")
+	f.run(0, "discard --dir old --restore")
+	f.run(0, "publish --dir old --yes")
+	if f.inForce(3, list.Withdrawn); !f.admits(0, "wang") {
+		t.Error("the old copy took access away")
+	}
+}
+
+func TestPublishAfterARestore(t *testing.T) {
+	f := newCluster(t, 1)
+	f.run(0, publish)
+	f.run(0, withdraw)
+	f.run(0, publish)
+	f.change(func() { f.lists, f.restored = f.lists[:1], cli.Now() })
+	f.run(0, publish, "The cluster was restored", `"li" (operator`, "province settings 2")
+	f.inForce(2, list.Withdrawn)
+}
+
+func TestPublishWithoutANetwork(t *testing.T) {
+	f := newCluster(t, 2)
+	f.run(2, publish+" --out 1.json", "not in force yet", "hutong province publish 1.json")
+	f.run(0, "publish 1.json")
+
+	// A list that left half signed may be completed elsewhere, so the next one has another number.
+	f.run(2, publish+first+" --out 2.json", "trust list 2 lacks signatures")
+	f.run(2, "publish 2.json", "trust list 2 lacks signatures")
+	f.run(2, "publish 2.json --yes --out 2.json"+second, "Compared with trust list 1", "2 of 2 signatures")
+	f.run(0, "publish 2.json")
+	f.run(0, withdraw)
+	f.run(2, publish+" --out 3.json", "trust list 3 of")
+	f.run(0, "discard --dir sh --never-published")
+	f.run(2, publish+" --out 3.json", "trust list 3 of")
+	f.run(0, "publish 3.json")
+	f.inForce(3, list.Withdrawn)
+	f.run(1, "publish 2.json", "if the file is old")
+	f.run(0, publish)
+	f.inForce(4, list.Withdrawn)
+	f.run(3, "discard --dir sh --never-published", "no list is being signed")
+}
+
+func TestAccessRemove(t *testing.T) {
+	f := newCluster(t, 1)
+	f.run(0, addWang)
+	f.run(0, "access add --dir sh zhao --holders")
+	f.run(0, publish)
+	f.run(0, "access add --dir sh unpublished --holders")
+	if f.run(0, "access remove --dir sh wang", f.urls[1]+` refuses "wang"`); f.admits(1, "wang") || f.admits(1, "unpublished") {
+		t.Error("access remove did not remove the entry, or published another")
+	}
+	f.run(3, "access remove --dir sh nobody", "no entry has this name")
+
+	// Without the directory, which learns of it later.
+	f.change(func() { f.nodes[1].down = true })
+	f.run(3, "access remove zhao", "repeat this command")
+	f.change(func() { f.nodes[1].down = false })
+	f.run(0, "access list --dir sh", "in force", "removed at the nodes", "not published yet")
+	f.run(0, publish, `"zhao" leaves the draft`)
+
+	f.run(0, "access remove --dir sh li", "--operator --out hutong.profile")
+	f.run(1, "access remove --dir sh unpublished", "which needs no token")
+	if f.run(0, publish); f.admits(0, "unpublished") {
+		t.Error("publish did not take the entry away")
+	}
+}
+
+func TestDraftCommandsSayWhatToType(t *testing.T) {
+	f := newCluster(t, 1)
+	for line, want := range map[string]string{
+		"set colour":                                       "there are second-officer",
+		"set counter --type " + licence:                    "needs --field",
+		"set open --above 3":                               "does not belong",
+		"set code":                                         "needs --",
+		"anchor change police":                             "say what changes",
+		"anchor change police --withdraw":                  "--reason",
+		"anchor change police --grant --name x":            "a command of its own",
+		"anchor import police/issuer.json --renews police": "is for a certificate",
+	} {
+		f.run(3, line+" --dir sh", want)
+	}
+	f.run(0, "anchor import --dir sh police/issuer.json", "status key")
+	f.run(0, "set --dir sh counter --field 准驾车型 --type "+licence, "hutong province publish")
+	f.run(0, "show --dir sh --offline", "a verdict carries 准驾车型")
+	f.run(0, addWang)
+	f.run(3, "access add --dir sh wang --holders", "choose another name")
+}

@@ -1,0 +1,180 @@
+package province
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// sendSettings sends the settings to every node that lacks them, directly, so that they also reach a cluster without a quorum.
+func (b *publication) sendSettings() {
+	if b.nodes == nil {
+		return
+	}
+	for _, t := range b.nodes.reached() {
+		b.busy = b.busy || !b.docs.hasSettings(t.settings().InForce)
+	}
+	b.nodes.each(func(t *target) {
+		if !b.docs.hasSettings(t.settings().InForce) || !t.settings().Replicated {
+			_, t.refusal = client.WhileBusy(b.c.Context(), func() (api.SettingsState, error) {
+				return t.PublishSettings(b.c.Context(), b.docs.settings.Raw)
+			})
+		}
+	})
+}
+
+// sendNational gives the cluster a national list that is newer than its own, since the trust list may be signed by keys that only it names.
+func (b *publication) sendNational(d *national.Document) error {
+	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence { // a new cluster adopts that of its bundle
+		return nil
+	}
+	if err := b.nodes.submit(func(n *client.Client) (api.Adopted, error) { return n.PublishNational(b.c.Context(), d.Raw) }); err != nil {
+		return fmt.Errorf("sending national list %d: %w; run `hutong doctor`", d.Sequence, err)
+	}
+	return nil
+}
+
+// sendList sends d unless it is in force.
+func (b *publication) sendList(d *list.Document) (err error) {
+	if b.nodes.newestList() != d.Digest {
+		b.busy = true
+		err = b.nodes.submit(func(n *client.Client) (api.Adopted, error) { return n.PublishList(b.c.Context(), d.Raw) })
+		if err == nil {
+			cli.PreviewWriter(b.c).Printf("the cluster accepted trust list %d\n", d.Number)
+		}
+	}
+	if err == nil {
+		b.docs.list = d
+	}
+	return err
+}
+
+// toFile signs without a network, and writes the documents to --out.
+func (b *publication) toFile() error {
+	if _, err := os.Stat(filepath.Dir(b.out)); err != nil { // before a number is used
+		return err
+	}
+	for _, run := range []func() error{b.publishSettings, b.publishList} {
+		if err := b.step(run); err != nil {
+			return err
+		}
+	}
+	f := &province.Publication{Province: b.p.Code, National: b.p.National, List: b.docs.list, Settings: b.docs.settings}
+	if d, _ := b.p.List.BeingSigned(); b.p.List.IsDraft(d) && !b.settingsOnly {
+		f.Signing = d
+		if err := b.p.List.Sending(); err != nil {
+			return err
+		}
+	}
+	if len(b.Problems) > 0 && len(b.Changes) == 0 { // a file of unchanged documents would pass for the draft
+		return b.finish(b.c, b.docs)
+	}
+	f.Partial = len(b.Problems) > 0
+	return b.write(f)
+}
+
+// write writes f to --out, and says what is left to do with it.
+func (b *publication) write(f *province.Publication) error {
+	if err := f.Write(b.out); err != nil {
+		return fmt.Errorf("writing %s: %w; run the command again with another --out", b.out, err)
+	}
+	b.File = b.out
+	if cli.PreviewWriter(b.c).Printf("wrote %s\n", b.out); f.Signing != nil {
+		b.lacksSignatures(f, b.out)
+	} else {
+		b.lacks(exitNotYet, "on a machine that reaches the nodes, run `hutong province publish %s`", b.out)
+	}
+	return b.finish(b.c, documents{f.List, f.Settings})
+}
+
+func (b *publication) lacksSignatures(f *province.Publication, file string) {
+	b.lacks(exitNotYet, "trust list %d lacks signatures; the next officer runs `hutong province publish %s --key KEY --out %[2]s`, or signs in the key directory", f.Signing.Number, file)
+}
+
+// fromFile adds the signature of --key to the documents in a file, and then sends them or writes them to --out. It needs no key directory.
+// If dir is the one that wrote the file, it learns of a list that was completed elsewhere.
+func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
+	f, err := province.ReadPublication(path)
+	if err != nil {
+		return err
+	}
+	if b.sign.Key != "" && f.Signing != nil {
+		if err := b.signFile(f); err != nil {
+			return err
+		}
+		if err := f.Write(cmp.Or(b.out, path)); err != nil {
+			return err
+		}
+	}
+	if province.IsDir(dir) {
+		if err := cli.ProvinceDir.Change(dir, func(p *province.Province) error { return p.List.Confirmed(f.List) }); err != nil {
+			return err
+		}
+	}
+	if b.out != "" {
+		return b.write(f)
+	}
+	if err := b.connect(flags, f.Province); err != nil {
+		return err
+	}
+	defer b.nodes.close()
+	if b.docs.settings = f.Settings; f.Settings != nil {
+		b.sendSettings()
+	}
+	b.failed(b.sendNational(f.National))
+	if f.Signing != nil && b.nodes.newestList() == f.Signing.Digest { // another copy of the file got the signatures
+		f.List, f.Signing = f.Signing, nil
+	}
+	if f.Signing != nil {
+		b.lacksSignatures(f, path)
+	}
+	if f.List != nil {
+		if err := b.sendList(f.List); err != nil {
+			b.failed(fmt.Errorf("sending trust list %d: %w; if the file is old, write a new one with `hutong province publish --out FILE`", f.List.Number, err))
+		}
+	}
+	if f.Partial {
+		b.lacks(exitNotYet, "the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again")
+	}
+	return b.confirm()
+}
+
+// signFile shows the list in f that lacks signatures, and adds that of --key. This machine cannot tell whether the lists that f compares
+// it with are genuine, so the signer is told to check them, unless the same key has signed the earlier list.
+func (b *publication) signFile(f *province.Publication) error {
+	guard, err := b.guard()
+	if err != nil {
+		return err
+	}
+	key, err := f.Quorum().OpenKey(b.sign.Key, guard)
+	if err != nil {
+		return err
+	}
+	preview := province.Review(f.List, f.Signing, f.National, cli.Now())
+	if f.List != nil {
+		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):", f.List.Number, f.List.Issued, f.List.Digest.Short())
+		if signed, _ := province.AddSignatures(f.List.Raw, []*sm2sig.PrivateKey{key}); !bytes.Equal(signed, f.List.Raw) {
+			preview.Warnings = append(preview.Warnings,
+				phrase.New("this key did not sign trust list %d; check its digest %s with `hutong province show`", f.List.Number, f.List.Digest))
+		}
+	}
+	if err := b.approve(preview); err != nil {
+		return err
+	}
+	progress, err := f.Sign(key)
+	if err == nil {
+		b.signed(progress)
+	}
+	return err
+}

@@ -1,0 +1,227 @@
+package province
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/registry/review"
+)
+
+// A setter is one run of set, with the flags of all topics.
+type setter struct {
+	c             *cobra.Command
+	p             *province.Province
+	id            string // of a code
+	off           bool
+	above         uint32
+	types, fields []string
+	wires, hosts  []string
+	patternOf     func(id string) (pattern.Pattern, error)
+}
+
+// A topic is something that set changes.
+type topic struct {
+	name     string
+	flags    []string // besides --off
+	required []string // unless --off is given; --type is required in any case
+	run      func(*setter) error
+}
+
+var topics = []topic{
+	{"second-officer", []string{"above"}, nil, (*setter).secondOfficer},
+	{"complete", []string{"type"}, nil, (*setter).complete},
+	{"counter", []string{"type", "field"}, []string{"field"}, (*setter).counter},
+	{"open", []string{"type"}, nil, (*setter).open},
+	{"code", []string{"name", "start", "no-start", "end", "length", "alphabet", "kind"}, []string{"name", "length", "alphabet", "kind"}, (*setter).code},
+	{"tlcp", []string{"wires", "host"}, nil, (*setter).tlcp},
+	{"signed-configuration", nil, nil, func(s *setter) error {
+		return s.nodes(func(keyfile.Guard) error { return s.p.SetSignedConfiguration(!s.off) })
+	}},
+	{"plain-http", nil, nil, func(s *setter) error { return s.nodes(func(keyfile.Guard) error { return s.p.SetPlainHTTP(!s.off) }) }},
+}
+
+func provinceSet() *cobra.Command {
+	c := cli.Command("set WHAT [ID] [--off]", cobra.RangeArgs(1, 2), "Set a rule or a code in the draft, or a protection of the nodes")
+	c.Long = `Rules of the trust list, which take effect with hutong province publish:
+
+second-officer [--above N]: status changes that the cluster signs need a second officer.
+
+complete --type TYPE: all of the province's issuers of the type are listed, so an unlisted one is invalid.
+
+counter --type TYPE --field NAME: the fields that a counter sees at once.
+
+open --type TYPE: the province's own settings apply to a type that the national catalogue marks as sensitive.
+
+code ID --name NAME (--start TEXT | --no-start) --length N --alphabet A --kind live|printed: the shape of one of the province's own codes.
+
+Protections of the nodes, which take effect with new bundles:
+
+tlcp [--wires LIST] [--host NAME]: these connections, and no others, use TLCP.
+
+signed-configuration: a node starts only with a signed node.yaml.
+
+plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.`
+	s := &setter{c: c}
+	c.Flags().Uint32Var(&s.above, "above", 100, "number of reversible changes a day that an authority may make without a second officer")
+	c.Flags().StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated for complete")
+	c.Flags().StringArrayVar(&s.fields, "field", nil, "name of a field as the credential spells it; may be repeated, and replaces the earlier choice")
+	s.patternOf = cli.PatternFlags(c)
+	c.Flags().StringSliceVar(&s.wires, "wires", nil, "connections that use TLCP: api, cluster or federation (default: all)")
+	c.Flags().StringSliceVar(&s.hosts, "host", nil, "further names or addresses under which clients reach the nodes by TLCP")
+	names := flagNames(c)
+	for _, name := range names { // each topic has its own required flags
+		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
+	}
+	c.Flags().BoolVar(&s.off, "off", false, "take the rule, the code or the protection back")
+	for _, t := range topics {
+		c.ValidArgs = append(c.ValidArgs, t.name)
+	}
+	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
+		at := slices.Index(c.ValidArgs, args[0])
+		if at < 0 {
+			return fmt.Errorf("there is no %.40q to set; there are %s", args[0], strings.Join(c.ValidArgs, ", "))
+		}
+		s.p, s.id = p, strings.Join(args[1:], "")
+		if err := cmp.Or(s.check(topics[at], names), resolveTypes(p, s.types)); err != nil {
+			return err
+		}
+		return topics[at].run(s)
+	})
+}
+
+// check refuses the arguments and flags that do not belong to t, and asks for those that it needs.
+func (s *setter) check(t topic, names []string) error {
+	for _, name := range names {
+		own, given := slices.Contains(t.flags, name), s.c.Flags().Changed(name)
+		switch {
+		case given && !own:
+			return fmt.Errorf("--%s does not belong to %s; --help lists what does", name, t.name)
+		case given && s.off && name != "type":
+			return fmt.Errorf("--%s and --off contradict each other; omit one", name)
+		case !given && (own && name == "type" || !s.off && slices.Contains(t.required, name)):
+			return fmt.Errorf("%s needs --%s; --help shows an example", t.name, name)
+		}
+	}
+	switch {
+	case t.name == "code" && s.id == "":
+		return errors.New("name the code: `hutong province set code ID`")
+	case t.name != "code" && s.id != "":
+		return fmt.Errorf("%s takes flags, not %.40q; --help lists them", t.name, s.id)
+	case t.name != "complete" && len(s.types) > 1:
+		return fmt.Errorf("%s takes one --type; repeat the command for each", t.name)
+	}
+	return nil
+}
+
+// done prints the rules that the draft now has, unless there is an error.
+func (s *setter) done(err error, result any, rules ...phrase.Text) error {
+	if err != nil {
+		return err
+	}
+	return cli.Emit(s.c, result, func(w words.Printer) {
+		for _, rule := range rules {
+			w.Printf("%s\n", rule)
+		}
+		toPublish(w, s.p)
+	})
+}
+
+func (s *setter) secondOfficer() error {
+	if s.off {
+		s.above = 0
+	} else if s.above == 0 {
+		return errors.New("--above: want at least 1")
+	}
+	return s.done(s.p.List.SetApprovalAbove(s.above, cli.Now()), map[string]uint32{"approvalAbove": s.above}, review.ApprovalRule(s.above))
+}
+
+func (s *setter) complete() error {
+	var rules []phrase.Text
+	for _, t := range s.types {
+		rules = append(rules, completeRule(s.p, t, !s.off))
+	}
+	err := s.p.List.SetComplete(s.types, !s.off, cli.Now())
+	return s.done(err, map[string][]string{"completeTypes": append([]string{}, s.p.List.Draft.CompleteTypes...)}, rules...)
+}
+
+func completeRule(p *province.Province, code string, on bool) phrase.Text {
+	if !on {
+		return phrase.New("%s: an unlisted issuer is indeterminate again", p.National.Types().Label(code))
+	}
+	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid", p.National.Types().Label(code))
+}
+
+func (s *setter) counter() error {
+	chosen := list.CounterFields{Type: s.types[0], Fields: s.fields}
+	err := s.p.List.SetCounterFields(chosen, cli.Now())
+	return s.done(err, map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.p.List.Draft.Counter...)}, counterRule(s.p, chosen))
+}
+
+func counterRule(p *province.Province, chosen list.CounterFields) phrase.Text {
+	if len(chosen.Fields) == 0 {
+		return phrase.New("%s: a verdict carries no field unless it is asked to", p.National.Types().Label(chosen.Type))
+	}
+	return phrase.New("%s: a verdict carries %s, unless it is invalid", p.National.Types().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
+}
+
+func (s *setter) open() error {
+	err := s.p.List.SetOpened(s.types[0], !s.off, cli.Now())
+	return s.done(err, map[string][]string{"openedTypes": append([]string{}, s.p.List.Draft.OpenedTypes...)}, openRule(s.p, s.types[0], !s.off))
+}
+
+func openRule(p *province.Province, code string, on bool) phrase.Text {
+	if !on {
+		return phrase.New("%s: closed while the catalogue marks it as sensitive", p.National.Types().Label(code))
+	}
+	return phrase.New("%s: this province's own settings apply, even if it is sensitive", p.National.Types().Label(code))
+}
+
+func (s *setter) code() error {
+	if s.off {
+		return s.done(s.p.List.RemoveCode(s.id, cli.Now()), map[string]string{"removed": s.id}, phrase.New("the code %s is removed from the draft", s.id))
+	}
+	code, err := s.patternOf(s.id)
+	if err == nil {
+		err = s.p.List.AddCode(code, cli.Now())
+	}
+	if err != nil {
+		return err
+	}
+	return s.done(nil, code, code.Describe())
+}
+
+// nodes applies a change that the nodes get with their bundles, and rewrites the bundles.
+func (s *setter) nodes(change func(keyfile.Guard) error) error {
+	guard, err := cli.ReadGuard(s.c)
+	if err == nil {
+		err = change(guard)
+	}
+	if err != nil {
+		return err
+	}
+	return repack(s.c, s.p, guard)
+}
+
+func (s *setter) tlcp() error {
+	var wires []province.Wire
+	for _, name := range s.wires {
+		wires = append(wires, province.Wire(name))
+	}
+	if len(wires) == 0 && !s.off {
+		wires = province.Wires()
+	}
+	return s.nodes(func(guard keyfile.Guard) error { return s.p.SetTLCP(wires, s.hosts, guard, time.Now()) })
+}

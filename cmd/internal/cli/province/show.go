@@ -1,0 +1,177 @@
+package province
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/registry/review"
+)
+
+type showOutput struct {
+	Dir           string               `json:"dir"`
+	Province      trust.Province       `json:"province"`
+	Request       trust.Digest         `json:"request"`
+	National      uint64               `json:"nationalList"` // 0 before the province has joined
+	Anchors       int                  `json:"anchors"`      // of the draft, like the next five
+	ApprovalAbove uint32               `json:"approvalAbove"`
+	CompleteTypes []string             `json:"completeTypes,omitzero"`
+	OpenedTypes   []string             `json:"openedTypes,omitzero"`
+	Counter       []list.CounterFields `json:"counter,omitzero"`
+	Codes         []codeOutput         `json:"codes,omitzero"`
+	report
+
+	docs            documents
+	preview         *signing.Preview // of the unpublished changes to the trust list
+	settingsChanges []phrase.Text
+}
+
+type codeOutput struct {
+	pattern.Pattern
+	Granted bool `json:"granted"`
+}
+
+func provinceShow() *cobra.Command {
+	c := cli.Command("show", cobra.NoArgs, "Show the key directory, its draft, what the nodes have in force, and what is not published")
+	all := c.Flags().Bool("all", false, "show every change, with each new certificate, instead of a summary")
+	offline := c.Flags().Bool("offline", false, "do not ask the nodes")
+	flags := addNodeFlags(c)
+	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
+		d := p.List.Draft
+		out := &showOutput{
+			Province: p.Code, Request: p.Digest, Anchors: len(d.Anchors),
+			ApprovalAbove: d.ApprovalAbove, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
+		}
+		out.Dir, _ = filepath.Abs(p.Dir())
+		for _, code := range d.Codes {
+			out.Codes = append(out.Codes, codeOutput{code, p.List.CheckCode(code) == nil})
+		}
+		if p.National == nil {
+			out.failed(province.ErrNoNational)
+		} else if out.compareDraft(p); *offline {
+			out.lacks(exitNotYet, "the nodes were not asked")
+		} else {
+			out.failed(out.compareNodes(c, p, flags))
+		}
+		if out.describe(out.docs); *all && out.preview != nil {
+			out.preview.Summary = nil
+		}
+		return cli.Emit(c, out, func(w words.Printer) { out.print(w, p) })
+	})
+}
+
+// compareDraft finds what the draft changes in the newest signed documents.
+func (o *showOutput) compareDraft(p *province.Province) {
+	var err error
+	o.National, o.docs.list = p.National.Sequence, p.List.Newest()
+	if _, progress := p.List.BeingSigned(); progress != nil && !progress.Complete {
+		o.Signing = progress
+	}
+	o.docs.settings, err = p.LastSettings()
+	o.failed(err)
+	if draft, err := p.DraftSettings(); err != nil {
+		o.failed(err)
+	} else {
+		o.settingsChanges = province.SettingsChanges(o.docs.settings, draft)
+	}
+	if o.Changes = o.settingsChanges; !p.List.IsDraft(o.docs.list) {
+		d, err := p.List.Drafted(cli.Now())
+		if o.failed(err); err == nil {
+			o.preview = province.Review(cmp.Or(o.docs.list, p.List.Last()), d, p.National, cli.Now())
+			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
+		}
+	}
+	switch {
+	case o.preview != nil || len(o.settingsChanges) > 0:
+		o.lacks(exitNotYet, "the draft has changes; run `hutong province publish`")
+	case o.docs.list != nil && province.Due(o.docs.list, cli.Now()):
+		o.lacks(exitNotYet, "the trust list is due for renewal; run `hutong province publish`")
+	}
+}
+
+func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
+	nodes, err := flags.open(c, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.close()
+	if nodes.survey() == nil {
+		inForce, err := nodes.trustList(nodes.newestList(), o.docs.list)
+		if o.failed(err); p.List.Pinned().IsZero() && p.List.Behind(inForce) {
+			o.failed(errBehindList(inForce))
+		}
+		if ahead := nodes.settingsAhead(o.docs.settings); ahead != nil {
+			o.failed(errBehindSettings(ahead))
+		}
+		o.checkRemovals(nodes, o.docs)
+	}
+	o.compare(nodes, o.docs)
+	return nil
+}
+
+func (o *showOutput) print(w words.Printer, p *province.Province) {
+	t := cli.Table{Unwrapped: true}
+	t.Field("key directory", o.Dir)
+	t.Field("province", string(p.Code)+" "+p.NameZH)
+	t.Field("request", o.Request.String())
+	t.Field("national list", o.National)
+	if d := o.docs.list; d != nil {
+		t.Field("trust list", phrase.New("%d, valid until %s", d.Number, d.NextUpdate))
+		t.Field("its digest", d.Digest.String())
+	}
+	if s := o.Signing; s != nil {
+		t.Field("being signed", phrase.New("trust list %d (%s), with %d of %d signatures", s.Number, s.Digest.Short(), s.Signatures, s.Threshold))
+	}
+	t.Field("province settings", o.Settings)
+	t.Field("anchors in the draft", o.Anchors)
+	t.Print(w)
+	if p.National != nil {
+		o.printRules(w, p)
+	}
+	if len(o.settingsChanges) > 0 {
+		cli.PrintChanges(w, phrase.New("Not published, in the province settings:"), o.settingsChanges)
+	}
+	if o.preview != nil {
+		w.Printf("Not published:\n")
+		cli.PrintPreview(w, o.preview)
+	}
+	o.printNodes(w)
+	for _, problem := range o.Problems {
+		w.Printf("! %s\n", problem)
+	}
+	if o.InForce {
+		w.Printf("The draft is in force.\n")
+	}
+}
+
+func (o *showOutput) printRules(w words.Printer, p *province.Province) {
+	w.Printf("Rules of the draft:\n")
+	rules := []phrase.Text{review.ApprovalRule(o.ApprovalAbove)}
+	for _, t := range o.CompleteTypes {
+		rules = append(rules, completeRule(p, t, true))
+	}
+	for _, t := range o.OpenedTypes {
+		rules = append(rules, openRule(p, t, true))
+	}
+	for _, chosen := range o.Counter {
+		rules = append(rules, counterRule(p, chosen))
+	}
+	for _, code := range o.Codes {
+		if rules = append(rules, code.Pattern.Describe()); !code.Granted {
+			rules = append(rules, phrase.New("over-claim: this is not granted, so every node ignores it"))
+		}
+	}
+	for _, rule := range rules {
+		w.Printf("  %s\n", rule)
+	}
+}
