@@ -1,0 +1,218 @@
+package province_test
+
+import (
+	"bytes"
+	"crypto/x509"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func (w *world) bundle(name string) *bundle.Bundle {
+	return trusttest.Must(bundle.Open(w.province.BundleFile(name)))
+}
+
+func (w *world) wantFiles(name, want string) {
+	w.t.Helper()
+	b := w.bundle(name)
+	if got := strings.Join(slices.Sorted(maps.Keys(b.Files)), " "); got != want {
+		w.t.Errorf("%s has %s, want %s", name, got, want)
+	}
+	for file, content := range b.Files {
+		if bundle.IsSecret(file, content) && keyfile.ProtectionOf(content) == keyfile.InClear {
+			w.t.Errorf("%s has %s in clear", name, file)
+		}
+	}
+}
+
+func TestContentOfABundle(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.write(province.SettingsFile, "\ufeffnodes:\r\n  all: {log: {level: warn}}\r\n  310000-2:\r\n    log: {level: debug}\r\n  typo: {}\r\n"+
+		"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n")
+	trusttest.Must(w.province.ImportNational(w.signed()))
+	if _, err := w.province.Pack(guard, time.Now(), nil); err == nil || !strings.Contains(err.Error(), "store-1.token") {
+		t.Errorf("Pack() without the store's token = %v, want its file named", err)
+	}
+	const token = "the-token-of-the-store"
+	w.write("store-1.token", token)
+	if _, err := w.province.Pack(keyfile.Under("wrong"), time.Now(), nil); err == nil {
+		t.Error("Pack() accepts a wrong passphrase")
+	}
+	cfg := w.installed("node-1")
+	w.wantFiles("node-1", "audit-1.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem head-1.pem https-key.pem https.pem manifest.json "+
+		"national.json node.yaml operator-1.pem peer.pem secret-1.pem settings.json storage-1.pem store-1.token subject-1.pem")
+	if got, err := keyfile.LoadSecret(cfg.Path("store-1.token"), keyfile.Guard{Passphrase: cfg.Keys.Passphrase}); string(got) != token {
+		t.Errorf("the store's token = %q, %v, want %q", got, err, token)
+	}
+	if second := w.installed("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
+		t.Errorf("log levels = %s and %s, want that of all nodes and that of the second", cfg.Log.Level, second.Log.Level)
+	}
+	if got := w.province.UnusedSettings(); !slices.Equal(got, []string{"typo"}) {
+		t.Errorf("UnusedSettings() = %q, want typo", got)
+	}
+	cfg.Keys.Passphrase = guard.Passphrase
+	if _, err := node.Check(cfg); err == nil {
+		t.Error("the keys in a bundle have the passphrase of the key directory")
+	}
+}
+
+func TestRotationWritesOnlyWhatChanged(t *testing.T) {
+	w := newWorld(t, province.Options{SignedConfiguration: true})
+	w.join()
+	p, before := w.province, w.bundle("node-1")
+	for _, kind := range []province.Kind{province.SubjectKey, province.EncryptionKey, province.StorageKey, province.AuditKey, province.SecretKey, province.ConfigKey} {
+		if _, err := p.Rotate(kind, "", keyfile.Under("wrong"), now); err == nil {
+			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
+		}
+		trusttest.Must(p.Rotate(kind, "", guard, now))
+	}
+	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
+	cfg, after := w.installed("node-1"), w.bundle("node-1")
+	w.wantFiles("node-1", "audit-2.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem encryption-2.pem head-1.pem https-key.pem https.pem "+
+		"manifest.json national.json node.yaml operator-1.pem peer.pem secret-2.pem settings.json storage-1.pem storage-2.pem subject-1.pem subject-2.pem")
+	if after.Serial <= before.Serial || !bytes.Equal(after.Files["head-1.pem"], before.Files["head-1.pem"]) {
+		t.Errorf("serial %d after %d, want a higher one and the same file for an unchanged key", after.Serial, before.Serial)
+	}
+	if !after.Keys[0].Equal(p.ConfigPublic()) || !after.SignedBy(before.Keys[0].ID()) {
+		t.Errorf("the bundle is signed by %v, want the new config key and the old one", after.Keys)
+	}
+	written := trusttest.Must(p.Pack(guard, time.Now(), func(name string) bool { return name == "node-1" }))
+	if len(written) != 1 || written[0].Changed || written[0].First {
+		t.Fatalf("Pack(node-1) = %+v, want that bundle alone, unchanged", written)
+	}
+	trusttest.Must(0, w.bundle("node-1").Unpack(cfg.Dir))
+	cfg = w.installed("node-1")
+	cfg.Source.Pin = written[0].Pin
+	if opened, err := node.Check(cfg); !opened || err != nil || cfg.CheckSignature() != nil {
+		t.Errorf("Check() = %v, %v, and CheckSignature() = %v, want opened keys and a valid signature", opened, err, cfg.CheckSignature())
+	}
+}
+
+func TestBundleOfAMirror(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	p, who := w.province, access.Principal{Name: "pudong", Address: "https://10.31.5.1:8100/"}
+	for _, name := range []string{"node-1", "310000-4", "all", "../x"} {
+		if _, err := p.PutMirror(access.Principal{Name: name}, guard); err == nil {
+			t.Errorf("PutMirror(%s) = nil, want an error", name)
+		}
+	}
+	trusttest.Must(p.PutMirror(who, guard))
+	cfg, member := w.installed("pudong"), w.installed("node-1")
+	w.wantFiles("pudong", "audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem")
+	if !slices.Equal(cfg.Mirror.Home, p.URLs()) || !strings.HasPrefix(cfg.Mirror.Home[0], "https://") || cfg.API.Region != "310000" {
+		t.Errorf("the mirror has the home %q and the region %q, want the nodes by HTTPS and the province", cfg.Mirror.Home, cfg.API.Region)
+	}
+	if err := mirror.Check(cfg); err != nil {
+		t.Errorf("Check() = %v", err)
+	}
+	own := keyfile.Guard{Passphrase: cfg.Keys.Passphrase}
+	if _, err := keyfile.LoadSM2(member.Keys.Head[0], own); err == nil {
+		t.Error("the mirror's passphrase opens a key of the nodes")
+	}
+
+	// The cluster accepts only certificates of its own CA, for clients and servers.
+	roots := x509.NewCertPool()
+	roots.AddCert(trusttest.Must(keydir.Parse(member.Cluster.TLS.CA, clustertls.Parse))[0])
+	for file, want := range map[string]bool{member.Cluster.TLS.Certificate: true, member.API.TLS.Certificate: false, cfg.API.TLS.Certificate: false} {
+		leaf := trusttest.Must(keydir.Parse(file, clustertls.Parse))[0]
+		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+		if (err == nil) != want || (len(leaf.URIs) > 0) != want || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) != want {
+			t.Errorf("%s under the cluster's CA = %v, with the names %v; want it to pass for a member: %v", file, err, leaf.URIs, want)
+		}
+	}
+
+	token := func() string {
+		return string(trusttest.Must(keyfile.LoadSecret(w.installed("pudong").Mirror.TokenFile, own)))
+	}
+	first := token()
+	who.SubjectKeys = true
+	if got := trusttest.Must(p.PutMirror(who, guard)); !got.SubjectKeys || token() != first {
+		t.Errorf("PutMirror() again = %+v, want the change and the same token", got)
+	}
+	trusttest.Must(0, p.RemoveMirror("pudong"))
+	if err := p.RemoveMirror("pudong"); err != nil || keydir.Exists(p.BundleFile("pudong")) || len(trusttest.Must(p.Mirrors())) > 0 {
+		t.Errorf("RemoveMirror() again = %v, want no error, no bundle and no entry", err)
+	}
+	trusttest.Must(p.PutMirror(who, guard))
+	if token() == first || w.bundle("pudong").Files["storage-1.pem"] != nil {
+		t.Error("a mirror that is admitted again has the token or the storage key of the removed one")
+	}
+}
+
+func TestKubernetes(t *testing.T) {
+	w := newWorld(t, province.Options{})
+	w.join()
+	manifest, p := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml"))), w.province
+	secrets := func(manifest string) (err error) {
+		w.write("hutong.yaml", manifest)
+		if err = p.Place(province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")}, nil); err == nil {
+			w.install()
+			_, err = p.WriteSecrets()
+		}
+		return err
+	}
+	for _, c := range []struct{ from, to, want string }{
+		{"node-1 node-2", "node-2 node-1", "of the pod hutong-1"},
+		{"replicas: 3", "replicas: 2", "want 3 or 5"},
+		{"replicas: 3", "replicas: 5", "has 5 replicas"},
+		{"node-1 node-2", "node-1 node-1", "the province has the nodes"},
+		{"secretName: hutong-0", "secretName: other", "no volume"},
+		{"mountPath: /run/hutong,", "mountPath: /run/hut,", "no volume for /run/hutong/passphrase"},
+		{"kind: StatefulSet", "kind: Deployment", "0 StatefulSets"},
+	} {
+		if err := secrets(strings.Replace(manifest, c.from, c.to, 1)); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("a manifest with %q: %v, want %q", c.to, err, c.want)
+		}
+	}
+	if err := secrets(manifest); err != nil {
+		t.Fatal(err)
+	}
+	w.province = trusttest.Must(province.Load(p.Dir()))
+	if cfg := w.installed("node-2"); cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.Self().Address, "hutong-1.") {
+		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100", cfg.Self().Address, cfg.API.Listen)
+	}
+	if err := p.Place(province.Placement{}, []string{"a"}); err == nil {
+		t.Error("Place(too few hosts) = nil, want an error")
+	}
+}
+
+func TestCreateAmongOtherFiles(t *testing.T) {
+	dir, o := t.TempDir(), province.Options{Code: shanghai, Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))}
+	for _, name := range []string{config.NationalFile, province.RequestFile} {
+		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
+	}
+	if _, err := province.Create(dir, guard, o); err == nil || !strings.Contains(err.Error(), "in the way") {
+		t.Errorf("Create() beside another request = %v, want a refusal", err)
+	}
+	trusttest.Must(0, os.Remove(filepath.Join(dir, province.RequestFile)))
+	if _, err := province.Create(dir, keyfile.Guard{}, o); err == nil || province.Exists(dir) { // it fails at the first key
+		t.Fatalf("Create() without a passphrase = %v, want an error and no key directory", err)
+	}
+	trusttest.Must(0, os.WriteFile(filepath.Join(dir, "keys", "list-1.pem"), []byte("half"), 0o600))
+	p, err := province.Create(dir, guard, o)
+	if err != nil {
+		t.Fatalf("Create() after an interruption = %v", err)
+	}
+	if _, err := province.Create(dir, guard, o); err == nil || trusttest.Must(province.Load(dir)).Digest != p.Digest {
+		t.Errorf("Create() in a key directory = %v, want a refusal that changes nothing", err)
+	}
+	if text := trusttest.Must(os.ReadFile(filepath.Join(dir, config.NationalFile))); string(text) != "unrelated" {
+		t.Errorf("the unrelated file has %q", text)
+	}
+}
