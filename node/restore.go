@@ -85,7 +85,7 @@ func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Docum
 		lists.National = newer
 	}
 	if !admission.Derive(lists, saved.Own, self).Listed {
-		return fmt.Errorf("no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province move-node`), "+
+		return fmt.Errorf("no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province node move`), "+
 			"or have the coordinator admit request.json and give the new list with --national", cfg.Node)
 	}
 	return nil

@@ -38,7 +38,7 @@ func TestRunbookCommandsParse(t *testing.T) {
 			t.Errorf("hutong %s: %v", line, err)
 		}
 	}
-	for _, line := range []string{"cluster mend", "status --mend", "cluster remove", "province renew"} {
+	for _, line := range []string{"cluster mend", "status --mend", "province node remove", "province key rotate"} {
 		if parseCommandLine(line) == nil {
 			t.Errorf("hutong %s parses, want an error", line)
 		}

@@ -20,11 +20,11 @@ import (
 const servicePage = `
 base SH
 code 0 hutong national init --dir national 国家政务服务平台
-code 0 hutong province init --dir shanghai --code 310000 --nodes 1 --base-port $SH
+code 0 hutong province init --dir shanghai 310000 --nodes 1 --base-port $SH
 code 0 hutong national admit --dir national shanghai/request.json
 code 0 hutong national sign --dir national --key national/keys/national-1.pem --yes
 code 0 hutong national sign --dir national --key national/keys/national-2.pem --yes
-code 0 hutong province nodes --dir shanghai --national national/national.json
+code 0 hutong province join --dir shanghai national/national.json
 mkdir etc var run
 cd shanghai
 exec bash -e ../pack.sh

@@ -201,7 +201,7 @@ func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) e
 	case string(self.Address) == want:
 		return nil
 	case len(how.Members) > 0:
-		return fmt.Errorf("%w: --members has %s at %s, its configuration at %s; both must match (`hutong province move-node` changes configurations)", ErrRestore, self.ID, self.Address, want)
+		return fmt.Errorf("%w: --members has %s at %s, its configuration at %s; both must match (`hutong province node move` changes configurations)", ErrRestore, self.ID, self.Address, want)
 	}
 	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s", ErrRestore, self.ID, self.Address, want, remedy)
 }

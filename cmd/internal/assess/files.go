@@ -58,7 +58,7 @@ func (c *collector) signedFiles() {
 	}
 	source := c.cfg.Source
 	if source.Signed == nil {
-		c.check("files/signed", "配置带有 SM2 签名", "hutong config init --dir DIR").setting(false, "文件没有签名")
+		c.check("files/signed", "配置带有 SM2 签名", "hutong province set signed-configuration --dir DIR").setting(false, "文件没有签名")
 		return
 	}
 	if p := c.check("files/pin", "配置的签名密钥与固定值一致", ""); source.Pin == "" {
@@ -79,7 +79,7 @@ func (c *collector) signedFiles() {
 
 func (c *collector) auditLog(o Options) {
 	if c.cfg.Keys.Audit == "" {
-		c.check("audit/on", "记录带签名的审计日志", "hutong province audit-key add --dir DIR").setting(false, "未设置 keys.audit")
+		c.check("audit/on", "记录带签名的审计日志", "hutong province key rotate audit --dir DIR").setting(false, "未设置 keys.audit")
 		return
 	}
 	c.check("audit/on", "记录带签名的审计日志", "").setting(true, "保留 %d 天", c.cfg.AuditSettings().KeepDays)
@@ -149,7 +149,7 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 
 func (c *collector) storage() {
 	p := c.check("storage/headers", "状态和使用记录以 SM4-GCM 密文存储",
-		"hutong province storage-key add --dir DIR; hutong storage encrypt --config FILE --from-plain")
+		"hutong province key rotate storage --dir DIR; hutong storage encrypt --config FILE --from-plain")
 	survey, err := node.SurveyStorage(c.cfg)
 	plain, total := survey.State[cryptfs.Plain]+survey.Records[cryptfs.Plain], 0
 	for _, census := range []cryptfs.Census{survey.State, survey.Records} {

@@ -17,7 +17,7 @@ const useDevice = "采购经认证的密码机，运行 hutong keys init --dir D
 
 func (c *collector) keys() {
 	if c.cfg.PassphraseBesideKeys() {
-		c.check("keys/passphrase", "口令不与密钥放在一起", "hutong province pack --dir DIR --out OUT").setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
+		c.check("keys/passphrase", "口令不与密钥放在一起", "hutong province pack --dir DIR").setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
 	}
 	var outside, unread []string
 	for _, f := range server.SecretFiles(c.cfg) {
@@ -129,7 +129,7 @@ func (c *collector) certificates() {
 	for _, file := range slices.Compact(files) {
 		all, err := tlcpcert.Read(file)
 		name, foreign := filepath.Base(file), slices.ContainsFunc(all, func(one *certs.Certificate) bool { return one.SM2Key() == nil })
-		p := c.check("certificates/"+name, "证书 "+name+" 使用 SM2 且在有效期内", pick(foreign, enableTLCP, "hutong province renew --dir DIR"))
+		p := c.check("certificates/"+name, "证书 "+name+" 使用 SM2 且在有效期内", pick(foreign, enableTLCP, "hutong province key rotate certificates"))
 		if err != nil {
 			p.skipped(say(err))
 			continue

@@ -54,7 +54,7 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 			return phrase.New("a PDF that was saved anew; use the file as it was issued")
 		}
 	case verdict.SubjectKeyMissing:
-		return phrase.New("add a subject key with `hutong province subject-key add`")
+		return phrase.New("add a subject key with `hutong province key rotate subject`")
 	case verdict.StatusNotCovered:
 		return phrase.New("the anchor's status coverage has not started yet")
 	case verdict.SignatureInvalid, verdict.SealInvalid, verdict.OtherSignatureBad, verdict.ContentAltered:

@@ -26,14 +26,14 @@ const (
 
 // Remedies for unreachable nodes. RemedyDown is for nodes that appear not to run.
 const (
-	RemedyDown = "start them, and check that no firewall blocks them; if they have new addresses, write these into cluster.members of every node " +
-		"and restart the nodes"
-	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province renew --dir DIR` and copy each node's " +
-		"cluster.pem to it; no restart is needed"
+	RemedyDown = "start them, and check that no firewall blocks them; if they have new addresses, run `hutong province node move` for each, " +
+		"and install all bundles"
+	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province key rotate certificates` and install " +
+		"each node's bundle; no restart is needed"
 	remedyKeys    = "run `hutong doctor` on each node and start the key holder that fails; do not restart the nodes"
 	remedyMixed   = "restart the remaining nodes with cluster.tlcp"
 	remedyRefused = "they are running and reject this node: check whether `hutong cluster members --node URL` of one of them lists it. A node that was left out of a restore " +
-		"cannot return: add a new one with `hutong province add-node`"
+		"cannot return: add a new one with `hutong province node add`"
 )
 
 // errRefused is recorded for a node that responds but does not know this one as a member.

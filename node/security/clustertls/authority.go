@@ -114,7 +114,7 @@ func encode(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: der})
 }
 
-var errNoCertificates = errors.New("want one or more PEM blocks CERTIFICATE and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province renew`")
+var errNoCertificates = errors.New("want one or more PEM blocks CERTIFICATE and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province key rotate certificates`")
 
 // Parse reads certificates in PEM.
 func Parse(data []byte) ([]*x509.Certificate, error) {

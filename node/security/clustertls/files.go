@@ -79,7 +79,7 @@ func (f *Files) checkValidity() error {
 	if nearestValidTime(leaf, now).Equal(now) {
 		return nil
 	}
-	return fmt.Errorf("the certificate in %s is valid from %s to %s, and now it is %s; `hutong province renew` issues a new one",
+	return fmt.Errorf("the certificate in %s is valid from %s to %s, and now it is %s; `hutong province key rotate certificates` issues a new one",
 		f.cfg.Certificate, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
@@ -116,7 +116,7 @@ func (f *Files) Deadlines() []expiry.Deadline {
 	defer f.mu.Unlock()
 	f.refresh()
 	all := []expiry.Deadline{f.deadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.Node+" in its cluster",
-		"`hutong province renew` issues new ones, which nodes load without a restart")}
+		"`hutong province key rotate certificates` issues new ones, which nodes load without a restart")}
 	// Only the CA that expires last matters: the others are being replaced.
 	last := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	return append(all, f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/operate/cluster.md describes how to replace it"))

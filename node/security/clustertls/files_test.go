@@ -175,7 +175,7 @@ func TestEndedCertificate(t *testing.T) {
 	f := newFiles(t)
 	f.certify(id, time.Now().Add(-time.Minute))
 	opened := f.open()
-	if err := opened.CheckValidity(); err == nil || !strings.Contains(err.Error(), "hutong province renew") {
+	if err := opened.CheckValidity(); err == nil || !strings.Contains(err.Error(), "hutong province key rotate certificates") {
 		t.Errorf("Ended() = %v, want an error with what to do", err)
 	}
 	if n := strings.Count(f.log.String(), "reject this node"); n != 1 {

@@ -29,7 +29,7 @@ func ParsePin(text string) (p Pin, err error) {
 		p.Serial, err = strconv.ParseUint(rest, 10, 64)
 	}
 	if err != nil || p.Key.IsZero() {
-		return Pin{}, fmt.Errorf("%s is malformed; `hutong config sign` prints its value", PinVariable)
+		return Pin{}, fmt.Errorf("%s is malformed; `hutong province pack` prints its value", PinVariable)
 	}
 	return p, nil
 }

@@ -89,7 +89,7 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 		return nil
 	}
 	if v.cfg.Pin == "" {
-		return trust.Refuse(trust.NotPinned, "%s is signed, so the service needs %s; `hutong config sign` prints its value", v.cfg.Path, PinVariable)
+		return trust.Refuse(trust.NotPinned, "%s is signed, so the service needs %s; `hutong province pack` prints its value", v.cfg.Path, PinVariable)
 	}
 	if !v.stored {
 		log.Warn("no earlier serials of the signed files are known; this is expected only at the first start with a key", "file", v.cfg.Serials)

@@ -36,7 +36,7 @@ func ParseRequest(text []byte) (r Request, err error) {
 	first, rest := pem.Decode(text)
 	second, rest := pem.Decode(rest)
 	if first == nil || first.Type != requestType || second == nil || second.Type != keyType || len(bytes.TrimSpace(rest)) > 0 {
-		return r, errors.New("want a certificate request and a public key, as `hutong province tlcp request` writes them")
+		return r, errors.New("want a certificate request and a public key, as `hutong keys request` writes them")
 	}
 	if r.Sign, err = certs.RequestKey(first.Bytes); err != nil {
 		return Request{}, err

@@ -53,8 +53,7 @@ func TestOperateCluster(t *testing.T) {
 	}
 	p.WaitText(".ops", "数字是现在") // all nodes reported
 	p.Press("管理节点和备份")
-	p.Press("生成令牌")
-	operateShows(p, "members-token", "只显示这一次")
+	operateShows(p, "members-add", "hutong province node add")
 
 	var link struct{ Path string }
 	p.Eval(`import("/console/operate/data.js").then((m) => m.ask("snapshot-links", { method: "POST" }))`, &link)

@@ -27,7 +27,7 @@ var resetMark = advice{administrator, "After a restore, follow `hutong keys rese
 
 var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
-var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, pipe the output of `hutong province node-passphrase` into `hutong-passphrase seal node` and try again."}
+var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, pipe the output of `hutong province pack --show-passphrase` into `hutong-passphrase seal node` and try again."}
 
 // configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.
 func (r *Report) configuration(o Options) *config.Config {
@@ -76,7 +76,7 @@ func (r *Report) configuration(o Options) *config.Config {
 	}
 	if cfg.Mirror == nil && len(cfg.Cluster.Members) < 3 {
 		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
-			advice{operator, "Add nodes with `hutong province add-node` and `hutong cluster join`."})
+			advice{operator, "Add nodes with `hutong province node add`."})
 	}
 	host, _, _ := net.SplitHostPort(cfg.API.Listen)
 	if local := host == "localhost" || net.ParseIP(host).IsLoopback(); !local && cfg.API.TLS == nil && cfg.API.TLCP == nil && len(cfg.API.TrustedProxies) == 0 {

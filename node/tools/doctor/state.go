@@ -44,10 +44,10 @@ var forDeadline = map[expiry.Kind]advice{
 	expiry.TrustList:          publishList,
 	expiry.Head:               signHeads,
 	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor import`, signs and publishes."},
-	expiry.ClusterCertificate: {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
+	expiry.ClusterCertificate: {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
 	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/cluster.md describes."},
 	expiry.APICertificate:     {operator, "Replace the files of api.tls. No restart is needed."},
-	expiry.TLCPCertificate:    {operator, "Run `hutong province renew` and copy each certificate to its node. No restart is needed."},
+	expiry.TLCPCertificate:    {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
 }
 
 // notReady reports the failed checks in the text of /readyz?verbose. It always reports a problem, even for an unknown check.

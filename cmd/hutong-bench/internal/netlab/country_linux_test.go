@@ -67,7 +67,7 @@ func newCountry(t *testing.T) *country {
 		for _, host := range p.hosts {
 			ips = append(ips, IP(host))
 		}
-		c.run("province init --dir %[1]s --code %[1]s --nodes %d --host %s", p.code, len(ips), strings.Join(ips, ","))
+		c.run("province init --dir %[1]s %[1]s --plain-http --allow 10.77.0.0/24 --host %s", p.code, strings.Join(ips, ","))
 		c.run("national admit --dir national %s/request.json", p.code)
 	}
 	c.run("national sign --dir national --key national/keys/national-1.pem --yes")
@@ -87,15 +87,12 @@ func (c *country) run(format string, args ...any) string {
 // startProvince starts the nodes of a province, and publishes its lists.
 func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 	uscc := trusttest.Must(identifier.MakeUSCC("11", code, "00000001"))
-	c.run("province nodes --dir %[1]s --national national/national.json --ca national/certificates/%[1]s-ca.pem", code)
+	c.run("province join --dir %s national/national.json", code)
 	c.run("issuer init --dir %[1]s-issuer --authority %s --name 机构 --province %[1]s --id police", code, uscc)
 	c.run("province anchor import --interval 0 --dir %[1]s %[1]s-issuer/issuer.json --type %s", code, licence)
 	token := c.run("province access add police --out - --dir %s --authority %s", code, uscc)
 	for i, host := range hosts {
-		file := filepath.Join(c.dir, code, fmt.Sprintf("node-%d.yaml", i+1))
-		opened := strings.NewReplacer("exchange: 10s", "exchange: 1s", "- 127.0.0.0/8", "- 10.77.0.0/24").Replace(string(trusttest.Must(os.ReadFile(file))))
-		c.must(os.WriteFile(file, []byte(opened), 0o600))
-		url := fmt.Sprintf("http://%s:%d", IP(host), 8101+i)
+		file, url := c.install(code, i+1), fmt.Sprintf("http://%s:8100", IP(host))
 		nodes = append(nodes, &machine{Node: c.startNode(host, file), host: host, url: url, only: c.client(url, client.Config{})})
 	}
 	c.eventually("a leader of "+code, func(context.Context) error {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -200,13 +199,13 @@ func build(t *testing.T) *federation {
 	b := newBed(t, len(codes))
 	f := &federation{t: t, lab: b.lab}
 	for i, code := range codes {
-		s := &site{bed: b, number: i + 1, code: code, url: fmt.Sprintf("http://10.77.0.%d:8101", i+1)}
+		s := &site{bed: b, number: i + 1, code: code, url: fmt.Sprintf("http://10.77.0.%d:8100", i+1)}
 		f.sites = append(f.sites, s)
 	}
 	one := f.sites[0]
 	one.hutong("national", "init", "--dir", "national", "netlab")
 	for _, s := range f.sites {
-		s.hutong("province", "init", "--dir", string(s.code), "--code", string(s.code), "--nodes", "1", "--host", fmt.Sprintf("10.77.0.%d", s.number))
+		s.hutong("province", "init", "--dir", string(s.code), string(s.code), "--plain-http", "--allow", "10.77.0.0/24", "--host", fmt.Sprintf("10.77.0.%d", s.number))
 		s.hutong("national", "admit", "--dir", "national", string(s.code)+"/request.json")
 	}
 	for _, key := range []string{"1", "2"} {
@@ -223,20 +222,11 @@ func build(t *testing.T) *federation {
 	return f
 }
 
-// launch shortens the node's exchange interval and starts it.
+// launch installs the node and starts it.
 func (s *site) launch() {
 	s.t.Helper()
-	s.hutong("province", "nodes", "--dir", string(s.code), "--national", "national/national.json", "--ca", "national/certificates/"+string(s.code)+"-ca.pem")
-	file := filepath.Join(s.dir, string(s.code), "node-1.yaml")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	paced := strings.NewReplacer("exchange: 10s", "exchange: 1s", "- 127.0.0.0/8", "- 10.77.0.0/24").Replace(string(text))
-	if err := os.WriteFile(file, []byte(paced), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-	s.node = s.startNode(s.number, file)
+	s.hutong("province", "join", "--dir", string(s.code), "national/national.json")
+	s.node = s.startNode(s.number, s.install(string(s.code), 1))
 }
 
 // establish gives the site an authority and a credential.

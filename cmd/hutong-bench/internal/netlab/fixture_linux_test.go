@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
@@ -81,4 +83,22 @@ func (b *bed) startNode(host int, configFile string) *localnet.Node {
 		}
 	})
 	return n
+}
+
+// install unpacks the bundle of node i of the province in a key directory, and returns the path of its configuration. The node opens its
+// keys with a passphrase file beside its directory.
+func (b *bed) install(province string, i int) string {
+	b.t.Helper()
+	name, dir := fmt.Sprint("node-", i), filepath.Join(b.dir, province)
+	secret := filepath.Join(dir, "passphrase")
+	b.on(1, "province", "pack", "--dir", province, name, "--node-passphrase-file", secret)
+	packed, err := bundle.Open(filepath.Join(dir, name+".tar"))
+	if err == nil {
+		text := b.on(1, "province", "pack", "--dir", province, "--show-passphrase")
+		err = errors.Join(packed.Unpack(filepath.Join(dir, name)), os.WriteFile(secret, []byte(text), 0o600))
+	}
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return filepath.Join(dir, name, "node.yaml")
 }

@@ -25,8 +25,8 @@ func newMachines(t *testing.T, n int) *machines {
 	return &machines{newBed(t, n), map[int]*localnet.Node{}}
 }
 
-// url returns the API address of node i on a machine.
-func url(i, machine int) string { return fmt.Sprintf("http://%s:%d", IP(machine), 8100+i) }
+// url returns the API address of the node on a machine.
+func url(machine int) string { return fmt.Sprintf("http://%s:8100", IP(machine)) }
 
 // eventually repeats a command until it succeeds.
 func (h *machines) eventually(machine int, args ...string) string {
@@ -45,16 +45,19 @@ func (h *machines) eventually(machine int, args ...string) string {
 func (h *machines) found() {
 	h.t.Helper()
 	h.on(1, "national", "init", "--dir", "national", "netlab")
-	h.on(1, "province", "init", "--dir", "sh", "--code", "310000", "--host", strings.Join([]string{IP(1), IP(2), IP(3)}, ","))
+	h.on(1, "province", "init", "--dir", "sh", "310000", "--plain-http", "--host", strings.Join([]string{IP(1), IP(2), IP(3)}, ","))
 	h.on(1, "national", "admit", "--dir", "national", "sh/request.json")
 	for _, key := range []string{"1", "2"} {
 		h.on(1, "national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
 	}
-	h.on(1, "province", "nodes", "--dir", "sh", "--national", "national/national.json")
 	h.token = h.on(1, "province", "access", "add", "netlab", "--out", "-", "--dir", "sh", "--operator")
+	h.on(1, "province", "join", "--dir", "sh", "national/national.json")
+	for i := 1; i <= 3; i++ {
+		h.install("sh", i)
+	}
 }
 
-func config(i int) string { return fmt.Sprintf("sh/node-%d.yaml", i) }
+func config(i int) string { return fmt.Sprintf("sh/node-%d/node.yaml", i) }
 
 // start runs node i on a machine.
 func (h *machines) start(i, machine int) {
@@ -66,10 +69,10 @@ func (h *machines) stop(nodes ...int) {
 	_ = localnet.Parallel(nodes, func(i int) error { return h.running[i].Stop() }) // a removed node exits with an error
 }
 
-// members returns the member IDs that node i on a machine reports.
-func (h *machines) members(i, machine int) (ids []string) {
+// members returns the member IDs that the node on a machine reports.
+func (h *machines) members(machine int) (ids []string) {
 	h.t.Helper()
-	for _, line := range strings.Split(h.eventually(machine, "cluster", "members", "--node", url(i, machine)), "\n")[1:] {
+	for _, line := range strings.Split(h.eventually(machine, "cluster", "members", "--node", url(machine)), "\n")[1:] {
 		ids = append(ids, strings.Fields(line)[0])
 	}
 	return ids
@@ -83,8 +86,8 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
 	}
-	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1, 1))
-	h.eventually(2, "snapshot", "save", "--node", url(2, 2), "sh.backup")
+	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1))
+	h.eventually(2, "snapshot", "save", "--node", url(2), "sh.backup")
 	h.stop(1, 2, 3)
 
 	for i := 1; i <= 3; i++ {
@@ -94,18 +97,18 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
 	}
-	if got := h.members(3, 3); len(got) != 3 {
+	if got := h.members(3); len(got) != 3 {
 		t.Errorf("members after the restore = %v, want three", got)
 	}
-	h.eventually(1, "status", "--ready", "--node", url(1, 1))
+	h.eventually(1, "status", "--ready", "--node", url(1))
 	h.stop(1, 2, 3)
 
 	h.on(2, "cluster", "recover", "--config", config(2), "--lost", "310000-1,310000-3", "--no-other-province")
 	h.start(2, 2)
-	if got, want := h.members(2, 2), []string{"310000-2"}; !slices.Equal(got, want) {
+	if got, want := h.members(2), []string{"310000-2"}; !slices.Equal(got, want) {
 		t.Errorf("members after the recovery = %v, want %v", got, want)
 	}
-	h.eventually(2, "status", "--ready", "--node", url(2, 2))
+	h.eventually(2, "status", "--ready", "--node", url(2))
 }
 
 // A restore does not need current membership in the configurations. In the first case, a node was replaced after they were written. In
@@ -113,32 +116,18 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 func TestRestoreWithOtherNodes(t *testing.T) {
 	h := newMachines(t, 6)
 	h.found()
-	old := map[int][]byte{}
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
-		text, err := os.ReadFile(filepath.Join(h.dir, config(i)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		old[i] = text
 	}
-	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1, 1))
-	h.eventually(1, "cluster", "remove", "310000-3", "--lose-records", "--node", url(1, 1))
+	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1))
+	h.eventually(1, "province", "node", "remove", "--dir", "sh", "310000-3", "--lose-records", "--node", url(1))
 	h.add(4)
-	operator := h.token
-	h.token = h.eventually(1, "cluster", "token", "--node", url(1, 1))
-	h.eventually(1, "cluster", "join", "--config", config(4), "--node", url(1, 1))
-	h.token = operator
 	h.start(4, 4)
-	h.eventually(4, "cluster", "promote", "310000-4", "--node", url(4, 4))
-	h.eventually(2, "snapshot", "save", "--node", url(2, 2), "sh.backup")
+	h.eventually(4, "cluster", "promote", "310000-4", "--node", url(4))
+	h.eventually(2, "snapshot", "save", "--node", url(2), "sh.backup")
 	h.stop(1, 2, 3, 4)
 
-	for _, i := range []int{1, 2} { // as they were before the node was replaced
-		if err := os.WriteFile(filepath.Join(h.dir, config(i)), old[i], 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	// Nodes 1 and 2 still have the bundles from before the node was replaced.
 	for _, i := range []int{1, 2, 4} {
 		h.lose(i)
 		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "sh.backup")
@@ -146,10 +135,10 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 	for _, i := range []int{1, 2, 4} {
 		h.start(i, i)
 	}
-	if got, want := h.members(2, 2), []string{"310000-1", "310000-2", "310000-4"}; !slices.Equal(got, want) {
+	if got, want := h.members(2), []string{"310000-1", "310000-2", "310000-4"}; !slices.Equal(got, want) {
 		t.Errorf("members after the restore = %v, want %v", got, want)
 	}
-	h.eventually(1, "status", "--ready", "--node", url(1, 1))
+	h.eventually(1, "status", "--ready", "--node", url(1))
 	h.stop(1, 2, 4)
 
 	h.add(5)
@@ -158,19 +147,20 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
 	for _, i := range []int{5, 6} {
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--force", "--members", "310000-5="+IP(5)+":7105,310000-6="+IP(6)+":7106", "sh.backup")
+		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--force", "--members", "310000-5="+IP(5)+":7100,310000-6="+IP(6)+":7100", "sh.backup")
 		h.start(i, i)
 	}
-	if got, want := h.members(5, 5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {
+	if got, want := h.members(5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {
 		t.Errorf("members on new machines = %v, want %v", got, want)
 	}
-	h.eventually(6, "status", "--ready", "--node", url(6, 6))
+	h.eventually(6, "status", "--ready", "--node", url(6))
 }
 
-// add creates node i for machine i.
+// add creates and installs node i for machine i. It joins the cluster if that runs.
 func (h *machines) add(i int) {
 	h.t.Helper()
-	h.on(1, "province", "add-node", "--dir", "sh", "--host", IP(i))
+	h.on(1, "province", "node", "add", "--dir", "sh", IP(i))
+	h.install("sh", i)
 }
 
 // lose removes the data of node i.

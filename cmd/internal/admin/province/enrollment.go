@@ -31,7 +31,7 @@ type Enrollment struct {
 }
 
 // ErrNoNational is returned when an operation needs the national list before ImportNational.
-var ErrNoNational = errors.New("the key directory has no national list yet; import it with `hutong province nodes`")
+var ErrNoNational = errors.New("the key directory has no national list yet; import it with `hutong province join`")
 
 func (e *Enrollment) loadRequest(code trust.Province) error {
 	raw, err := keydir.Read(filepath.Join(e.dir, RequestFile))
@@ -196,7 +196,7 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 	}
 	return signing.Quorum{
 		Keys: entry.ListKeys, Threshold: entry.ListThreshold,
-		Description: fmt.Sprintf("a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province nodes`",
+		Description: fmt.Sprintf("a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
 			entry.Code, e.National.Sequence),
 	}, nil
 }

@@ -108,7 +108,7 @@ func Load(dir string) (*Province, error) {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
 	}
 	if err := p.loadNational(); err != nil {
-		return nil, fmt.Errorf("loading %s: %v; delete %s and import both again: `hutong province nodes --national LIST --ca CERT`", dir, err, NationalFile)
+		return nil, fmt.Errorf("loading %s: %v; delete %s and import the list again: `hutong province join FILE`", dir, err, NationalFile)
 	}
 	return p, nil
 }

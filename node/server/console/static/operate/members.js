@@ -1,6 +1,5 @@
 // Nodes and backup: the members of the cluster, and changes to them.
 
-import { nodeAddress } from "../lib/api.js";
 import { columns, headline, pairs, redraw, scrolling } from "../lib/board.js";
 import { button, fill, h, notice, sign } from "../lib/dom.js";
 import { duration, t, when } from "../lib/text.js";
@@ -74,8 +73,8 @@ function backupFacts({ backup, reports }) {
 
 export function membersScreen(refresh) {
   const [top, message, question] = [h("div.part"), h("div.part"), h("div.part")];
-  const [rows, facts, secret, left] = [h("tbody"), h("div"), h("div", { role: "status" }), h("p.muted")];
-  let expires, busy;
+  const [rows, facts] = [h("tbody"), h("div")];
+  let busy;
 
   // Wraps an action, so that only one runs at a time and its failure is shown.
   const act = (action) => async () => {
@@ -88,11 +87,6 @@ export function membersScreen(refresh) {
   };
   const close = () => fill(question);
   const change = (name, id, more) => act(() => ask(`cluster/${name}`, { json: { id, ...more } }).then(close));
-  const newToken = act(async () => {
-    const made = await ask("cluster/join-tokens", { json: { seconds: 3600 } });
-    expires = made.expires;
-    fill(secret, h("p.code", `export HUTONG_TOKEN=${made.token}`), left);
-  });
   const download = act(async () => {
     const { path } = await ask("snapshot-links", { method: "POST" });
     h("a", { href: path, download: `hutong-${new Date().toISOString().slice(0, 10)}.backup` }).click();
@@ -114,17 +108,13 @@ export function membersScreen(refresh) {
     fill(facts, backupFacts(data));
     redraw(rows, data.members.map((m) => row(data, m, h("td.mono", m.address),
       h("td", { "data-h": t("版本", "Version") }, data.reports.find((r) => r.id === m.id)?.version || "–"), h("td", h("div.buttons", actions(data, m))))));
-    const seconds = -data.age(expires);
-    if (seconds > 0) fill(left, t(`只显示这一次，还剩 ${duration(seconds)}。`, `Shown only once; ${duration(seconds)} left.`));
-    else fill(secret);
   }
 
   const element = h("div.page", crumb(), top,
     h("section.sheet", scrolling(names[0], h("table.stack", columns(...names, t("地址", "Address"), t("版本", "Version"), t("操作", "Actions")), rows))),
     message, h("div.two", question, h("div",
-      h("section.sheet.pad", h("h2", t("加入节点", "Add a node")), h("p", t("生成一次性令牌，1 小时内在新机器上运行：", "Create a single-use token, and run this on the new machine within an hour:")),
-        secret, h("p.code", `hutong cluster join --config node.yaml --node ${nodeAddress}`),
-        h("div.buttons", h("button.button.first", { type: "button", onclick: newToken }, t("生成令牌", "Create a token")))),
+      h("section.sheet.pad", h("h2", t("加入节点", "Add a node")), h("p", t("在密钥目录中运行以下命令，再到新机器上安装生成的安装包：", "Run this in the key directory, and install the bundle on the new machine:")),
+        h("p.code", "hutong province node add HOST")),
       h("section.sheet.pad", h("h2", t("备份", "Backup")), facts, h("div.buttons", button(t("下载备份", "Download a backup"), download))))));
   return { element, update };
 }
