@@ -12,7 +12,7 @@ import (
 )
 
 // ErrMirror is returned for the configuration of a mirror.
-var ErrMirror = errors.New("this is the configuration of a mirror: use `hutong mirror --config`")
+var ErrMirror = errors.New("this is the configuration of a mirror: use `hutong node run --config`")
 
 // Open starts a node. An error names the step that failed.
 func Open(cfg *config.Config, log *slog.Logger) (*Node, error) {

@@ -136,9 +136,9 @@ figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of r
 	})
 }
 
-// node runs a child process of registry or hostile, like `hutong node`.
+// node runs a child process of registry or hostile, like `hutong node run`.
 func node() *cobra.Command {
-	c := &cobra.Command{Use: "node", Hidden: true, Args: cobra.NoArgs}
+	c := &cobra.Command{Use: "node run", Hidden: true, Args: cobra.ExactArgs(1)}
 	file := c.Flags().String("config", "", "the node's configuration (YAML)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		cfg, err := config.Load(*file)

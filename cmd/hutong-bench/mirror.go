@@ -46,5 +46,5 @@ const asHutong = "hutong"
 
 // runHutong runs hutong's own commands, so that the benchmark needs no second program. It returns the exit code.
 func runHutong(args []string) int {
-	return cli.Run(cli.Root(operate.NodeCommand(), operate.MirrorCommand(), verifying.Command()), args, os.Stdin, os.Stdout, os.Stderr)
+	return cli.Run(cli.Root(operate.NodeCommand(), verifying.Command()), args, os.Stdin, os.Stdout, os.Stderr)
 }

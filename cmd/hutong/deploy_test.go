@@ -108,7 +108,7 @@ func TestUnitStarts(t *testing.T) {
 func TestMirrorUnit(t *testing.T) {
 	node, mirror := readUnit(t, unitFile), readUnit(t, "../../deploy/hutong-mirror.service")
 	node["Service.RestartPreventExitStatus"] = []string{fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer)}
-	node["Service.ExecStart"] = []string{"/usr/bin/hutong mirror --config /etc/hutong/mirror.yaml"}
+	node["Service.ExecStart"] = []string{"/usr/bin/hutong node run --config /etc/hutong/mirror.yaml"}
 	for key, want := range node {
 		if got := mirror[key]; !strings.HasPrefix(key, "Unit.") && !slices.Equal(got, want) {
 			t.Errorf("%s of the mirror's unit = %q, want %q", key, got, want)
@@ -196,7 +196,7 @@ func TestCompose(t *testing.T) {
 			}
 			addresses[address] = name
 		}
-		if !slices.Equal(s.Command, []string{"node", "--config", "/etc/hutong/node.yaml"}) {
+		if !slices.Equal(s.Command, []string{"node", "run", "--config", "/etc/hutong/node.yaml"}) {
 			t.Errorf("%s: command %q, want the node with /etc/hutong/node.yaml", name, s.Command)
 		}
 		check := s.Healthcheck.Test

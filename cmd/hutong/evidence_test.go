@@ -50,13 +50,13 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 		{"no file", []string{"nothing.json"}, 3, ""},
 	} {
 		var out, errs bytes.Buffer
-		args := append([]string{"federation", "evidence", "verify", "--national-list", list}, test.args...)
-		if got := clitest.Run(operate.FederationCommand(), args, strings.NewReader(""), &out, &errs); got != test.code || !strings.Contains(out.String(), test.want) {
+		args := append([]string{"evidence", "--national-list", list}, test.args...)
+		if got := clitest.Run(operate.EvidenceCommand(), args, strings.NewReader(""), &out, &errs); got != test.code || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: exit code %d with %q and %q, want %d with %q", test.name, got, out.String(), errs.String(), test.code, test.want)
 		}
 	}
 	var out, errs bytes.Buffer
-	clitest.Run(operate.FederationCommand(), []string{"federation", "evidence", "verify", "--national-list", list, file(sign(other)), "-o", "json"}, strings.NewReader(""), &out, &errs)
+	clitest.Run(operate.EvidenceCommand(), []string{"evidence", "--national-list", list, file(sign(other)), "-o", "json"}, strings.NewReader(""), &out, &errs)
 	var said struct{ Proofs []struct{ Proved bool } }
 	if err := json.Unmarshal(out.Bytes(), &said); err != nil || len(said.Proofs) != 1 || !said.Proofs[0].Proved {
 		t.Errorf("-o json = %q, %v, want one proof that holds", out.String(), err)

@@ -28,14 +28,14 @@ func main() { os.Exit(cli.Run(rootCommand(), os.Args[1:], os.Stdin, os.Stdout, o
 func rootCommand() *cobra.Command {
 	root := cli.Root(slices.Concat(
 		cli.Section("To try it:", trial.DemoCommand()),
-		cli.Section("For verifiers:", verify.Command(), verify.AskCommand(), verify.UseCommand(), verify.LoginCommand()),
+		cli.Section("For verifiers:", verify.Command(operate.EvidenceCommand()), verify.AskCommand(), verify.UseCommand(), verify.LoginCommand()),
 		cli.Section("For issuing authorities:", issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
 		cli.Section("For provincial operators:",
-			province.Command(), operate.NodeCommand(), operate.MirrorCommand(), operate.StatusCommand(), operate.DoctorCommand(),
-			operate.ClusterCommand(), operate.FederationCommand(), operate.CRLCommand(), operate.SnapshotCommand()),
+			province.Command(), operate.NodeCommand(), operate.StatusCommand(), operate.DoctorCommand(),
+			operate.ClusterCommand(), operate.BackupCommand()),
 		cli.Section("For national coordinators:", national.Command()),
 		cli.Section("For security officers:",
-			security.KeysCommand(), security.StorageCommand(), security.AuditCommand(), security.AssessCommand(),
+			security.KeysCommand(), security.AuditCommand(), security.AssessCommand(),
 			security.VerifyReleaseCommand(), trial.SelfTestCommand()),
 		[]*cobra.Command{trial.VersionCommand()},
 	)...)

@@ -37,7 +37,7 @@ stdin passphrase
 exec bash -e install.sh
 stdout 'node.yaml can be used: node 310000-1'
 ! stdout 'not checked|warning'
-exec hutong node --config etc/hutong/node.yaml &node&
+exec hutong node run --config etc/hutong/node.yaml &node&
 code 0 hutong status --node $SH_API --wait 60s
 code 0 hutong national sign --dir national national/national.json --node $SH_API
 exists var/hutong/data/identity.json
@@ -45,12 +45,12 @@ exists var/hutong/data/identity.json
 # A file that is missing, and one that others can read, are both named.
 rm etc/hutong/node-1/cluster-key.pem
 chmod 644 etc/hutong/keys/head.pem
-code 3 hutong node --config etc/hutong/node.yaml --check
+code 3 hutong node run --config etc/hutong/node.yaml --check
 stderr 'node-1/cluster-key.pem: no such file'
 stderr 'chmod 600 .*keys/head.pem'
 chmod 600 etc/hutong/keys/head.pem
 rm run/passphrase
-code 3 hutong node --config etc/hutong/node.yaml --check
+code 3 hutong node run --config etc/hutong/node.yaml --check
 stderr 'passphrase: no such file'
 kill -INT node
 wait node

@@ -47,7 +47,7 @@ func stopAfter(ts *testscript.TestScript, config string, after time.Duration, of
 	var log bytes.Buffer
 	path, err := exec.LookPath("hutong")
 	ts.Check(err)
-	c := exec.Command(path, "node", "--config", config)
+	c := exec.Command(path, "node", "run", "--config", config)
 	c.Env = append(os.Environ(), "HUTONG_PASSPHRASE="+ts.Getenv("HUTONG_PASSPHRASE"))
 	c.Stdout, c.Stderr = &log, &log
 	ts.Check(c.Start())

@@ -87,7 +87,7 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 		passes(container.StartupProbe, pod) // the first pod is alone and not ready, and must not be killed for that
 		passes(container.LivenessProbe, pod)
 	}
-	if out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json"); strings.Contains(out, "warnings") {
+	if out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "run", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json"); strings.Contains(out, "warnings") {
 		t.Errorf("the check of a pod's files = %s, want no passphrase beside the keys", out)
 	}
 	publish("national sign --dir national national/national.json", pods[0])

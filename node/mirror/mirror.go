@@ -24,7 +24,7 @@ import (
 )
 
 // ErrNode is returned for the configuration of a node.
-var ErrNode = errors.New("this configuration has no section mirror: use `hutong node --config`")
+var ErrNode = errors.New("this configuration has no section mirror: use `hutong node run --config`")
 
 // Config holds the settings and dependencies of a Mirror.
 type Config struct {

@@ -24,7 +24,7 @@ const apiTimeout = 2 * time.Minute // for all requests together
 // principals counts the access entries in force. Their names stay out of the report.
 func (c *collector) principals() {
 	api := c.cfg.API
-	c.check("login/shown", "已登记的人员用证书登录成功", "").manual("请持证人演示 hutong cluster members --login FILE，并出示私钥的保管方式")
+	c.check("login/shown", "已登记的人员用证书登录成功", "").manual("请持证人演示 hutong status members --login FILE，并出示私钥的保管方式")
 	if api.OIDC != nil {
 		c.check("login/oidc", "没有使用其他算法的登录途径", "删除 api.oidc").setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
 	}

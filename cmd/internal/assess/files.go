@@ -149,7 +149,7 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 
 func (c *collector) storage() {
 	p := c.check("storage/headers", "状态和使用记录以 SM4-GCM 密文存储",
-		"hutong province key rotate storage --dir DIR; hutong storage encrypt --config FILE --from-plain")
+		"hutong province key rotate storage --dir DIR; hutong node encrypt --config FILE --from-plain")
 	survey, err := node.SurveyStorage(c.cfg)
 	plain, total := survey.State[cryptfs.Plain]+survey.Records[cryptfs.Plain], 0
 	for _, census := range []cryptfs.Census{survey.State, survey.Records} {
@@ -173,7 +173,7 @@ func (c *collector) storage() {
 	if len(c.cfg.Keys.Storage) == 0 {
 		return
 	}
-	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual("停止节点后运行 hutong storage verify；对备份运行 hutong snapshot inspect --config FILE")
+	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual("停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect --config FILE")
 	keys, err := node.StorageKeys(c.cfg)
 	databases := node.Databases(c.cfg, keys)
 	for _, dir := range slices.Sorted(maps.Keys(databases)) {

@@ -38,16 +38,31 @@ func ConfigFile(given string) (string, error) {
 	return "", ErrNoConfig
 }
 
-// WithStoppedNode adds --config for a command that works on a stopped node's data directory. The node must own every file there,
-// so the command refuses to run as root if the directory belongs to another user.
+// LoadConfig loads the configuration that ConfigFile returns, and verifies its signature.
+func LoadConfig(given string) (*config.Config, error) {
+	path, err := ConfigFile(given)
+	if err != nil {
+		return nil, err
+	}
+	return config.LoadChecked(path)
+}
+
+// WithStoppedNode is WithNodeData for a command that also needs the storage keys.
 func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
-	file := ConfigFlag(c)
-	return Does(c, func(args []string) error {
-		path, err := ConfigFile(*file)
-		if err != nil {
+	return WithNodeData(c, func(cfg *config.Config, args []string) error {
+		if err := unlockStorage(c, cfg); err != nil {
 			return err
 		}
-		cfg, err := config.LoadChecked(path)
+		return action(cfg, args)
+	})
+}
+
+// WithNodeData adds --config for a command that works on a stopped node's data directory. The node must own every file there,
+// so the command refuses to run as root if the directory belongs to another user.
+func WithNodeData(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
+	file := ConfigFlag(c)
+	return Does(c, func(args []string) error {
+		cfg, err := LoadConfig(*file)
 		if err != nil {
 			return err
 		}
@@ -55,9 +70,6 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 			return errors.New("this command is not for a mirror, which can fetch its data again (docs/operate/mirror.md)")
 		}
 		if err := keydir.CheckUser(cfg.DataDir); err != nil {
-			return err
-		}
-		if err := unlockStorage(c, cfg); err != nil {
 			return err
 		}
 		if changes(c) {

@@ -109,7 +109,7 @@ func (s *story) showGM(m *member) error {
 Try:
   export %[1]s
   hutong verify --node %[2]s %[3]s/*
-  hutong cluster members --node %[2]s
+  hutong status members --node %[2]s
   hutong doctor --config %[4]s
   hutong audit verify --config %[4]s --trust %[5]s
   hutong keys report --socket %[6]s

@@ -62,7 +62,7 @@ func (s *story) inspected(ctx context.Context) error {
 }
 
 func (t *inspection) signIn(ctx context.Context) {
-	t.accepts(ctx, phrase.New("operator's backup"), "snapshot", "save", "--node", t.node.Client.Base(), t.backup)
+	t.accepts(ctx, phrase.New("operator's backup"), "backup", "save", "--node", t.node.Client.Base(), t.backup)
 	t.step(phrase.New("not enrolled"), t.at, expect{"refused", "unknown-certificate"}, func() (expect, error) {
 		_, err := t.node.Client.Snapshot(ctx, client.ByCertificate, io.Discard)
 		if p, ok := errors.AsType[*client.ProblemError](err); ok {
@@ -84,7 +84,7 @@ func (t *inspection) signIn(ctx context.Context) {
 }
 
 func (t *inspection) tamperWithSettings(ctx context.Context) {
-	t.refuses(ctx, []string{"node", "--config", t.node.ConfigFile},
+	t.refuses(ctx, []string{"node", "run", "--config", t.node.ConfigFile},
 		tampering{phrase.New("access changed"), "bad-signature", t.node.Config.Path(config.SettingsFile), promoteHolders},
 		tampering{phrase.New("configuration changed"), "bad-signature", t.node.ConfigFile, replace("- console", "- api")},
 		tampering{phrase.New("signature removed"), "unsigned", t.node.ConfigFile, byLine(func(l [][]byte) [][]byte { return l[1:] })},
@@ -103,13 +103,13 @@ func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 }
 
 func (t *inspection) tamperWithData(ctx context.Context) {
-	verify := []string{"storage", "verify", "--config", t.node.ConfigFile}
+	verify := []string{"node", "encrypt", "--verify", "--config", t.node.ConfigFile}
 	t.accepts(ctx, phrase.New("data, untouched"), verify...)
 	t.refuses(ctx, verify,
 		tampering{phrase.New("  records changed"), altered, largest(t.node.DataDir() + "/records/0*"), flipBit},
 		tampering{phrase.New("  state changed"), altered, largest(t.node.DataDir() + "/state/*/0*"), flipBit},
 	)
-	inspect := []string{"snapshot", "inspect", "--config", t.node.ConfigFile, t.backup}
+	inspect := []string{"backup", "inspect", "--config", t.node.ConfigFile, t.backup}
 	t.accepts(ctx, phrase.New("backup, untouched"), inspect...)
 	t.refuses(ctx, inspect, tampering{phrase.New("  backup changed"), altered, t.backup, flipBit})
 }

@@ -23,10 +23,10 @@ var remedies = map[int]string{
 	replica.ExitWiped: "a node that lost its data has forgotten its vote and must not return under its id: remove it " +
 		"(`hutong province node remove`) and add a new node (`hutong province node add`); after a restore, stop every " +
 		"node that still has its old data",
-	replica.ExitRemoved: "check `hutong cluster members` on a running node; an id is never reused: to have a node here again, add a new one " +
+	replica.ExitRemoved: "check `hutong status members` on a running node; an id is never reused: to have a node here again, add a new one " +
 		"with `hutong province node add`. Keep this node's data until you are sure that nobody needs it",
 	replica.ExitTwin: "a data directory was copied, or its configuration names another address: run only one process, at the address " +
-		"that `hutong cluster members` shows; if the node has moved, run `hutong province node move`; if both processes ran for long, remove " +
+		"that `hutong status members` shows; if the node has moved, run `hutong province node move`; if both processes ran for long, remove " +
 		"the node and add a new one under a new id",
 }
 

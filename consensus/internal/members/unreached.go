@@ -32,7 +32,7 @@ const (
 		"each node's bundle; no restart is needed"
 	remedyKeys    = "run `hutong doctor` on each node and start the key holder that fails; do not restart the nodes"
 	remedyMixed   = "restart the remaining nodes with cluster.tlcp"
-	remedyRefused = "they are running and reject this node: check whether `hutong cluster members --node URL` of one of them lists it. A node that was left out of a restore " +
+	remedyRefused = "they are running and reject this node: check whether `hutong status members --node URL` of one of them lists it. A node that was left out of a restore " +
 		"cannot return: add a new one with `hutong province node add`"
 )
 

@@ -36,7 +36,7 @@ type LogStore interface {
 
 // Autopilot defines when a node is healthy and whether healthy nodes are promoted automatically.
 type Autopilot struct {
-	Off           bool          // only `hutong cluster promote` promotes; health is still tracked
+	Off           bool          // only `hutong cluster role ID voter` promotes; health is still tracked
 	LastContact   time.Duration // 10 s; how long a healthy node may be without contact to the leader
 	MaxTrailing   uint64        // 1000; how many entries a healthy node may lag
 	Stabilization time.Duration // 10 s; how long a node must be healthy before it is promoted

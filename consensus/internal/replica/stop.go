@@ -24,7 +24,7 @@ const (
 // Remedies for disk failures. They are logged when the node stops and printed when it cannot start.
 const (
 	remedyFull = "free space on the disk of the data directory (as a last resort delete DATADIR/records, the records of use, which no " +
-		"verdict needs), or release the reserve with `hutong node --free-reserve --config FILE` " +
+		"verdict needs), or release the reserve with `hutong node compact --free-reserve --config FILE` " +
 		"(or rm DATADIR/reserve), then restart the node; no acknowledged write is lost"
 	remedyHung = "check the disk and its controller (dmesg, smartctl, iostat -x), move the data directory if necessary, and restart " +
 		"the node; no acknowledged write is lost"

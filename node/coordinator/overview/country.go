@@ -127,7 +127,7 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 		d.Title = words.Sentence("This node lacks the newest national list")
 		d.Text = words.Sentence("Many members hold national list %d.", v.NewerList(headsOf(v)))
 	case cutOff(v, now):
-		d.Kind, d.Command = "cut-off", "hutong federation status --node URL"
+		d.Kind, d.Command = "cut-off", "hutong status federation --node URL"
 		d.Title = words.Sentence("This node hears no other member")
 		d.Text = words.Sentence("The fault is probably in its own network or clock.")
 	default:

@@ -28,7 +28,7 @@ var proven = map[string]*trouble{
 
 const (
 	showMember  = "hutong national status CODE --node URL"
-	saveProof   = "hutong federation evidence --node URL --out FILE"
+	saveProof   = "hutong status evidence --node URL --out FILE"
 	newSession  = "hutong national renumber CODE"
 	runDoctor   = "hutong doctor --config FILE"
 	signOwnList = "hutong province publish"

@@ -1,4 +1,4 @@
-// Package folder verifies credentials without a node, from the folder that `hutong mirror` keeps.
+// Package folder verifies credentials without a node, from the folder that `hutong node run` keeps.
 //
 // The mirror has verified the data, so opening it is fast, and the caller must trust whoever can write to the folder. The verdicts are
 // those of the mirror. The package writes nothing and uses no network.
@@ -42,7 +42,7 @@ func Open(dir string, cfg Config) (*Registry, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, err
 	} else if !info.IsDir() {
-		return nil, fmt.Errorf("%s is a file, want the folder of a mirror; make one with `hutong mirror --once --upstream URL --national DIGEST --dir DIR`", dir)
+		return nil, fmt.Errorf("%s is a file, want the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`", dir)
 	}
 	db, err := standalone.Read(dir, standalone.Config{Pin: cfg.Pin})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -60,9 +60,9 @@ func Open(dir string, cfg Config) (*Registry, error) {
 // noMirror says what to do with a directory that has no registry.
 func noMirror(dir string) error {
 	if bases, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), "*.base"); len(bases) > 0 { // the pattern is well-formed
-		return fmt.Errorf("%s has unverified bases and deltas; read them into a folder with `hutong mirror --once --upstream %s --national DIGEST --dir DIR`", dir, dir)
+		return fmt.Errorf("%s has unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`", dir, dir)
 	}
-	return fmt.Errorf("%s is not the folder of a mirror; make one with `hutong mirror --once --upstream URL --national DIGEST --dir DIR`", dir)
+	return fmt.Errorf("%s is not the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`", dir)
 }
 
 // Judge returns the verdict on a credential, given as text or file content. Unreadable input also gets a verdict. If q.Now is zero, it is

@@ -192,10 +192,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := exec.Command(n.Binary, "node", "--config", n.ConfigFile)
-	if n.Config.Mirror != nil {
-		cmd.Args[1] = "mirror"
-	}
+	cmd := exec.Command(n.Binary, "node", "run", "--config", n.ConfigFile)
 	if n.Args != nil {
 		cmd = exec.Command(n.Binary, n.Args...)
 	}

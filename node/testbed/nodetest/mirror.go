@@ -43,7 +43,7 @@ func WaitReady(ctx context.Context, n *Node) error {
 	return localnet.Retry(ctx, n.Name+" to be ready", localnet.Timeout, n.Ready, n)
 }
 
-// FillFolder does what `hutong mirror --once` does.
+// FillFolder does what `hutong node run --once` does.
 func (f *Federation) FillFolder(ctx context.Context, upstream string, pin trust.Digest, dir string) error {
 	cfg := &config.Config{DataDir: dir, NationalPin: pin.String(), Mirror: &config.Mirror{Upstreams: []string{upstream}}}
 	if err := cfg.Complete(); err != nil {

@@ -115,7 +115,7 @@ func rollUpgrade(t *testing.T, oldBinary, newBinary string, newRule bool) {
 	if inForce() > before {
 		ok(first.Stop())
 		files := fingerprints(t, first.DataDir())
-		old := exec.CommandContext(ctx, oldBinary, "node", "--config", first.ConfigFile)
+		old := exec.CommandContext(ctx, oldBinary, "node", "run", "--config", first.ConfigFile)
 		if out, err := old.CombinedOutput(); old.ProcessState.ExitCode() != consensus.ExitNewer {
 			t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitNewer, out)
 		}

@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-var resetMark = advice{administrator, "After a restore, follow `hutong keys reset-mark --help` on every node. Otherwise treat the node's keys as stolen."}
+var resetMark = advice{administrator, "After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen."}
 
 var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
@@ -145,6 +145,6 @@ func accepts(ctx context.Context, address string) bool {
 func (r *Report) disk(free, size float64) {
 	if free < size/5 {
 		r.add(problemIf(free < 1<<30), "disk-space", fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(free)>>20, int64(size)>>20),
-			advice{administrator, "Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node --free-reserve --config FILE` and start it."})
+			advice{administrator, "Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node compact --free-reserve --config FILE` and start it."})
 	}
 }

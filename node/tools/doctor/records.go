@@ -15,6 +15,6 @@ func (r *Report) records(m map[string]float64) {
 	}
 	if seconds := int64(m["hutong_use_records_database_failing_seconds"]); seconds > 0 {
 		r.add(problemIf(seconds > 300), "records-database", fmt.Sprintf("PostgreSQL has failed for %d s; the records of use wait on the nodes", seconds),
-			advice{administrator, "`hutong cluster records` shows the database's error (docs/operate/records.md)."})
+			advice{administrator, "`hutong status records` shows the database's error (docs/operate/records.md)."})
 	}
 }

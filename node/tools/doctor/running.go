@@ -154,7 +154,7 @@ func (r *Report) metrics(text string, now trust.Time) {
 	}
 	if due, ok := m["hutong_backup_due_timestamp_seconds"]; ok && due < float64(now) {
 		r.add(Warning, "backup", "this node has sent no backup within the last two days",
-			advice{operator, "Run `hutong snapshot save` daily, unless another node of the cluster supplies the backups."})
+			advice{operator, "Run `hutong backup save` daily, unless another node of the cluster supplies the backups."})
 	}
 }
 

@@ -19,7 +19,7 @@ var (
 	publishNational = advice{coordinator, "Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`."}
 	publishList     = advice{listSigners, "Run `hutong province publish`."}
 	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a key in keys.head that the national list names. Read the leader's log."}
-	newSession      = advice{coordinator, "Save any proof with `hutong federation evidence`. Once the cause is removed, run `hutong national renumber`, sign and publish."}
+	newSession      = advice{coordinator, "Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national renumber`, sign and publish."}
 	checkMirror     = advice{operator, "Run `hutong status` against the mirror, and check its upstreams, --home and --token-file. A mirror behind a one-way gate never reports."}
 	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national member CODE readmit`, sign and publish."}
 	upgrade         = advice{operator, "Install the version of hutong that the other provinces run, one node at a time."}
@@ -30,13 +30,13 @@ var forCheck = map[string]advice{
 	"leader":        {operator, "Start the other nodes and check the network between them. A majority must run. Delete no data directory."},
 	"tlcp":          startHolder,
 	"caught-up":     wait,
-	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong federation status` that it reaches two of them (docs/operate/backup.md)."},
+	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches two of them (docs/operate/backup.md)."},
 	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
 	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/cluster.md)."},
 	"national-list": publishNational,
-	"federation":    {administrator, "Check the link to other provinces, the firewall and federation.networkKey. `hutong federation status` shows the last errors."},
+	"federation":    {administrator, "Check the link to other provinces, the firewall and federation.networkKey. `hutong status federation` shows the last errors."},
 	"disk":          {administrator, "Check the data disk with `df -h` and `dmesg`."},
-	"membership":    {operator, "Run `hutong cluster members` against another node. Replace a removed node under a new id (docs/operate/cluster.md)."},
+	"membership":    {operator, "Run `hutong status members` against another node. Replace a removed node under a new id (docs/operate/cluster.md)."},
 }
 
 var forDeadline = map[expiry.Kind]advice{
@@ -74,7 +74,7 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 	}
 	r.settings(s.Node, s.Settings, s.Mirror != nil)
 	if s.Loss != nil {
-		r.add(Problem, "loss", s.Loss.String(), advice{operator, "Read `hutong cluster loss`, tell the authorities, and acknowledge it."})
+		r.add(Problem, "loss", s.Loss.String(), advice{operator, "Read `hutong status loss`, tell the authorities, and acknowledge it."})
 	}
 	for _, warning := range s.Warnings {
 		if warning == operate.MarkWarning {
@@ -167,7 +167,7 @@ func (r *Report) stale(p *api.ProvinceState) {
 	case p.CatchUp != nil:
 		a = advice{operator, "Wait while the node fetches the log. `hutong status` shows the progress."}
 	case !p.Local:
-		a = advice{fmt.Sprintf("the operator of province %s", p.Province), "Run `hutong doctor` in that province. If it finds nothing, check the link with `hutong federation status` on both sides."}
+		a = advice{fmt.Sprintf("the operator of province %s", p.Province), "Run `hutong doctor` in that province. If it finds nothing, check the link with `hutong status federation` on both sides."}
 	case is(registry.PartTrustList), is(registry.PartListKeys):
 		a = publishList
 	}

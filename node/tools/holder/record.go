@@ -31,7 +31,7 @@ func (s *Server) openRecord() error {
 	case err == nil && reason != "":
 		return fmt.Errorf("%s exists; move it aside as evidence first", path)
 	case errors.Is(err, fs.ErrNotExist) && reason == "" && !s.file.Unused:
-		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys new-record --help`", keylog.ErrDamaged, path)
+		return fmt.Errorf("%w: %s is missing; put it back, or see `hutong keys repair --help`", keylog.ErrDamaged, path)
 	}
 	if s.record, err = s.masters.openRecord(s.cfg.Dir, s.cfg.RecordMiB); err != nil || reason == "" {
 		return err

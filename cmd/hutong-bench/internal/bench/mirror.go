@@ -98,7 +98,7 @@ func (m *mirrorRun) run(ctx context.Context, dir string) (err error) {
 }
 
 func (m *mirrorRun) startNode(ctx context.Context) (err error) {
-	runWith(m.node, "node", m.options.Hutong...)
+	runWith(m.node, m.options.Hutong...)
 	for i := range m.others {
 		if err := m.send(i, 0, 0); err != nil {
 			return err
@@ -140,7 +140,7 @@ func calm(ctx context.Context, n *localnet.Node) error {
 
 func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 	start := time.Now()
-	if m.mirror, err = m.StartMirror("mirror", func(n *localnet.Node) { runWith(n, "mirror", m.hutong...) }, m.wire.URL); err != nil {
+	if m.mirror, err = m.StartMirror("mirror", func(n *localnet.Node) { runWith(n, m.hutong...) }, m.wire.URL); err != nil {
 		return err
 	}
 	m.ListsDownload, err = m.download(ctx, start)

@@ -33,10 +33,10 @@ const (
 	longRun, longFaults   = 25 * time.Second, 20
 )
 
-// TestMain runs a node with an adjustable clock if the test binary is started with `node --config FILE`.
+// TestMain runs a node with an adjustable clock if the test binary is started with `node run --config FILE`.
 func TestMain(m *testing.M) {
-	if len(os.Args) == 4 && os.Args[1] == "node" && os.Args[2] == "--config" {
-		os.Exit(runNode(os.Args[3]))
+	if len(os.Args) == 5 && os.Args[1] == "node" && os.Args[2] == "run" {
+		os.Exit(runNode(os.Args[4]))
 	}
 	os.Exit(m.Run())
 }

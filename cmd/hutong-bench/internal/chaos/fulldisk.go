@@ -72,7 +72,7 @@ func fillUntilExit(n *node, filler string) error {
 func (t *injector) freeReserve(n *node, filler string) error {
 	reserve, err := os.Stat(filepath.Join(n.DataDir(), disk.ReserveFile))
 	whole := err == nil && reserve.Size() == reserveMiB<<20
-	if err := t.command(n, "node", "--free-reserve"); err != nil {
+	if err := t.command(n, "node", "compact", "--free-reserve"); err != nil {
 		return err
 	}
 	if !whole {
@@ -83,7 +83,7 @@ func (t *injector) freeReserve(n *node, filler string) error {
 		return err
 	}
 	if free := fs.Bavail * uint64(fs.Bsize); free < reserveMiB<<20 {
-		return fmt.Errorf("hutong node --free-reserve left %d bytes free, want %d", free, reserveMiB<<20)
+		return fmt.Errorf("hutong node compact --free-reserve left %d bytes free, want %d", free, reserveMiB<<20)
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ func (c *country) startMirrors() {
 	for i := range mirrors {
 		name, host := filepath.Join(c.dir, fmt.Sprint("mirror-", i)), clientHost+1+i
 		m := &machine{host: host, url: "http://" + IP(host) + ":8201", region: fmt.Sprint(310101 + i)}
-		args := []string{"mirror", "--national", pin, "--dir", name, "--listen", IP(host) + ":8201", "--region", m.region}
+		args := []string{"node", "run", "--national", pin, "--dir", name, "--listen", IP(host) + ":8201", "--region", m.region}
 		switch {
 		case i == mirrors-1:
 			args = append(args, "--upstream", inside)

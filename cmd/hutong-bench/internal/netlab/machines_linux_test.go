@@ -72,7 +72,7 @@ func (h *machines) stop(nodes ...int) {
 // members returns the member IDs that the node on a machine reports.
 func (h *machines) members(machine int) (ids []string) {
 	h.t.Helper()
-	for _, line := range strings.Split(h.eventually(machine, "cluster", "members", "--node", url(machine)), "\n")[1:] {
+	for _, line := range strings.Split(h.eventually(machine, "status", "members", "--node", url(machine)), "\n")[1:] {
 		ids = append(ids, strings.Fields(line)[0])
 	}
 	return ids
@@ -87,12 +87,12 @@ func TestRestoreAndRecoverOnMachines(t *testing.T) {
 		h.start(i, i)
 	}
 	h.eventually(1, "national", "sign", "--dir", "national", "national/national.json", "--node", url(1))
-	h.eventually(2, "snapshot", "save", "--node", url(2), "sh.backup")
+	h.eventually(2, "backup", "save", "--node", url(2), "sh.backup")
 	h.stop(1, 2, 3)
 
 	for i := 1; i <= 3; i++ {
 		h.lose(i)
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "sh.backup")
+		h.on(i, "backup", "restore", "--config", config(i), "--no-other-province", "sh.backup")
 	}
 	for i := 1; i <= 3; i++ {
 		h.start(i, i)
@@ -123,14 +123,14 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 	h.eventually(1, "province", "node", "remove", "--dir", "sh", "310000-3", "--lose-records", "--node", url(1))
 	h.add(4)
 	h.start(4, 4)
-	h.eventually(4, "cluster", "promote", "310000-4", "--node", url(4))
-	h.eventually(2, "snapshot", "save", "--node", url(2), "sh.backup")
+	h.eventually(4, "cluster", "role", "310000-4", "voter", "--node", url(4))
+	h.eventually(2, "backup", "save", "--node", url(2), "sh.backup")
 	h.stop(1, 2, 3, 4)
 
 	// Nodes 1 and 2 still have the bundles from before the node was replaced.
 	for _, i := range []int{1, 2, 4} {
 		h.lose(i)
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "sh.backup")
+		h.on(i, "backup", "restore", "--config", config(i), "--no-other-province", "sh.backup")
 	}
 	for _, i := range []int{1, 2, 4} {
 		h.start(i, i)
@@ -143,11 +143,11 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 
 	h.add(5)
 	h.add(6)
-	if _, err := h.try(5, "snapshot", "restore", "--config", config(5), "--no-other-province", "sh.backup"); err == nil || !strings.Contains(err.Error(), "--members") {
+	if _, err := h.try(5, "backup", "restore", "--config", config(5), "--no-other-province", "sh.backup"); err == nil || !strings.Contains(err.Error(), "--members") {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
 	for _, i := range []int{5, 6} {
-		h.on(i, "snapshot", "restore", "--config", config(i), "--no-other-province", "--force", "--members", "310000-5="+IP(5)+":7100,310000-6="+IP(6)+":7100", "sh.backup")
+		h.on(i, "backup", "restore", "--config", config(i), "--no-other-province", "--force", "--members", "310000-5="+IP(5)+":7100,310000-6="+IP(6)+":7100", "sh.backup")
 		h.start(i, i)
 	}
 	if got, want := h.members(5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {

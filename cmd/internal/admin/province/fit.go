@@ -52,7 +52,7 @@ func (l *TrustList) checkAgainstDraft(r *Imported, c *certs.Certificate) {
 	}
 }
 
-// checkCRLAddresses reports the addresses of c that a new anchor cannot have. If one of them was needed, `hutong crl status` says so.
+// checkCRLAddresses reports the addresses of c that a new anchor cannot have. If one of them was needed, `hutong status crls` says so.
 func (l *TrustList) checkCRLAddresses(r *Imported, c *certs.Certificate) {
 	_, omitted := l.splitCRLAddresses(c)
 	if r.Notes = omitted; len(omitted) > 0 && len(r.Anchor.CRLs) == 0 {

@@ -1,62 +1,23 @@
 package operate
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
-	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // ClusterCommand returns `hutong cluster`.
 func ClusterCommand() *cobra.Command {
-	return cli.Group("cluster", "Show and change the members of a cluster", slices.Concat(
-		cli.Section("To run the cluster:",
-			clusterMembers(), clusterRecords(),
-			clusterChange("transfer-leader", "Transfer leadership to a node (default: the most up-to-date one)", false, ""),
-			clusterUpgrade()),
-		cli.Section("To change nodes:",
-			clusterChange("promote", "Give a node a vote, once it has caught up", true, "even if the node is unreachable or behind"),
-			clusterChange("demote", "Remove a node's vote; it continues to replicate and verify", true, "even if no majority is reachable afterwards")),
-		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp(), clusterLoss()),
+	return cli.Group("cluster", "Steer and repair a cluster", slices.Concat(
+		cli.Section("To run the cluster:", clusterTransferLeader(), clusterUpgrade(), clusterRole(), clusterFetchCRLs()),
+		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp()),
 	)...)
-}
-
-func clusterMembers() *cobra.Command {
-	c := cli.Command("members --node URL", cobra.NoArgs, "Show the nodes of the cluster with their progress and health")
-	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
-		nodes, err := n.Members(c.Context(), token)
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, api.Cluster{Nodes: nodes}, func(w words.Printer) { printMembers(w, nodes) })
-	})
-}
-
-func printMembers(w words.Printer, nodes []api.ClusterNode) {
-	var t cli.Table
-	t.Header("node", "role", "applied", "health", "address")
-	for _, n := range nodes {
-		role := "no vote"
-		switch {
-		case n.Leader:
-			role = "leader"
-		case n.Voter:
-			role = "vote"
-		case n.ReadOnly:
-			role = "reads only"
-		}
-		var applied any = phrase.New("unreachable")
-		if n.Reachable {
-			applied = n.Applied
-		}
-		t.Row(n.ID, phrase.Word(role), applied, phrase.Word(n.Health), n.Address)
-	}
-	t.Print(w)
 }
 
 type memberChangeOutput struct {
@@ -64,27 +25,31 @@ type memberChangeOutput struct {
 	Node   string `json:"node,omitzero"`
 }
 
-// clusterChange returns promote, demote or transfer-leader. If force is not empty, it is the help of --force.
-func clusterChange(change, short string, needsID bool, force string) *cobra.Command {
-	var in api.MemberChange
-	args := cobra.ExactArgs(1)
-	use := change + " ID --node URL"
-	if !needsID {
-		args, use = cobra.MaximumNArgs(1), change+" [ID] --node URL"
+func changeMember(c *cobra.Command, n *client.Client, token, change string, in api.MemberChange) error {
+	if err := n.ChangeMember(c.Context(), token, change, in); err != nil {
+		return err
 	}
-	c := cli.Command(use, args, short)
-	if force != "" {
-		c.Flags().BoolVar(&in.Force, "force", false, force)
-	}
-	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, args []string) error {
-		if len(args) > 0 {
-			in.ID = args[0]
+	return cli.Emitf(c, memberChangeOutput{change, in.ID}, "done: %s %s\n", change, in.ID)
+}
+
+func clusterTransferLeader() *cobra.Command {
+	c := cli.Command("transfer-leader [ID]", cobra.MaximumNArgs(1), "Transfer leadership to a node (default: the most up-to-date one)")
+	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
+		return changeMember(c, n, token, "transfer-leader", api.MemberChange{ID: strings.Join(args, "")})
+	})
+}
+
+// roleChanges maps a role to the change that leads to it.
+var roleChanges = map[string]string{"voter": "promote", "non-voter": "demote"}
+
+func clusterRole() *cobra.Command {
+	c := cli.Command("role ID voter|non-voter", cobra.ExactArgs(2), "Give a node a vote, or remove it; a non-voter continues to replicate and verify")
+	force := c.Flags().Bool("force", false, "even if the node is unreachable or behind, or if no majority is reachable afterwards")
+	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
+		id, change := args[0], roleChanges[args[1]]
+		if change == "" {
+			return fmt.Errorf("the role is %.20q, want voter or non-voter", args[1])
 		}
-		if err := n.ChangeMember(c.Context(), token, change, in); err != nil {
-			return err
-		}
-		return cli.Emit(c, memberChangeOutput{change, in.ID}, func(w words.Printer) {
-			w.Printf("done: %s %s\n", change, in.ID)
-		})
+		return changeMember(c, n, token, change, api.MemberChange{ID: id, Force: *force})
 	})
 }

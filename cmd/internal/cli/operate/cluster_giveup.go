@@ -10,9 +10,9 @@ import (
 )
 
 func clusterGiveUp() *cobra.Command {
-	c := cli.Command("give-up --node URL CODE", cobra.ExactArgs(1), "Let a recovery finish without a province that cannot answer, at the risk of losing revocations")
+	c := cli.Command("give-up CODE", cobra.ExactArgs(1), "Let a recovery finish without a province that cannot answer, at the risk of losing revocations")
 	accepted := c.Flags().Bool("accept-loss", false, "accept the loss of the published changes that only this province has")
-	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, args []string) error {
+	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
 			return err

@@ -22,7 +22,7 @@ type recoveredOutput struct {
 func clusterRecover() *cobra.Command {
 	var inspect bool
 	var how repair.RecoverOptions
-	c := cli.Command("recover --config FILE (--inspect | --lost ID,ID…)", cobra.NoArgs,
+	c := cli.Command("recover (--inspect | --lost ID,ID…)", cobra.NoArgs,
 		"After the permanent loss of a majority: inspect a stopped node, or continue with it alone")
 	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/cluster.md. The node must be stopped.
 
@@ -44,15 +44,24 @@ signs nothing until it has asked the other provinces what it had published.`
 			}
 			return cli.Emit(c, found, func(w words.Printer) { printInspection(w, found) })
 		}
+		cli.SayDir(c, cfg.DataDir)
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
 		if out.Inspection, err = node.Recover(c.Context(), cfg, how, log); err != nil {
 			return err
 		}
 		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("%s continues alone from entry %d of term %d; it is recovering until it has asked the other provinces\n", out.Node, out.LastIndex, out.LastTerm)
-			w.Printf("start it with `hutong node --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
+			w.Printf("%s continues alone from entry %d of term %d; %s\n", out.Node, out.LastIndex, out.LastTerm, afterRepair(how.NoOtherProvince))
+			w.Printf("start it with `hutong node run --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
 		})
 	})
+}
+
+// afterRepair says what a restored or recovered cluster does before it signs again.
+func afterRepair(noOtherProvince bool) phrase.Text {
+	if noOtherProvince {
+		return phrase.New("it does not wait for other provinces; once it runs, read `hutong status loss`")
+	}
+	return phrase.New("it is recovering until it has asked the other provinces")
 }
 
 func printInspection(w words.Printer, f repair.Inspection) {
@@ -67,17 +76,15 @@ func printInspection(w words.Printer, f repair.Inspection) {
 
 func clusterResync() *cobra.Command {
 	var from string
-	c := cli.Command("resync --config FILE [--from ID]", cobra.NoArgs, "Replace a stopped node's state with the majority's; the node keeps its vote")
+	c := cli.Command("resync [--from ID]", cobra.NoArgs, "Replace a stopped node's state with the majority's; the node keeps its vote")
 	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or a cluster whose nodes
 disagree without a majority; see docs/operate/cluster.md. This node must be stopped and the others must be running. First install the
 version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
-	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
-		if len(cfg.Keys.Storage) == 0 { // otherwise cli.WithStoppedNode has asked
-			if err := cli.NodeGuard(c, cfg); err != nil {
-				return err
-			}
+	return cli.WithNodeData(cli.Changes(c), func(cfg *config.Config, _ []string) (err error) {
+		if err := cli.NodeGuard(c, cfg); err != nil {
+			return err
 		}
 		done, err := node.Resync(c.Context(), cfg, from, cli.CommandLog(c, slog.LevelError))
 		if err != nil {
@@ -85,10 +92,10 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 		}
 		return cli.Emit(c, done, func(w words.Printer) {
 			if done.From == "" {
-				w.Printf("%s agrees with the majority, nothing was replaced; start it with `hutong node --config %s`\n", done.Node, c.Flag("config").Value)
+				w.Printf("%s agrees with the majority, nothing was replaced; start it with `hutong node run --config %s`\n", done.Node, c.Flag("config").Value)
 				return
 			}
-			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node --config %s`\n", done.Node, done.From, done.Entry, c.Flag("config").Value)
+			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node run --config %s`\n", done.Node, done.From, done.Entry, c.Flag("config").Value)
 		})
 	})
 }

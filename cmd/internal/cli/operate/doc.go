@@ -1,2 +1,2 @@
-// Package operate has the commands that run and repair a province's nodes: node, status, doctor, config, cluster, federation and snapshot.
+// Package operate has the commands that run and repair a province's nodes: node, status, doctor, cluster and backup.
 package operate

@@ -28,30 +28,20 @@ type nodeStatus struct {
 	State   *api.NodeState `json:"state,omitzero"`
 }
 
-// StatusCommand returns `hutong status`.
-func StatusCommand() *cobra.Command {
-	var nodes []string
-	var wait time.Duration
-	var ready bool
-	c := cli.Command("status --node URL", cobra.NoArgs, "Show each node's view of the provinces and how fresh it is")
-	c.Flags().StringSliceVar(&nodes, "node", nil, "address of a node, such as http://127.0.0.1:8101; may be repeated")
-	c.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait until each node knows its leader or, with --ready, is ready")
-	c.Flags().BoolVar(&ready, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
-	cli.Require(c, "node")
-	return cli.Does(c, func([]string) error {
-		if ready {
-			return showReady(c, nodes, wait)
-		}
-		all, failed := pollNodes(c.Context(), nodes, wait, askStatus)
-		err := cli.Emit(c, statusOutput{all}, func(w words.Printer) {
-			for _, n := range all {
-				if n.State != nil {
-					printNode(w, n)
-				}
+// nodes shows the state of each node, or its readiness.
+func (q *statusQuery) nodes(addresses []string) error {
+	if q.ready {
+		return showReady(q.c, addresses, q.wait)
+	}
+	all, failed := pollNodes(q.c.Context(), addresses, q.wait, askStatus)
+	err := cli.Emit(q.c, statusOutput{all}, func(w words.Printer) {
+		for _, n := range all {
+			if n.State != nil {
+				printNode(w, n)
 			}
-		})
-		return cmp.Or(err, failed)
+		}
 	})
+	return cmp.Or(err, failed)
 }
 
 func printNode(w words.Printer, n nodeStatus) {
@@ -91,7 +81,7 @@ func printNode(w words.Printer, n nodeStatus) {
 		cli.Hanging(w, 2, "RECOVERING, it accepts no events and signs nothing: %s", phrase.Message(s.Recovering))
 	}
 	if s.Loss != nil {
-		cli.Hanging(w, 2, "LOSS: %s; see `hutong cluster loss`", phrase.Message(s.Loss.String()))
+		cli.Hanging(w, 2, "LOSS: %s; see `hutong status loss`", phrase.Message(s.Loss.String()))
 	}
 	if s.Split != "" {
 		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s", phrase.Message(s.Split))

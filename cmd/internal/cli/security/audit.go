@@ -2,6 +2,7 @@ package security
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
@@ -25,7 +27,7 @@ import (
 
 // AuditCommand returns `hutong audit`.
 func AuditCommand() *cobra.Command {
-	return cli.Group("audit", "Verify and read a node's audit log", auditVerify(), auditExport(), auditCheckpoint())
+	return cli.Group("audit", "Verify and read a node's audit log", auditVerify(), auditExport(), auditCheckpoint(), auditPseudonym())
 }
 
 // withAuditLog adds the flags that name a log, its keys and its witnesses.
@@ -217,5 +219,18 @@ func auditCheckpoint() *cobra.Command {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", seal)
 		}
 		return err
+	})
+}
+
+func auditPseudonym() *cobra.Command {
+	c := cli.Command("pseudonym NAME", cobra.ExactArgs(1), "Print the pseudonym of a token's or an officer's name in a node's log")
+	file := cli.RequiredFlag(c, "config", "a node's configuration (YAML), for its storage keys")
+	return cli.Does(c, func(args []string) error {
+		keys, err := cli.StorageKeysOf(c, *file)
+		if keys == nil {
+			return cmp.Or(err, node.ErrNoStorageKey)
+		}
+		hidden := keys.Pseudonym(args[0])
+		return cli.Emitf(c, map[string]string{"pseudonym": hidden}, "%s\n", hidden)
 	})
 }

@@ -30,7 +30,7 @@ const holderDirUsage = "the key holder's directory"
 // KeysCommand returns `hutong keys`.
 func KeysCommand() *cobra.Command {
 	return cli.Group("keys", "Keep keys outside the node, in a key holder or a GM/T 0018 device",
-		keysInit(), keysServe(), keysImport(), keysReport(), keysResetMark(), keysNewRecord(), keysDestroy(), keysPassphrase(), keysForGmSSL())
+		keysInit(), keysServe(), keysImport(), keysReport(), keysRepair(), keysDestroy(), keysPassphrase(), keysRequest(), keysExport())
 }
 
 type keysDirOutput struct {

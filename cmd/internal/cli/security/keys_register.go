@@ -80,15 +80,8 @@ func printKeyReport(w words.Printer, r *keyholder.Report) {
 	w.Printf("The record began at %s. Its %d lines are intact and end with:\n%s\n", r.Record.Since, r.Record.Lines, r.Record.Last)
 }
 
-// changeRegister opens a stopped holder for a command with one argument.
-func changeRegister(c *cobra.Command, question string, change func(s *holder.Server, argument, reason string) error) *cobra.Command {
-	return withReason(c, question, func(cfg holder.Config, args []string, reason string) error {
-		return useHolder(c, cfg, func(s *holder.Server) error { return change(s, args[0], reason) })
-	})
-}
-
 // withReason adds --dir, --reason and --yes to a command.
-func withReason(c *cobra.Command, question string, run func(cfg holder.Config, args []string, reason string) error) *cobra.Command {
+func withReason(c *cobra.Command, question func() string, run func(cfg holder.Config, args []string, reason string) error) *cobra.Command {
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key holder")
 	reason := cli.RequiredFlag(c, "reason", "why; it enters the record of key use")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
@@ -96,7 +89,7 @@ func withReason(c *cobra.Command, question string, run func(cfg holder.Config, a
 		if strings.TrimSpace(*reason) == "" || len(*reason) > 500 {
 			return errors.New("--reason needs 1 to 500 bytes")
 		}
-		if err := cli.Confirm(c, *yes, question); err != nil {
+		if err := cli.Confirm(c, *yes, question()); err != nil {
 			return err
 		}
 		return run(stoppedHolder(*dir), args, *reason)
@@ -108,31 +101,43 @@ func stoppedHolder(dir string) holder.Config {
 	return holder.Config{Dir: dir, RecordMiB: math.MaxInt32}
 }
 
-func keysResetMark() *cobra.Command {
-	c := cli.Command("reset-mark SERIES --dir DIR --reason TEXT", cobra.ExactArgs(1), "Let a stopped key holder sign a number again")
-	c.Long = `Forgets the highest number that the key holder has signed in a series, such as head/310000, list/310000 or national.
+func keysRepair() *cobra.Command {
+	c := cli.Command("repair (--reset-mark SERIES | --new-record) --reason TEXT", cobra.NoArgs,
+		"Let a stopped key holder sign a number again, or replace its lost record of key use")
+	c.Long = `--reset-mark forgets the highest number that the key holder has signed in a series, such as head/310000, list/310000 or national.
 Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
 
 First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
 If in doubt, ask the coordinator for a new session.`
-	return changeRegister(c, "Allow a second statement under a signed number?", func(s *holder.Server, series, reason string) error {
-		m, err := s.ResetMark(series, reason)
-		if err != nil {
-			return err
+	series := c.Flags().String("reset-mark", "", "forget the highest signed number of this series")
+	fresh := c.Flags().Bool("new-record", false, "replace a lost record of key use by an empty one")
+	cli.ExactlyOne(c, "reset-mark", "new-record")
+	question := func() string {
+		if *fresh {
+			return "Forget all marks, destroyed keys and used indexes?"
 		}
-		return cli.Emitf(c, m, "Forgot the mark %s at session %d, number %d.\n", m.Series, m.Session, m.Number)
+		return "Allow a second statement under a signed number?"
+	}
+	return withReason(c, question, func(cfg holder.Config, _ []string, reason string) error {
+		if *fresh {
+			return beginRecord(c, cfg, reason)
+		}
+		return useHolder(c, cfg, func(s *holder.Server) error {
+			m, err := s.ResetMark(*series, reason)
+			if err != nil {
+				return err
+			}
+			return cli.Emitf(c, m, "Forgot the mark %s at session %d, number %d.\n", m.Series, m.Session, m.Number)
+		})
 	})
 }
 
-func keysNewRecord() *cobra.Command {
-	c := cli.Command("new-record --dir DIR --reason TEXT", cobra.NoArgs, "Replace a key holder's lost record of key use by an empty one")
-	return withReason(c, "Forget all marks, destroyed keys and used indexes?", func(cfg holder.Config, _ []string, reason string) error {
-		cfg.NewRecord = reason
-		if err := useHolder(c, cfg, func(*holder.Server) error { return nil }); err != nil {
-			return err
-		}
-		return cli.Emitf(c, keysDirOutput{cfg.Dir}, "Began a new record. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
-	})
+func beginRecord(c *cobra.Command, cfg holder.Config, reason string) error {
+	cfg.NewRecord = reason
+	if err := useHolder(c, cfg, func(*holder.Server) error { return nil }); err != nil {
+		return err
+	}
+	return cli.Emitf(c, keysDirOutput{cfg.Dir}, "Began a new record. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
 }
 
 type keysDestroyOutput struct {
@@ -142,7 +147,7 @@ type keysDestroyOutput struct {
 
 func keysDestroy() *cobra.Command {
 	c := cli.Command("destroy ID|FILE --dir DIR --reason TEXT", cobra.ExactArgs(1), "Make a stopped key holder refuse a key for ever")
-	return changeRegister(c, "Destroy the key? Data that it encrypts becomes unreadable.", func(s *holder.Server, id, reason string) (err error) {
+	destroy := func(s *holder.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
 			if id, err = keydir.Parse(id, s.Enrol); err != nil {
 				return err
@@ -158,6 +163,10 @@ func keysDestroy() *cobra.Command {
 				w.Printf("Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)
 			}
 		})
+	}
+	question := func() string { return "Destroy the key? Data that it encrypts becomes unreadable." }
+	return withReason(c, question, func(cfg holder.Config, args []string, reason string) error {
+		return useHolder(c, cfg, func(s *holder.Server) error { return destroy(s, args[0], reason) })
 	})
 }
 

@@ -71,5 +71,5 @@ func Follows(last, next keyholder.Mark) (err error) {
 	default:
 		return nil
 	}
-	return Conflict{fmt.Errorf("%w; if nobody has that statement, stop the holder and run `hutong keys reset-mark %s --dir DIR --reason TEXT`", err, next.Series)}
+	return Conflict{fmt.Errorf("%w; if nobody has that statement, stop the holder and run `hutong keys repair --reset-mark %s --dir DIR --reason TEXT`", err, next.Series)}
 }

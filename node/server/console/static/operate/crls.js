@@ -24,7 +24,7 @@ export function crlTasks({ crls: { partitions } }) {
   if (!partitions.some(troubled)) return [];
   const urgent = ["not-loaded", "past-grace"].includes(partitions[0].standing);
   const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.")
-    : partitions[0].standing === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong crl status。", "Revocations in a delta CRL may be missed. hutong crl status has the remedy.")
+    : partitions[0].standing === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。", "Revocations in a delta CRL may be missed. hutong status crls has the remedy.")
     : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are undecided.");
   return [{ title: summary(partitions), text, urgent, href: "#crls" }];
 }

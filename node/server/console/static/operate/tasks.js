@@ -101,7 +101,7 @@ function* storageTasks(data) {
 /** Returns all tasks, the most urgent first. */
 export const tasks = (data) => [
   ...data.failed.map((check) => ({ title: checkName(check), text: check.detail, urgent: true })),
-  ...(data.node.loss ? [{ title: lossText(data.node.loss), text: t("请用 hutong cluster loss 查看报告，通知各签发机关后予以确认。", "Read hutong cluster loss, tell the authorities, and acknowledge it."), urgent: true }] : []),
+  ...(data.node.loss ? [{ title: lossText(data.node.loss), text: t("请用 hutong status loss 查看报告，通知各签发机关后予以确认。", "Read hutong status loss, tell the authorities, and acknowledge it."), urgent: true }] : []),
   ...memberTasks(data), ...provinceTasks(data), ...crlTasks(data), ...mirrorTasks(data),
   ...(data.node.warnings ?? []).map((text) => ({ title: t("本节点有警告", "This node has a warning"), text })),
   ...storageTasks(data), ...renewalTasks(data),

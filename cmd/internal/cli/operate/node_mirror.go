@@ -2,23 +2,18 @@ package operate
 
 import (
 	"cmp"
-	"context"
+	"errors"
 	"fmt"
-	"log/slog"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
-	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust"
 )
@@ -36,55 +31,14 @@ type mirrorOnceOutput struct {
 	AgeSeconds int64      `json:"ageSeconds"`
 }
 
-// MirrorCommand returns `hutong mirror`.
-func MirrorCommand() *cobra.Command {
-	var check, once bool
-	c := cli.Command("mirror (--upstream ADDRESS --national DIGEST | --config FILE)", cobra.NoArgs, "Run a mirror: a verifier that has no signing key")
-	c.Long = `Runs a mirror until SIGINT or SIGTERM. It fetches the signed data of all provinces from an upstream, verifies it, and gives the
-same verdicts as a node. When it is cut off, it answers from its own data and says how old that is.
-
-HTTPS, TLCP, limits, an audit log and encryption need a configuration file, which replaces the other flags.
---once brings the folder up to date and exits. It fails if it could not fetch everything.`
-	file := c.Flags().String("config", "", "the mirror's configuration (YAML)")
-	settings := mirrorFlags(c)
-	c.Flags().BoolVar(&check, "check", false, "check the configuration and the files that it names, then exit")
-	c.Flags().BoolVar(&once, "once", false, "bring the folder up to date, then exit")
-	c.MarkFlagsOneRequired("upstream", "config")
-	c.MarkFlagsRequiredTogether("upstream", "national")
-	c.MarkFlagsMutuallyExclusive("check", "once")
-	return cli.Does(c, func([]string) error {
-		hangup := make(chan os.Signal, 1)
-		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
-		defer signal.Stop(hangup)
-		limit.FitCgroup() // before the configuration, whose defaults depend on it
-		cfg, err := mirrorSettings(c, *file, settings)
-		if err != nil {
-			return err
-		}
-		var level slog.LevelVar
-		if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
-			return err
-		}
-		switch {
-		case check:
-			return checkMirror(c, cfg)
-		case once:
-			return mirrorOnce(c, mirror.Config{Settings: cfg, Logger: cli.CommandLog(c, max(level.Level(), slog.LevelWarn))})
-		}
-		log := cli.ServiceLog(c, &level)
-		ctx, stop := context.WithCancel(c.Context())
-		defer stop()
-		var changes <-chan *config.Config
-		if *file != "" {
-			changes = reload(ctx, *file, hangup, &level, log)
-		}
-		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, changes)
-	})
+// A flagMirror is a mirror that has flags in place of a configuration file.
+type flagMirror struct {
+	cfg *config.Config
+	set *pflag.FlagSet
 }
 
-// mirrorFlags adds the flags that stand for settings, and returns the configuration that they fill. A file excludes them, because it may
-// be signed.
-func mirrorFlags(c *cobra.Command) *config.Config {
+// mirrorFlags adds the flags that stand for settings. A file excludes them, because it may be signed.
+func mirrorFlags(c *cobra.Command) flagMirror {
 	cfg := &config.Config{Mirror: new(config.Mirror)}
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringArrayVar(&cfg.Mirror.Upstreams, "upstream", nil, "address of a node or a mirror, or a directory with their files; repeat it for fallbacks")
@@ -92,7 +46,6 @@ func mirrorFlags(c *cobra.Command) *config.Config {
 	f.StringArrayVar(&cfg.Mirror.Home, "home", nil, "address of a node of the province, for questions, live codes and records of use; repeat it for each node")
 	f.StringVar(&cfg.Mirror.TokenFile, "token-file", "", "file with the token from hutong province node add --mirror; it goes only to --home")
 	f.StringVar(&cfg.NationalPin, "national", "", "digest of the national list to start from, from a separate, trusted source (64 hexadecimal digits)")
-	f.StringVar(&cfg.DataDir, "dir", config.MirrorDir, "the mirror's folder")
 	f.StringVar(&cfg.API.Listen, "listen", config.MirrorListen, "host and port on which the mirror serves")
 	f.StringArrayVar(&cfg.API.Allow, "allow", nil, "address range of clients, such as 10.0.0.0/8; may be repeated (default: loopback and private addresses)")
 	f.Func("followers", "address range of the mirrors that may follow this one; may be repeated (default: loopback and private addresses)", func(r string) error {
@@ -105,31 +58,27 @@ func mirrorFlags(c *cobra.Command) *config.Config {
 	f.IntVar(&cfg.Mirror.PublishRateKiB, "publish-rate", files.DefaultRate>>10, "with --publish: KiB a second for the copies that repair lost files")
 	c.Flags().AddFlagSet(f)
 	f.VisitAll(func(flag *pflag.Flag) { c.MarkFlagsMutuallyExclusive("config", flag.Name) })
-	return cfg
+	c.MarkFlagsRequiredTogether("upstream", "national")
+	return flagMirror{cfg, f}
 }
 
-// mirrorSettings returns the configuration in the file, or else that of the flags.
-func mirrorSettings(c *cobra.Command, file string, flags *config.Config) (cfg *config.Config, err error) {
-	switch _, badPin := trust.ParseDigest(flags.NationalPin); {
-	case file != "":
-		cfg, err = config.LoadChecked(file)
+func (m flagMirror) given() (changed bool) {
+	m.set.VisitAll(func(f *pflag.Flag) { changed = changed || f.Changed })
+	return changed
+}
+
+// settings returns the configuration of the flags, with dir as the mirror's folder.
+func (m flagMirror) settings(dir string) (*config.Config, error) {
+	switch _, badPin := trust.ParseDigest(m.cfg.NationalPin); {
+	case !m.set.Changed("upstream"):
+		return nil, errors.New("these flags are for a mirror without a bundle; add --upstream and --national, or leave them out")
 	case os.Getenv(signedfile.PinVariable) != "":
-		err = fmt.Errorf("%s demands a signed configuration: use --config", signedfile.PinVariable)
+		return nil, fmt.Errorf("%s demands a signed configuration: use --config", signedfile.PinVariable)
 	case badPin != nil:
-		err = fmt.Errorf("--national: %w", badPin)
-	default:
-		cfg, err = flags, flags.Complete()
+		return nil, fmt.Errorf("--national: %w", badPin)
 	}
-	if err != nil {
-		return nil, err
-	}
-	if cfg.Mirror == nil {
-		return nil, mirror.ErrNode
-	}
-	client := nodeclient.Config()
-	cfg.Mirror.CA, cfg.Mirror.TLCPCertificate = cmp.Or(cfg.Mirror.CA, client.CAFile), cmp.Or(cfg.Mirror.TLCPCertificate, client.Certificate)
-	cfg.Keys.PassphraseFile = cmp.Or(cli.PassphraseFile(c), cfg.Keys.PassphraseFile)
-	return cfg, nil
+	m.cfg.DataDir = cmp.Or(dir, config.MirrorDir)
+	return m.cfg, m.cfg.Complete()
 }
 
 func checkMirror(c *cobra.Command, cfg *config.Config) error {

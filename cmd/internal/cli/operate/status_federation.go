@@ -3,12 +3,9 @@ package operate
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
@@ -19,33 +16,20 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// FederationCommand returns `hutong federation`.
-func FederationCommand() *cobra.Command {
-	return cli.Group("federation", "Show the state of other provinces, and export evidence",
-		federationStatus(), federationEvidence())
-}
-
-func federationStatus() *cobra.Command {
-	c := cli.Command("status --node URL", cobra.NoArgs,
-		"Show each province's standing, age, lag, errors and rejected anchors; with an operator's token, also its peers")
-	node, tokenFile := cli.NodeFlag(c), cli.TokenFlag(c, cli.OperatorToken+", needed only to show peers")
-	return cli.Does(c, func([]string) error {
-		secret, err := cli.ReadToken(*tokenFile)
-		if err != nil && (*tokenFile != "" || os.Getenv(cli.TokenVariable) != "") {
-			return err
-		}
-		state, err := cli.CallNode(*node, func(n *client.Client) (api.FederationState, error) {
-			state, err := n.Federation(c.Context(), secret)
-			if p, ok := errors.AsType[*client.ProblemError](err); ok && secret == client.ByCertificate && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
-				return n.Federation(c.Context(), "") // the certificate may only serve to connect
-			}
-			return state, err
-		})
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, state, func(w words.Printer) { printFederation(w, &state) })
-	})
+// federation needs no token. With one it also shows the peers.
+func (q *statusQuery) federation(n *client.Client) error {
+	token, err := q.token()
+	if err != nil && !errors.Is(err, cli.ErrNoToken) {
+		return err
+	}
+	state, err := n.Federation(q.c.Context(), token)
+	if p, ok := errors.AsType[*client.ProblemError](err); ok && token != "" && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
+		state, err = n.Federation(q.c.Context(), "") // an authority's profile, or a certificate that only serves to connect
+	}
+	if err != nil {
+		return err
+	}
+	return cli.Emit(q.c, state, func(w words.Printer) { printFederation(w, &state) })
 }
 
 func printFederation(w words.Printer, s *api.FederationState) {
@@ -59,7 +43,7 @@ func printFederation(w words.Printer, s *api.FederationState) {
 	}
 	w.Printf("%s\n", list)
 	for _, sequence := range s.Forks {
-		w.Printf("the national list forked at number %d; `hutong federation evidence` saves the proof\n", sequence)
+		w.Printf("the national list forked at number %d; `hutong status evidence` saves the proof\n", sequence)
 	}
 	var t cli.Table
 	t.Header("province", "standing", "head", "age", "lag", "leaves", "from")
@@ -103,7 +87,7 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 		lines = append(lines, phrase.New("it still has national list %d", p.NationalList))
 	}
 	if p.Equivocation != "" {
-		lines = append(lines, phrase.New("contradicts itself: %s; `hutong federation evidence` exports the proof", phrase.Message(p.Equivocation)))
+		lines = append(lines, phrase.New("contradicts itself: %s; `hutong status evidence` exports the proof", phrase.Message(p.Equivocation)))
 	}
 	if p.Diverged {
 		lines = append(lines, phrase.New("its log differs from the one in the national list; the coordinator must start a session from a log that the province has"))

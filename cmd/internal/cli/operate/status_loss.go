@@ -3,8 +3,6 @@ package operate
 import (
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
@@ -23,39 +21,39 @@ type lossOutput struct {
 	LostList uint64 `json:"lostList,omitzero"`
 }
 
-func clusterLoss() *cobra.Command {
-	c := cli.Command("loss --node URL --dir DIR", cobra.NoArgs, "After a restore: show what came back and what may be lost, and acknowledge it")
-	dir := cli.RequiredFlag(c, "dir", cli.ProvinceDir.Usage)
-	acknowledge := c.Flags().Bool("acknowledge", false, "record that you have read the report, and have told the authorities")
-	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
-		p, err := province.Load(*dir)
-		if err != nil {
+func (q *statusQuery) loss(n *client.Client) error {
+	token, err := q.token()
+	if err != nil {
+		return err
+	}
+	p, err := province.Load(*q.dir)
+	if err != nil {
+		return err
+	}
+	state, err := n.Node(q.c.Context())
+	if err != nil {
+		return err
+	}
+	if state.Province != p.Code {
+		return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s", state.Province, p.Code)
+	}
+	out := lossOutput{LostList: lostList(p, &state)}
+	if state.National != nil {
+		out.NationalList = state.National.Sequence
+	}
+	if out.Loss, err = n.Loss(q.c.Context(), token); err != nil {
+		return err
+	}
+	if q.acknowledge && out.LostList > 0 {
+		return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province publish`", out.LostList)
+	}
+	if q.acknowledge {
+		cli.SayNode(q.c, q.c.Flag("node").Value.String())
+		if out.Loss, err = n.AcknowledgeLoss(q.c.Context(), token, out.Finished); err != nil {
 			return err
 		}
-		state, err := n.Node(c.Context())
-		if err != nil {
-			return err
-		}
-		if state.Province != p.Code {
-			return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s", state.Province, p.Code)
-		}
-		out := lossOutput{LostList: lostList(p, &state)}
-		if state.National != nil {
-			out.NationalList = state.National.Sequence
-		}
-		if out.Loss, err = n.Loss(c.Context(), token); err != nil {
-			return err
-		}
-		if *acknowledge && out.LostList > 0 {
-			return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province publish`", out.LostList)
-		}
-		if *acknowledge {
-			if out.Loss, err = n.AcknowledgeLoss(c.Context(), token, out.Finished); err != nil {
-				return err
-			}
-		}
-		return cli.Emit(c, out, out.print)
-	})
+	}
+	return cli.Emit(q.c, out, out.print)
 }
 
 func lostList(p *province.Province, state *api.NodeState) uint64 {

@@ -17,26 +17,17 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// CRLCommand returns `hutong crl`.
-func CRLCommand() *cobra.Command {
-	return cli.Group("crl", "Show the CRLs that the province fetches from its CAs, or fetch them now", crlStatus(), crlFetch())
+func (q *statusQuery) crls(n *client.Client) error {
+	state, err := n.CRLs(q.c.Context())
+	if err != nil {
+		return err
+	}
+	return cli.Emit(q.c, state, func(w words.Printer) { printCRLs(w, state) })
 }
 
-func crlStatus() *cobra.Command {
-	c := cli.Command("status --node URL", cobra.NoArgs, "Show the last success, the last error and the next update of each CRL address")
-	node := cli.NodeFlag(c)
-	return cli.Does(c, func([]string) error {
-		state, err := cli.CallNode(*node, func(n *client.Client) (api.CRLs, error) { return n.CRLs(c.Context()) })
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, state, func(w words.Printer) { printCRLs(w, state) })
-	})
-}
-
-func crlFetch() *cobra.Command {
-	c := cli.Command("fetch --node URL", cobra.NoArgs, "Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses")
-	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+func clusterFetchCRLs() *cobra.Command {
+	c := cli.Command("fetch-crls", cobra.NoArgs, "Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses")
+	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
 		for pauses := delay.Backoff(50*time.Millisecond, 5*time.Second); err == nil && pendingCRLs(state) > 0; {
 			pause := pauses.NextBackOff()

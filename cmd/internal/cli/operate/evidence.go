@@ -8,7 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -18,32 +17,24 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func federationEvidence() *cobra.Command {
-	var node, out string
-	c := cli.Command("evidence --node URL [--out FILE]", cobra.NoArgs, "Export the proofs that a province, or the coordinator, contradicted itself")
-	nodeclient.Flag(c.Flags(), &node, "address of a node, such as http://127.0.0.1:8101")
-	c.Flags().StringVar(&out, "out", "", "file to write (default: standard output)")
-	c.AddCommand(federationEvidenceVerify())
-	cli.Require(c, "node")
-	return cli.Does(c, func([]string) error {
-		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(c.Context(), "/v1/federation/evidence") })
-		if err != nil {
-			return err
-		}
-		f, err := proof.Read(raw)
-		if err != nil {
-			return err
-		}
-		if out == "" {
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
-			return err
-		}
-		if err := keydir.Write(out, raw); err != nil {
-			return err
-		}
-		return cli.Emitf(c, evidenceOutput{File: out, Proofs: len(f.Proofs)},
-			"wrote %d proofs to %s; `hutong federation evidence verify` needs only a national list to check them\n", len(f.Proofs), out)
-	})
+func (q *statusQuery) evidence(n *client.Client) error {
+	raw, err := n.Raw(q.c.Context(), "/v1/federation/evidence")
+	if err != nil {
+		return err
+	}
+	f, err := proof.Read(raw)
+	if err != nil {
+		return err
+	}
+	if q.out == "" {
+		_, err := fmt.Fprintf(q.c.OutOrStdout(), "%s\n", strings.TrimSpace(string(raw)))
+		return err
+	}
+	if err := keydir.Write(q.out, raw); err != nil {
+		return err
+	}
+	return cli.Emitf(q.c, evidenceOutput{File: q.out, Proofs: len(f.Proofs)},
+		"wrote %d proofs to %s; `hutong verify evidence` needs only a national list to check them\n", len(f.Proofs), q.out)
 }
 
 type evidenceOutput struct {
@@ -84,9 +75,10 @@ type verifiedEvidence struct {
 	Proofs       []verifiedProof `json:"proofs"`
 }
 
-func federationEvidenceVerify() *cobra.Command {
+// EvidenceCommand returns `hutong verify evidence`.
+func EvidenceCommand() *cobra.Command {
 	var list, pin string
-	c := cli.Command("verify FILE --national-list LIST.json", cobra.ExactArgs(1),
+	c := cli.Command("evidence FILE --national-list LIST.json", cobra.ExactArgs(1),
 		"Verify proofs of contradiction offline with the keys in a national list")
 	c.Flags().StringVar(&list, "national-list", "", "a national list that names the signing keys")
 	c.Flags().StringVar(&pin, "pin", "", "digest that this list must have (default: the digest is printed, for you to compare)")

@@ -26,10 +26,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// SnapshotCommand returns `hutong snapshot`.
-func SnapshotCommand() *cobra.Command {
-	return cli.Group("snapshot", "Save, inspect and restore the state of a province's cluster",
-		snapshotSave(), snapshotInspect(), snapshotRestore())
+// BackupCommand returns `hutong backup`.
+func BackupCommand() *cobra.Command {
+	return cli.Group("backup", "Save, inspect and restore the state of a province's cluster",
+		backupSave(), backupInspect(), backupRestore())
 }
 
 type savedOutput struct {
@@ -38,18 +38,21 @@ type savedOutput struct {
 	backup.Label
 }
 
-func snapshotSave() *cobra.Command {
-	c := cli.Command("save --node URL FILE", cobra.ExactArgs(1), "Save the whole state of a node into a new file; an operator's token is needed")
+func backupSave() *cobra.Command {
+	c := cli.Command("save FILE", cobra.ExactArgs(1), "Save the whole state of a node into a new file; an operator's token is needed")
 	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
 		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
 		if err != nil {
 			return err
 		}
-		if label.RecordsMissing != "" {
-			cli.Stderr(c).Printf("incomplete: the backup lacks the records of questions of %s, which did not respond\n", label.RecordsMissing)
-		}
 		out := savedOutput{args[0], size, label}
-		return cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n", out.File, out.Bytes, out.Province, out.Index)
+		err = cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n", out.File, out.Bytes, out.Province, out.Index)
+		if err != nil || label.RecordsMissing == "" {
+			return err
+		}
+		cli.Stderr(c).Printf("incomplete: the backup lacks the records of questions of %s, which did not respond\n", label.RecordsMissing)
+		cli.Stderr(c).Printf("It can be restored. Keep it, and save another when `hutong status members` shows all nodes.\n")
+		return cli.ResultError(cli.ExitIndeterminate)
 	})
 }
 
@@ -70,16 +73,16 @@ type inspectedProvince struct {
 	Log      uint64         `json:"log"` // leaves
 }
 
-func snapshotInspect() *cobra.Command {
+func backupInspect() *cobra.Command {
 	c := cli.Command("inspect FILE", cobra.ExactArgs(1),
-		"Verify and summarize a snapshot offline; needs its size in temporary disk space")
+		"Verify and summarize a backup offline; needs its size in temporary disk space")
 	file := c.Flags().String("config", "", "a node's configuration (YAML), for its storage keys")
 	return cli.Does(c, func(args []string) error {
 		keys, err := cli.StorageKeysOf(c, *file)
 		if err != nil {
 			return err
 		}
-		out, err := inspectSnapshot(args[0], keys)
+		out, err := inspectBackup(args[0], keys)
 		if errors.Is(err, atrest.ErrKey) {
 			return fmt.Errorf("%w; name a configuration that has the key with --config", err)
 		}
@@ -108,15 +111,15 @@ func snapshotInspect() *cobra.Command {
 	})
 }
 
-func inspectSnapshot(path string, keys *atrest.Keys) (out inspectOutput, err error) {
+func inspectBackup(path string, keys *atrest.Keys) (out inspectOutput, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return out, fmt.Errorf("inspecting a snapshot: %w", err)
+		return out, fmt.Errorf("inspecting a backup: %w", err)
 	}
 	defer f.Close()
-	dir, err := os.MkdirTemp("", "hutong-snapshot-")
+	dir, err := os.MkdirTemp("", "hutong-backup-")
 	if err != nil {
-		return out, fmt.Errorf("inspecting a snapshot: %w", err)
+		return out, fmt.Errorf("inspecting a backup: %w", err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	label, view, err := backup.Inspect(f, store.Disk, dir, keys)
@@ -152,21 +155,21 @@ type restoredOutput struct {
 	backup.Label
 }
 
-func snapshotRestore() *cobra.Command {
+func backupRestore() *cobra.Command {
 	var how repair.RestoreOptions
 	var members []string
-	c := cli.Command("restore --config FILE SNAPSHOT", cobra.ExactArgs(1),
-		"Restore a stopped node's data directory from a snapshot; repeat for every node of the lost cluster")
-	c.Long = `Restores a stopped node's data directory from a snapshot; see docs/operate/backup.md. After the loss of a whole cluster, restore
-every node in the snapshot from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
+	c := cli.Command("restore FILE", cobra.ExactArgs(1),
+		"Restore a stopped node's data directory from a backup; repeat for every node of the lost cluster")
+	c.Long = `Restores a stopped node's data directory from a backup; see docs/operate/backup.md. After the loss of a whole cluster, restore
+every node in the backup from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
 nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
 and signs nothing until it has fetched its published data from the other provinces.`
-	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the snapshot")
+	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the backup")
 	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, one that is older than the existing state, or members that are no majority of its voters")
 	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
 	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	listFile := c.Flags().String("national", "", "for a node with a new id: the signed national list that names it")
-	return cli.WithStoppedNode(c, func(cfg *config.Config, args []string) (err error) {
+	return cli.WithStoppedNode(cli.Changes(c), func(cfg *config.Config, args []string) (err error) {
 		if how.Members, err = readMembers(members); err != nil {
 			return err
 		}
@@ -177,18 +180,21 @@ and signs nothing until it has fetched its published data from the other provinc
 			}
 		}
 		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
-		snapshot, err := os.Open(args[0])
+		file, err := os.Open(args[0])
 		if err != nil {
-			return fmt.Errorf("restoring a snapshot: %w", err)
+			return fmt.Errorf("restoring a backup: %w", err)
 		}
-		defer snapshot.Close()
+		defer file.Close()
+		if _, err := file.Seek(0, io.SeekStart); err != nil {
+			return fmt.Errorf("%s is a pipe, but a restore reads the backup twice; save it into a file and name that", args[0])
+		}
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
 		log := cli.CommandLog(c, slog.LevelWarn)
-		if out.Label, err = node.Restore(cfg, snapshot, how, log); err != nil {
+		if out.Label, err = node.Restore(cfg, file, how, log); err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
-		return cli.Emitf(c, out, "%s has the state of %s as of %s, at entry %d; it is recovering until it has asked the other provinces\n",
-			out.DataDir, out.Province, out.Made, out.Index)
+		return cli.Emitf(c, out, "%s has the state of %s as of %s, at entry %d; %s\n",
+			out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
 	})
 }
 

@@ -1,0 +1,167 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+type nodeCheckOutput struct {
+	Config   string         `json:"config"`
+	Node     string         `json:"node"`
+	Province trust.Province `json:"province"`
+	Keys     bool           `json:"keysOpened"` // false: no passphrase was given
+	Warnings []string       `json:"warnings,omitzero"`
+}
+
+func nodeRun() *cobra.Command {
+	var check, once bool
+	c := cli.Command("run [--dir DIR | --upstream ADDRESS --national DIGEST]", cobra.NoArgs, "Run a node or a mirror")
+	c.Long = `Runs the node or the mirror that hutong node install has put into a directory, until SIGINT or SIGTERM. It logs to standard
+error, one JSON object per line. On SIGHUP it rereads log.level. Other changes of its files need a restart.
+
+With --upstream it runs a mirror that has no bundle: a verifier that fetches the signed data of all provinces, and gives the same
+verdicts as a node. When it is cut off, it answers from its own data and says how old that is. HTTPS, TLCP, limits, an audit log
+and encryption need a configuration, which replaces the other flags.`
+	file := cli.ConfigFlag(c)
+	dir := c.Flags().String("dir", "", "the node's directory, in place of --config; with --upstream, the mirror's folder (default: hutong-mirror)")
+	flags := mirrorFlags(c)
+	c.Flags().BoolVar(&check, "check", false, "check the configuration and the files that it names, then exit")
+	c.Flags().BoolVar(&once, "once", false, "bring a mirror's folder up to date, then exit; fail if anything is missing")
+	c.MarkFlagsMutuallyExclusive("check", "once")
+	c.MarkFlagsMutuallyExclusive("config", "dir")
+	return cli.Does(c, func([]string) error {
+		hangup := make(chan os.Signal, 1)
+		signal.Notify(hangup, syscall.SIGHUP) // first, so that a SIGHUP during startup does not kill the process
+		defer signal.Stop(hangup)
+		cfg, err := runSettings(*file, *dir, flags)
+		if err != nil {
+			return err
+		}
+		cfg.Keys.PassphraseFile = cmp.Or(cli.PassphraseFile(c), cfg.Keys.PassphraseFile)
+		if m, client := cfg.Mirror, nodeclient.Config(); m != nil {
+			m.CA, m.TLCPCertificate = cmp.Or(m.CA, client.CAFile), cmp.Or(m.TLCPCertificate, client.Certificate)
+		} else if once {
+			return errors.New("--once is for a mirror; run a node without it")
+		}
+		var level slog.LevelVar
+		if err := level.UnmarshalText([]byte(cfg.Log.Level)); err != nil {
+			return err
+		}
+		switch {
+		case once:
+			return mirrorOnce(c, mirror.Config{Settings: cfg, Logger: cli.CommandLog(c, max(level.Level(), slog.LevelWarn))})
+		case check && cfg.Mirror != nil:
+			return checkMirror(c, cfg)
+		case check:
+			return checkNode(c, cfg)
+		}
+		return serve(c, cfg, hangup, &level)
+	})
+}
+
+// runSettings returns the configuration of the flags, or else that of a file. A mirror gets the memory limit of its cgroup first, because
+// its defaults depend on it.
+func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
+	if flags.given() {
+		limit.FitCgroup()
+		return flags.settings(dir)
+	}
+	if dir != "" {
+		file = filepath.Join(dir, "node.yaml")
+	}
+	if cfg, err := cli.LoadConfig(file); err != nil || cfg.Mirror == nil {
+		return cfg, err
+	}
+	limit.FitCgroup()
+	return cli.LoadConfig(file)
+}
+
+func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level *slog.LevelVar) error {
+	log := cli.ServiceLog(c, level)
+	if cfg.Mirror == nil {
+		log = log.With("node", cfg.Node)
+		if err := cli.NodeGuard(c, cfg); err != nil {
+			return err
+		}
+	}
+	ctx, stop := context.WithCancel(c.Context())
+	defer stop()
+	var changes <-chan *config.Config
+	if cfg.Source.Path != "" {
+		changes = reload(ctx, cfg.Source.Path, hangup, level, log)
+	}
+	if cfg.Mirror != nil {
+		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, changes)
+	}
+	return node.Run(ctx, cfg, log, changes)
+}
+
+func checkNode(c *cobra.Command, cfg *config.Config) error {
+	file := cfg.Source.Path
+	opened, err := node.Check(cfg)
+	if err != nil {
+		return fmt.Errorf("checking the files that %s names: %w", file, err)
+	}
+	warnings := server.SecretWarnings(cfg)
+	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w words.Printer) {
+		w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
+		for _, warning := range warnings {
+			w.Printf("warning: %s\n", phrase.Message(warning))
+		}
+		if cfg.Source.Signed != nil && cfg.Source.Pin == "" {
+			w.Printf("the signing key was not compared with %s, which the node needs to start\n", signedfile.PinVariable)
+		}
+		if !opened {
+			w.Printf("the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
+		}
+	})
+}
+
+// reload rereads the configuration on each signal until ctx is done. It logs and ignores an invalid configuration.
+func reload(ctx context.Context, file string, hangup <-chan os.Signal, level *slog.LevelVar, log *slog.Logger) <-chan *config.Config {
+	changes := make(chan *config.Config)
+	go func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-hangup:
+			}
+			cfg, err := config.LoadChecked(file)
+			if err == nil {
+				err = level.UnmarshalText([]byte(cfg.Log.Level))
+			}
+			if err != nil {
+				log.Error("reloading the configuration: keeping the current one", "error", err)
+				continue
+			}
+			select {
+			case <-ctx.Done():
+			case changes <- cfg:
+			}
+		}
+	}()
+	return changes
+}

@@ -1,0 +1,102 @@
+package operate
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
+	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/config"
+)
+
+func nodeEncrypt() *cobra.Command {
+	c := cli.Command("encrypt [--verify]", cobra.NoArgs, "Rewrite a stopped node's data under its newest storage key, or verify it")
+	fromPlain := c.Flags().Bool("from-plain", false, "accept unencrypted data, whose origin cannot be verified")
+	verify := c.Flags().Bool("verify", false, "only authenticate the state, the Raft log and the records of use")
+	c.MarkFlagsMutuallyExclusive("from-plain", "verify")
+	work := func(cfg *config.Config) (node.StorageReport, error) {
+		if *verify {
+			return node.VerifyStorage(cfg)
+		}
+		return node.EncryptStorage(cfg, *fromPlain)
+	}
+	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) error {
+		out, err := work(cfg)
+		if err != nil {
+			return err
+		}
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
+			used := cryptfs.Census{}
+			for _, part := range []cryptfs.Census{out.State, out.RaftLog, out.Records} {
+				maps.Copy(used, part)
+			}
+			var t cli.Table
+			t.Header("storage key", "state files", "Raft entries", "record files")
+			for _, key := range slices.Sorted(maps.Keys(used)) {
+				t.Row(key, strconv.Itoa(out.State[key]), strconv.Itoa(out.RaftLog[key]), strconv.Itoa(out.Records[key]))
+			}
+			t.Print(w)
+			for _, dir := range out.Copies {
+				w.Printf("%s is an old copy and may be unencrypted; delete it when you no longer need it\n", dir)
+			}
+		})
+	})
+}
+
+type compactLogOutput struct {
+	DataDir string `json:"dataDir"`
+	Before  int64  `json:"beforeBytes"`
+	After   int64  `json:"afterBytes"`
+	First   uint64 `json:"first"` // entry; 0: none
+	Last    uint64 `json:"last"`
+	Digest  string `json:"digest"` // SM3 of all records
+}
+
+func nodeCompact() *cobra.Command {
+	c := cli.Command("compact [--free-reserve]", cobra.NoArgs, "Reclaim free space in the Raft log of a stopped node")
+	c.Long = `Copies the Raft log of a stopped node (raft/log.db, which never shrinks by itself) to a file without free pages, compares
+both entry by entry, and replaces the old file. It needs disk space for a second copy of the entries. An interruption leaves
+either the old or the new log intact.
+
+--free-reserve only removes the reserve file of a node that stopped on a full disk. The node recreates the file once there is space.`
+	free := c.Flags().Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
+	return cli.WithNodeData(c, func(cfg *config.Config, _ []string) (err error) {
+		if *free {
+			return freeReserve(c, cfg)
+		}
+		s, err := repair.CompactLog(cfg.DataDir)
+		if err != nil {
+			return err
+		}
+		out := compactLogOutput{cfg.DataDir, s.Before, s.After, s.Content.First, s.Content.Last, s.Content.Digest.String()}
+		return cli.Emitf(c, out,
+			"raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n", out.DataDir, out.Before, out.After, out.First, out.Last)
+	})
+}
+
+type freeReserveOutput struct {
+	DataDir string `json:"dataDir"`
+	Freed   int64  `json:"freedBytes"`
+}
+
+func freeReserve(c *cobra.Command, cfg *config.Config) error {
+	freed, err := disk.FreeReserve(cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w words.Printer) {
+		if freed == 0 {
+			w.Printf("%s has no reserve; free disk space in another way\n", cfg.DataDir)
+			return
+		}
+		w.Printf("freed %d MiB in %s\n", freed>>20, cfg.DataDir)
+	})
+}

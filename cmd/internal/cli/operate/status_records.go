@@ -1,0 +1,56 @@
+package operate
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/trust/phrase"
+)
+
+// records shows how one node keeps its records. With --wait it follows their move until PostgreSQL has them.
+func (q *statusQuery) records(n *client.Client) error {
+	token, err := q.token()
+	if err != nil {
+		return err
+	}
+	for shown, deadline := 0, time.Now().Add(q.wait); ; {
+		state, err := n.Records(q.c.Context(), token)
+		show := func() error { return cli.Emit(q.c, state, func(w words.Printer) { printRecords(w, state) }) }
+		switch {
+		case err != nil:
+			return err
+		case q.wait > 0 && !state.Database:
+			return errors.New("records.postgres is not set on this node")
+		case state.DatabaseError != "":
+			return cmp.Or[error](show(), cli.ResultError(cli.ExitCouldNotRun))
+		case q.wait <= 0 || state.DaysToMove == 0:
+			return show()
+		case time.Now().After(deadline):
+			return cmp.Or(show(), errors.New("the records are still moving; repeat the command with a longer --wait"))
+		case state.DaysToMove != shown:
+			shown = state.DaysToMove
+			cli.Stderr(q.c).Printf("days that PostgreSQL lacks: %d\n", shown)
+		}
+		if err := delay.Sleep(q.c.Context(), time.Second); err != nil {
+			return err
+		}
+	}
+}
+
+func printRecords(w words.Printer, s api.RecordsState) {
+	w.Printf("records of use on this node: %d of %d MiB, kept for %d days, those of questions for %d\n", s.Bytes>>20, s.MaxBytes>>20, s.KeepDays, s.KeepQuestionsDays)
+	if s.RoomDays > 0 {
+		w.Printf("at the present rate there is room for %d days of records of use\n", s.RoomDays)
+	}
+	if s.DatabaseError != "" {
+		w.Printf("PostgreSQL fails: %s\n", phrase.Message(s.DatabaseError))
+	} else if s.Database {
+		w.Printf("days that PostgreSQL lacks: %d\n", s.DaysToMove)
+	}
+}

@@ -1,0 +1,63 @@
+package security
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+)
+
+type keysExportOutput struct {
+	File string `json:"file"`
+}
+
+func keysExport() *cobra.Command {
+	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Copy an SM2 key into the form that GmSSL reads")
+	c.Long = `OpenSSL and BouncyCastle read Hutong's key files as they are. GmSSL needs another encryption. The copy has the same passphrase, and
+Hutong reads it too. A key in a key holder cannot be copied.`
+	out := cli.RequiredFlag(c, "out", "the new key file")
+	return cli.Does(c, func(args []string) error {
+		passphrase, err := cli.AskPassphrase(c, false)
+		if err != nil {
+			return err
+		}
+		if err := keyfile.CopyForGmSSL(args[0], *out, passphrase); err != nil {
+			return err
+		}
+		return cli.Emitf(c, keysExportOutput{*out}, "wrote %s\n", *out)
+	})
+}
+
+func keysRequest() *cobra.Command {
+	c := cli.Command("request --name NAME (--out FILE | --pair PAIR.pem)", cobra.NoArgs,
+		"Create your own keys for signing in or for TLCP, and the file to send to the province's operator")
+	name := cli.RequiredFlag(c, "name", "the name in the certificate")
+	out := c.Flags().String("out", "", "for signing in: the certificate's file, such as me.pem; the key is written beside it")
+	days := c.Flags().Int("days", 365, "days until the log-in certificate expires")
+	pair := c.Flags().String("pair", "", "for TLCP: where the pair will be; its keys and the request are written beside it")
+	cli.ExactlyOne(c, "out", "pair")
+	c.MarkFlagsMutuallyExclusive("days", "pair")
+	return cli.Does(c, func([]string) error {
+		guard, err := cli.NewGuard(c)
+		if err != nil {
+			return err
+		}
+		const send = "Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n"
+		if *pair != "" {
+			path, request, err := province.RequestPair(*pair, *name, guard)
+			if err != nil {
+				return err
+			}
+			digest := request.Digest().String()
+			return cli.Emitf(c, map[string]string{"request": path, "digest": digest}, send, path, digest)
+		}
+		certificate, err := login.Create(*out, *name, *days, guard)
+		if err != nil {
+			return err
+		}
+		digest := certificate.Digest().String()
+		return cli.Emitf(c, map[string]string{"certificate": *out, "key": login.KeyFile(*out), "digest": digest}, send, *out, digest)
+	})
+}
