@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -40,22 +39,15 @@ func TestPagesQuoteTheFirstHour(t *testing.T) {
 	}
 }
 
-// The commands and settings in the page's table and in the report's remedies exist.
+// The settings in the page's table and in the report's remedies exist. TestTextsNameWhatExists checks the commands.
 func TestAssessmentNamesWhatExists(t *testing.T) {
 	var text []byte
 	for _, file := range append(trusttest.Must(filepath.Glob("../internal/assess/*.go")), "../internal/assess/items.txt") {
 		text = append(text, trusttest.Must(os.ReadFile(file))...)
 	}
-	commands := regexp.MustCompile(`hutong((?: [a-z][a-z-]+)+)((?: --[a-z-]+| [A-Z]+)*)`).FindAllStringSubmatch(string(text), -1)
 	settings := regexp.MustCompile("`(\\w+\\.\\w+)`").FindAllStringSubmatch(string(text), -1)
-	if len(commands) < 30 || len(settings) < 15 {
-		t.Fatalf("found only %d commands and %d settings", len(commands), len(settings))
-	}
-	for _, m := range commands {
-		c, rest, err := rootCommand().Find(strings.Fields(m[1]))
-		if err != nil || len(rest) > 0 || slices.ContainsFunc(strings.Fields(m[2]), func(f string) bool { return f[0] == '-' && c.Flag(f[2:]) == nil }) {
-			t.Errorf("%s does not exist", m[0])
-		}
+	if len(settings) < 15 {
+		t.Fatalf("found only %d settings", len(settings))
 	}
 	for _, m := range settings {
 		section := reflect.TypeFor[config.Config]()

@@ -61,7 +61,8 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 }
 
 func TestExamplesParse(t *testing.T) {
-	t.Setenv("HUTONG_NODE", "")
+	t.Setenv("XDG_CONFIG_HOME", noProfile)
+	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1") // in place of a profile
 	t.Chdir(t.TempDir())
 	for name, line := range examplesByName() {
 		_, words, _ := strings.Cut(line, "hutong ")

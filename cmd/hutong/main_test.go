@@ -39,6 +39,9 @@ func TestMain(m *testing.M) {
 	if _, set := os.LookupEnv("HUTONG_LANG"); !set { // a script may choose another
 		os.Setenv("HUTONG_LANG", "en")
 	}
+	if name := strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe"); name != "hutong" && name != "node-tomorrow" { // a script sets its own
+		os.Setenv("XDG_CONFIG_HOME", noProfile)
+	}
 	testscript.Main(m, map[string]func(){"hutong": main, "node-tomorrow": nodeTomorrow})
 }
 
@@ -76,8 +79,10 @@ func (t atOnce) Run(name string, f func(testscript.T)) {
 	t.T.Run(name, func(t *testing.T) { f(atOnce{t}) })
 }
 
+// english is the part of the setup that every script needs.
 func english(env *testscript.Env) error {
 	env.Setenv("HUTONG_LANG", "en")
+	env.Setenv("XDG_CONFIG_HOME", filepath.Join(env.WorkDir, ".config")) // for `hutong use`
 	return nil
 }
 

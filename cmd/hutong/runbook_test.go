@@ -1,12 +1,17 @@
 package main
 
 import (
+	"crypto/rand"
 	"errors"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 )
+
+// noProfile is a value of XDG_CONFIG_HOME that hides the profile of the person who runs the tests.
+var noProfile = filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text())
 
 // foundIn returns the first group of each match in a file of the repository. It fails the test if nothing matches.
 func foundIn(t *testing.T, path, pattern string) (found []string) {
@@ -30,15 +35,17 @@ func TestRunbookCoversAlertsAndExitCodes(t *testing.T) {
 	}
 }
 
-// The commands are parsed and not run. TestChinesePages checks that the Chinese runbook has the same ones.
+// The commands are parsed and not run: beyond TestTextsNameWhatExists, they must be complete. TestChinesePages checks that the Chinese
+// runbook has the same ones.
 func TestRunbookCommandsParse(t *testing.T) {
+	t.Setenv("XDG_CONFIG_HOME", noProfile)
 	t.Setenv("HUTONG_NODE", "http://127.0.0.1:1")
 	for _, line := range foundIn(t, "docs/operate/runbook.md", "(?:`|-- )hutong ([^`\n]+)") {
 		if err := parseCommandLine(line); err != nil {
 			t.Errorf("hutong %s: %v", line, err)
 		}
 	}
-	for _, line := range []string{"cluster mend", "status --mend", "province node remove", "province key rotate"} {
+	for _, line := range []string{"cluster mend", "status --mend", "province node remove", "province key rotate", "ask status"} {
 		if parseCommandLine(line) == nil {
 			t.Errorf("hutong %s parses, want an error", line)
 		}

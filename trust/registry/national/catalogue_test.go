@@ -93,3 +93,17 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 		t.Errorf("Dangers without a change = %s", text(got))
 	}
 }
+
+func TestResolve(t *testing.T) {
+	c := national.Catalogue{
+		{Code: "A", NameZH: "中华人民共和国机动车驾驶证", NameEN: "Driving licence"}, {Code: "B", NameZH: "船员证"}, {Code: "C", NameZH: "船员证"},
+	}
+	for text, want := range map[string]string{
+		"A": "A", "unlisted": "unlisted", "机动车驾驶证": "A", "driving Licence": "A", "船员证": "船员证 (B), 船员证 (C)",
+		"驾驶证": "did you mean 中华人民共和国机动车驾驶证 (A)?", "护照": "give its code", "": "give its code",
+	} {
+		if code, err := c.Resolve(text); code != want && (err == nil || len(want) == 1 || !strings.Contains(err.Error(), want)) {
+			t.Errorf("Resolve(%q) = %q, %v, want %q", text, code, err, want)
+		}
+	}
+}

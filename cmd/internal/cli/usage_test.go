@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"archive/tar"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+	"github.com/spf13/cobra"
+)
+
+func sampleRoot() *cobra.Command {
+	nothing := func([]string) error { return nil }
+	c := Does(Command("send FILE", cobra.ExactArgs(1), ""), nothing)
+	for _, name := range []string{"reason", "left", "right", "user", "group"} {
+		c.Flags().String(name, "", "")
+	}
+	c.Flags().Int("days", 0, "")
+	c.Flags().Duration("wait", 0, "")
+	ParsedFlag(c, new(string), OneOf("a", "b"), "kind", "", "")
+	Require(c, "reason")
+	ExactlyOne(c, "left", "right")
+	c.MarkFlagsRequiredTogether("user", "group")
+	return Root(Group("mail", "", c), Does(Command("version", cobra.NoArgs, ""), nothing))
+}
+
+func TestUsageErrors(t *testing.T) {
+	for line, want := range map[string]string{
+		"--version":              "",
+		"mail send":              "wrong number of arguments (0); type `hutong mail send FILE`",
+		"version HT1:secret":     "wrong number of arguments (1); type `hutong version`",
+		"version code":           "hutong version has no command \"code\"; type `hutong version`",
+		"send x":                 `hutong has no command "send"; did you mean hutong mail send?`,
+		"mail sent --reason x":   `hutong mail has no command "sent"; did you mean send?`,
+		"mail send x":            "this command needs --reason; see `hutong mail send --help`",
+		"mail send x --reason r": "this command needs one of --left, --right; see `hutong mail send --help`",
+		"mail send x --reason":   "--reason needs a value; see `hutong mail send --help`",
+		"mail send x --reas r":   "hutong mail send has no flag --reas; did you mean --reason?",
+		"mail send x -reason r":  "hutong mail send has no flag -r; did you mean --reason?",
+		"mail send x --wrong":    "hutong mail send has no flag --wrong; --help lists them",
+		"mail send x ---x":       "a flag is written --name VALUE; see `hutong mail send --help`",
+		"mail send x --days 1d":  `--days cannot be "1d": want a whole number`,
+		"mail send x --wait 1d":  `--wait cannot be "1d": want a duration such as 90s, 15m or 48h`,
+		"mail send x --kind c":   `--kind cannot be "c": want one of [a b]`,
+
+		"mail send x --reason r --left l --right r": "--left, --right exclude each other; give only one of them",
+		"mail send x --reason r --left l --user u":  "--user, --group work only together; add --group",
+	} {
+		var errs strings.Builder
+		code := Run(sampleRoot(), append([]string{"--lang=zh"}, strings.Fields(line)...), nil, io.Discard, &errs)
+		_, english, _ := strings.Cut(strings.TrimSpace(errs.String()), "\nEnglish: ") // present only after a translation
+		if english != want || (code == ExitCouldNotRun) != (want != "") {
+			t.Errorf("hutong %s = %d, %q, want Chinese and %q", line, code, errs.String(), want)
+		}
+	}
+}
+
+func TestMessageHasNoWordsOfLibraries(t *testing.T) {
+	_, missing := os.Open("nowhere.json")
+	for want, err := range map[string]error{
+		"reading: nowhere.json: ":           missing,
+		"; check the path":                  missing,
+		"reading: line 1 is not valid YAML": yaml.Unmarshal([]byte(`a: "secret`), new(any)),
+		"reading: not valid JSON at byte 1": json.Unmarshal([]byte("x"), new(any)),
+		"reading: not a tar archive":        tar.ErrHeader,
+		"reading: the data ends too early":  io.ErrUnexpectedEOF,
+	} {
+		if got := Message(fmt.Errorf("reading: %w", err)); !strings.Contains(got, want) || strings.Contains(got, "secret") {
+			t.Errorf("Message(%v) = %q, want %q in it", err, got, want)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package verify
+
+import (
+	"encoding/pem"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// echoNode starts a server that answers with its name and the token that it got.
+func echoNode(t *testing.T, name string, start func(*httptest.Server)) *httptest.Server {
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, name+" got "+r.Header.Get("Authorization"))
+	}))
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	start(s)
+	t.Cleanup(s.Close)
+	return s
+}
+
+// run runs a command line, which may begin with a variable, and returns all output. `hutong change` prints the response of an echoNode.
+func run(t *testing.T, line string) string {
+	args := strings.Fields(line)
+	if name, value, ok := strings.Cut(args[0], "="); ok {
+		t.Setenv(name, value)
+		defer t.Setenv(name, "")
+		args = args[1:]
+	}
+	c := cli.Changes(cli.Command("change", cobra.NoArgs, ""))
+	cli.DirFlag(c, "")
+	cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
+		_, err := n.Snapshot(c.Context(), token, c.OutOrStdout())
+		return err
+	})
+	var out strings.Builder
+	cli.Run(cli.Root(c, UseCommand(), Command(), AskCommand()), append([]string{"--lang=en"}, args...), nil, &out, &out)
+	return out.String()
+}
+
+func TestProfiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	for _, name := range cli.SetVariables() {
+		t.Setenv(name, "")
+	}
+	own, other := echoNode(t, "own", (*httptest.Server).StartTLS), echoNode(t, "other", (*httptest.Server).StartTLS)
+	plain, gone := echoNode(t, "plain", (*httptest.Server).Start), echoNode(t, "gone", (*httptest.Server).Start)
+	gone.Close()
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate().Raw}) // that of all test servers
+	police := &profile.Profile{Name: "police", Nodes: []string{own.URL}, CA: string(ca), Token: "secret-1"}
+	hall := &profile.Profile{Name: "hall", Nodes: []string{plain.URL}, Token: "secret-3"}
+	if err := os.Mkdir("hall", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, content := range map[string][]byte{
+		"ca.pem": ca, "token": []byte("secret-2\r\n"), "police.profile": trusttest.Must(profile.Marshal(police)),
+		"hall/" + profile.File: trusttest.Must(profile.Marshal(hall)),
+	} {
+		if err := os.WriteFile(name, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	places := strings.NewReplacer(
+		"OWN_AS_HTTP", "http://"+own.Listener.Addr().String(), "OWN_BY_NAME", strings.Replace(own.URL, "127.0.0.1", "localhost", 1),
+		"PLAIN_AS_HTTPS", "https://"+plain.Listener.Addr().String(), "OWN", own.URL, "OTHER", other.URL, "PLAIN", plain.URL, "GONE", gone.URL)
+	for _, step := range [][2]string{
+		{"use", "no profile is in effect"},
+		{"change", "no node is known; run `hutong use FILE`"},
+		{"verify HT1:X", "or pass --node URL; offline, pass --registry DIR"},
+		{"use police.profile", "police"},
+		{"use", "hutong.profile"},
+		{"use -o json", `"hasToken":true`},
+		{"change", "at OWN (profile police)\nown got Bearer secret-1"},
+		{"change --node OWN/", "own got Bearer secret-1"},
+		{"change --token-file token", "own got Bearer secret-2"},
+		{"HUTONG_TOKEN=variable change", "own got Bearer variable"},
+		{"HUTONG_TOKEN=variable use", "take precedence: HUTONG_TOKEN"},
+		{"change --dir hall", "at PLAIN (profile hall)\nplain got Bearer secret-3"},
+
+		{"change --node PLAIN", "goes only to its own nodes"},
+		{"HUTONG_NODE=PLAIN change", "goes only to its own nodes"},
+		{"change --node OWN --node OTHER --cacert ca.pem", "goes only to its own nodes"},
+		{"change --node OTHER --token-file token", "OTHER: its certificate is not from a trusted CA"},
+		{"HUTONG_NODE=PLAIN change --node OTHER --token-file token --cacert ca.pem", "at node OTHER\nother got Bearer secret-2"},
+
+		{"change --token-file token --node OWN_AS_HTTP", "write https:// in its address"},
+		{"change --token-file token --node PLAIN_AS_HTTPS", "write http:// in its address"},
+		{"change --token-file token --node OWN_BY_NAME --cacert ca.pem", `127.0.0.1 ::1", not for this host`},
+		{"change --token-file token --node GONE", "; is a node running there?"},
+		{"verify HT1:X --record r", "--record works only with --registry"},
+		{"ask mend", "must be an operation: status, compare"},
+		{"ask status", "type `hutong ask status IDENTIFIER`"},
+		{"ask status x --out f", "status takes no --out"},
+		{"ask copy x", "this command needs --out, --purpose"},
+
+		{"use nowhere.profile", "want the name of one existing profile"},
+		{"use token", "token is not a profile"},
+		{"use OTHER --cacert token", "the CA must be PEM"},
+		{"use --token-file token", "name the profile or the node"},
+		{"change", "own got Bearer secret-1"}, // no refusal has changed the profile
+		{"HUTONG_TOKEN=variable use OTHER --cacert ca.pem", "OTHER"},
+		{"change", "no access token"},
+		{"use OTHER --cacert ca.pem --token-file token --name second", "second"},
+		{"change", "(profile second)\nother got Bearer secret-2"},
+		{"use --forget", "deleted "},
+		{"use --forget", "no profile was remembered"},
+		{"change", "no node is known"},
+	} {
+		got, want := run(t, places.Replace(step[0])), places.Replace(step[1])
+		if !strings.Contains(got, want) || strings.Contains(got, "secret") != strings.Contains(want, "secret") {
+			t.Errorf("hutong %s printed %q, want %q in it, and no other token", step[0], got, want)
+		}
+	}
+}
