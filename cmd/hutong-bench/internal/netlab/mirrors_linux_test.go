@@ -246,7 +246,7 @@ func findNoKeys(c *country) {
 		slices.Reverse(limbs)
 		keys.Add(file, limbs)
 	}
-	headKey := filepath.Join(c.dir, "310000", "keys", "head.pem")
+	headKey := filepath.Join(c.dir, "310000", "keys", "head-1.pem")
 	if found := keys.InMemory(c.nodes[0].Process()); !slices.Contains(found, headKey) {
 		c.t.Errorf("a node's memory has %q, want %s: the search shows nothing", found, headKey)
 	}

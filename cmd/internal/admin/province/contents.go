@@ -80,7 +80,7 @@ type contents struct {
 	machine
 	*bundle.Bundle
 	sources map[string]string
-	old     *bundle.Bundle // the one in the key directory; nil if it is missing or not signed by the config key
+	old     *bundle.Bundle // the one in the key directory; nil if it is missing or not signed by a config key
 }
 
 // collect reads what the bundle of m is made from. common has the files of all bundles. It decrypts nothing.
@@ -109,7 +109,8 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 		source = fmt.Appendln(source, name, sm3.Sum(c.Files[name]))
 	}
 	c.Source = sm3.Sum(source)
-	if old, err := bundle.Open(p.BundleFile(m.name)); err == nil && old.Name == m.name && old.SignedBy(p.ConfigPublic().ID()) {
+	old, err := bundle.Open(p.BundleFile(m.name))
+	if err == nil && old.Name == m.name && slices.ContainsFunc(p.keysOf(ConfigKey, ""), func(k Key) bool { return old.SignedBy(k.ID) }) {
 		c.old = old
 	}
 	return c, nil
@@ -123,6 +124,11 @@ func (p *Province) configKeys() (files []string) {
 		}
 	}
 	return files
+}
+
+// newPassphrase reports whether the sealed c has no secret in common with the old bundle, as after the key directory's passphrase changed.
+func (c *contents) newPassphrase() bool {
+	return c.old == nil || !slices.ContainsFunc(c.Origins, func(f bundle.File) bool { return slices.Contains(c.old.Origins, f) })
 }
 
 // changed reports whether a running node needs c, whose secrets are sealed and whose node.yaml is not signed yet. It does not need the

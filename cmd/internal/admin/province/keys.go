@@ -147,7 +147,7 @@ func (p *Province) DroppableKind(prefix string) (Kind, error) {
 	for _, k := range p.List.Draft.StatusKeys() {
 		ids, kinds = append(ids, k.Key.ID()), append(kinds, StatusKind)
 	}
-	at, err := keyWith(ids, prefix, "request or the draft")
+	at, err := keyWith(ids, prefix, "province")
 	if err != nil {
 		return "", err
 	}

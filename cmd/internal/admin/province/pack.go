@@ -73,10 +73,10 @@ type Packed struct {
 	Name       string `json:"name"`
 	Mirror     bool   `json:"mirror,omitzero"`
 	File       string `json:"file"`
-	Pin        string `json:"pin,omitzero"`   // for signedfile.PinVariable, if node.yaml is signed
-	First      bool   `json:"first,omitzero"` // the directory had none before
-	Changed    bool   `json:"changed"`        // in more than what a running node gets by itself
-	Passphrase string `json:"-"`              // empty with a key holder
+	Pin        string `json:"pin,omitzero"` // for signedfile.PinVariable, if node.yaml is signed
+	First      bool   `json:"-"`            // with this passphrase
+	Changed    bool   `json:"changed"`      // in more than what a running node gets by itself
+	Passphrase string `json:"-"`            // empty with a key holder
 }
 
 // Pack issues the missing certificates, and writes the bundles that are missing or out of date. It also writes those that again selects by
@@ -187,7 +187,7 @@ func (p *Province) seal(c *contents, sealer *bundle.Sealer, guard keyfile.Guard)
 
 func (p *Province) writeBundle(c *contents, signers []*sm2sig.PrivateKey) (done Packed, err error) {
 	done, c.Serial = Packed{Name: c.name, Mirror: c.mirror != nil, File: p.BundleFile(c.name)}, p.Serial
-	done.First, done.Changed = c.old == nil, c.changed(p.SignedConfiguration)
+	done.First, done.Changed = c.newPassphrase(), c.changed(p.SignedConfiguration)
 	if p.SignedConfiguration {
 		if done.Pin, err = c.signConfig(signers[0]); err != nil {
 			return done, err

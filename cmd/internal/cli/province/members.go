@@ -27,9 +27,12 @@ type members struct {
 	current []api.ClusterNode
 }
 
-// clusterFlags adds --node and --token-file. The returned function calls change with the first node that knows a leader. It returns
-// errNoCluster if there is none. own is the province of the key directory, if there is one.
-func clusterFlags(c *cobra.Command) func(own trust.Province, change func(*members) error) error {
+// A clusterCall calls change with the first node that knows a leader. It returns errNoCluster if there is none. own is the province of the
+// key directory, if there is one.
+type clusterCall func(own trust.Province, change func(*members) error) error
+
+// clusterFlags adds --node and --token-file.
+func clusterFlags(c *cobra.Command) clusterCall {
 	addresses, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, cli.OperatorToken)
 	return func(own trust.Province, change func(*members) error) error {
 		if *addresses == "" && own == "" {
@@ -98,4 +101,13 @@ func (m *members) remove(in api.MemberChange, known bool) error {
 		return nil
 	}
 	return m.client.ChangeMember(m.c.Context(), m.token, "remove", in)
+}
+
+// removeAccess takes the token of a mirror away. A mirror that was never published has none.
+func (m *members) removeAccess(name string) error {
+	_, err := m.client.RemoveAccess(m.c.Context(), m.token, name)
+	if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status == http.StatusNotFound {
+		return nil
+	}
+	return err
 }

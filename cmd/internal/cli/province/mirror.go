@@ -71,9 +71,18 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, guard keyfil
 	})
 }
 
-func removeMirror(c *cobra.Command, p *province.Province, name string) error {
+// removeMirror takes a mirror out of the draft, and its token away at the nodes.
+func removeMirror(c *cobra.Command, p *province.Province, name string, inCluster clusterCall) error {
 	if err := p.RemoveMirror(name); err != nil {
 		return err
 	}
-	return cli.Emitf(c, map[string]string{"removed": name}, "mirror %s is removed from the draft; its token works until `hutong province publish`\n", name)
+	out := nodeOutput{Node: name}
+	if err := out.reached(inCluster(p.Code, func(m *members) error { return m.removeAccess(name) })); err != nil {
+		return err
+	}
+	return cli.Emit(c, out, func(w words.Printer) {
+		w.Printf("mirror %s is removed\n", name)
+		out.printRemaining(w, "hutong province access remove "+name)
+		w.Printf("Run `hutong province publish`, so that the signed settings no longer name it.\n")
+	})
 }

@@ -202,13 +202,13 @@ func nodeRemove() *cobra.Command {
 	var in api.MemberChange
 	c := cli.Command("remove NAME", cobra.ExactArgs(1), "Remove a node permanently from the cluster and the next lists, or remove a mirror")
 	c.Long = `Removes a node from the running cluster, the bundles and the next lists. Its id cannot be used again. Away from the key directory
-it does the cluster's part. A mirror loses its token and deletes its subject keys once hutong province publish has run.`
+it does the cluster's part. A mirror loses its token at once, and deletes its subject keys.`
 	c.Flags().BoolVar(&in.Force, "force", false, "even if no majority is reachable afterwards")
 	c.Flags().BoolVar(&in.LoseRecords, "lose-records", false, "even if the node has records of use that exist nowhere else, or does not respond")
 	inCluster := clusterFlags(c)
 	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
 		if who, _ := p.Mirror(args[0]); who.Name != "" || p.HadMirror(args[0]) {
-			return removeMirror(c, p, args[0])
+			return removeMirror(c, p, args[0], inCluster)
 		}
 		n, err := p.Node(args[0])
 		if err != nil {
