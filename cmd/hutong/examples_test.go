@@ -18,7 +18,7 @@ var onlyParsed = map[string]string{
 	"keys init 2":       "needs a GM/T 0018 device",
 	"cluster upgrade 2": "needs a newer release; TestRollingUpgrade builds one",
 	"issuer sync 1":     "needs a database; TestDatabases starts two",
-	"national format":   "needs a release that reads format version 2",
+	"national set 3":    "needs a release that reads format version 2",
 }
 
 // allCommands returns c and all commands below it, in the order of the help.

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxAPICAs      = 4
+	maxAPICAs      = 16
 	maxCertificate = 4096 // bytes of DER
 )
 

@@ -182,7 +182,10 @@ func (p *Province) populate(guard keyfile.Guard, o Options) error {
 func (p *Province) writeFirstRequest(threshold int, lists []*sm2sig.PrivateKey, head, ca *sm2sig.PrivateKey) (err error) {
 	r := Request{
 		Version: 1, Code: p.Code, NameZH: p.NameZH, NameEN: p.NameEN, Authority: p.Authority, ListThreshold: threshold, CAKey: ca.Public(),
-		ListKeys: make([]national.Key, len(lists)), HeadKeys: make([]national.Key, 1), Peers: p.peers(),
+		ListKeys: make([]national.Key, len(lists)), HeadKeys: make([]national.Key, 1),
+	}
+	if err := p.describeNodes(&r, p.dir); err != nil {
+		return err
 	}
 	for i, key := range lists {
 		if r.ListKeys[i], err = national.NewKey(key, national.RoleList, p.Code); err != nil {

@@ -37,7 +37,9 @@ type KeyChanged struct {
 func (p *Province) ChangeKeys(c KeyChange, guard keyfile.Guard) (*KeyChanged, error) {
 	done := &KeyChanged{Request: filepath.Join(p.dir, RequestFile)}
 	r := p.Request
-	r.Peers = p.State.peers()
+	if err := p.describeNodes(&r, p.dir); err != nil {
+		return nil, err
+	}
 	if c.ListThreshold != 0 {
 		r.ListThreshold = c.ListThreshold
 	}

@@ -82,7 +82,9 @@ func (p *Province) savePeer(i int, n Node, file string, guard keyfile.Guard) (*R
 	return r, p.change(func(s *State) error {
 		s.Nodes[i] = n
 		request := p.Request
-		request.Peers = s.peers()
+		if err := s.describeNodes(&request, p.dir); err != nil {
+			return err
+		}
 		err := p.signRequest(request, guard)
 		if err == nil {
 			r.Request = p.Digest

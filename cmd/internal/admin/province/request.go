@@ -67,6 +67,13 @@ func (r *Request) check() error {
 	return cmp.Or(national.CheckPeers("request: peers", r.Peers), r.API.Check("request: api"))
 }
 
+// describeNodes puts into r where other provinces and the coordinator reach the nodes.
+func (s *State) describeNodes(r *Request, dir string) error {
+	ca, err := s.serverCA(dir)
+	r.Peers, r.API = s.peers(), national.NewAPI(s.URLs(), ca)
+	return err
+}
+
 func (r *Request) keys() []*sm2sig.PublicKey {
 	keys := national.PublicKeys(slices.Concat(r.ListKeys, r.HeadKeys))
 	if r.CAKey != nil {
