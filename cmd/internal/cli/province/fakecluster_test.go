@@ -112,6 +112,9 @@ func (f *fakeCluster) inForce(number uint64, status list.Status) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	d := f.list()
+	if d == nil {
+		f.t.Fatal("no list is in force")
+	}
 	if at := slices.IndexFunc(d.Anchors, func(a list.Anchor) bool { return a.ID == "police" }); d.Number != number || d.Anchors[at].Status != status {
 		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s", d.Number, d.Anchors[at].Status, number, status)
 	}
@@ -178,7 +181,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		d := cmp.Or(f.list(), new(list.Document))
 		return http.StatusOK, api.NodeState{
 			Kind: api.KindNode, Node: strconv.Itoa(i), Province: "310000", Settings: new(f.state(i)), National: &api.NationalState{Sequence: newest.Sequence},
-			Provinces: []api.ProvinceState{{Province: "310000", List: d.Number, ListDigest: d.Digest}},
+			Provinces: []api.ProvinceState{{Province: "310000", List: d.Number, ListDigest: d.Digest, Refused: []api.RefusedAnchor{}}},
 		}
 	case route == "GET /v1/national-list":
 		return http.StatusOK, f.nationals[trusttest.Must(strconv.Atoi(r.FormValue("sequence")))-1].Raw
@@ -201,7 +204,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	case !operator:
 		return http.StatusUnauthorized, "unauthorized"
 	case route == "GET /v1/settings":
-		return http.StatusOK, api.Settings{State: f.state(i), Envelope: f.signed(i).Raw, Removals: f.removals}
+		return http.StatusOK, api.Settings{State: f.state(i), Envelope: f.signed(i).Raw, Removals: append([]api.Removal{}, f.removals...)}
 	}
 	var request api.RemovalRequest
 	var removed []api.Removal
