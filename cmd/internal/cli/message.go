@@ -138,7 +138,7 @@ func remedy(err error) error {
 		return errors.New("see docs/secure/login.md")
 	case problem != nil && problem.Status == http.StatusUnauthorized,
 		refusal != nil && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
-		return errors.New("the province's operator grants access with `hutong province access add`, and it works after `hutong province publish`")
+		return errors.New("a new token works once the province's operator has run `hutong province publish`; a removed one never works again, so ask for another (`hutong province access add`)")
 	case unexplained && errors.Is(file, fs.ErrNotExist):
 		return errors.New("check the path")
 	case unexplained && errors.Is(file, fs.ErrExist):

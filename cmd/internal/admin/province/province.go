@@ -14,6 +14,8 @@
 //	received/            the newest national list, and the one that the cluster starts from
 //	draft.json           the content of the next trust list
 //	pending.json         the list that is being signed
+//	sent.json            the lists that have left the directory, until a node confirms them
+//	settings.json        the newest signed province settings
 //	published/           the published lists
 //	certificates/        the authorities' certificates
 //	tlcp-issued/         a copy of each TLCP pair that the province has issued
@@ -21,8 +23,8 @@
 // The directory may hold other files too. No node runs from it: bundles and certificates follow from the State, so Pack completes any
 // interrupted change.
 //
-// Keys are never overwritten, and every list keeps the history of the last published one. Changes to the draft fail with
-// signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.
+// Keys are never overwritten, and every list keeps the history of the last published one. The draft may change while a list is being
+// signed; the next signature then starts a new list. The package prints nothing and does not use the network.
 package province
 
 import (
