@@ -104,19 +104,6 @@ func TestUnitStarts(t *testing.T) {
 	mustRun(t, append(args[1:], "--help"))
 }
 
-// A mirror's unit differs from a node's only in what it starts, its memory, and the exit codes that end it.
-func TestMirrorUnit(t *testing.T) {
-	node, mirror := readUnit(t, unitFile), readUnit(t, "../../deploy/hutong-mirror.service")
-	node["Service.RestartPreventExitStatus"] = []string{fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer)}
-	node["Service.ExecStart"] = []string{"/usr/bin/hutong node run --config /etc/hutong/mirror.yaml"}
-	for key, want := range node {
-		if got := mirror[key]; !strings.HasPrefix(key, "Unit.") && !slices.Equal(got, want) {
-			t.Errorf("%s of the mirror's unit = %q, want %q", key, got, want)
-		}
-	}
-	mustRun(t, append(strings.Fields(mirror["Service.ExecStart"][0])[1:], "--help"))
-}
-
 // mustRun fails the test unless the program succeeds with args.
 func mustRun(t *testing.T, args []string) {
 	t.Helper()

@@ -36,7 +36,6 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 		{Source: b.binary, Destination: "/usr/bin/hutong"},
 		{Source: "deploy/hutong-passphrase", Destination: "/usr/sbin/hutong-passphrase"},
 		{Source: "deploy/hutong.service", Destination: units + "/hutong.service"},
-		{Source: "deploy/hutong-mirror.service", Destination: units + "/hutong-mirror.service"},
 		{Source: "deploy/hutong-keys.service", Destination: units + "/hutong-keys.service"},
 		{Source: "deploy/hutong-passphrase.service", Destination: units + "/hutong-passphrase.service"},
 		{Destination: "/usr/share/hutong", Type: files.TypeDir},

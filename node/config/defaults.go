@@ -29,11 +29,11 @@ func (c *Config) OnLoopback() bool {
 	return !slices.ContainsFunc(c.Cluster.Members, func(m Member) bool { return !transport.Loopback(m.Address) })
 }
 
-func (c *Config) defaultDataDir() string {
-	if filepath.ToSlash(c.Dir) == InstallDir {
+func defaultDataDir(dir string) string {
+	if filepath.ToSlash(dir) == InstallDir {
 		return InstallDataDir
 	}
-	return c.Path("data")
+	return filepath.Join(dir, "data")
 }
 
 func (c *Config) fill() {

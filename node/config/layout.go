@@ -33,6 +33,12 @@ const (
 	MirrorPair    = "tlcp-mirror.pem" // the mirror as a TLCP client
 )
 
+// The files that `hutong node install` adds to the directory.
+const (
+	DataHomeFile   = "data-home"   // one line: the directory on this machine that has the data directory, unless File sets dataDir
+	IncompleteFile = ".incomplete" // exists while the files are being replaced
+)
+
 // The places of an installed node or mirror.
 const (
 	InstallDir     = "/etc/hutong"

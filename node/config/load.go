@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
@@ -16,6 +17,15 @@ import (
 // Load reads and checks the file at path. It fills in defaults, finds the files beside it, and resolves paths against its directory.
 // It leaves the signature to CheckSignature.
 func Load(path string) (*Config, error) {
+	dir := filepath.Dir(path)
+	if _, err := os.Lstat(filepath.Join(dir, IncompleteFile)); err == nil {
+		return nil, fmt.Errorf("an installation into %s has not finished; repeat `hutong node install`", dir)
+	}
+	return LoadFor(path, dir)
+}
+
+// LoadFor is Load for files that will be moved into the directory final. It resolves paths and the default of dataDir against that.
+func LoadFor(path, final string) (*Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -36,15 +46,36 @@ func Load(path string) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
+	if final, err = filepath.Abs(final); err != nil {
+		return nil, err
+	}
+	if cfg.DataDir == defaultDataDir(dir) {
+		if cfg.DataDir, err = cfg.localDataDir(final); err != nil {
+			return nil, err
+		}
+	}
 	for _, p := range append(cfg.Mirror.directories(), &cfg.DataDir, &cfg.Federation.Directory, &cfg.Keys.Holder, &cfg.Keys.PassphraseFile,
 		&cfg.Audit.Dir, &cfg.Audit.Checkpoint) {
 		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Join(dir, *p)
+			*p = filepath.Join(final, *p)
 		}
 	}
 	cfg.Keys.findGuard(PassphraseFile, HolderSocket)
 	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
+}
+
+// localDataDir returns the data directory below that of DataHomeFile, or else the default for a configuration in dir.
+func (c *Config) localDataDir(dir string) (string, error) {
+	text, err := os.ReadFile(c.Path(DataHomeFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return defaultDataDir(dir), nil
+	}
+	home := strings.TrimSpace(string(text))
+	if err == nil && !filepath.IsAbs(home) {
+		err = fmt.Errorf("%s names no directory; repeat `hutong node install` with --data-dir", c.Path(DataHomeFile))
+	}
+	return filepath.Join(home, "data"), err
 }
 
 // Write atomically creates or replaces the file at path. It fails if Load would reject text.
@@ -71,7 +102,7 @@ func parse(data []byte, dir string) (*Config, error) {
 		return nil, err
 	}
 	c.Dir = dir
-	setDefault(&c.DataDir, c.defaultDataDir())
+	setDefault(&c.DataDir, defaultDataDir(c.Dir))
 	if err := c.findFiles(); err != nil {
 		return nil, err
 	}

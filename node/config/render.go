@@ -44,7 +44,7 @@ func (c *Config) defaults() *file {
 	if c.Mirror != nil {
 		d.Mirror, d.Node = new(Mirror), ""
 	}
-	d.DataDir = d.defaultDataDir()
+	d.DataDir = defaultDataDir(d.Dir)
 	d.fill()
 	if d.Mirror == nil {
 		d.Node = ""

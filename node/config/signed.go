@@ -15,20 +15,28 @@ type Source struct {
 	Text   []byte
 	Pin    string               // from signedfile.PinVariable
 	Signed *signedfile.Verifier // set by CheckSignature; nil if the node does not use signed files
+	// NoSerials makes CheckSignature disregard SerialsFile, which an installation is about to remove.
+	NoSerials bool
 }
 
 // Subject returns the subject of the configuration's signature.
 func (c *Config) Subject() string { return "node/" + c.Node }
 
 // CheckSignature verifies the text that Load read and the CA files, and sets Source.Signed. It writes nothing, and fails like
-// signedfile.Open. The serials lie beside the data directory, so that a restore keeps them.
+// signedfile.Open.
 func (c *Config) CheckSignature() (err error) {
-	s := &c.Source
+	s, serials := &c.Source, c.SerialsFile()
+	if s.NoSerials {
+		serials = ""
+	}
 	s.Signed, err = signedfile.Open(signedfile.Config{
-		Path: s.Path, Subject: c.Subject(), Text: s.Text, Pin: s.Pin, Serials: filepath.Clean(c.DataDir) + ".serials",
+		Path: s.Path, Subject: c.Subject(), Text: s.Text, Pin: s.Pin, Serials: serials,
 	})
 	return err
 }
+
+// SerialsFile remembers the accepted signatures. It lies beside the data directory, so that a restore keeps it.
+func (c *Config) SerialsFile() string { return filepath.Clean(c.DataDir) + ".serials" }
 
 // LoadChecked is Load followed by CheckSignature.
 func LoadChecked(path string) (*Config, error) {

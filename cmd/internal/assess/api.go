@@ -26,9 +26,9 @@ func (c *collector) principals() {
 	api := c.cfg.API
 	c.check("login/shown", "已登记的人员用证书登录成功", "").manual("请持证人演示 hutong status members --login FILE，并出示私钥的保管方式")
 	if api.OIDC != nil {
-		c.check("login/oidc", "没有使用其他算法的登录途径", "删除 api.oidc").setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
+		c.check("login/oidc", "没有使用其他算法的登录途径", "从 settings.yaml 删除 api.oidc，再运行 hutong province publish").setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
 	}
-	p := c.check("login/certificates-only", "人员只能用 SM2 证书登录", "运行 hutong province access add --certificate，再设置 api.machineTokensOnly: true")
+	p := c.check("login/certificates-only", "人员只能用 SM2 证书登录", "运行 hutong province access add --certificate，在 settings.yaml 中设置 api.machineTokensOnly: true，再运行 hutong province publish")
 	all := c.settings.Current().Access
 	var enrolled, machines int
 	for _, who := range all {
@@ -60,7 +60,7 @@ func (c *collector) api(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	c.check("batches/signer", "状态变更由发证机关自己签名", "").manual("请抽查已签名的批次。" +
-		pick(c.cfg.Keys.Operator != "", "本节点设置了 keys.operator，可代机关签名；代签不能证明机关本身的行为", "本节点不能代签"))
+		pick(c.cfg.Keys.Operator != "", "本节点持有代签密钥 operator-N.pem，可代机关签名；代签不能证明机关本身的行为", "本节点不能代签"))
 	login := c.check("login/anonymous", "管理接口拒绝未登录的请求", incident)
 	lists := c.check("lists/national", "国家清单的 SM2 签名可追溯到 nationalPin", incident)
 	n, err := c.connect()

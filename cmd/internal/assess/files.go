@@ -58,7 +58,7 @@ func (c *collector) signedFiles() {
 	}
 	source := c.cfg.Source
 	if source.Signed == nil {
-		c.check("files/signed", "配置带有 SM2 签名", "hutong province set signed-configuration --dir DIR").setting(false, "文件没有签名")
+		c.check("files/signed", "配置带有 SM2 签名", "hutong province set signed-configuration").setting(false, "文件没有签名")
 		return
 	}
 	if p := c.check("files/pin", "配置的签名密钥与固定值一致", ""); source.Pin == "" {
@@ -79,7 +79,7 @@ func (c *collector) signedFiles() {
 
 func (c *collector) auditLog(o Options) {
 	if c.cfg.Keys.Audit == "" {
-		c.check("audit/on", "记录带签名的审计日志", "hutong province key rotate audit --dir DIR").setting(false, "未设置 keys.audit")
+		c.check("audit/on", "记录带签名的审计日志", "hutong province key rotate audit").setting(false, "节点没有审计密钥 audit-N.pem")
 		return
 	}
 	c.check("audit/on", "记录带签名的审计日志", "").setting(true, "保留 %d 天", c.cfg.AuditSettings().KeepDays)
@@ -149,7 +149,7 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 
 func (c *collector) storage() {
 	p := c.check("storage/headers", "状态和使用记录以 SM4-GCM 密文存储",
-		"hutong province key rotate storage --dir DIR; hutong node encrypt --config FILE --from-plain")
+		"hutong province key rotate storage; hutong node encrypt --from-plain")
 	survey, err := node.SurveyStorage(c.cfg)
 	plain, total := survey.State[cryptfs.Plain]+survey.Records[cryptfs.Plain], 0
 	for _, census := range []cryptfs.Census{survey.State, survey.Records} {
@@ -159,7 +159,7 @@ func (c *collector) storage() {
 	}
 	switch {
 	case plain == 0 && len(c.cfg.Keys.Storage) == 0:
-		p.setting(false, "未设置 keys.storage")
+		p.setting(false, "节点没有存储密钥 storage-N.pem")
 	case err != nil:
 		p.skipped(say(err))
 	case total == 0:
@@ -173,7 +173,7 @@ func (c *collector) storage() {
 	if len(c.cfg.Keys.Storage) == 0 {
 		return
 	}
-	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual("停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect --config FILE")
+	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual("停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect")
 	keys, err := node.StorageKeys(c.cfg)
 	databases := node.Databases(c.cfg, keys)
 	for _, dir := range slices.Sorted(maps.Keys(databases)) {

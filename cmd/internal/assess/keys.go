@@ -17,7 +17,7 @@ const useDevice = "采购经认证的密码机，运行 hutong keys init --dir D
 
 func (c *collector) keys() {
 	if c.cfg.PassphraseBesideKeys() {
-		c.check("keys/passphrase", "口令不与密钥放在一起", "hutong province pack --dir DIR").setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
+		c.check("keys/passphrase", "口令不与密钥放在一起", "hutong node install BUNDLE").setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
 	}
 	var outside, unread []string
 	for _, f := range server.SecretFiles(c.cfg) {
@@ -55,7 +55,7 @@ func (c *collector) keys() {
 func (c *collector) register() {
 	device := c.check("device/keys", "节点的 SM2 私钥在密码设备内", useDevice)
 	if c.guard.Holder == nil {
-		device.setting(false, "未设置 keys.holder，私钥在节点进程内")
+		device.setting(false, "没有使用密钥保管程序，私钥在节点进程内")
 		return
 	}
 	record := c.check("keys/record", "密钥使用记录的 HMAC-SM3 链完好", incident)

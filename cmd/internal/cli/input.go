@@ -109,12 +109,21 @@ func HolderGuard() (guard keyfile.Guard) {
 
 // AskPassphrase returns the passphrase of the keys from the file, the environment or the terminal. It ignores a key holder.
 func AskPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
+	return askPassphrase(c, "Passphrase of the keys: ", twice)
+}
+
+// AskPassphraseOf is AskPassphrase with another prompt.
+func AskPassphraseOf(c *cobra.Command, prompt string) ([]byte, error) {
+	return askPassphrase(c, prompt, false)
+}
+
+func askPassphrase(c *cobra.Command, prompt string, twice bool) ([]byte, error) {
 	given, missing := keyfile.Passphrase(PassphraseFile(c))
 	terminal, ok := c.InOrStdin().(*os.File)
 	if missing == nil || PassphraseFile(c) != "" || !ok || !term.IsTerminal(int(terminal.Fd())) {
 		return given, missing
 	}
-	return PromptPassphrase(c, terminal, "Passphrase of the keys: ", twice, missing)
+	return PromptPassphrase(c, terminal, prompt, twice, missing)
 }
 
 // PromptPassphrase reads from the terminal without echo. It returns missing for an empty answer.

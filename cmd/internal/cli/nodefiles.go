@@ -4,12 +4,15 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
@@ -47,19 +50,16 @@ func LoadConfig(given string) (*config.Config, error) {
 	return config.LoadChecked(path)
 }
 
-// WithStoppedNode is WithNodeData for a command that also needs the storage keys.
+// WithStoppedNode is WithNodeData for a command that needs the storage keys.
 func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
-	return WithNodeData(c, func(cfg *config.Config, args []string) error {
-		if err := unlockStorage(c, cfg); err != nil {
-			return err
-		}
-		return action(cfg, args)
-	})
+	return WithNodeData(c, unlockStorage, action)
 }
 
-// WithNodeData adds --config for a command that works on a stopped node's data directory. The node must own every file there,
-// so the command refuses to run as root if the directory belongs to another user.
-func WithNodeData(c *cobra.Command, action func(cfg *config.Config, args []string) error) *cobra.Command {
+// WithNodeData adds --config for a command that works on a stopped node's data directory. unlock, if set, reads the passphrase.
+//
+// The node must own every file there. For the installed node, root therefore becomes the directory's owner before the action, and must
+// have opened its own files by then. Elsewhere the command refuses to run as root if the directory belongs to another user.
+func WithNodeData(c *cobra.Command, unlock func(*cobra.Command, *config.Config) error, action func(*config.Config, []string) error) *cobra.Command {
 	file := ConfigFlag(c)
 	return Does(c, func(args []string) error {
 		cfg, err := LoadConfig(*file)
@@ -69,7 +69,16 @@ func WithNodeData(c *cobra.Command, action func(cfg *config.Config, args []strin
 		if cfg.Mirror != nil {
 			return errors.New("this command is not for a mirror, which can fetch its data again (docs/operate/mirror.md)")
 		}
-		if err := keydir.CheckUser(cfg.DataDir); err != nil {
+		if cfg.Dir != config.InstallDir {
+			err = keydir.CheckUser(cfg.DataDir)
+		}
+		if err == nil && unlock != nil {
+			err = unlock(c, cfg)
+		}
+		if err == nil {
+			err = keydir.BecomeOwner(cfg.DataDir)
+		}
+		if err != nil {
 			return err
 		}
 		if changes(c) {
@@ -79,19 +88,35 @@ func WithNodeData(c *cobra.Command, action func(cfg *config.Config, args []strin
 	})
 }
 
-// StorageKeysOf opens the storage keys of a configuration file. It returns nil if file is empty or names none.
-func StorageKeysOf(c *cobra.Command, file string) (*atrest.Keys, error) {
-	if file == "" {
-		return nil, nil
+// StorageKeysFlags adds --config and --dir, and returns a function that opens the storage keys: those of --config, or else those of the
+// key directory, or else those of the node that ConfigFile finds. The keys are nil if there are none.
+func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
+	file, dir := ConfigFlag(c), DirFlag(c, "the province's key directory, for its storage keys")
+	c.MarkFlagsMutuallyExclusive("config", "dir")
+	return func() (*atrest.Keys, error) {
+		if own, _ := config.StorageKey.Find(filepath.Join(*dir, "keys")); *file == "" && own != nil {
+			guard, err := ReadGuard(c)
+			if err != nil {
+				return nil, err
+			}
+			slices.Reverse(own)
+			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{Storage: own}}, guard)
+		}
+		if c.Flags().Changed("dir") {
+			*file = filepath.Join(*dir, config.File)
+		}
+		cfg, err := LoadConfig(*file)
+		if errors.Is(err, ErrNoConfig) {
+			return nil, nil
+		}
+		if err == nil {
+			err = unlockStorage(c, cfg)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return node.StorageKeys(cfg)
 	}
-	cfg, err := config.LoadChecked(file)
-	if err == nil {
-		err = unlockStorage(c, cfg)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return node.StorageKeys(cfg)
 }
 
 // unlockStorage asks for the passphrase if the storage keys need it.

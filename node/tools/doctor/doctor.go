@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
@@ -42,6 +43,8 @@ type Finding struct {
 	Symptom string `json:"symptom"`
 	Who     string `json:"who"`
 	Remedy  string `json:"remedy"`
+	// At lists the nodes that have the finding, if several were examined.
+	At []string `json:"at,omitzero"`
 }
 
 // A Report is the result of an examination.
@@ -65,7 +68,7 @@ func (r *Report) Problems() (n int) {
 type advice struct{ who, remedy string }
 
 func (r *Report) add(level Level, check, symptom string, a advice) {
-	r.Findings = append(r.Findings, Finding{level, check, symptom, a.who, a.remedy})
+	r.Findings = append(r.Findings, Finding{Level: level, Check: check, Symptom: symptom, Who: a.who, Remedy: a.remedy})
 }
 
 func problemIf(urgent bool) Level {
@@ -98,4 +101,33 @@ func Examine(ctx context.Context, o Options) *Report {
 	}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
 	return r
+}
+
+// ExamineAll examines one or more nodes concurrently. It reports once what several have in common.
+func ExamineAll(ctx context.Context, nodes []Options) *Report {
+	reports := make([]*Report, len(nodes))
+	var group sync.WaitGroup
+	for i, o := range nodes {
+		group.Go(func() { reports[i] = Examine(ctx, o) })
+	}
+	group.Wait()
+	if len(reports) == 1 {
+		return reports[0]
+	}
+	all := &Report{Findings: []Finding{}}
+	for i, r := range reports {
+		all.Examined = append(all.Examined, r.Examined...)
+		if r.RecordDays > 0 {
+			all.RecordDays = min(cmp.Or(all.RecordDays, r.RecordDays), r.RecordDays)
+		}
+		for _, f := range r.Findings {
+			at := slices.IndexFunc(all.Findings, func(g Finding) bool { return g.Level == f.Level && g.Check == f.Check && g.Symptom == f.Symptom })
+			if at < 0 {
+				at, all.Findings = len(all.Findings), append(all.Findings, f)
+			}
+			all.Findings[at].At = append(all.Findings[at].At, nodes[i].Node)
+		}
+	}
+	slices.SortStableFunc(all.Findings, func(a, b Finding) int { return cmp.Compare(a.Level, b.Level) })
+	return all
 }

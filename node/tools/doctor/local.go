@@ -27,14 +27,14 @@ var resetMark = advice{administrator, "After a restore, follow `hutong keys repa
 
 var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
-var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, pipe the output of `hutong province pack --show-passphrase` into `hutong-passphrase seal node` and try again."}
+var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which seals the passphrase."}
 
 // configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.
 func (r *Report) configuration(o Options) *config.Config {
 	r.Examined = append(r.Examined, o.Config)
 	cfg, err := config.Load(o.Config)
 	if err != nil {
-		r.add(Problem, "configuration", err.Error(), advice{operator, "Correct the file, or copy it again from the province's key directory. Do not restart a running node before that."})
+		r.add(Problem, "configuration", err.Error(), advice{operator, "Install the node's bundle again with `hutong node install`. Do not restart a running node before that."})
 		return nil
 	}
 	if keydir.CheckUser(cfg.DataDir) != nil {
@@ -50,11 +50,11 @@ func (r *Report) configuration(o Options) *config.Config {
 				r.add(Problem, "passphrase", line, restorePassphrase)
 				continue
 			}
-			r.add(Problem, "files", line, advice{operator, "Check the passphrase, or copy the file again from the province's key directory. Keys need the node's user as owner and mode 0600. Do not restart a running node before that."})
+			r.add(Problem, "files", line, advice{operator, "Check the passphrase, or repeat `hutong node install`. Keys need the node's user as owner and mode 0600. Do not restart a running node before that."})
 		}
 	} else if !decrypted {
 		r.add(Warning, "passphrase", "there is no passphrase, so the keys were not opened",
-			advice{operator, "Set keys.passphraseFile, so that the node can restart unattended."})
+			advice{operator, "Pass --passphrase-file. In /etc/hutong, `hutong node install` seals the passphrase, so that the node can restart unattended."})
 	}
 	for _, warning := range server.SecretWarnings(cfg) {
 		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/secure/key-holder.md, and pack the node's files again."})
@@ -78,11 +78,7 @@ func (r *Report) configuration(o Options) *config.Config {
 		r.add(Warning, "cluster-size", "cluster.members has fewer than three nodes, so one failure stops the province",
 			advice{operator, "Add nodes with `hutong province node add`."})
 	}
-	host, _, _ := net.SplitHostPort(cfg.API.Listen)
-	if local := host == "localhost" || net.ParseIP(host).IsLoopback(); !local && cfg.API.TLS == nil && cfg.API.TLCP == nil && len(cfg.API.TrustedProxies) == 0 {
-		r.add(Warning, "plain-http", "tokens and credentials reach this node unencrypted",
-			advice{operator, "Set api.tls, or name an HTTPS front end in api.trustedProxies. Then restart the node."})
-	}
+	r.protections(cfg)
 	return cfg
 }
 
@@ -98,7 +94,7 @@ func checkFiles(cfg *config.Config) (decrypted bool, err error) {
 func (r *Report) holidays(symptom string) {
 	if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == string(expiry.Holidays) }) {
 		r.add(Warning, string(expiry.Holidays), symptom,
-			advice{operator, "Copy the State Council's notice into objections.holidays and objections.workdays on every node, and restart them in turn."})
+			advice{operator, "Copy the State Council's notice into objections.holidays and objections.workdays in settings.yaml, and run `hutong province publish`."})
 	}
 }
 
@@ -112,7 +108,7 @@ func (r *Report) machine(ctx context.Context, cfg *config.Config) {
 		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 		if err != nil {
 			r.add(Problem, "address", fmt.Sprintf("this machine cannot listen on %s", address),
-				advice{operator, "Set cluster.listen, federation.listen and api.listen to addresses that `ip address` shows."})
+				advice{operator, "Check that this is the right machine. Behind a gateway, set cluster.listen for this node in settings.yaml to an address that `ip address` shows; pack and install."})
 			continue
 		}
 		l.Close()
@@ -145,6 +141,6 @@ func accepts(ctx context.Context, address string) bool {
 func (r *Report) disk(free, size float64) {
 	if free < size/5 {
 		r.add(problemIf(free < 1<<30), "disk-space", fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(free)>>20, int64(size)>>20),
-			advice{administrator, "Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node compact --free-reserve --config FILE` and start it."})
+			advice{administrator, "Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node compact --free-reserve` and start it."})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -39,6 +40,9 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.Code()) {
 		r.add(Problem, "identity", fmt.Sprintf("node %s of %s responds, but the configuration is for node %s of %s", state.Node, state.Province, cfg.Node, cfg.Province),
 			advice{operator, "Check --node and api.listen, and that this machine has its own node's configuration."})
+	}
+	if at, err := url.Parse(n.Base()); cfg == nil && err == nil && at.Scheme == "http" {
+		r.plainHTTP(at.Hostname())
 	}
 	ready, checks, readyErr := n.Ready(limited)
 	metrics, metricsErr := n.Raw(limited, "/metrics")
@@ -121,11 +125,11 @@ func (r *Report) unreachable(err error) (responds bool) {
 	var problem *client.ProblemError
 	switch {
 	case errors.As(err, &certificate):
-		r.add(Problem, "https", err.Error(), advice{operator, "Set HUTONG_CACERT to the node's certificate or its CA, and use a name in that certificate. If it has expired, replace the files of api.tls."})
+		r.add(Problem, "https", err.Error(), advice{operator, "Use the province's profile, or name the node's CA in --cacert, and use a name in its certificate. If that has expired, run `hutong province key rotate certificates` and install the bundles."})
 	case errors.Is(err, tlcp.ErrHandshake):
 		r.add(Problem, "https", err.Error(), advice{operator, "Check api.allow, the key holder, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP."})
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
-		r.add(Problem, "access", err.Error(), advice{operator, "Add this machine's address to api.allow and restart the node."})
+		r.add(Problem, "access", err.Error(), advice{operator, "Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed."})
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
 		r.add(Problem, "response", err.Error(), advice{operator, "Check the port and the choice of http or https. Use the same version of hutong as the node."})
 	default:

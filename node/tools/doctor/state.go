@@ -18,9 +18,9 @@ var (
 	wait            = advice{operator, "Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when it is ready."}
 	publishNational = advice{coordinator, "Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`."}
 	publishList     = advice{listSigners, "Run `hutong province publish`."}
-	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a key in keys.head that the national list names. Read the leader's log."}
+	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a head key that the national list names. Read the leader's log."}
 	newSession      = advice{coordinator, "Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national renumber`, sign and publish."}
-	checkMirror     = advice{operator, "Run `hutong status` against the mirror, and check its upstreams, --home and --token-file. A mirror behind a one-way gate never reports."}
+	checkMirror     = advice{operator, "Run `hutong doctor` on the mirror, and check that it has its newest bundle. A mirror behind a one-way gate never reports."}
 	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national member CODE readmit`, sign and publish."}
 	upgrade         = advice{operator, "Install the version of hutong that the other provinces run, one node at a time."}
 )
@@ -34,7 +34,7 @@ var forCheck = map[string]advice{
 	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
 	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/cluster.md)."},
 	"national-list": publishNational,
-	"federation":    {administrator, "Check the link to other provinces, the firewall and federation.networkKey. `hutong status federation` shows the last errors."},
+	"federation":    {administrator, "Check the link to other provinces and the firewall. `hutong status federation` shows the last errors."},
 	"disk":          {administrator, "Check the data disk with `df -h` and `dmesg`."},
 	"membership":    {operator, "Run `hutong status members` against another node. Replace a removed node under a new id (docs/operate/cluster.md)."},
 }
@@ -46,7 +46,7 @@ var forDeadline = map[expiry.Kind]advice{
 	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor import`, signs and publishes."},
 	expiry.ClusterCertificate: {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
 	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/cluster.md describes."},
-	expiry.APICertificate:     {operator, "Replace the files of api.tls. No restart is needed."},
+	expiry.APICertificate:     {operator, "Run `hutong province key rotate certificates` and install the bundles. Renew a certificate of your own in nodes/NAME of the key directory."},
 	expiry.TLCPCertificate:    {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
 }
 

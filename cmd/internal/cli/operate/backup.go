@@ -76,15 +76,15 @@ type inspectedProvince struct {
 func backupInspect() *cobra.Command {
 	c := cli.Command("inspect FILE", cobra.ExactArgs(1),
 		"Verify and summarize a backup offline; needs its size in temporary disk space")
-	file := c.Flags().String("config", "", "a node's configuration (YAML), for its storage keys")
+	storageKeys := cli.StorageKeysFlags(c)
 	return cli.Does(c, func(args []string) error {
-		keys, err := cli.StorageKeysOf(c, *file)
+		keys, err := storageKeys()
 		if err != nil {
 			return err
 		}
 		out, err := inspectBackup(args[0], keys)
 		if errors.Is(err, atrest.ErrKey) {
-			return fmt.Errorf("%w; name a configuration that has the key with --config", err)
+			return fmt.Errorf("%w; run this in the province's key directory, or name a node that has the key with --config", err)
 		}
 		if err != nil {
 			return err
@@ -169,25 +169,24 @@ and signs nothing until it has fetched its published data from the other provinc
 	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
 	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	listFile := c.Flags().String("national", "", "for a node with a new id: the signed national list that names it")
-	return cli.WithStoppedNode(cli.Changes(c), func(cfg *config.Config, args []string) (err error) {
+	// The files are opened first, because root may then become the node's user.
+	var newer *national.Document
+	var file *os.File
+	c.PreRunE = func(_ *cobra.Command, args []string) (err error) {
 		if how.Members, err = readMembers(members); err != nil {
 			return err
 		}
-		var newer *national.Document
 		if *listFile != "" {
 			if newer, err = keydir.Parse(*listFile, national.Read); err != nil {
 				return err
 			}
 		}
-		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
-		file, err := os.Open(args[0])
-		if err != nil {
-			return fmt.Errorf("restoring a backup: %w", err)
-		}
+		file, err = openBackup(args[0])
+		return err
+	}
+	return cli.WithStoppedNode(cli.Changes(c), func(cfg *config.Config, args []string) (err error) {
 		defer file.Close()
-		if _, err := file.Seek(0, io.SeekStart); err != nil {
-			return fmt.Errorf("%s is a pipe, but a restore reads the backup twice; save it into a file and name that", args[0])
-		}
+		how.CheckNewNode = func(v *registry.View) error { return node.CheckListed(cfg, v, newer) }
 		out := restoredOutput{File: args[0], DataDir: cfg.DataDir}
 		log := cli.CommandLog(c, slog.LevelWarn)
 		if out.Label, err = node.Restore(cfg, file, how, log); err != nil {
@@ -213,4 +212,16 @@ func readMembers(texts []string) (members []consensus.Member, err error) {
 		members = append(members, consensus.Member{ID: id, Address: address})
 	}
 	return members, nil
+}
+
+// openBackup refuses a pipe before it opens it, which could wait for a writer.
+func openBackup(path string) (*os.File, error) {
+	if info, err := os.Stat(path); path == "-" || err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("a restore reads the backup twice, so %s must be a file and no pipe; save the backup into a file and name that", path)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("restoring a backup: %w", err)
+	}
+	return file, nil
 }

@@ -1,9 +1,7 @@
 package operate
 
 import (
-	"cmp"
 	"errors"
-	"io/fs"
 	"os"
 	"strings"
 
@@ -12,35 +10,31 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/tools/doctor"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // DoctorCommand returns `hutong doctor`.
 func DoctorCommand() *cobra.Command {
-	var o doctor.Options
-	c := cli.Command("doctor [--config FILE] [--node URL]", cobra.NoArgs, "Examine a node and say what is wrong, who can fix it, and how")
-	c.Long = `Examines a node's configuration, its files and the running node. It changes nothing and needs no token. Run it as the node's user.
+	c := cli.Command("doctor", cobra.NoArgs, "Examine a node and say what is wrong, who can fix it, and how")
+	c.Long = `Examines a node's configuration, its files and the running node. It changes nothing and needs no token.
 
-Without flags it examines $HUTONG_NODE, or else /etc/hutong/node.yaml. The exit code is 1 if it finds a problem, and 0 for warnings.`
-	c.Flags().StringVar(&o.Config, "config", "", "the node's configuration (YAML)")
-	c.Flags().StringVar(&o.Node, "node", "", "address of the node (default: api.listen of the configuration)")
+Without flags it examines $HUTONG_NODE, or else the node that is installed here, or else all nodes of the profile. The exit code is 1
+if it finds a problem, and 0 for warnings.`
+	file := cli.ConfigFlag(c)
+	nodeclient.Flag(c.Flags(), new(string), "address of a node; may be repeated (default: that of the configuration)")
 	return cli.Does(c, func([]string) error {
-		if o.Config == "" {
-			o.Node = cmp.Or(o.Node, os.Getenv(cli.NodeVariable))
+		targets, err := doctorTargets(c, *file)
+		if err != nil {
+			return err
 		}
-		if o.Config == "" && o.Node == "" {
-			if _, err := os.Stat(cli.InstalledConfig); errors.Is(err, fs.ErrNotExist) {
-				return errors.New("no node is installed here; pass --config or --node")
-			}
-			o.Config = cli.InstalledConfig
-		}
-		o.PassphraseFile, o.Client, o.Now = cli.PassphraseFile(c), nodeclient.Config(), cli.Now()
-		report := doctor.Examine(c.Context(), o)
+		report := doctor.ExamineAll(c.Context(), targets)
 		if err := c.Context().Err(); err != nil {
 			return err
 		}
-		err := cli.Emit(c, report, func(w words.Printer) { printFindings(w, report) })
+		err = cli.Emit(c, report, func(w words.Printer) { printFindings(w, report) })
 		if err == nil && report.Problems() > 0 {
 			return cli.ResultError(cli.ExitRefused)
 		}
@@ -61,9 +55,44 @@ func printFindings(w words.Printer, r *doctor.Report) {
 		} else {
 			w.Printf("\nWARNING [%s]\n", f.Check)
 		}
+		if f.At != nil {
+			w.Printf("  at: %s\n", strings.Join(f.At, ", "))
+		}
 		symptom := strings.ReplaceAll(w.Message(f.Symptom, r.Examined...), "\n", "\n    ") // an error, or the warning of a node
 		// Lines are not wrapped, so that a command can be copied whole.
 		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))
 	}
 	w.Printf("\nproblems: %d, warnings: %d\n", r.Problems(), len(r.Findings)-r.Problems())
+}
+
+func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error) {
+	named := c.Flags().Changed("node")
+	if file == "" && !named && os.Getenv(cli.NodeVariable) == "" {
+		file, _ = cli.ConfigFile("") // without one, the profile follows
+	}
+	nodes := []string{""}
+	if file == "" || named {
+		var err error
+		if nodes, err = cli.Nodes(c); err != nil {
+			return nil, err
+		} else if len(nodes) == 0 {
+			return nil, errors.New("no node is installed here, and there is no profile; run this in the key directory, or pass --config or --node")
+		} else if file != "" && len(nodes) > 1 {
+			return nil, errors.New("--config describes one node; pass one --node with it")
+		}
+	}
+	// Root would miss files that the node's user cannot read. The doctor itself reports a configuration that cannot be loaded.
+	if cfg, err := config.Load(file); err == nil && cfg.Dir == config.InstallDir && !named && cli.PassphraseFile(c) == "" {
+		if err := keydir.BecomeOwner(cfg.DataDir); err != nil {
+			return nil, err
+		}
+	}
+	for _, address := range nodes {
+		o := doctor.Options{Config: file, Node: address, PassphraseFile: cli.PassphraseFile(c), Client: nodeclient.Config(), Now: cli.Now()}
+		if address != "" {
+			o.Client = nodeclient.ConfigFor(address)
+		}
+		all = append(all, o)
+	}
+	return all, nil
 }

@@ -89,7 +89,7 @@ func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
 		return flags.settings(dir)
 	}
 	if dir != "" {
-		file = filepath.Join(dir, "node.yaml")
+		file = filepath.Join(dir, config.File)
 	}
 	if cfg, err := cli.LoadConfig(file); err != nil || cfg.Mirror == nil {
 		return cfg, err

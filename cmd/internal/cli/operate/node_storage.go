@@ -25,6 +25,7 @@ func nodeEncrypt() *cobra.Command {
 		if *verify {
 			return node.VerifyStorage(cfg)
 		}
+		cli.SayDir(c, cfg.DataDir)
 		return node.EncryptStorage(cfg, *fromPlain)
 	}
 	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) error {
@@ -68,7 +69,7 @@ either the old or the new log intact.
 
 --free-reserve only removes the reserve file of a node that stopped on a full disk. The node recreates the file once there is space.`
 	free := c.Flags().Bool("free-reserve", false, "remove the reserve file to free space on a full disk, then exit")
-	return cli.WithNodeData(c, func(cfg *config.Config, _ []string) (err error) {
+	return cli.WithNodeData(cli.Changes(c), nil, func(cfg *config.Config, _ []string) (err error) {
 		if *free {
 			return freeReserve(c, cfg)
 		}

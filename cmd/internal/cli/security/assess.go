@@ -14,7 +14,6 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/base/words"
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -23,12 +22,12 @@ import (
 // AssessCommand returns `hutong assess`.
 func AssessCommand() *cobra.Command {
 	var o assess.Options
-	c := cli.Command("assess --out DIR [--config FILE]", cobra.NoArgs, "Collect evidence for the cryptography assessment (GB/T 39786, level 3)")
+	c := cli.Command("assess --out DIR", cobra.NoArgs, "Collect evidence for the cryptography assessment (GB/T 39786, level 3)")
 	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's machine, as the node's user.
 
 The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
 	out := cli.RequiredFlag(c, "out", "directory to create")
-	file := c.Flags().String("config", cli.InstalledConfig, "the node's configuration (YAML)")
+	file := cli.ConfigFlag(c)
 	c.Flags().StringVar(&o.Capture, "capture", "", "pcap or pcapng file of the node's traffic; needs tshark")
 	trusted := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
 	checkpoint := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
@@ -36,7 +35,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 	releaseKey := c.Flags().String("release-key", "", "the publisher's public key, obtained separately from the release")
 	c.MarkFlagsRequiredTogether("release", "release-key")
 	return cli.Does(c, func([]string) error {
-		cfg, err := config.LoadChecked(*file)
+		cfg, err := cli.LoadConfig(*file)
 		if err == nil && cli.PassphraseFile(c) != "" {
 			err = cli.NodeGuard(c, cfg)
 		}

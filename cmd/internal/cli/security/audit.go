@@ -6,17 +6,20 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/auditlog"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
@@ -32,21 +35,26 @@ func AuditCommand() *cobra.Command {
 
 // withAuditLog adds the flags that name a log, its keys and its witnesses.
 func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Command {
-	trusted := cli.RequiredFlag(c, "trust", "the province's audit-keys.pem; do not take it from the node")
-	file := c.Flags().String("config", "", "the node's configuration; its checkpoint file and key holder are the witnesses")
+	trusted := c.Flags().String("trust", "", "the province's audit-keys.pem; do not take it from the node (default: that of the key directory)")
+	cli.DirFlag(c, cli.ProvinceDir.Usage)
+	file := cli.ConfigFlag(c) // its checkpoint file and key holder are the witnesses
 	dir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
 	checkpoints := c.Flags().StringArray("checkpoint", nil, "file with a checkpoint that the log must reach; repeatable")
+	c.MarkFlagsMutuallyExclusive("config", "log")
 	return cli.Does(c, func([]string) error {
-		if (*file == "") == (*dir == "") {
-			return errors.New("give exactly one of --config and --log")
+		if *trusted = cmp.Or(*trusted, auditorFile(c, province.AuditKeysFile)); *trusted == "" {
+			return errors.New("run this in the province's key directory, or name a copy of its audit-keys.pem with --trust")
 		}
 		keys, err := auditlog.ReadKeys(*trusted)
 		if err != nil {
 			return err
 		}
 		check := auditlog.Check{Dir: *dir, Keys: keys, Now: cli.Now()}
-		if *file != "" {
-			cfg, err := config.LoadChecked(*file)
+		if *dir == "" {
+			cfg, err := cli.LoadConfig(*file)
+			if errors.Is(err, cli.ErrNoConfig) {
+				return errors.New("no node is installed here; name a copy of its audit log with --log, or its configuration with --config")
+			}
 			if err != nil {
 				return err
 			}
@@ -65,8 +73,17 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 	})
 }
 
+// auditorFile returns the path of a file in --dir, or "" if it is absent. A node's directory does not count, because the node is audited.
+func auditorFile(c *cobra.Command, name string) string {
+	dir := c.Flag("dir").Value.String()
+	if path := filepath.Join(dir, name); keydir.Exists(path) && !keydir.Exists(filepath.Join(dir, config.File)) {
+		return path
+	}
+	return ""
+}
+
 func auditVerify() *cobra.Command {
-	c := cli.Command("verify --trust FILE (--config FILE | --log DIR)", cobra.NoArgs, "Check that an audit log is complete and unchanged")
+	c := cli.Command("verify [--log DIR]", cobra.NoArgs, "Check that an audit log is complete and unchanged")
 	return withAuditLog(c, func(check auditlog.Check) error {
 		r, err := auditlog.Verify(check)
 		if err != nil {
@@ -151,15 +168,19 @@ func (f *auditFilter) selects(e *auditlog.Entry) bool {
 
 func auditExport() *cobra.Command {
 	var f auditFilter
-	c := cli.Command("export --trust FILE --key FILE (--config FILE | --log DIR)", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
-	files := c.Flags().StringArray("key", nil, "the auditor's key, such as keys/auditor.pem; repeatable")
-	cli.Require(c, "key")
+	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
+	files := c.Flags().StringArray("key", nil, "the auditor's key; repeatable (default: keys/auditor.pem of the key directory)")
 	c.Flags().StringVar(&f.who, "who", "", "only the entries of this principal")
 	c.Flags().StringVar(&f.identifier, "identifier", "", "only the entries about the credential with this identifier")
 	c.Flags().StringArrayVar(&f.subjectKeys, "subject-key", nil, "subject key file, so that --identifier also finds status changes; repeatable")
 	c.Flags().StringVar(&f.handle, "handle", "", "only the entries about the credential with this handle")
 	c.Flags().StringArrayVar(&f.about, "about", nil, "only the entries with this item, such as holder:NUMBER; repeatable")
 	return withAuditLog(c, func(check auditlog.Check) error {
+		if own := auditorFile(c, province.AuditorKey); len(*files) == 0 && own == "" {
+			return errors.New("run this in the province's key directory, or name the auditor's key with --key")
+		} else if len(*files) == 0 {
+			*files = []string{own}
+		}
 		guard, err := cli.ReadGuard(c)
 		if err != nil {
 			return err
@@ -224,9 +245,9 @@ func auditCheckpoint() *cobra.Command {
 
 func auditPseudonym() *cobra.Command {
 	c := cli.Command("pseudonym NAME", cobra.ExactArgs(1), "Print the pseudonym of a token's or an officer's name in a node's log")
-	file := cli.RequiredFlag(c, "config", "a node's configuration (YAML), for its storage keys")
+	storageKeys := cli.StorageKeysFlags(c)
 	return cli.Does(c, func(args []string) error {
-		keys, err := cli.StorageKeysOf(c, *file)
+		keys, err := storageKeys()
 		if keys == nil {
 			return cmp.Or(err, node.ErrNoStorageKey)
 		}

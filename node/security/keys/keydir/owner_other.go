@@ -4,3 +4,6 @@ package keydir
 
 // CheckUser does nothing here.
 func CheckUser(string) error { return nil }
+
+// BecomeOwner does nothing here.
+func BecomeOwner(string) error { return nil }

@@ -6,13 +6,13 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"sync/atomic"
 
 	"github.com/emmansun/gmsm/pkcs"
 
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
 // secretType is the PEM type of a Secret under a passphrase.
@@ -93,7 +93,7 @@ func (g Guard) unseal(file []byte) ([]byte, error) {
 			return content, nil
 		}
 	}
-	return nil, errors.New("wrong passphrase or damaged file")
+	return nil, sm2sig.ErrPassphrase
 }
 
 // encrypted is an EncryptedPrivateKeyInfo (RFC 5958).

@@ -1,0 +1,169 @@
+package operate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+type installOutput struct {
+	Name     string         `json:"name"`
+	Node     string         `json:"node"`
+	Province trust.Province `json:"province"`
+	Mirror   bool           `json:"mirror,omitzero"`
+	bundle.Installed
+	Sealed  bool   `json:"passphraseSealed,omitzero"`
+	DropIn  string `json:"dropIn,omitzero"` // the file with the service's settings
+	Started bool   `json:"started,omitzero"`
+}
+
+func nodeInstall() *cobra.Command {
+	var t bundle.Target
+	c := cli.Command("install BUNDLE", cobra.ExactArgs(1), "Install or update a node or a mirror from its bundle")
+	c.Long = `Checks a bundle with its passphrase, and then makes it the content of the node's directory. It refuses the bundle of another
+node, and an older one. Files that were edited on this machine are kept as copies.
+
+Run it as root, on one machine at a time. In /etc/hutong it also seals the passphrase, and enables and restarts hutong.service.
+With another --dir it only writes the files, for a trial or a container.`
+	f := c.Flags()
+	f.StringVar(&t.Dir, "dir", config.InstallDir, "the node's directory")
+	f.StringVar(&t.DataHome, "data-dir", "", "directory or disk for the data and the audit log; it is remembered (default: /var/lib/hutong, or --dir)")
+	cli.ParsedFlag(c, &t.Owner, parseOwner, "owner", "", "with --dir: UID:GID of the user who runs the node, as in a container")
+	f.BoolVar(&t.NewKey, "new-key", false, "accept a bundle of a new config key, after the province has rotated it")
+	f.BoolVar(&t.Replace, "replace", false, "replace another node or mirror, whose data you have moved away")
+	noStart := f.Bool("no-start", false, "do not enable or restart the service, as before a restore")
+	return cli.Does(c, func(args []string) (err error) {
+		b, err := bundle.Open(args[0])
+		if err != nil {
+			return err
+		}
+		var unit *service
+		if t.Dir, err = filepath.Abs(t.Dir); err != nil {
+			return err
+		} else if t.Dir == config.InstallDir || !f.Changed("dir") {
+			unit = systemService(c.Context())
+			if err := unit.prepare(&t); err != nil {
+				return err
+			}
+		}
+		var keys config.Keys
+		t.Check = func(cfg *config.Config) error {
+			err := checkBundle(c, b, cfg, unit != nil && !t.Replace)
+			keys = cfg.Keys
+			return err
+		}
+		cli.SayDir(c, t.Dir)
+		out := installOutput{Name: b.Name, Node: b.Node, Province: b.Province, Mirror: b.Mirror}
+		if out.Installed, err = b.Install(t); err != nil {
+			return err
+		}
+		if unit != nil {
+			err = unit.setUp(&out, keys, !*noStart)
+		}
+		// The files are in place even if the service failed, and only this run can report the edited ones.
+		return cmp.Or(cli.Emit(c, out, func(w words.Printer) { out.print(w, unit != nil, err == nil) }), err)
+	})
+}
+
+func parseOwner(text string) (*bundle.Owner, error) {
+	user, group, _ := strings.Cut(text, ":")
+	uid, err1 := strconv.ParseUint(user, 10, 31)
+	gid, err2 := strconv.ParseUint(cmp.Or(group, user), 10, 31)
+	if err1 != nil || err2 != nil {
+		return nil, errors.New("want numbers such as 65532:65532")
+	}
+	return &bundle.Owner{UID: int(uid), GID: int(gid)}, nil
+}
+
+// checkBundle opens all files of a staged bundle, and leaves in cfg.Keys the passphrase and the key holder that did so. An update uses
+// the passphrase that the machine already has, unless that fails.
+func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update bool) (err error) {
+	has := map[keyfile.Protection]bool{}
+	for _, content := range b.Files {
+		has[keyfile.ProtectionOf(content)] = true
+	}
+	k := &cfg.Keys
+	k.PassphraseFile, k.Holder = "", cmp.Or(os.Getenv(keyfile.HolderVariable), server.HolderSocket(cfg), config.HolderSocket)
+	if !has[keyfile.ByHolder] {
+		k.Holder = ""
+	}
+	check := func() error {
+		if cfg.Mirror != nil {
+			return mirror.Check(cfg)
+		}
+		if keyfile.ProtectionOf(b.Files[filepath.Base(k.Head[0])]) == keyfile.ByPassphrase { // first, for an error that names the cause
+			if _, err := keyfile.LoadSM2(k.Head[0], keyfile.Guard{Passphrase: k.Passphrase}); err != nil {
+				return err
+			}
+		}
+		opened, err := node.Check(cfg)
+		if err == nil && !opened {
+			return keyfile.ErrNoPassphrase
+		}
+		return err
+	}
+	if has[keyfile.ByPassphrase] {
+		if k.Passphrase, err = keyfile.Passphrase(config.PassphraseFile); update && err == nil && check() == nil {
+			return nil
+		}
+		if k.Passphrase, err = cli.AskPassphraseOf(c, "Passphrase of the bundle: "); err != nil {
+			return fmt.Errorf("%w; `hutong province pack --show-passphrase` prints that of the bundle", err)
+		}
+	}
+	if err = check(); errors.Is(err, sm2sig.ErrPassphrase) {
+		name := ""
+		if b.Mirror {
+			name = " " + b.Name
+		}
+		return fmt.Errorf("the passphrase does not open the bundle, and nothing was changed; `hutong province pack --show-passphrase%s` prints the right one", name)
+	} else if err != nil {
+		return fmt.Errorf("checking the bundle, which was not installed: %w", err)
+	}
+	return nil
+}
+
+func (o *installOutput) print(w words.Printer, system, complete bool) {
+	w.Printf("installed %s of %s in %s; its data is in %s\n", o.Name, o.Province, o.Dir, o.DataDir)
+	for _, name := range o.Removed {
+		w.Printf("removed %s, which the bundle does not have\n", name)
+	}
+	if o.Edited != nil {
+		w.Printf("WARNING: replaced what was edited on this machine: %s. Copies are in %s.\n", strings.Join(o.Edited, ", "), o.KeptIn)
+		w.Printf("Such changes belong into settings.yaml or nodes/%s in the key directory; then run `hutong province pack`.\n", o.Name)
+	}
+	if o.Sealed {
+		w.Printf("sealed the passphrase with a key of this machine\n")
+	}
+	if o.DropIn != "" {
+		w.Printf("wrote %s\n", o.DropIn)
+	}
+	switch {
+	case !complete:
+	case o.Started:
+		w.Printf("hutong.service is enabled and runs; before the next machine, wait until `hutong doctor` finds no problem\n")
+	case system:
+		w.Printf("the service was not started; run `systemctl enable hutong && systemctl restart hutong`\n")
+	case o.Pin != "":
+		w.Printf("start or restart it with `%s=%s hutong node run --dir %s`\n", signedfile.PinVariable, o.Pin, o.Dir)
+	default:
+		w.Printf("start or restart it with `hutong node run --dir %s`\n", o.Dir)
+	}
+}

@@ -1,0 +1,44 @@
+package operate
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestServiceSetUp(t *testing.T) {
+	const seal, open, reload = passphraseTool + " seal node <secret", passphraseTool + " open node <", "systemctl daemon-reload <"
+	usual, secret := bundle.Installed{DataDir: config.InstallDataDir}, config.Keys{Passphrase: []byte("secret")}
+	for name, c := range map[string]struct {
+		out            installOutput
+		keys           config.Keys
+		systemd, start bool
+		ran            []string
+		dropIn         string
+	}{
+		"node": {installOutput{Installed: usual}, secret, true, true,
+			[]string{seal, open, reload, "systemctl enable hutong.service <", "systemctl restart hutong.service <"}, "[Service]\n"},
+		"mirror, not started": {installOutput{Installed: usual, Mirror: true}, secret, true, false,
+			[]string{seal, open, reload}, "[Service]\nMemoryMax=512M\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n"},
+		"holder, pin and disk": {installOutput{Installed: bundle.Installed{DataDir: "/disk/data", Pin: "K:1:node/a"}}, config.Keys{Holder: "/s"}, false, true, nil,
+			"[Unit]\nRequiresMountsFor=/disk\n[Service]\nReadWritePaths=/disk\nEnvironment=HUTONG_CONFIG_PIN=K:1:node/a\nEnvironment=HUTONG_KEY_HOLDER=/s\n"},
+	} {
+		var ran []string
+		s := &service{dropIn: filepath.Join(t.TempDir(), "d", "x.conf"), systemd: c.systemd, run: func(input []byte, line ...string) error {
+			ran = append(ran, strings.Join(line, " ")+" <"+string(input))
+			return nil
+		}}
+		if err := s.setUp(&c.out, c.keys, c.start); err != nil || !slices.Equal(ran, c.ran) || c.out.Started != (c.systemd && c.start) {
+			t.Errorf("%s: setUp() = %v, started %t after %q, want %q", name, err, c.out.Started, ran, c.ran)
+		}
+		if _, got, _ := strings.Cut(filepath.ToSlash(string(trusttest.Must(os.ReadFile(s.dropIn)))), "\n"); got != c.dropIn {
+			t.Errorf("%s: drop-in = %q, want %q", name, got, c.dropIn)
+		}
+	}
+}

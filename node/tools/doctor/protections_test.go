@@ -1,0 +1,37 @@
+package doctor
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/config"
+)
+
+func TestMissingProtections(t *testing.T) {
+	keys := config.Keys{Storage: []string{"s"}, Audit: "a", Encryption: []string{"e"}}
+	for i, c := range []struct {
+		cfg  config.Config
+		want []string
+	}{
+		{config.Config{API: config.API{Listen: "10.0.0.1:8100"}}, []string{"plain-http", "storage-key", "audit-key", "encryption-key"}},
+		{config.Config{API: config.API{Listen: "10.0.0.1:8100", TLS: new(config.HTTPS)}, Keys: keys}, nil},
+		{config.Config{API: config.API{Listen: "127.0.0.1:8100"}, Mirror: new(config.Mirror)}, nil},
+	} {
+		var r Report
+		var got []string
+		r.protections(&c.cfg)
+		for _, f := range r.Findings {
+			got = append(got, f.Check)
+		}
+		if !slices.Equal(got, c.want) || r.Problems() > 0 {
+			t.Errorf("case %d: findings = %+v, want the warnings %q", i, r.Findings, c.want)
+		}
+	}
+}
+
+func TestCommonFindingIsReportedOnce(t *testing.T) {
+	r := ExamineAll(t.Context(), []Options{{Config: "absent.yaml"}, {Config: "absent.yaml"}, {Config: "other.yaml"}})
+	if len(r.Findings) != 2 || len(r.Findings[0].At) != 2 || len(r.Findings[1].At) != 1 {
+		t.Errorf("findings = %+v, want one of two nodes and one of the third", r.Findings)
+	}
+}
