@@ -57,7 +57,7 @@ func readByUsers(path string) bool {
 var (
 	mention = regexp.MustCompile(`hutong(?: +[a-z]| --[a-z])`)
 	// Before a command line, as opposed to the word in a sentence, or the name of the user or the service.
-	commandStart = regexp.MustCompile("(^\\s*|[`\"'(=]|[$|&;:>] +|-- |exec |sudo |run |\\p{Han} ?|[：，；] ?|bin/|\\./|\\\\n\\s*)$")
+	commandStart = regexp.MustCompile("(^\\s*|[`\"'(]|[$|&;:>] +|-- |exec |sudo |run |\\p{Han} ?|[：，；] ?|bin/|\\./|\\\\n\\s*)$")
 	commandEnd   = regexp.MustCompile("[`;&#，。；（）]|\\\\n| \\| |\", |\"\\)|\"$|\\. | -- |\\$\\(| hutong ")
 	commandWord  = regexp.MustCompile(`^[a-z][a-z0-9-]*`)
 	flagWord     = regexp.MustCompile(`^[\[(]?--([a-z][a-z0-9-]*)`)
@@ -70,7 +70,7 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 		for _, at := range mention.FindAllStringIndex(line, -1) {
 			before, rest := line[:at[0]], line[at[0]+len("hutong"):]
 			isLine := commandStart.MatchString(before)
-			if !isLine && !strings.HasSuffix(before, " ") {
+			if !isLine && !strings.HasSuffix(before, " ") || strings.HasSuffix(before, `[]byte("`) { // a label in a key derivation
 				continue
 			}
 			for next := i + 1; strings.HasSuffix(rest, `\`) && next < len(lines); next++ {
@@ -139,6 +139,7 @@ func TestWrongNamesAreFound(t *testing.T) {
 		"run `hutong use FILE --forget`, then --other":   "",
 		"chown -R hutong data; runuser -u hutong -- ls":  "",
 		"see hutong version for the build, or use --all": "",
+		"user=hutong name=hutong":                        "",
 		"hutong verify x.ofd | jq --raw-output .":        "",
 		"run `hutong mend` now":                          "1: hutong has no command mend",
 		"text\n$ hutong province mend":                   "2: hutong province has no command mend",
