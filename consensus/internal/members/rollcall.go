@@ -29,7 +29,7 @@ func (n *Peers) Run(ctx context.Context) error {
 	others := replica.Without(replica.IDs(n.cfg.Servers()), n.cfg.NodeID)
 	if stale := slices.DeleteFunc(others, func(id string) bool { return !n.records.Removed(id) }); len(stale) > 0 {
 		n.cfg.Logger.Warn("the configuration names nodes that were removed from the cluster; they are ignored", "members", strings.Join(stale, ", "),
-			"remedy", "`hutong status members --node URL --write FILE` writes the current members into it")
+			"remedy", "`hutong province pack` writes a bundle with the current members; install it")
 	}
 	n.core.Life().Go(func() error { return n.logUnreachable(ctx) })
 	n.core.Life().Go(func() error { return n.stayConnected(ctx) })
