@@ -35,8 +35,6 @@ type Config struct {
 
 	// Allow restricts inbound and outbound connections to these ranges. Empty means no restriction.
 	Allow []netip.Prefix
-	// NetworkKey is an optional key that all nodes of the federation share. A peer without it cannot start a handshake.
-	NetworkKey *[32]byte
 	// TLCP, if set, is the outermost layer of every connection.
 	TLCP admission.Channel
 	// Via replaces listed addresses by the ports of local gateways. Allow must include the gateways.
@@ -98,12 +96,6 @@ func (c Config) complete() (Config, error) {
 		}
 	}
 	c.Allow, c.Via = slices.Clone(c.Allow), maps.Clone(c.Via)
-	if c.NetworkKey != nil {
-		if *c.NetworkKey == [32]byte{} {
-			wrong("network key: all zero")
-		}
-		c.NetworkKey = new(*c.NetworkKey)
-	}
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("configuring the federation: %w", err)
 	}

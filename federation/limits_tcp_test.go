@@ -4,7 +4,6 @@ package federation
 
 import (
 	"context"
-	"errors"
 	"net"
 	"testing"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/multiformats/go-multiaddr"
 
-	"github.com/hutong-project/hutong/federation/transport"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -57,72 +55,6 @@ func (w *world) reaches(at, of trust.Province) {
 		want, got := w.at[of].reg.View().Provinces[of], w.at[at].reg.View().Provinces[of]
 		return got.Head != nil && got.Head.Digest == want.Head.Digest
 	})
-}
-
-// Without the right network key, even an admitted peer cannot start a handshake.
-func TestNetworkKey(t *testing.T) {
-	w := newWorld(t, sh, zj, gd)
-	shared, wrong := [32]byte{1}, [32]byte{2}
-	for _, code := range []trust.Province{sh, zj} {
-		w.at[code].startTCP(func(cfg *Config) { cfg.NetworkKey = &shared })
-	}
-	w.listAddresses(sh, zj)
-	w.at[sh].reg.cut(leaf(0, 10))
-	w.reaches(zj, sh)
-	for what, key := range map[string]*[32]byte{"no key": nil, "another key": &wrong, "the key": &shared} {
-		h := bareHost(t, string(gd), key, w.at[sh]) // admitted: the list names it
-		patience := time.Second                     // for peers that must be rejected
-		if key == &shared {
-			patience = testTimeout
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		s, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID)
-		if err == nil {
-			err = wire.Write(s, &wire.NationalRequest{From: 1})
-		}
-		if err == nil {
-			_ = s.SetDeadline(time.Now().Add(patience))
-			err = wire.Read(s, s.Scope(), new(wire.NationalResponse))
-		}
-		cancel()
-		if served := err == nil; served != (key == &shared) {
-			t.Errorf("a peer with %s was served = %v (%v), want %v", what, served, err, key == &shared)
-		}
-		_ = h.Close()
-	}
-}
-
-// Nodes with different network keys cannot connect and keep their data. They reconnect once both have the new key.
-func TestNetworkKeyIsChanged(t *testing.T) {
-	w := newWorld(t, sh, zj)
-	old, new := [32]byte{1}, [32]byte{2}
-	with := func(key *[32]byte) func(*Config) { return func(cfg *Config) { cfg.NetworkKey = key } }
-	w.at[sh].startTCP(with(&old))
-	w.at[zj].startTCP(with(&old))
-	w.listAddresses(sh, zj)
-	w.at[sh].reg.cut(leaf(0, 10))
-	w.reaches(zj, sh)
-	before := w.at[zj].reg.View().Provinces[sh].Head
-
-	w.at[sh].close()
-	w.at[sh].startTCP(with(&new))
-	w.listAddresses(sh, zj)
-	w.at[sh].reg.cut(leaf(1, 10))
-	for _, pair := range [][2]trust.Province{{sh, zj}, {zj, sh}} {
-		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-		if _, err := w.at[pair[0]].node.exchanger.exchangeWith(ctx, w.at[pair[1]].id); !errors.Is(err, transport.ErrNoHandshake) {
-			t.Errorf("%s and %s, which have different keys: exchange = %v, want %v", pair[0], pair[1], err, transport.ErrNoHandshake)
-		}
-		cancel()
-	}
-	if held := w.at[zj].reg.View().Provinces[sh].Head; held.Digest != before.Digest {
-		t.Errorf("%s holds head %d of %s, want still %d", zj, held.Sequence, sh, before.Sequence)
-	}
-
-	w.at[zj].close()
-	w.at[zj].startTCP(with(&new))
-	w.listAddresses(sh, zj)
-	w.reaches(zj, sh)
 }
 
 // A peer that moved is reached at its new address once a list names it, without a restart, and no longer at the old one.
@@ -203,7 +135,7 @@ func tcpAddr(t *testing.T, c *cluster) string {
 func TestRangesOverTCP(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	w.at[sh].startTCP(func(cfg *Config) { cfg.Allow = prefixes("10.0.0.0/8") })
-	h := bareHost(t, string(zj), nil, w.at[sh])
+	h := bareHost(t, string(zj), w.at[sh])
 	h.Peerstore().AddAddrs(w.at[sh].id, w.at[sh].host.Addrs(), peerstore.PermanentAddrTTL)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()

@@ -40,7 +40,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	m, reg, log := newMetrics(cfg.Registerer), cfg.Registry, cfg.Logger
 	net, err := transport.Open(transport.Config{
-		Identity: cfg.Identity, Listen: cfg.Listen, Allow: cfg.Allow, NetworkKey: cfg.NetworkKey, TLCP: cfg.TLCP, Via: cfg.Via,
+		Identity: cfg.Identity, Listen: cfg.Listen, Allow: cfg.Allow, TLCP: cfg.TLCP, Via: cfg.Via,
 		Logger: log, Registerer: cfg.Registerer, Rejected: m.reject, Network: cfg.Network, Host: cfg.host, LimitLoopback: cfg.limitLoopback,
 	})
 	if err != nil {

@@ -89,11 +89,11 @@ func TestOverTCP(t *testing.T) {
 }
 
 // bareHost returns a TCP host that serves no protocols and can dial c.
-func bareHost(t *testing.T, name string, networkKey *[32]byte, c *cluster) host.Host {
+func bareHost(t *testing.T, name string, c *cluster) host.Host {
 	t.Helper()
 	net := must(transport.Open(transport.Config{
 		Identity: identityOf(name), Listen: "127.0.0.1:0", Registerer: prometheus.NewRegistry(),
-		NetworkKey: networkKey, Logger: slog.New(slog.DiscardHandler), Rejected: func(string) {},
+		Logger: slog.New(slog.DiscardHandler), Rejected: func(string) {},
 	}))
 	t.Cleanup(func() { _ = net.Close() })
 	net.Admit(&admission.Set{Peers: map[peer.ID]*admission.Peer{c.id: {Provinces: []trust.Province{c.code}, Addrs: c.host.Addrs()}}})
@@ -102,7 +102,7 @@ func bareHost(t *testing.T, name string, networkKey *[32]byte, c *cluster) host.
 
 func unlistedGetsNothing(t *testing.T, c *cluster) {
 	t.Helper()
-	h := bareHost(t, "tcp stranger", nil, c)
+	h := bareHost(t, "tcp stranger", c)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	before := c.counted("turned_away_total", "reason=not-admitted")

@@ -7,10 +7,12 @@ import (
 	"os"
 	"slices"
 
+	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/records/postgres"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/inforce"
 )
 
@@ -26,6 +28,9 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if cfg, err = inforce.Configure(cfg); err != nil {
 		return false, err
 	}
+	if err := errors.Join(checkDataDir(cfg), server.CheckNational(cfg)); err != nil {
+		return false, err
+	}
 	guard, noGuard := server.Guard(cfg)
 	if noGuard == nil {
 		defer guard.Close()
@@ -39,11 +44,6 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if address := cfg.Records.Postgres; address != "" {
 		if err := postgres.Check(address); err != nil {
 			return false, fmt.Errorf("records.postgres: %w", err)
-		}
-	}
-	if file := cfg.Federation.NetworkKey; file != "" {
-		if _, err := keyfile.LoadFederationKey(file, guard); err != nil {
-			return false, err
 		}
 	}
 	if errors.Is(noGuard, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
@@ -70,9 +70,17 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	return err == nil, err
 }
 
+// checkDataDir returns the error with which a start would refuse the data directory.
+func checkDataDir(cfg *config.Config) error {
+	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
+		return err
+	}
+	return datadir.Check(cfg.DataDir, registryConfig(cfg, feature.Keys{}, &witnesses{}, slog.New(slog.DiscardHandler)).Identity())
+}
+
 // readable reports all files that are missing or have the wrong owner or mode.
 func readable(cfg *config.Config) error {
-	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity, cfg.Federation.NetworkKey}, cfg.Keys.Head...)
+	secret := append([]string{cfg.Keys.Operator, cfg.Keys.PassphraseFile, cfg.Federation.Identity}, cfg.Keys.Head...)
 	secret = append(secret, cfg.Keys.Subject...)
 	secret = append(secret, cfg.Keys.Audit, cfg.Keys.Secret)
 	secret = append(secret, cfg.Keys.EarlierSecrets...)

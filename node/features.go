@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
@@ -56,6 +58,7 @@ func (n *Node) features() []feature.Feature {
 		recorder = uses
 	}
 	return []feature.Feature{
+		feature.Step("checking dataDir", s.CheckDataDir),
 		feature.Step("checking the signed files", s.EnforceSignature),
 		s.GuardFeature(true),
 		feature.Step("opening the keys", n.openKeys),
@@ -69,6 +72,7 @@ func (n *Node) features() []feature.Feature {
 		feature.Step("opening the audit log", func() error { return s.OpenAudit(s.Registry) }),
 
 		published.Feature(mirrored.Settings),
+		s.NationalFeature(func(ctx context.Context, chain [][]byte) error { return s.Registry.AdoptNational(ctx, chain) }),
 		subjectKeys.Feature(verify.SubjectKeysConfig{Federation: peers}),
 		s.KnownKeysFeature(),
 		listChanges.Feature(),

@@ -9,7 +9,6 @@ import (
 	"github.com/hutong-project/hutong/federation"
 	"github.com/hutong-project/hutong/federation/admission"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/trust"
@@ -35,11 +34,6 @@ func (n *Node) federationFeature(subjectKeys registry.SubjectKeys, records feder
 			}
 			if n.federationTLCP != nil {
 				c.TLCP = n.federationTLCP
-			}
-			if f.NetworkKey != "" {
-				if c.NetworkKey, err = keyfile.LoadFederationKey(f.NetworkKey, h.Guard); err != nil {
-					return err
-				}
 			}
 			if n.peers.Node, err = federation.New(c); err != nil {
 				return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
 	"github.com/hutong-project/hutong/consensus/repair"
@@ -27,7 +28,7 @@ import (
 // Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use,
 // and adds those of the backup. It reads file twice from its start.
 func Restore(cfg *config.Config, file io.ReadSeeker, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
-	registry, err := stoppedRegistry(cfg, log)
+	registry, err := replaceableRegistry(cfg, log)
 	if err != nil {
 		return backup.Label{}, err
 	}
@@ -93,7 +94,7 @@ func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Docum
 
 // Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority: see repair.Recover.
 func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions, log *slog.Logger) (repair.Inspection, error) {
-	registry, err := stoppedRegistry(cfg, log)
+	registry, err := replaceableRegistry(cfg, log)
 	if err != nil {
 		return repair.Inspection{}, err
 	}
@@ -102,7 +103,7 @@ func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions,
 
 // Resync copies the state of the other members to a stopped node over the Raft port: see repair.Resync.
 func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logger) (repair.Resynced, error) {
-	registry, err := stoppedRegistry(cfg, log)
+	registry, err := replaceableRegistry(cfg, log)
 	if err != nil {
 		return repair.Resynced{}, err
 	}
@@ -125,4 +126,12 @@ func Inspect(cfg *config.Config, log *slog.Logger) (repair.Inspection, error) {
 		return repair.Inspection{}, err
 	}
 	return repair.Inspect(registry)
+}
+
+// replaceableRegistry is stoppedRegistry for work that replaces the data directory.
+func replaceableRegistry(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
+	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
+		return consensus.Config{}, err
+	}
+	return stoppedRegistry(cfg, log)
 }

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/apitls"
+	"github.com/hutong-project/hutong/node/testbed/httpstest"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -111,14 +111,15 @@ func TestSessionAtEveryNode(t *testing.T) {
 	})
 }
 
-// A node creates a certificate on request, and serves a new one without a restart.
+// A node serves the certificate in its directory, and a new one without a restart.
 func TestHTTPS(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		dir, hosts := t.TempDir(), []string{"127.0.0.1"}
-		files := apitls.Config{Certificate: filepath.Join(dir, "api.crt"), Key: filepath.Join(dir, "api.key")}
+		dir := t.TempDir()
+		files := config.HTTPS{Certificate: filepath.Join(dir, "api.crt"), Key: filepath.Join(dir, "api.key")}
+		trusttest.Must(0, httpstest.Write(files.Certificate, files.Key, "127.0.0.1"))
 		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Configure: func(c *config.Config) {
-			c.API.TLS = &config.HTTPS{Certificate: files.Certificate, Key: files.Key, SelfSigned: hosts}
+			c.API.TLS = &files
 		}})
 		// servesFile trusts only the certificate that is in the file now.
 		servesFile := func(context.Context) error {
@@ -141,7 +142,7 @@ func TestHTTPS(t *testing.T) {
 		if err := localnet.Retry(ctx, "the first certificate", time.Minute, servesFile); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(os.Remove(files.Certificate), os.Remove(files.Key), apitls.Create(files, hosts)); err != nil {
+		if err := httpstest.Write(files.Certificate, files.Key, "127.0.0.1"); err != nil {
 			t.Fatal(err)
 		}
 		if err := localnet.Retry(ctx, "the second certificate", time.Minute, servesFile); err != nil {

@@ -90,16 +90,7 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return d, err
 	}
-	names, err := disk.List(path)
-	if err != nil {
-		return nil, fmt.Errorf("listing the data directory: %w", err)
-	}
-	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
-	if len(names) > 0 {
-		return nil, fmt.Errorf("%w: %s contains %s and %d more, but no %s; name an empty directory, or this node's",
-			ErrWrong, path, names[0], len(names)-1, identityFile)
-	}
-	if err := checkNotInterrupted(path, disk); err != nil {
+	if err := checkUnused(disk, path); err != nil {
 		return nil, err
 	}
 	want.Format, want.Version = identityFormat, 0
@@ -109,6 +100,20 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 		return nil, err
 	}
 	return d, store.SyncDir(disk, store.ParentDir(disk, path)) // the directory itself must survive a crash
+}
+
+// checkUnused returns an error unless a directory without an identity can become a node's.
+func checkUnused(disk vfs.FS, path string) error {
+	names, err := disk.List(path)
+	if err != nil {
+		return fmt.Errorf("listing the data directory: %w", err)
+	}
+	names = slices.DeleteFunc(names, func(n string) bool { return n == identityFile+".new" })
+	if len(names) > 0 {
+		return fmt.Errorf("%w: %s contains %s and %d more, but no %s; name an empty directory, or this node's",
+			ErrWrong, path, names[0], len(names)-1, identityFile)
+	}
+	return checkNotInterrupted(path, disk)
 }
 
 // Load opens an existing directory, which must match want. The error wraps fs.ErrNotExist if it has no identity.

@@ -19,7 +19,7 @@ import (
 
 const remedyMixed = "either both nodes have federation.tlcp (or a gateway) or neither; see docs/secure/tlcp.md"
 
-// A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside the network key and Noise.
+// A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
 type wrapper struct {
 	libtransport.Upgrader
 	cfg  Config

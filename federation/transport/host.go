@@ -113,22 +113,18 @@ func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic ban
 	)
 }
 
-// newTCP returns TCP with Noise and yamux, wrapped in the network key and then in TLCP if they are configured.
+// newTCP returns TCP with Noise and yamux, wrapped in TLCP if that is configured.
 func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (libtransport.Transport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	secure, err := noise.New(noise.ID, cfg.Identity, muxers)
 	if err != nil {
 		return nil, err
 	}
-	var key []byte
-	if cfg.NetworkKey != nil {
-		key = cfg.NetworkKey[:]
-	}
 	var gate connmgr.ConnectionGater = g
 	if cfg.TLCP != nil {
 		gate = channelGate{g, cfg}
 	}
-	u, err := upgrader.New([]sec.SecureTransport{secure}, muxers, key, r, gate)
+	u, err := upgrader.New([]sec.SecureTransport{secure}, muxers, nil, r, gate)
 	if err != nil {
 		return nil, err
 	}

@@ -19,13 +19,12 @@ import (
 )
 
 // ErrNoHandshake is returned when a peer accepts a TCP connection but the security handshake fails.
-var ErrNoHandshake = errors.New("the peer listens but the handshake fails: its federation.networkKey may differ from this node's, or it rejects this node")
+var ErrNoHandshake = errors.New("the peer listens but the handshake fails: only one side may speak TLCP, or it rejects this node")
 
 // ErrNoStream is returned when a stream cannot be opened. The peer has then received nothing.
 var ErrNoStream = errors.New("no stream")
 
-// noHandshake is libp2p's text for that case; it has no sentinel. With different network keys the cause varies: a wrong length, EOF
-// or a timeout.
+// noHandshake is libp2p's text for that case; it has no sentinel.
 const noHandshake = "failed to negotiate security protocol"
 
 // strangers is the account of the peers that offer a node its first national list. Peer ids cost nothing, so they also share the budget

@@ -36,7 +36,6 @@ type Config struct {
 	Identity   crypto.PrivKey
 	Listen     string
 	Allow      []netip.Prefix
-	NetworkKey *[32]byte
 	TLCP       admission.Channel
 	Via        admission.Via
 	Network    Network

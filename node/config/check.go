@@ -23,7 +23,6 @@ func (c *Config) checkNode(p *problems) {
 	if why := checkListen(c.Federation.Listen); why != "" {
 		p.add("federation.listen", "%.60q, want host:port, such as 10.0.0.1:7201: %s", c.Federation.Listen, why)
 	}
-	within(p, "disk.reserveMiB", *c.Disk.ReserveMiB, 0, 1<<20, "0 (none) to 1048576")
 }
 
 // checkCommon checks the settings that nodes and mirrors have.

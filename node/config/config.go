@@ -1,6 +1,6 @@
 // Package config reads the directory of a node or a mirror: node.yaml, and the files with fixed names beside it (layout.go).
 //
-// A field with the tag yaml:"-" is not a setting: it is the path of such a file, a constant or derived. A field with the tag scope:"shared"
+// A field with the tag yaml:"-" is not a setting: it is the path of such a file, a constant (tuning.go) or derived. A field with the tag scope:"shared"
 // is equal on all nodes and comes from the province's signed settings (Shared).
 //
 // Unknown and repeated keys are rejected with their line. All other problems are reported together, each with the key, its value and the
@@ -12,7 +12,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/ast"
 
 	"github.com/hutong-project/hutong/trust"
 )
@@ -72,9 +72,9 @@ type Cluster struct {
 // are never removed automatically.
 type Autopilot struct {
 	Off           bool     `yaml:"off,omitempty" scope:"shared"` // only `hutong cluster role` promotes
-	LastContact   Duration `yaml:"-"`                            // maximum time since contact with the leader; default 10s
-	MaxTrailing   uint64   `yaml:"-"`                            // entries that a healthy node may lack; default 1000
-	Stabilization Duration `yaml:"-"`                            // how long a node must have been healthy to get a vote; default 10s
+	LastContact   Duration `yaml:"-"`                            // maximum time since contact with the leader
+	MaxTrailing   uint64   `yaml:"-"`                            // entries that a healthy node may lack
+	Stabilization Duration `yaml:"-"`                            // how long a node must have been healthy to get a vote
 }
 
 // TLS names the files for mutual authentication of the members. They are reloaded when they change.
@@ -86,10 +86,10 @@ type TLS struct {
 
 // Disk configures the use and monitoring of the disk under DataDir.
 type Disk struct {
-	Limit      Duration `yaml:"-"`                    // how long it may hang or fail before the node exits; default 5s
-	ReserveMiB *int     `yaml:"reserveMiB,omitempty"` // emergency space; default 64, 0 for none; opening the state may need 40
-	CacheMiB   int      `yaml:"cacheMiB,omitempty"`   // read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state above 2.6 GiB
-	AuditShare float64  `yaml:"-"`                    // share of one core for re-verifying stored data; default 0.03
+	Limit      Duration `yaml:"-"`                  // how long it may hang or fail before the node exits
+	ReserveMiB *int     `yaml:"-"`                  // emergency space; opening the state may need 40
+	CacheMiB   int      `yaml:"cacheMiB,omitempty"` // read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state above 2.6 GiB
+	AuditShare float64  `yaml:"-"`                  // share of one core for re-verifying stored data
 }
 
 // Reserve returns ReserveMiB in bytes.
@@ -105,11 +105,9 @@ type Member struct {
 // Federation configures the connections to other provinces.
 type Federation struct {
 	Identity string   `yaml:"-"`                              // encrypted PEM file of the node's Ed25519 key
-	Exchange Duration `yaml:"-"`                              // interval of the exchange with random peers; default 10s
-	Listen   string   `yaml:"listen"`                         // host:port on which other provinces connect
+	Exchange Duration `yaml:"-"`                              // interval of the exchange with random peers
+	Listen   string   `yaml:"listen"`                         // host:port for other provinces; default: see fillListeners
 	Allow    []string `yaml:"allow,omitempty" scope:"shared"` // address ranges for inbound and outbound connections; default: all
-	// NetworkKey is the file of a key that all nodes of the federation share. A peer without it cannot start a handshake.
-	NetworkKey string `yaml:"-"`
 	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the national roots.
 	TLCP *TLCP `yaml:"-"`
 	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
@@ -141,7 +139,7 @@ func (a API) FollowerRanges() []netip.Prefix {
 
 // API configures the HTTP interface.
 type API struct {
-	Listen string   `yaml:"listen"`                         // host:port
+	Listen string   `yaml:"listen"`                         // host:port; default: see fillListeners
 	Allow  []string `yaml:"allow,omitempty" scope:"shared"` // address ranges of clients; default: DefaultAllow
 	Rate   Rate     `yaml:"rate" scope:"shared"`
 	// URL is the address of this node in the province's address list. The default has the host of its cluster address and Listen's port.
@@ -178,8 +176,8 @@ type Rate struct {
 
 // Verify configures signature verification.
 type Verify struct {
-	// TablesMiB bounds the precomputed tables that speed up verification under the keys of the trust lists. One MiB holds 4 keys. The
-	// default is 64; 0 disables the tables.
+	// TablesMiB bounds the precomputed tables that speed up verification under the keys of the trust lists. One MiB holds 4 keys; 0
+	// disables the tables.
 	TablesMiB *int `yaml:"-"`
 }
 
@@ -239,14 +237,11 @@ type Log struct {
 type Duration time.Duration
 
 // UnmarshalYAML reads a duration.
-func (d *Duration) UnmarshalYAML(text []byte) error {
-	var s string
-	if err := yaml.Unmarshal(text, &s); err != nil {
-		return err
-	}
-	v, err := time.ParseDuration(s)
+func (d *Duration) UnmarshalYAML(node ast.Node) error {
+	at := node.GetToken()
+	v, err := time.ParseDuration(at.Value)
 	if err != nil {
-		return fmt.Errorf("%.20q is not a duration such as 10s", s)
+		return fmt.Errorf("line %d: %.20q is not a duration such as 10s or 24h", at.Position.Line, at.Value)
 	}
 	*d = Duration(v)
 	return nil

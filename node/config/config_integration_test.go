@@ -5,8 +5,6 @@ package config
 import (
 	"strings"
 	"testing"
-
-	"github.com/goccy/go-yaml"
 )
 
 // The example and a generated configuration are rejected wherever they are truncated.
@@ -15,7 +13,7 @@ func TestCutOffFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	generated, err := yaml.Marshal(cfg)
+	generated, err := cfg.Render()
 	if err == nil {
 		_, err = Parse(generated)
 	}

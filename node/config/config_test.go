@@ -1,10 +1,9 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +15,9 @@ func TestExamplesLoad(t *testing.T) {
 		t.Fatalf("configs/*.yaml: %d files, %v", len(files), err)
 	}
 	for _, file := range files {
+		if filepath.Base(file) == "settings.yaml" {
+			continue // see TestShared
+		}
 		cfg, err := Load(file)
 		if err != nil {
 			t.Errorf("Load(%s) = %v", file, err)
@@ -44,8 +46,8 @@ func good(t *testing.T) string {
 func TestRefusals(t *testing.T) {
 	text := good(t)
 	for _, c := range []struct{ name, old, new, want string }{
-		{"unknown key", "log:", "lug:", "lug"},
-		{"unknown nested key", "bootstrap: true", "bootstrapp: true", "bootstrapp"},
+		{"unknown key", "\nlog:", "\nlug:", "lug"},
+		{"unknown nested key", "level: info", "levell: info", "levell"},
 		{"repeated key", "node: shanghai-1", "node: shanghai-1\nnode: shanghai-2", "node"},
 		{"bad province", `"310000"`, `"310101"`, "province"},
 		{"short pin", `nationalPin: "0000`, `nationalPin: "00`, "nationalPin"},
@@ -58,20 +60,16 @@ func TestRefusals(t *testing.T) {
 		{"a member at no port", "10.31.0.2:7100", "10.31.0.2:81030", "81030"},
 		{"a member at all addresses", "10.31.0.2:7100", "0.0.0.0:7100", "cluster.members[1].address"},
 		{"a federation address that is none", "listen: 10.31.0.1:7200", "listen: nowhere", "federation.listen"},
-		{"a name to listen on", "  bootstrap: true", "  listen: node.example:7100\n  bootstrap: true", "cluster.listen"},
-		{"bad range", "10.31.0.0/16", "10.31.0.0/99", "api.allow[1]"},
-		{"rate without burst", "burst: 400", "burst: 0", "api.rate"},
-		{"bad duration", "exchange: 10s", "exchange: 10", "duration"},
-		{"too fast an exchange", "exchange: 10s", "exchange: 1ms", "federation.exchange"},
-		{"bad range of CRLs", "log:", "crls: {allow: [10.0.0.1]}\nlog:", "crls.allow[0]"},
-		{"bad range of peers", "exchange: 10s", "exchange: 10s\n  allow: [10.0.0.0/99]", "federation.allow[0]"},
-		{"fewer tables than none", "tablesMiB: 64", "tablesMiB: -1", "verify.tablesMiB"},
-		{"tables beyond all memory", "tablesMiB: 64", "tablesMiB: 70000", "verify.tablesMiB"},
+		{"a name to listen on", "  # listen: 192.168.0.1:7100", "  listen: node.example:7100", "cluster.listen"},
+		{"bad duration", "# drain: 5s", "drain: 10", "duration"},
 		{"bad level", "level: info", "level: loud", "log.level"},
-		{"an impatient autopilot", "lastContact: 10s", "lastContact: 1ms", "cluster.autopilot.lastContact"},
-		{"an autopilot that never lands", "stabilization: 10s", "stabilization: 48h", "cluster.autopilot.stabilization"},
-		{"a lax autopilot", "maxTrailing: 1000", "maxTrailing: 20000", "cluster.autopilot.maxTrailing"},
-		{"second document", "log:\n", "---\nlog:\n", "more than one"},
+		{"a constant", "  id: ", "  heartbeat: 1s\n  id: ", "heartbeat"},
+		{"an unknown connection", "# tlcp:", "tlcp: {connections: [raft]}", "tlcp.connections"},
+		{"a console without TLCP", "# tlcp:", "tlcp: {console: ':8200'}", "tlcp.console: needs api"},
+		{"a console on the API's port", "# tlcp:", "tlcp: {connections: [api], console: '10.31.0.1:8100'}", "also appears in api.listen"},
+		{"client certificates without TLCP", "# tlcp:", "tlcp: {requireClientCertificate: [api]}", "needs api"},
+		{"a monitor for all", "# monitor: 127.0.0.1", "monitor: 0.0.0.0", "api.monitor"},
+		{"second document", "\nlog:\n", "\n---\nlog:\n", "more than one"},
 	} {
 		if !strings.Contains(text, c.old) {
 			t.Fatalf("%s: the example does not hold %q", c.name, c.old)
@@ -96,54 +94,6 @@ func TestHosts(t *testing.T) {
 	}
 }
 
-// Setters preserve comments and other settings, and never write an invalid file.
-func TestChangesKeepTheRest(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "node.yaml")
-	if err := os.WriteFile(path, []byte(good(t)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	before, err := Load(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	members := append(slices.Clone(before.Cluster.Members), Member{ID: "shanghai-4", Address: "10.31.0.4:7100", Joined: true})
-	if err := SetMembers(path, members); err != nil {
-		t.Fatal(err)
-	}
-	l := Listening{Cluster: "192.168.0.1:7100", Federation: "0.0.0.0:7200", API: "192.168.0.1:8100"}
-	if err := SetListening(path, l); err != nil {
-		t.Fatal(err)
-	}
-	ranges := []string{"127.0.0.0/8", "10.31.0.4/32"}
-	if err := SetAllowed(path, ranges); err != nil {
-		t.Fatal(err)
-	}
-	after, err := Load(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := *before
-	want.Source = after.Source
-	want.API.Allow = ranges
-	want.Cluster.Members, want.Cluster.Listen, want.Federation.Listen, want.API.Listen = members, l.Cluster, l.Federation, l.API
-	if !reflect.DeepEqual(after, &want) {
-		t.Errorf("after the changes the configuration is %+v, want %+v", after, want)
-	}
-	text, err := os.ReadFile(path)
-	if err != nil || !strings.Contains(string(text), "# Raft heartbeat and election timeout") {
-		t.Errorf("the comments are gone (%v):\n%s", err, text)
-	}
-	if err := SetMembers(path, nil); err == nil {
-		t.Error("SetMembers(none) = nil, want an error")
-	}
-	if err := SetAllowed(path, []string{"10.31.0.4"}); err == nil {
-		t.Error("SetAllowed(no range) = nil, want an error")
-	}
-	if again, err := Load(path); err != nil || !reflect.DeepEqual(again, after) {
-		t.Errorf("after a refused change Load() = %+v, %v, want the configuration from before", again, err)
-	}
-}
-
 func TestAllProblemsAtOnce(t *testing.T) {
 	text := strings.NewReplacer(`"310000"`, `"3"`, "level: info", "level: loud", "node: shanghai-1 ", "node: x ").Replace(good(t))
 	_, err := Parse([]byte(text))
@@ -158,16 +108,33 @@ func TestAllProblemsAtOnce(t *testing.T) {
 }
 
 func TestDefaults(t *testing.T) {
-	text := strings.NewReplacer("  heartbeat: 1s                      # Raft heartbeat and election timeout\n", "", "log:\n  level: info\n", "").Replace(good(t))
-	cfg, err := Parse([]byte(text))
+	cfg, err := Parse([]byte(strings.NewReplacer("  listen: 10.31", "  # listen: ", "  level: info", "").Replace(good(t))))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := time.Duration(cfg.Cluster.Heartbeat); got != time.Second {
-		t.Errorf("default heartbeat = %v, want 1s", got)
+	got := fmt.Sprint(time.Duration(cfg.Cluster.Heartbeat), " ", cfg.Log.Level, " ", cfg.Federation.Listen, " ", cfg.API.Listen, " ", cfg.API.Allow[2:], cfg.Cluster.Bootstrap)
+	if want := "1s info 10.31.0.1:7200 10.31.0.1:8100 [10.31.0.1/32 10.31.0.2/32 10.31.0.3/32] true"; got != want {
+		t.Errorf("defaults = %s, want %s", got, want)
 	}
-	if cfg.Log.Level != "info" {
-		t.Errorf("default level = %q, want info", cfg.Log.Level)
+	if cfg, err = Parse([]byte(strings.Replace(good(t), `.1:7100"}`, `.1:7100", joined: true}`, 1))); err != nil || cfg.Cluster.Bootstrap {
+		t.Errorf("Parse(a joined member) = %v, want no bootstrap", err)
+	}
+	if got := (&Config{Dir: InstallDir}).defaultDataDir(); got != InstallDataDir {
+		t.Errorf("dataDir of an installed node = %s, want %s", got, InstallDataDir)
+	}
+}
+
+func TestTuning(t *testing.T) {
+	tuned := Config{Cluster: Cluster{Heartbeat: Duration(300 * time.Millisecond)}, Disk: Disk{ReserveMiB: new(0), AuditShare: 0.00001}}
+	t.Setenv(TuningVariable, tuned.Tuning())
+	cfg, err := Load("../../configs/single.yaml")
+	if err != nil || cfg.Cluster.Heartbeat != tuned.Cluster.Heartbeat || cfg.Disk.Reserve() != 0 || cfg.Disk.AuditShare != 0.00001 {
+		t.Fatalf("Load() with %q = %+v, %v", tuned.Tuning(), cfg, err)
+	}
+	for _, bad := range []string{"pulse=1s", "heartbeat", "heartbeat=1", "heartbeat=-1s"} {
+		if err := cfg.Tune(bad); err == nil {
+			t.Errorf("Tune(%q) = nil, want an error", bad)
+		}
 	}
 }
 
@@ -177,32 +144,6 @@ func TestSizeLimit(t *testing.T) {
 	}
 	if _, err := Parse(nil); err == nil || !strings.Contains(err.Error(), "empty") {
 		t.Errorf("Parse of nothing = %v, want \"the file is empty\"", err)
-	}
-}
-
-func TestANewSectionComesBeforeThePin(t *testing.T) {
-	text, err := os.ReadFile("../../configs/single.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "node.yaml")
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	const reader = "MFkwEwYHKoZIzj0CAQYIKoEcz1UBgi0DQgAEmUPmRlemKy5M4osf88Oog96SNGMkACg7aKDLaf0n1+hm43gRy/lP57ahEimuGqjAPiMR4mUwZhuuwNRhMKZqyQ=="
-	if err := SetAudit(path, "keys/audit-1.pem", []string{reader}); err != nil {
-		t.Fatal(err)
-	}
-	changed, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, _, _ := strings.Cut(string(changed), "# Keep this required setting last")
-	if !strings.Contains(before, reader) || strings.Contains(before, "nationalPin:") {
-		t.Errorf("the file is\n%s\nwant the new section, then the comment and nationalPin", changed)
-	}
-	if _, err := Parse(changed); err != nil {
-		t.Errorf("Parse = %v", err)
 	}
 }
 

@@ -60,6 +60,9 @@ func LoadFor(path, final string) (*Config, error) {
 			*p = filepath.Join(final, *p)
 		}
 	}
+	if err := cfg.Tune(os.Getenv(TuningVariable)); err != nil {
+		return nil, err
+	}
 	cfg.Keys.findGuard(PassphraseFile, HolderSocket)
 	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
@@ -139,7 +142,6 @@ func (c *Config) Override(text []byte) error {
 func (c *Config) Complete() error {
 	p := new(problems)
 	if c.Mirror != nil {
-		c.fillSlots()
 		c.refuseNodeSettings(p) // before the defaults
 	}
 	c.fill()

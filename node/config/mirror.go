@@ -42,7 +42,7 @@ type Mirror struct {
 	Home []string `yaml:"home,omitempty"`
 	// TokenFile holds the token from `hutong province node add --mirror`. It goes only to Home.
 	TokenFile string `yaml:"-"`
-	// ReportEvery is the interval between reports to Home and between deliveries of records of use; default 10s.
+	// ReportEvery is the interval between reports to Home and between deliveries of records of use.
 	ReportEvery Duration `yaml:"-"`
 	// Publish is a directory that the mirror keeps filled with its files, for a one-way gate (docs/operate/gate.md).
 	Publish string `yaml:"publish,omitempty"`
@@ -125,7 +125,6 @@ func (c *Config) refuseNodeSettings(p *problems) {
 	}{
 		{"cluster", cluster}, {"federation", c.Federation}, {"services", c.Services}, {"stores", c.Stores}, {"objections", c.Objections},
 		{"crls", c.CRLs}, {"api.url", c.API.URL}, {"api.oidc", c.API.OIDC}, {"api.sharing", c.API.Sharing},
-		{"disk.reserveMiB", c.Disk.ReserveMiB},
 	} {
 		if !reflect.ValueOf(s.value).IsZero() {
 			p.add(s.key, "only a node has this setting; remove it from a mirror")

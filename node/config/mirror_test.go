@@ -23,7 +23,7 @@ func TestMirror(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if up := cfg.Mirror.Upstreams; up[0] != "https://a.example" || up[1] != filepath.Join(dir, "gate") || cfg.DataDir != filepath.Join(dir, MirrorDir) {
+	if up := cfg.Mirror.Upstreams; up[0] != "https://a.example" || up[1] != filepath.Join(dir, "gate") || cfg.DataDir != filepath.Join(dir, "data") {
 		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
 	}
 	if cfg.Disk.CacheMiB != 100 || *cfg.Verify.TablesMiB != 64 {
@@ -34,18 +34,24 @@ func TestMirror(t *testing.T) {
 func TestMirrorRefusals(t *testing.T) {
 	const good = "mirror: {upstreams: [gate]}\n"
 	for text, want := range map[string]string{
-		"mirror: {upstreams: []}":                                        "mirror.upstreams: want 1",
-		"mirror: {upstreams: ['node.example:8100']}":                     "mirror.upstreams[0]",
-		"mirror: {upstreams: ['ftp://a']}":                               "mirror.upstreams[0]",
-		"mirror: {upstreams: [a, 'https://u:secret@a/']}":                "mirror.upstreams[1]",
-		"mirror: {upstreams: ['http://10.0.0.1'], upstreamTokenFile: t}": "want https",
-		good + "keys: {head: [head.pem]}":                                "keys.head: only a node",
-		good + "cluster: {bootstrap: true}":                              "cluster: only a node",
-		good + "province: '31'":                                          "province",
-		good + "api: {listen: nowhere}":                                  "api.listen",
+		"mirror: {upstreams: []}":                         "mirror.upstreams: want 1",
+		"mirror: {upstreams: ['node.example:8100']}":      "mirror.upstreams[0]",
+		"mirror: {upstreams: ['ftp://a']}":                "mirror.upstreams[0]",
+		"mirror: {upstreams: [a, 'https://u:secret@a/']}": "mirror.upstreams[1]",
+		good + "cluster: {listen: ':1'}":                  "cluster: only a node",
+		good + "province: '31'":                           "province",
+		good + "api: {listen: nowhere}":                   "api.listen",
 	} {
 		if _, err := Parse(mirrorText(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@") {
 			t.Errorf("Parse(%q) = %v, want an error about %s", text, err, want)
+		}
+	}
+}
+
+func TestMirrorRefusesFiles(t *testing.T) {
+	for name, want := range map[string]string{UpstreamToken: "want https", HeadKey.File(1): "only a node has this key", MirrorToken: "mirror.home"} {
+		if _, err := loadWith(t, string(mirrorText("mirror: {upstreams: ['http://10.0.0.1']}")), name); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Load(a mirror with %s) = %v, want an error about %s", name, err, want)
 		}
 	}
 }

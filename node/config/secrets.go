@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// ForeignSecrets returns the files with secrets in formats of other software. They are in clear unless a key holder has wrapped them.
+// ForeignSecrets returns the files with secrets in formats of other software. Unlike keys they may be in clear.
 func (c *Config) ForeignSecrets() []string {
-	all := []string{c.Federation.NetworkKey}
+	var all []string
 	if t := c.API.TLS; t != nil {
 		all = append(all, t.Key)
 	}

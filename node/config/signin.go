@@ -11,8 +11,6 @@ import (
 type HTTPS struct {
 	Certificate string `yaml:"-"` // PEM: the leaf, then its intermediates
 	Key         string `yaml:"-"` // PEM, plain or encrypted, mode 0600
-	// SelfSigned lists DNS names and IP addresses. If neither file exists, the node creates a self-signed certificate for them.
-	SelfSigned []string `yaml:"-"`
 }
 
 // OIDC configures signing in with OpenID Connect. It must be the same on all nodes.

@@ -14,8 +14,6 @@ func TestCheckSignIn(t *testing.T) {
 	}{
 		{"api.trustedProxies", func(a *API) { a.TrustedProxies = []string{"::/0"} }},
 		{"api.trustedProxies", func(a *API) { a.TrustedProxies = []string{"proxy"} }},
-		{"api.tls", func(a *API) { a.TLS.Key = "" }},
-		{"api.tls.selfSigned", func(a *API) { a.TLS.SelfSigned[0] += ":443" }},
 		{"api.oidc.issuer", func(a *API) { a.OIDC.Issuer = "http://id.example" }},
 		{"api.oidc.clientID", func(a *API) { a.OIDC.ClientID = "" }},
 		{"api.oidc.redirectURL", func(a *API) { a.OIDC.RedirectURL = "http://node.example/v1/session/oidc/callback" }},
@@ -24,7 +22,7 @@ func TestCheckSignIn(t *testing.T) {
 		{"api.oidc.roles", func(a *API) { a.OIDC.Roles[0].Role = access.RoleAuthority }},
 		{"api.oidc.roles", func(a *API) { a.OIDC.Roles = append(a.OIDC.Roles, a.OIDC.Roles...) }},
 	} {
-		a := API{TLS: &HTTPS{Certificate: "c", Key: "k", SelfSigned: []string{"node.example", "::1"}}, OIDC: &OIDC{
+		a := API{OIDC: &OIDC{
 			Issuer: "https://id.example", ClientID: "hutong", RedirectURL: "https://node.example/v1/session/oidc/callback",
 			Roles: []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 		}}

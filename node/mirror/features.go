@@ -25,6 +25,7 @@ import (
 // following returns the parts that keep the folder up to date, in the order in which they open.
 func (m *Mirror) following() []feature.Feature {
 	return []feature.Feature{
+		feature.Step("checking dataDir", m.server.CheckDataDir),
 		feature.Step("checking the signed files", m.server.EnforceSignature),
 		m.server.GuardFeature(false),
 		feature.Step("opening the keys", m.openKeys),
@@ -40,6 +41,7 @@ func (m *Mirror) list() []feature.Feature {
 		feature.Step("setting up api.tls", m.server.OpenHTTPS),
 		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", m.server.OpenListeners),
 		feature.Step("opening the audit log", func() error { return m.server.OpenAudit(reader{m.registry, m}) }),
+		m.server.NationalFeature(func(ctx context.Context, chain [][]byte) error { return m.registry.AdoptNational(ctx, chain) }),
 		m.server.KnownKeysFeature(),
 		m.homeFeature(),
 		only(m.verifyingFeature(), "POST /v1/verify", "POST /v1/verify/frame", "POST /v1/verify/batch", "POST /v1/verify/pages/{number}", "POST /v1/receipts/check"),

@@ -142,5 +142,5 @@ func Check(cfg *config.Config) error {
 	if err == nil { // both may read the same token
 		_, err = m.homeConfig()
 	}
-	return errors.Join(err, server.CheckHTTPS(cfg, m.server.Guard), server.CheckPairs(cfg, m.server.Guard), m.Close())
+	return errors.Join(err, m.server.CheckDataDir(), server.CheckNational(cfg), server.CheckHTTPS(cfg, m.server.Guard), server.CheckPairs(cfg, m.server.Guard), m.Close())
 }

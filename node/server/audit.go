@@ -31,8 +31,8 @@ type Audited interface {
 
 // OpenAudit opens the audit log, if there is a key for it. The registry must be open: its lock keeps a second process away from the log.
 func (s *Server) OpenAudit(r Audited) error {
-	if s.Keys.Audit == nil {
-		return nil
+	if err := s.Config.CheckAudit(); err != nil || s.Keys.Audit == nil {
+		return err
 	}
 	mark, err := auditMark(s.Config)
 	if err != nil {

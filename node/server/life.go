@@ -97,7 +97,6 @@ func (s *Server) Run(ctx context.Context) error {
 // Reconfigure applies the settings that can change at run time. It reports whether other settings changed and need a restart.
 func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 	s.auditOwn("reload", cfg)
-	s.known.SetBudget(cfg.Verify.Tables())
 	same := *cfg
 	same.Source = s.Config.Source
 	same.Verify.TablesMiB, same.Log, same.Keys.PassphraseFile = s.Config.Verify.TablesMiB, s.Config.Log, s.Config.Keys.PassphraseFile
@@ -133,7 +132,7 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 					continue
 				}
 				restart := s.Reconfigure(changed)
-				log.Info("reloaded the configuration", "tablesMiB", *changed.Verify.TablesMiB, "restartForTheRest", restart)
+				log.Info("reloaded the configuration", "restartForTheRest", restart)
 			}
 		}
 	})

@@ -46,13 +46,10 @@ func CheckPairs(cfg *config.Config, guard keyfile.Guard) error {
 	return err
 }
 
-// CheckHTTPS reads the files of api.tls, and creates none.
+// CheckHTTPS reads the HTTPS certificate and its key.
 func CheckHTTPS(cfg *config.Config, guard keyfile.Guard) (err error) {
 	if t := cfg.API.TLS; t != nil {
-		files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: guard, Logger: slog.New(slog.DiscardHandler)}
-		if len(t.SelfSigned) == 0 || !files.Missing() {
-			_, err = apitls.Open(files)
-		}
+		_, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: guard, Logger: slog.New(slog.DiscardHandler)})
 	}
 	return err
 }
@@ -65,7 +62,7 @@ func (s *Server) PairDeadlines() (all []expiry.Deadline) {
 	return all
 }
 
-// HTTPSDeadlines returns the expiry of api.tls, if there is one.
+// HTTPSDeadlines returns the expiry of the HTTPS certificate, if there is one.
 func (s *Server) HTTPSDeadlines() []expiry.Deadline {
 	if s.https == nil {
 		return nil
@@ -85,23 +82,15 @@ func (s *Server) Listen() (err error) {
 	return err
 }
 
-// OpenHTTPS reads api.tls, and creates a self-signed certificate if that is asked for.
+// OpenHTTPS reads the HTTPS certificate, if there is one.
 func (s *Server) OpenHTTPS() (err error) {
-	t := s.Config.API.TLS
-	if t == nil {
-		return nil
+	if t := s.Config.API.TLS; t != nil {
+		s.https, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: s.Guard, Logger: s.Log})
 	}
-	files := apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: s.Guard, Logger: s.Log}
-	if len(t.SelfSigned) > 0 && files.Missing() {
-		if err := apitls.Create(files, t.SelfSigned); err != nil {
-			return err
-		}
-	}
-	s.https, err = apitls.Open(files)
 	return err
 }
 
-// OpenListeners opens the TLCP files for HTTP, and listens on api.console and api.monitor.
+// OpenListeners opens the TLCP files for HTTP, and listens on tlcp.console and api.monitor.
 func (s *Server) OpenListeners() (err error) {
 	if s.Pairs, err = openPairs(s.Config, s.Guard, s.Log); err != nil {
 		return err

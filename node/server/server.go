@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -73,6 +74,9 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 	}
 	s := &Server{keyRounds: env.KeyRounds, owner: owner}
 	s.Host = feature.Host{Config: cfg, Clock: env.Clock, Network: env.Network, Log: log, Metrics: prometheus.NewRegistry()}
+	if tuning := os.Getenv(config.TuningVariable); tuning != "" && !cfg.OnLoopback() {
+		log.Warn("constants are replaced, which is meant for tests only", "variable", config.TuningVariable, "value", tuning)
+	}
 	s.Metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
 }

@@ -9,7 +9,6 @@ import (
 	"crypto/ed25519"
 	"crypto/pbkdf2"
 	"crypto/x509"
-	"encoding/hex"
 	"encoding/json"
 	"flag"
 	"io/fs"
@@ -243,8 +242,6 @@ func bare(t *testing.T, secret []byte) []byte {
 		return secret
 	case strings.HasPrefix(text, access.TokenPrefix):
 		return []byte(text)
-	case strings.HasPrefix(text, "/key/swarm/"):
-		return must(hex.DecodeString(text[len(text)-2*keyfile.FederationKeySize:]))
 	}
 	t.Fatalf("a secret of %d bytes has an unknown form", len(secret))
 	return nil

@@ -1,5 +1,5 @@
-// Package apitls provides the certificate with which a node serves HTTPS. It reloads the files when they change, and can create a
-// self-signed certificate. It supports the algorithms of crypto/tls; package tlcpcert serves TLCP.
+// Package apitls provides the certificate with which a node serves HTTPS. It reloads the files when they change.
+// It supports the algorithms of crypto/tls; package tlcpcert serves TLCP.
 package apitls
 
 import (

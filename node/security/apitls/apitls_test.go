@@ -2,7 +2,6 @@ package apitls
 
 import (
 	"errors"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -11,24 +10,22 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/base/reload"
+	"github.com/hutong-project/hutong/node/testbed/httpstest"
 )
 
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		cfg := Config{Certificate: filepath.Join(dir, "c.pem"), Key: filepath.Join(dir, "k.pem"), Logger: slog.New(slog.DiscardHandler)}
-		if err := Create(cfg, []string{"first"}); err != nil {
+		if err := httpstest.Write(cfg.Certificate, cfg.Key, "first"); err != nil {
 			t.Fatal(err)
-		}
-		if err := Create(cfg, []string{"again"}); !errors.Is(err, fs.ErrExist) {
-			t.Errorf("Create(existing files) = %v, want ErrExist", err)
 		}
 		f, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		second, secondKey, _ := selfSign([]string{"second"}, time.Now())
-		expired, expiredKey, _ := selfSign([]string{"expired"}, time.Now().Add(-2*selfSignedLifetime))
+		second, secondKey := httpstest.New("second", time.Now())
+		expired, expiredKey := httpstest.New("expired", time.Now().Add(-2*httpstest.Lifetime))
 		for _, step := range []struct {
 			name             string
 			certificate, key []byte

@@ -147,10 +147,10 @@ func TestFederation(t *testing.T) {
 		return first
 	}
 
-	t.Run("TLCP is outside the network key", func(t *testing.T) {
-		seen, key := new(transcript), &[32]byte{1}
-		a, _ := open(t, 0, func(c *transport.Config) { c.NetworkKey, c.Via = key, gateway(t, second, nil, seen) })
-		b, _ := open(t, 1, func(c *transport.Config) { c.NetworkKey = key })
+	t.Run("TLCP is outermost", func(t *testing.T) {
+		seen := new(transcript)
+		a, _ := open(t, 0, func(c *transport.Config) { c.Via = gateway(t, second, nil, seen) })
+		b, _ := open(t, 1, unchanged)
 		connect(t, a, b, true)
 		records := 0
 		for rest := seen.String(); len(rest) >= 5; records++ {

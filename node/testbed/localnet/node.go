@@ -166,7 +166,9 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Tune(&n.Config)
+	if err := cfg.Tune(n.Config.Tuning()); err != nil {
+		return nil, err
+	}
 	cfg.Reads, cfg.Keys.Passphrase, cfg.Source.Pin = n.Reads, n.Config.Keys.Passphrase, n.Pin
 	env := node.Environment{Clock: n.Clock, KeyRounds: n.KeyRounds}
 	if n.Host != nil {
@@ -197,7 +199,7 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 		cmd = exec.Command(n.Binary, n.Args...)
 	}
 	cmd.Env, cmd.SysProcAttr = append(os.Environ(), n.Env...), childAttributes()
-	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin)
+	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin, config.TuningVariable+"="+n.Config.Tuning())
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(n.input), log, log
 	if err := cmd.Start(); err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
-	"github.com/hutong-project/hutong/node/security/apitls"
+	"github.com/hutong-project/hutong/node/testbed/httpstest"
 )
 
 // An NginxSite describes what nginx serves.
@@ -69,7 +69,7 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 		"/var/lib/nginx/", dir+"/", "10.31.0.0/16 ", "127.0.0.1/32 ", "location / {", "location "+s.Path+"/ {").Replace(string(shipped))
 	site = regexp.MustCompile(`(?m)(?:^ +server 10\.\S+( .*\n))+`).ReplaceAllString(site, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
 	err = errors.Join(
-		apitls.Create(apitls.Config{Certificate: n.Certificate, Key: filepath.Join(dir, "hutong.key")}, []string{"127.0.0.1"}),
+		httpstest.Write(n.Certificate, filepath.Join(dir, "hutong.key"), "127.0.0.1"),
 		os.WriteFile(filepath.Join(dir, "hutong.conf"), []byte(site), 0o600),
 		os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(nginxMain), 0o600))
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -92,7 +93,8 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		}
 	}
 	if o.FullDisk {
-		if c.unmount, err = netlab.MountSmall(c.smallDisk().DataDir(), smallDiskBytes); err != nil {
+		c.smallDisk().Config.DataDir = filepath.Join("disk", "data") // a node refuses a mount point
+		if c.unmount, err = netlab.MountSmall(filepath.Dir(c.smallDisk().DataDir()), smallDiskBytes); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,41 @@
+//go:build unix
+
+package datadir
+
+import (
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+func isMountPoint(dir string) bool {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return false
+	}
+	// Only Linux's table shows a bind mount within one file system.
+	if table, err := os.ReadFile("/proc/self/mountinfo"); err == nil {
+		escaped := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`).Replace(dir)
+		for line := range strings.Lines(string(table)) {
+			if fields := strings.Split(line, " "); len(fields) > 4 && fields[4] == escaped {
+				return true
+			}
+		}
+		return false
+	}
+	var own, parent unix.Stat_t
+	return unix.Stat(dir, &own) == nil && unix.Stat(filepath.Dir(dir), &parent) == nil && own.Dev != parent.Dev
+}
+
+func isWritable(dir string) bool { return unix.Access(dir, unix.W_OK|unix.X_OK) == nil }
+
+func userName() string {
+	if u, err := user.Current(); err == nil {
+		return u.Username
+	}
+	return strconv.Itoa(os.Getuid())
+}

@@ -1,0 +1,68 @@
+package config
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestSharedSettingsAreChecked(t *testing.T) {
+	for text, key := range map[string]string{
+		`api: {sharing: {prefix: license}}`:                   "api.sharing.prefix",
+		`api: {sharing: {errors: head}}`:                      "api.sharing.errors",
+		`api: {sharing: {clientKeys: {hall: "04ab"}}}`:        "api.sharing.clientKeys.hall",
+		`stores: [{}, {types: [A]}]`:                          "never asked",
+		`stores: [{patterns: [a]}, {patterns: [a]}]`:          "a code goes to one store",
+		`stores: [{dialect: certshare, localNumbers: true}]`:  "need the dialect adapter",
+		`stores: [{maxCalls: -1}]`:                            "stores[0].maxCalls",
+		`stores: [{dialect: soap}]`:                           "stores[0].dialect",
+		`stores: [{address: "http://10.0.0.1/CertShare"}]`:    "plainHTTP",
+		`stores: [{address: "https://a.example/?token=x"}]`:   "stores[0].address",
+		`stores: [{address: "http://127.0.0.1", tlcp: true}]`: "TLCP needs an https",
+		`stores: [{name: ../a}]`:                              "stores[0].name",
+		`stores: [{name: "2"}, {}]`:                           "stores[1].name",
+		`api: {allow: [127.0.0.0/8, 10.31.0.0/99]}`:           "api.allow[1]",
+		`api: {rate: {perSecond: 1}}`:                         "api.rate",
+		`crls: {allow: [10.0.0.1]}`:                           "crls.allow[0]",
+		`federation: {allow: [10.0.0.0/99]}`:                  "federation.allow[0]",
+		`api: {listen: ":8100"}`:                              "api.listen: each node",
+		`tlcp: {connections: [api]}`:                          "tlcp.connections: each node",
+		`records: {postgres: "postgres://u:pw@db/r"}`:         "remove the password",
+		`records: {postgres: "postgres://db/r?password=pw"}`:  "remove the password",
+	} {
+		if _, err := ParseShared([]byte(text)); err == nil || !strings.Contains(err.Error(), key) {
+			t.Errorf("%s: %v, want a problem with %s", text, err, key)
+		}
+	}
+}
+
+func TestShared(t *testing.T) {
+	shared := trusttest.Must(ParseShared(trusttest.Must(os.ReadFile("../../configs/settings.yaml"))))
+	text := trusttest.Must(shared.Render())
+	own := trusttest.Must(loadWith(t, strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1), "store-library-ca.pem", OIDCSecret))
+	cfg, again := *own, *own
+	if err := errors.Join(cfg.Apply(shared), again.Apply(trusttest.Must(ParseShared(text)))); err != nil {
+		t.Fatal(err)
+	}
+	if differ := cfg.Shared().Differences(again.Shared()); len(differ) > 0 {
+		t.Errorf("Render() loses %q:\n%s", differ, text)
+	}
+	if differ := own.Shared().Differences(cfg.Shared()); !slices.Contains(differ, "stores") || slices.Contains(differ, "records.keep") {
+		t.Errorf("Differences() = %q, want stores and no default", differ)
+	}
+	housing, library := cfg.Stores[0], cfg.Stores[1]
+	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCA), SignMessages: true}) || library.CA != cfg.Path("store-library-ca.pem") ||
+		library.TokenFile != cfg.Path("store-library.token") || cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecret) {
+		t.Errorf("after Apply the files are %+v, %+v and %+v", housing.TLCP, library, cfg.API.OIDC)
+	}
+	if shared.Stores[0].TokenFile+shared.API.OIDC.ClientSecretFile != "" {
+		t.Error("Apply changed its argument")
+	}
+	if err := cfg.Apply(trusttest.Must(ParseShared(nil))); err != nil || len(cfg.Shared().Differences(own.Shared())) > 0 {
+		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults", err, cfg.Shared().Differences(own.Shared()))
+	}
+}

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/server/feature"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+const (
+	// adoptEvery is the interval between attempts to adopt the pinned list, which fail until the cluster has a leader.
+	adoptEvery = 100 * time.Millisecond
+	// adoptPatience is the number of attempts after which a failure is worth a warning.
+	adoptPatience = 100
+)
+
+// NationalFeature gives a registry without a national list the pinned one from the directory of the node or mirror.
+func (s *Server) NationalFeature(adopt func(ctx context.Context, chain [][]byte) error) feature.Feature {
+	var pinned []byte
+	return feature.Feature{
+		Open: func(*feature.Host) (err error) {
+			if s.Source.View().National != nil || !s.Config.Has(config.NationalFile) {
+				return feature.ErrOff
+			}
+			if pinned, err = readPinned(s.Config); err != nil { // other provinces can still supply the list
+				s.Log.Warn("the national list in the directory is not used", "error", err)
+				return feature.ErrOff
+			}
+			return nil
+		},
+		Run: func(ctx context.Context) error {
+			for attempt := 1; s.Source.View().National == nil && ctx.Err() == nil; attempt++ {
+				if err := adopt(ctx, [][]byte{pinned}); err == nil {
+					s.Log.Info("adopted the pinned national list", "file", s.Config.Path(config.NationalFile))
+					break
+				} else if attempt == adoptPatience {
+					s.Log.Warn("the pinned national list is not adopted yet", "error", err)
+				}
+				_ = delay.Sleep(ctx, adoptEvery) // the loop checks ctx
+			}
+			<-ctx.Done()
+			return nil
+		},
+	}
+}
+
+func readPinned(cfg *config.Config) ([]byte, error) {
+	path := cfg.Path(config.NationalFile)
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	d, err := national.ReadTrusted(raw)
+	if err == nil {
+		err = d.CheckPinned(cfg.Pin())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is not the list that nationalPin names; install the bundle again: %w", path, err)
+	}
+	return raw, nil
+}
+
+// CheckNational returns an error if the directory has another national list than the pinned one.
+func CheckNational(cfg *config.Config) (err error) {
+	if cfg.Has(config.NationalFile) {
+		_, err = readPinned(cfg)
+	}
+	return err
+}

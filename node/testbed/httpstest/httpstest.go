@@ -1,0 +1,43 @@
+// Package httpstest makes self-signed HTTPS certificates for tests.
+package httpstest
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"net"
+	"os"
+	"time"
+
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// Lifetime is that of the certificates.
+const Lifetime = 2 * 365 * 24 * time.Hour
+
+// Write creates or replaces the files of a certificate for a DNS name or an IP address, and of its plain key.
+func Write(certificateFile, keyFile, host string) error {
+	certificate, key := New(host, time.Now())
+	return errors.Join(os.WriteFile(keyFile, key, 0o600), os.WriteFile(certificateFile, certificate, 0o600))
+}
+
+// New returns a certificate that is valid from now on, and its P-256 key.
+func New(host string, now time.Time) (certificatePEM, keyPEM []byte) {
+	key := trusttest.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "test " + rand.Text()[:8]}, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(Lifetime),
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	if ip := net.ParseIP(host); ip != nil {
+		template.IPAddresses = []net.IP{ip}
+	} else {
+		template.DNSNames = []string{host}
+	}
+	certificate := trusttest.Must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: trusttest.Must(x509.MarshalPKCS8PrivateKey(key))})
+}
