@@ -14,10 +14,12 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A failed start names the problem and changes nothing, so the node starts once the problem is fixed.
@@ -57,9 +59,9 @@ func TestStartRefused(t *testing.T) {
 		{"the port of the interface is in use", listener(n.API()), syscall.EADDRINUSE, "api.listen"},
 		{"the port of Raft is in use", listener(cfg.Self().Address), nil, "address already in use"},
 		{"the port of the federation is in use", listener(cfg.Federation.Listen), nil, "address already in use"},
-		{"a data directory of another cluster", edited(n, "dataDir: data", "dataDir: "+foreignData(t, otherCfg)), consensus.ErrWrongDir, string(elsewhere)},
+		{"a data directory of another cluster", edited(n, "cluster:", "dataDir: "+foreignData(t, otherCfg)+"\ncluster:"), consensus.ErrWrongDir, string(elsewhere)},
 		{"a data directory from another national list", edited(n, cfg.NationalPin, strings.Repeat("f", 64)), consensus.ErrWrongDir, "national list"},
-		{"a data directory that is not one", edited(n, "dataDir: data", "dataDir: .."), consensus.ErrWrongDir, "empty directory"},
+		{"a data directory that is not one", edited(n, "cluster:", "dataDir: ..\ncluster:"), consensus.ErrWrongDir, "empty directory"},
 		{"a data directory that others can read", mode(cfg.DataDir, 0o755), consensus.ErrWrongDir, "chmod"},
 		{"a head key that others can read", mode(head, 0o644), keyfile.ErrExposed, "chmod 600 " + head},
 		{"a head key that the group can read", mode(head, 0o640), keyfile.ErrExposed, head},
@@ -70,11 +72,16 @@ func TestStartRefused(t *testing.T) {
 		{"a head key that is none", content(head, "not a key\n"), nil, head},
 		{"no head key", content(head, ""), nil, head},
 		{"a peer key that is none", content(cfg.Federation.Identity, "not a key\n"), nil, cfg.Federation.Identity},
-		{"an unknown key in the configuration", edited(n, "dataDir:", "datadir: x\ndataDir:"), nil, "datadir"},
+		{"an unknown key in the configuration", edited(n, "cluster:", "datadir: x\ncluster:"), nil, "datadir"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			fix := test.spoil(t)
 			err := n.Start()
+			if errors.Is(test.want, consensus.ErrWrongDir) {
+				if _, err := node.Check(trusttest.Must(config.Load(n.ConfigFile))); !errors.Is(err, test.want) {
+					t.Errorf("Check() = %v, want %v", err, test.want)
+				}
+			}
 			fix()
 			switch {
 			case err == nil:

@@ -83,7 +83,8 @@ func TestEncryptingACluster(t *testing.T) {
 		}
 		for _, n := range nodes {
 			must(n.Stop())
-			must(config.SetStorageKeys(n.ConfigFile, []string{key}))
+			n.Config.Keys.Storage = []string{key}
+			must(n.Configure())
 			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
 			must(n.Start())
 			work()

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"path/filepath"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -58,11 +56,4 @@ func (c *Config) CheckAudit() error {
 		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
 	}
 	return p.err()
-}
-
-// SetAudit replaces keys.audit and audit.readers in the file at path.
-func SetAudit(path, key string, readers []string) error {
-	return change(path, func(whole *ast.File) error {
-		return cmp.Or(set(whole, "keys", "audit", key), set(whole, "audit", "readers", readers))
-	})
 }

@@ -44,6 +44,8 @@ type Statement struct {
 	Key     *sm2sig.PublicKey `json:"key"`
 	Digest  trust.Digest      `json:"digest"` // SM3 of everything after the first line
 	Files   []File            `json:"files,omitzero"`
+	// Required are files that may change but must exist, because their absence would switch a protection off. See File.Path.
+	Required []string `json:"required,omitzero"`
 }
 
 // A File is another file that a Statement covers.

@@ -90,6 +90,16 @@ func TestCoveredFile(t *testing.T) {
 	check("ca", "one", false)
 }
 
+func TestRequiredFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	cfg := Config{Path: "main", Subject: "a", Text: trusttest.Must(Sign(nil, Statement{Subject: "a", Required: []string{"https"}}, key)), Serials: "s"}
+	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "was removed") {
+		t.Errorf("Open() without the file = %v, want a refusal", err)
+	}
+	trusttest.Must(0, os.WriteFile("https", nil, 0o600))
+	trusttest.Must(Open(cfg))
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add(signed("a", 1, key))
 	f.Add([]byte(Pin{key.Public().ID(), 3, "a"}.String()))

@@ -154,6 +154,12 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 			return nil, changed(name)
 		}
 	}
+	for _, required := range s.Required {
+		name := resolve(filepath.Dir(path), required)
+		if _, err := os.Stat(name); err != nil {
+			return nil, trust.Refuse(trust.BadSignature, "%s was removed after %s was signed; install the bundle again", name, path)
+		}
+	}
 	return s, v.advance(path, serial{s.Subject, s.Serial})
 }
 

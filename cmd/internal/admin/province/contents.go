@@ -149,6 +149,8 @@ func (c *contents) signConfig(key *sm2sig.PrivateKey) (pin string, err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
 		if strings.HasSuffix(name, "-ca.pem") {
 			s.Files = append(s.Files, signedfile.File{Path: name, Digest: sm3.Sum(c.Files[name])})
+		} else if name == config.HTTPSCertificate || config.StorageKey.Number(name)+config.AuditKey.Number(name) > 0 {
+			s.Required = append(s.Required, name)
 		}
 	}
 	c.Files[config.File], err = signedfile.Sign(c.Files[config.File], s, key)
