@@ -64,10 +64,10 @@ func (n *Node) features() []feature.Feature {
 		feature.Step("opening the keys", n.openKeys),
 		signIn.Feature(),
 		feature.Step("listening for HTTP on api.listen", n.listen), // the most common failure; nothing has been written yet
-		feature.Step("setting up api.tls", s.OpenHTTPS),
-		feature.Step("setting up cluster.tls or cluster.tlcp", n.openClusterCertificate),
-		feature.Step("setting up federation.tlcp", n.openFederationTLCP),
-		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", s.OpenListeners),
+		feature.Step("setting up HTTPS", s.OpenHTTPS),
+		feature.Step("setting up the cluster's TLS or TLCP", n.openClusterCertificate),
+		feature.Step("setting up TLCP for the federation", n.openFederationTLCP),
+		feature.Step("setting up TLCP for HTTP, tlcp.console and api.monitor", s.OpenListeners),
 		n.registryFeature(signIn, mirrored.Awaited),
 		feature.Step("opening the audit log", func() error { return s.OpenAudit(s.Registry) }),
 

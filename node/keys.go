@@ -56,7 +56,7 @@ func openKeys(cfg *config.Config, guard keyfile.Guard) (held feature.Keys, ident
 		return held, identity, err
 	}
 	if slices.ContainsFunc(held.Head, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(held.Secret.Public()) }) {
-		return held, identity, errors.New("keys.secret is also a head key; run `hutong province key rotate secret`")
+		return held, identity, errors.New("the newest secret-N.pem is also a head key; run `hutong province key rotate secret`")
 	}
 	held.Storage, err = server.OpenStorageKeys(cfg, guard)
 	return held, identity, err

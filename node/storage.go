@@ -21,7 +21,7 @@ import (
 )
 
 // ErrNoStorageKey is returned when an operation needs keys.storage and the setting is empty.
-var ErrNoStorageKey = errors.New("keys.storage is not set: run `hutong province key rotate storage`")
+var ErrNoStorageKey = errors.New("the node has no storage key: run `hutong province key rotate storage`, and install the new bundle")
 
 // StorageKeys opens keys.storage. Without that setting it returns nil, and needs neither a passphrase nor a holder.
 func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {

@@ -30,18 +30,26 @@ func CheckPlace(path string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%w: %s is a file; set dataDir to a directory", ErrWrong, path)
 	case isMountPoint(path):
-		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; run `chown %s %s`, set `dataDir: %s`, and move any data there",
-			ErrWrong, path, userName(), path, filepath.Join(path, "data"))
+		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; %s", ErrWrong, path, moveInto(path))
 	}
 	parent := filepath.Dir(path)
 	for _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) && parent != filepath.Dir(parent); _, err = os.Stat(parent) {
 		parent = filepath.Dir(parent)
 	}
-	if !isWritable(parent) {
-		return fmt.Errorf("%w: the audit log and a restore need room beside %s, but %s is not writable; run `install -d -m 0700 -o %s %s` as root, "+
-			"or set dataDir to a directory inside one that this user owns", ErrWrong, path, parent, userName(), filepath.Dir(path))
+	if isWritable(parent) {
+		return nil
 	}
-	return nil
+	home := filepath.Dir(path)
+	if home == parent { // such as /srv, which must keep its owner
+		home = path
+	}
+	return fmt.Errorf("%w: the audit log and a restore need room beside %s, but %s is not writable; %s", ErrWrong, path, parent, moveInto(home))
+}
+
+// moveInto says how to keep the data directory and its siblings in home.
+func moveInto(home string) string {
+	return fmt.Sprintf("run `install -d -m 0700 -o %s %s` as root, set `dataDir: %s` or install the bundle with `--data-dir %s`, and move any data there",
+		userName(), home, filepath.Join(home, "data"), home)
 }
 
 // Check returns the error that Claim would return for the directory at path on the machine's disk, and writes nothing.

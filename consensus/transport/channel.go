@@ -26,7 +26,7 @@ type Channel interface {
 // Errors that a Channel's handshake wraps, so that the operator gets the right remedy.
 var (
 	// ErrOtherProtocol is returned when the peer does not speak the Channel's protocol.
-	ErrOtherProtocol = errors.New("either all nodes have cluster.tlcp or none")
+	ErrOtherProtocol = errors.New("either all nodes have cluster in tlcp.connections or none")
 	// ErrExpired is returned when the peer's certificate is not in force.
 	ErrExpired = errors.New("the peer's certificate is not in force")
 	// ErrNoKeys is returned when either side cannot use its keys.

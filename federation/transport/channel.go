@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const remedyMixed = "either both nodes have federation.tlcp (or a gateway) or neither; see docs/secure/tlcp.md"
+const remedyMixed = "either both nodes have federation in tlcp.connections (or a gateway) or neither; see docs/secure/tlcp.md"
 
 // A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
 type wrapper struct {
@@ -138,7 +138,7 @@ func (c *bareConn) Read(b []byte) (int, error) {
 	if missing := len(alert) - len(c.start); missing > 0 {
 		c.start = append(c.start, b[:min(n, missing)]...)
 		if s := string(c.start); s == alert || s == handshake {
-			c.log.Warn("a peer speaks TLCP, but this node has no federation.tlcp", "address", c.RemoteAddr().String(), "remedy", remedyMixed)
+			c.log.Warn("a peer speaks TLCP, but tlcp.connections of this node lacks federation", "address", c.RemoteAddr().String(), "remedy", remedyMixed)
 		}
 	}
 	return n, err

@@ -119,7 +119,7 @@ func TestDefaults(t *testing.T) {
 	if cfg, err = Parse([]byte(strings.Replace(good(t), `.1:7100"}`, `.1:7100", joined: true}`, 1))); err != nil || cfg.Cluster.Bootstrap {
 		t.Errorf("Parse(a joined member) = %v, want no bootstrap", err)
 	}
-	if got := (&Config{Dir: InstallDir}).defaultDataDir(); got != InstallDataDir {
+	if got := defaultDataDir(InstallDir); got != InstallDataDir {
 		t.Errorf("dataDir of an installed node = %s, want %s", got, InstallDataDir)
 	}
 }

@@ -16,8 +16,8 @@ type Console struct {
 
 // The names of the HTTP listeners that can speak TLCP, for messages.
 const (
-	APITLCP     = "tlcp api"
-	ConsoleTLCP = "tlcp console"
+	APITLCP     = "tlcp-api"
+	ConsoleTLCP = "tlcp-console"
 )
 
 // A TLCPSetting is an HTTP connection that speaks TLCP.

@@ -38,8 +38,8 @@ func (m *Mirror) following() []feature.Feature {
 func (m *Mirror) list() []feature.Feature {
 	return append(m.following(),
 		feature.Step("listening for HTTP on api.listen", m.server.Listen),
-		feature.Step("setting up api.tls", m.server.OpenHTTPS),
-		feature.Step("setting up TLCP for HTTP, api.console and api.monitor", m.server.OpenListeners),
+		feature.Step("setting up HTTPS", m.server.OpenHTTPS),
+		feature.Step("setting up TLCP for HTTP, tlcp.console and api.monitor", m.server.OpenListeners),
 		feature.Step("opening the audit log", func() error { return m.server.OpenAudit(reader{m.registry, m}) }),
 		m.server.NationalFeature(func(ctx context.Context, chain [][]byte) error { return m.registry.AdoptNational(ctx, chain) }),
 		m.server.KnownKeysFeature(),

@@ -84,7 +84,7 @@ func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check
 	a := cfg.AuditSettings()
 	c := auditlog.Check{Dir: a.Dir, Log: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}
 	if cfg.Keys.Audit == "" {
-		return c, errors.New("the node has no audit log: keys.audit is not set")
+		return c, errors.New("the node has no audit log, because its directory has no audit-N.pem")
 	}
 	kept, err := auditlog.ReadCheckpoint(a.Checkpoint)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

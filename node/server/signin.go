@@ -127,7 +127,7 @@ func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err err
 		}
 		c.ClientSecret = strings.TrimSpace(string(secret))
 	}
-	c.Roots, err = cfg.ReadRoots("api.oidc.ca", o.CA)
+	c.Roots, err = cfg.ReadRoots("oidc-ca.pem", o.CA)
 	return c, err
 }
 

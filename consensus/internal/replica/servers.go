@@ -9,7 +9,7 @@ import (
 )
 
 // RemedyNoTLS tells the operator what a cluster on several machines needs.
-const RemedyNoTLS = "give the node a certificate in cluster.tls (`hutong province init` and `hutong province join` create it)"
+const RemedyNoTLS = "give the node cluster.pem, which the bundle from `hutong province pack` has"
 
 // A Member is a node of the cluster as the configuration names it.
 type Member struct {

@@ -142,7 +142,7 @@ func (c *Courier) exchange(ctx context.Context, question *ask.Message, home *lis
 	return a, ReasonUnusableAnswer, err
 }
 
-var errUnlisted = trust.Refuse(trust.NotReady, "keys.encryption and keys.operator must contain the keys of the own trust list")
+var errUnlisted = trust.Refuse(trust.NotReady, "the node lacks the encryption key or the operator key of the own trust list; install its newest bundle")
 
 // lists returns the trust lists of both ends of a question. Expired data is refused, because it may name a stolen key.
 func (c *Courier) lists(view *registry.View, from, to trust.Province) (asker, home *list.List, err error) {

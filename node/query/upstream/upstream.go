@@ -62,7 +62,7 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, guard)
 	s.pace.Start()
 	if err := s.loadToken(); err != nil {
-		return nil, fmt.Errorf("reading tokenFile: %w", err)
+		return nil, fmt.Errorf("reading the store's token: %w", err)
 	}
 	if cfg.Key != "" {
 		if s.key, err = keyfile.LoadSM2(cfg.Key, guard); err != nil {

@@ -39,7 +39,7 @@ var (
 	// ErrSchema is returned when the tables are of another version.
 	ErrSchema = errors.New("the database has another version of the schema")
 	// ErrKey is returned when the database belongs to another cluster, or its secret is no longer listed.
-	ErrKey = errors.New("neither keys.secret nor keys.earlierSecrets opens the key of the database")
+	ErrKey = errors.New("no secret-N.pem of this node opens the key of the database")
 )
 
 // A Store is safe for concurrent use, also by several nodes. It keeps no state, so the database may be replaced at any time.

@@ -58,14 +58,14 @@ func (f *Files) Deadline(own trust.Province) expiry.Deadline {
 	leaf := f.current().Leaf
 	return expiry.Deadline{
 		Kind: expiry.APICertificate, Province: own, Name: "HTTPS certificate", From: trust.TimeOf(leaf.NotBefore), Until: trust.TimeOf(leaf.NotAfter),
-		Remedy: "replace the files of api.tls, which the node loads without a restart",
+		Remedy: "replace https.pem and https-key.pem, which the node loads without a restart",
 	}
 }
 
 func (f *Files) current() *tls.Certificate {
 	f.pace.Do(func() {
 		if err := f.load(); err != nil {
-			f.cfg.Logger.Error("the files of api.tls are unusable; the previous certificate stays in use", "error", err)
+			f.cfg.Logger.Error("https.pem or its key is unusable; the previous certificate stays in use", "error", err)
 		}
 	})
 	return f.pair.Load()

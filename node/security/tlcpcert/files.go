@@ -57,7 +57,7 @@ func (p *Paths) Files() []*string {
 type Config struct {
 	Paths
 	Trusted Trusted // in place of the file, if CA is empty
-	Setting string  // for messages, such as "api.tlcp"
+	Setting string  // for messages, such as "tlcp-api"
 	LoadKey func(path string) (*sm2sig.PrivateKey, error)
 	// Check can refuse a pair, at the start and at each reload. It may be nil.
 	Check  func(*tlcp.Identity, *tlcp.Authorities) error

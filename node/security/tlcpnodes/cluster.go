@@ -20,7 +20,7 @@ type Cluster struct{ *tlcpcert.Files }
 
 // OpenCluster loads the files. The pair must name the given node and lead to the CA.
 func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster, error) {
-	cfg.Setting = "cluster.tlcp"
+	cfg.Setting = "tlcp-cluster"
 	cfg.Check = func(id *tlcp.Identity, ca *tlcp.Authorities) error {
 		return errors.Join(checkOwn(pairOf(id), own, node), ca.Verify(pairOf(id), true, whileInForce(id)))
 	}

@@ -33,7 +33,7 @@ type listedRoots struct {
 // OpenFederation loads the files. The pair must name the given node. The optional CAs, except private ones, may certify the nodes of
 // every admitted province. Each handshake calls adopted, which returns the national list or nil.
 func OpenFederation(cfg tlcpcert.Config, own trust.Province, node string, adopted func() *national.Document) (*Federation, error) {
-	cfg.Setting = "federation.tlcp"
+	cfg.Setting = "tlcp-federation"
 	cfg.Check = func(id *tlcp.Identity, _ *tlcp.Authorities) error { return checkOwn(pairOf(id), own, node) }
 	files, err := tlcpcert.Open(cfg)
 	if err != nil {
@@ -63,7 +63,7 @@ func (f *Federation) CheckIssuer() error {
 	if err == nil || f.Authorities().Verify(pairOf(id), true, whileInForce(id)) == nil {
 		return nil
 	}
-	return fmt.Errorf("the issuer of the pair of federation.tlcp is neither in its file nor in federation.tlcp.ca: %w", err)
+	return fmt.Errorf("the issuer of the pair in tlcp-federation.pem is neither in its file nor in tlcp-federation-ca.pem: %w", err)
 }
 
 // Warnings reports it if the own pair fails the checks of other provinces under the adopted national list. f may be nil.
@@ -72,7 +72,7 @@ func (f *Federation) Warnings() []string {
 		return nil
 	}
 	if _, err := f.verify(pairOf(f.Identity()), true, time.Now()); err != nil {
-		return []string{fmt.Sprintf("other provinces reject the pair of federation.tlcp: %v", err)}
+		return []string{fmt.Sprintf("other provinces reject the pair in tlcp-federation.pem: %v", err)}
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 		return code, nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("checking the pair against the CA of %s and federation.tlcp.ca: %w", code, err)
+		return "", fmt.Errorf("checking the pair against the CA of %s and tlcp-federation-ca.pem: %w", code, err)
 	}
 	return code, nil
 }

@@ -174,7 +174,7 @@ func TestFederation(t *testing.T) {
 		connect(t, a, b, false)
 		connect(t, b, a, false)
 		with.await(t, "does not speak TLCP")
-		without.await(t, "this node has no federation.tlcp")
+		without.await(t, "tlcp.connections of this node lacks federation")
 	})
 	t.Run("the pair of another province", func(t *testing.T) {
 		third := f.Nodes()[2].Config

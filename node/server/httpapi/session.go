@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	errInsecure    = route.NewProblem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "see api.tls and api.trustedProxies in the node's configuration")
+	errInsecure    = route.NewProblem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "the node needs https.pem in its directory, or api.trustedProxies behind a front end")
 	errCrossOrigin = route.NewProblem(http.StatusForbidden, "cross-origin", "Pages of other origins cannot use a session", "")
 )
 

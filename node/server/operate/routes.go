@@ -34,7 +34,7 @@ type Config struct {
 	Settings func() api.SettingsState
 
 	DoubtWarnings func() []string // about statuses in doubt
-	PairWarnings  func() []string // about the pair of federation.tlcp
+	PairWarnings  func() []string // about the pair in tlcp-federation.pem
 	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""
 	// RecoveryWarning is called while the cluster recovers, and may return "".
 	RecoveryWarning func(*registry.View) string

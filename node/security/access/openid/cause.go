@@ -71,7 +71,7 @@ func (c *Client) ExplainNoRole(id session.Identity, err error) error {
 // unreachable explains a request that got no response.
 func unreachable(err error) error {
 	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, errPlainHTTP) {
-		return Untrusted.Wrap(fmt.Errorf("the connection to the identity provider is not secure; check api.oidc.issuer and api.oidc.ca: %.300v", err))
+		return Untrusted.Wrap(fmt.Errorf("the connection to the identity provider is not secure; check api.oidc.issuer and oidc-ca.pem: %.300v", err))
 	}
 	return Unavailable.Wrap(fmt.Errorf("the identity provider is unavailable: %.300v", err))
 }

@@ -23,9 +23,9 @@ var (
 	// ErrAltered is returned when data is damaged, truncated or forged, or was written for another purpose.
 	ErrAltered = errors.New("the encrypted data is altered")
 	// ErrKey is returned when the key of the data is missing. The data may be intact.
-	ErrKey = errors.New("keys.storage lacks the key of the encrypted data")
+	ErrKey = errors.New("no storage key opens the encrypted data")
 	// ErrPlain is returned when data should be encrypted and is not.
-	ErrPlain = errors.New("the data is not encrypted although keys.storage is set")
+	ErrPlain = errors.New("the data is not encrypted although there is a storage key")
 )
 
 // A header is magic ‖ key id ‖ check value ‖ salt ‖ tag ‖ CRC.
