@@ -145,12 +145,13 @@ func (r *recordsTrial) replace(i int) {
 	old, other := r.Nodes()[i], r.Nodes()[(i+1)%nodes]
 	ports, err := freeports.Take(3)
 	r.must(err)
-	n := &localnet.Node{Name: old.Name + "b", ConfigFile: old.ConfigFile + ".b", Config: old.Config, Binary: old.Binary, Env: old.Env}
+	dir := r.t.TempDir()
+	n := &localnet.Node{Name: old.Name + "b", ConfigFile: filepath.Join(dir, config.File), Config: old.Config, Settings: old.Settings, Binary: old.Binary, Env: old.Env}
 	c, self := &n.Config, config.Member{ID: old.Config.Node + "b", Address: fmt.Sprint("127.0.0.1:", ports[0]), Joined: true}
 	c.Node, c.DataDir, c.API.Listen = self.ID, c.DataDir+"b", fmt.Sprint("127.0.0.1:", ports[1])
 	c.Cluster.Bootstrap, c.Cluster.Listen, c.Cluster.Members = false, "", []config.Member{self}
 	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
-	c.Federation.Identity = n.ConfigFile + ".pem"
+	c.Federation.Identity = filepath.Join(dir, config.PeerKey)
 	_, err = keyfile.NewIdentity(c.Federation.Identity, c.Node, nodetest.Guard)
 	r.must(err)
 	for _, member := range r.Nodes() {
