@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"crypto/rand"
 	"errors"
 	"io/fs"
 	"maps"
@@ -19,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var configKey, otherKey = trusttest.Must(sm2sig.Generate(rand.Reader)), trusttest.Must(sm2sig.Generate(rand.Reader))
+var configKey, otherKey = trusttest.NewKey(), trusttest.NewKey()
 
 // packed returns a bundle of node-1 with serial 5 after change. The default signer is configKey.
 func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *Bundle {

@@ -175,12 +175,12 @@ func pollNodes[T any](ctx context.Context, nodes []string, wait time.Duration, a
 	return all, failed
 }
 
-func askStatus(ctx context.Context, address string) (status nodeStatus, hasLeader bool, err error) {
+func askStatus(ctx context.Context, address string) (status nodeStatus, settled bool, err error) {
 	state, err := cli.NodeState(ctx, address)
 	if err != nil {
 		return nodeStatus{Address: address, Error: err.Error()}, false, err
 	}
-	return nodeStatus{Address: address, State: &state}, state.Leader != "", nil
+	return nodeStatus{Address: address, State: &state}, state.Leader != "" || state.Mirror != nil, nil
 }
 
 type readyOutput struct {

@@ -1,0 +1,39 @@
+package operate
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestIncompleteBackupIsWrittenAndReported(t *testing.T) {
+	t.Setenv(cli.TokenVariable, "token")
+	log := slog.New(slog.DiscardHandler)
+	s := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: filepath.Join(t.TempDir(), "state"), Logger: log}))
+	defer s.Close()
+	for missing, want := range map[string]int{"": cli.ExitDone, "node-2": cli.ExitIndeterminate} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			records := &backup.Records{Missing: missing, Write: func(io.Writer) error { return nil }}
+			trusttest.Must(backup.Write(w, s, backup.Label{Province: "310000", Made: 1_800_000_000}, records, log))
+		}))
+		var out strings.Builder
+		file := filepath.Join(t.TempDir(), "first.backup")
+		code := clitest.Run(BackupCommand(), []string{"backup", "save", "--node", node.URL, file}, os.Stdin, &out, &out)
+		node.Close()
+		if code != want || !keydir.Exists(file) || !strings.Contains(out.String(), missing) {
+			t.Errorf("without %q: exit code %d with %q, want %d and the file", missing, code, out.String(), want)
+		}
+	}
+}

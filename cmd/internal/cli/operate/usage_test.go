@@ -1,0 +1,34 @@
+package operate
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+)
+
+func TestRefusalsSayWhatToType(t *testing.T) {
+	t.Setenv(cli.NodeVariable, "http://127.0.0.1:1")
+	t.Setenv(cli.TokenVariable, "token")
+	for _, c := range []struct {
+		command    func() *cobra.Command
+		line, want string
+	}{
+		{StatusCommand, "status member", "there are members, federation"},
+		{StatusCommand, "status members --acknowledge", "--acknowledge belongs to another topic"},
+		{StatusCommand, "status --out file", "--out belongs to another topic"},
+		{ClusterCommand, "cluster role a leader", "want voter or non-voter"},
+		{NodeCommand, "node run --listen 127.0.0.1:1", "add --upstream and --national"},
+		{BackupCommand, "backup restore -", "must be a file and no pipe"},
+		{BackupCommand, "backup restore " + t.TempDir(), "must be a file and no pipe"},
+	} {
+		var out strings.Builder
+		if code := clitest.Run(c.command(), strings.Fields(c.line), os.Stdin, &out, &out); code != cli.ExitCouldNotRun || !strings.Contains(out.String(), c.want) {
+			t.Errorf("hutong %s = %d with %q, want 3 with %q", c.line, code, out.String(), c.want)
+		}
+	}
+}
