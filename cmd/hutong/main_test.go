@@ -136,6 +136,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 				ts.Fatalf("%v: does not print %q within a minute\n%s%s", args[1:], args[0], ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
+		// unpack DIR NAME…
+		"unpack": unpack,
 		// expire DIR, renumber DIR FROM TO NODE…
 		"expire":   expire,
 		"renumber": renumber,

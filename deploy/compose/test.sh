@@ -150,7 +150,7 @@ if grep -rlF -f <(cat "$secrets"/*) "$dir"; then die "a passphrase lies in clear
 HUTONG_PASSPHRASE=$(cat "$secrets/offline")
 HUTONG_TOKEN=$(cat "$dir/token")
 export HUTONG_PASSPHRASE HUTONG_TOKEN
-issue() { hutong issuer issue --dir "$dir/police" --type 11100000000013338W011; }
+issue() { hutong issuer issue 11100000000013338W011 --dir "$dir/police"; }
 issue >"$work/kept.txt"
 issue >"$work/later.txt"
 for node in zhejiang-1 guangdong-1 mirror; do
@@ -158,7 +158,7 @@ for node in zhejiang-1 guangdong-1 mirror; do
 done
 
 say "revoking it in shanghai"
-hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" --code "$dir/licence.txt" --reason 违法
+hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" "$dir/licence.txt" --reason 违法
 for node in shanghai-2 zhejiang-1 zhejiang-2 zhejiang-3 guangdong-1 mirror; do
   judged 1 "$dir/licence.txt" "$node"
 done
@@ -179,7 +179,7 @@ for node in "${others[@]}"; do
 done
 say "zhejiang is led by $(leaderOf "${others[@]}")"
 say "revoking another one in shanghai"
-hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" --code "$work/later.txt" --reason 违法
+hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" "$work/later.txt" --reason 违法
 for node in "${others[@]}" mirror; do
   judged 1 "$work/later.txt" "$node"
 done

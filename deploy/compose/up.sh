@@ -105,11 +105,11 @@ found() {
   HUTONG_PASSPHRASE=$(od -An -N16 -tx4 /dev/urandom | tr -d ' ')
   export HUTONG_PASSPHRASE
   printf '%s\n' "$HUTONG_PASSPHRASE" >"$HUTONG_SECRETS/offline"
-  hutong national init --dir "$dir/national" --operator 国家政务服务平台
+  hutong national init --dir "$dir/national" 国家政务服务平台
   local name code net tens
   for province in "${provinces[@]}"; do
     read -r name code net tens <<<"$province"
-    hutong province init --dir "$dir/$name" --code "$code" --base-port 7100 \
+    hutong province init "$code" --dir "$dir/$name" --base-port 7100 \
       --host "$HUTONG_NET.0.${tens}1,$HUTONG_NET.0.${tens}2,$HUTONG_NET.0.${tens}3"
     hutong national admit --dir "$dir/national" "$dir/$name/request.json"
   done
@@ -117,18 +117,18 @@ found() {
   hutong national sign --dir "$dir/national" --key "$dir/national/keys/national-2.pem" --yes
   for province in "${provinces[@]}"; do
     read -r name code net tens <<<"$province"
-    hutong province nodes --dir "$dir/$name" --national "$dir/national/national.json" --ca "$dir/national/certificates/$code-ca.pem"
+    hutong province join "$dir/national/national.json" --dir "$dir/$name"
   done
   hutong issuer init --dir "$dir/police" --province 310000 --id 310000-police --authority "$authority" --name 上海市公安局
-  hutong province anchor add --dir "$dir/shanghai" "$dir/police/issuer.json" --type "$licence"
-  hutong province token add --dir "$dir/shanghai" --authority "$authority" --name police >"$dir/token"
+  hutong province anchor import --interval 0 --dir "$dir/shanghai" "$dir/police/issuer.json" --type "$licence"
+  hutong province access add police --out - --dir "$dir/shanghai" --authority "$authority" >"$dir/token"
   for province in "${provinces[@]}"; do
     read -r name code net tens <<<"$province"
     hutong province list sign --dir "$dir/$name" --key "$dir/$name/keys/list-1.pem" --yes
     # Raft uses the province's own network. HTTP also accepts this machine and the mirror.
     hutong province pack --dir "$dir/$name" --out "$dir/nodes" --container --allow "$HUTONG_NET.0.1/32,$HUTONG_NET.0.41/32" \
       --cluster-host "$HUTONG_NET.$net.11,$HUTONG_NET.$net.12,$HUTONG_NET.$net.13"
-    hutong province node-passphrase --dir "$dir/$name" >"$HUTONG_SECRETS/$name"
+    hutong province pack --show-passphrase --dir "$dir/$name" >"$HUTONG_SECRETS/$name"
     for i in 1 2 3; do mv "$dir/nodes/node-$i" "$dir/nodes/$name-$i"; done
   done
   sed -n 's/^nationalPin: */HUTONG_PIN=/p' "$dir/nodes/zhejiang-1/node.yaml" >>"$dir/compose.env"
@@ -169,17 +169,17 @@ publish() {
   mapfile -t all < <(nodes)
   hutong status "${all[@]}" --wait 60s >/dev/null
   read -r name _ <<<"${provinces[0]}"
-  again hutong national publish --dir "$dir/national" --node "$(address "$name-1")"
+  again hutong national sign --dir "$dir/national "$dir/national/national.json" --node "$(address "$name-1")"
   for province in "${provinces[@]}"; do
     read -r name _ <<<"$province"
-    again hutong province list publish --dir "$dir/$name" --node "$(address "$name-1")"
+    again hutong province publish --yes --dir "$dir/$name" --node "$(address "$name-1")"
   done
   hutong status --ready "${all[@]}" --wait 60s >/dev/null
 }
 
 # judge issues a credential in the first province and waits until each province finds it valid.
 judge() {
-  hutong issuer issue --dir "$dir/police" --type "$licence" --claim 姓名=张三 --claim 准驾车型=C1 >"$dir/licence.txt"
+  hutong issuer issue "$licence" --dir "$dir/police" --claim 姓名=张三 --claim 准驾车型=C1 >"$dir/licence.txt"
   local name answer until
   for province in "${provinces[@]}"; do
     read -r name _ <<<"$province"
@@ -220,5 +220,5 @@ say
 cat "$dir/addresses"
 say
 say "  $dir/image/hutong verify $dir/licence.txt --node $(address guangdong-1)"
-say "  $dir/image/hutong issuer issue --dir $dir/police --type $licence --passphrase-file $HUTONG_SECRETS/offline"
+say "  $dir/image/hutong issuer issue $licence --dir $dir/police --passphrase-file $HUTONG_SECRETS/offline"
 say "  $here/up.sh down $dir"

@@ -15,21 +15,21 @@ for i in 1 2 3; do on $i 'cat >hutong.deb && dpkg -i hutong.deb' <"release/$pack
 on 1 'hutong self-test'
 
 # 2. 生成密钥，把 keys/request.json 交给国家协调方 Make keys; send keys/request.json to the coordinator
-hutong province init --dir keys --code "$province" --host "${nodes[0]},${nodes[1]},${nodes[2]}"
+hutong province init "$province" --dir keys --host "${nodes[0]},${nodes[1]},${nodes[2]}"
 until [ -f national.json ] && [ -f "$province-ca.pem" ]; do sleep 1; done
-hutong province nodes --dir keys --national national.json --ca "$province-ca.pem"
+hutong province join national.json --dir keys
 
 # 3. 控制台的 HTTPS 和令牌 HTTPS and a token for the console
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -days 730 -subj /CN=hutong -keyout keys/api.key -out keys/api.crt \
   -addext "subjectAltName=IP:${nodes[0]},IP:${nodes[1]},IP:${nodes[2]}" -addext basicConstraints=critical,CA:FALSE
 sed -i '/^api:/a\  tls: {certificate: api.crt, key: api.key}' keys/node-?.yaml
-hutong province token add --dir keys --operator --name operator >operator.token
+hutong province access add operator --out - --dir keys --operator >operator.token
 export HUTONG_CACERT=$PWD/keys/api.crt HUTONG_NODE=https://${apis[0]}
 
 # 4. 启动节点 Start the nodes
 hutong province pack --dir keys --out packed --allow "$desk/32"
 for i in 1 2 3; do
-  hutong province node-passphrase --dir keys | on $i 'hutong-passphrase seal node'
+  hutong province pack --show-passphrase --dir keys | on $i 'hutong-passphrase seal node'
   (cd packed/node-$i && tar -c --owner hutong --group hutong -- *) | on $i 'tar -xC /etc/hutong && systemctl enable --now hutong'
 done
 rm -r packed
@@ -38,7 +38,7 @@ hutong status "${all[@]}" --wait 60s
 # 5. 加入联邦 Join the federation
 curl -fsS --retry 5 --cacert keys/api.crt -H 'Content-Type: application/json' --data-binary @national.json "$HUTONG_NODE/v1/national-list"
 hutong province list sign --dir keys --key keys/keys/list-1.pem --yes
-hutong province list publish --dir keys
+hutong province publish --yes --dir keys
 hutong status --ready "${all[@]}" --wait 60s
 
 # 6. 告警 Alerts
@@ -57,11 +57,11 @@ systemctl enable prometheus
 systemctl restart prometheus
 
 # 7. 备份，并在投入使用前演练恢复 Back up, and rehearse a restore before anybody depends on the cluster
-hutong snapshot save --token-file operator.token first.backup
-hutong snapshot inspect first.backup
+hutong backup save --token-file operator.token first.backup
+hutong backup inspect first.backup
 for i in 1 2 3; do
   on $i 'systemctl stop hutong && cd /var/lib/hutong && mv data rehearsal && install -o hutong -m 600 /dev/stdin first.backup' <first.backup
-  on $i 'cd /var/lib/hutong && runuser -u hutong -- hutong snapshot restore --config /etc/hutong/node.yaml first.backup'
+  on $i 'cd /var/lib/hutong && runuser -u hutong -- hutong backup restore --config /etc/hutong/node.yaml first.backup'
 done
 for i in 1 2 3; do on $i 'systemctl start hutong'; done
 hutong status --ready "${all[@]}" --wait 120s

@@ -15,17 +15,17 @@ test_passphrases() {
 unattended() {
   local secret
   on "$1" 'dpkg -i release/*_amd64.deb
-    hutong national init --dir national --operator test
-    hutong province init --dir keys --code 330000 --nodes 1
+    hutong national init --dir national test
+    hutong province init 330000 --dir keys --nodes 1
     hutong national admit --dir national keys/request.json
     for i in 1 2; do hutong national sign --dir national --key national/keys/national-$i.pem --yes; done
-    hutong province nodes --dir keys --national national/national.json --ca national/certificates/330000-ca.pem
+    hutong province join national/national.json --dir keys
     hutong province pack --dir keys --out packed
     install -m 600 -o hutong -g hutong packed/node-1/* /etc/hutong/
-    hutong province node-passphrase --dir keys | hutong-passphrase seal node
+    hutong province pack --show-passphrase --dir keys | hutong-passphrase seal node
     systemctl enable hutong'
   expect 1 "nothing was changed" on "$1" 'hutong-passphrase seal node </dev/null'
-  secret=$(on "$1" hutong province node-passphrase --dir keys)
+  secret=$(on "$1" hutong province pack --show-passphrase --dir keys)
   starts_alone "$1"
   expect 0 /run/hutong/passphrase on "$1" "grep -rlF -D skip $secret /run"
   nowhere "$1" "$secret" /etc /root /tmp /var

@@ -36,29 +36,29 @@ found_federation() {
   sed s,/usr/bin/,/usr/local/bin/, "$here/../hutong.service" | put others /etc/systemd/system/hutong.service
   put others /etc/systemd/system/hutong-passphrase.service <"$here/../hutong-passphrase.service"
   on others "install release/hutong-*-linux-amd64 /usr/local/bin/hutong
-    hutong national init --dir national --operator test
-    hutong province init --dir keys --code 330000 --nodes 1 --host $(address others)
+    hutong national init --dir national test
+    hutong province init 330000 --dir keys --nodes 1 --host $(address others)
     hutong national admit --dir national request.json
     hutong national admit --dir national keys/request.json
     hutong national sign --dir national --key national/keys/national-1.pem --yes
     hutong national sign --dir national --key national/keys/national-2.pem --yes
-    hutong province nodes --dir keys --national national/national.json --ca national/certificates/330000-ca.pem
+    hutong province join national/national.json --dir keys
     hutong issuer init --dir police --province 330000 --id police --authority $authority --name police
-    hutong province anchor add --dir keys police/issuer.json --type $type
+    hutong province anchor import --interval 0 --dir keys police/issuer.json --type $type
     hutong province list sign --dir keys --key keys/keys/list-1.pem --yes
-    export HUTONG_TOKEN=\$(hutong province token add --dir keys --authority $authority --name police)
+    export HUTONG_TOKEN=\$(hutong province access add police --out - --dir keys --authority $authority)
     hutong province pack --dir keys --out packed
     useradd --system hutong
     cp -r packed/node-1 /etc/hutong
     chown -R hutong: /etc/hutong
-    hutong province node-passphrase --dir keys | install -D -o hutong -m 400 /dev/stdin /run/hutong/passphrase
+    hutong province pack --show-passphrase --dir keys | install -D -o hutong -m 400 /dev/stdin /run/hutong/passphrase
     systemctl enable --now hutong
     hutong status $zhejiang --wait 60s
-    hutong national publish --dir national $zhejiang
-    hutong province list publish --dir keys $zhejiang
-    hutong issuer issue --dir police --type $type --claim 姓名=张三 >valid.txt
-    hutong issuer issue --dir police --type $type --claim 姓名=李四 >revoked.txt
-    hutong issuer revoke --dir police $zhejiang --code revoked.txt"
+    hutong national sign --dir national national/national.json $zhejiang
+    hutong province publish --yes --dir keys $zhejiang
+    hutong issuer issue $type --dir police --claim 姓名=张三 >valid.txt
+    hutong issuer issue $type --dir police --claim 姓名=李四 >revoked.txt
+    hutong issuer revoke --dir police $zhejiang revoked.txt"
   for file in valid.txt revoked.txt; do on others cat $file | put desk $file; done
 }
 

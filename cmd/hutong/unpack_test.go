@@ -1,0 +1,67 @@
+//go:build integration
+
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
+)
+
+// unpack is the script command `unpack DIR [NAME…]`, for scripts that need running nodes and do not test their installation. It unpacks
+// the named bundles of a key directory, or all, without starting a process: DIR/node-1.tar into DIR-1, and the mirror DIR/city.tar into
+// DIR-city. Repeat it after a command has rewritten the bundles.
+//
+// A script has one HUTONG_PASSPHRASE, that of the key directories. So unpack writes a bundle's passphrase to secrets/DIR-1, and names that
+// file in node.yaml unless node.yaml is signed.
+func unpack(ts *testscript.TestScript, _ bool, args []string) {
+	dir := ts.MkAbs(args[0])
+	files, err := filepath.Glob(filepath.Join(dir, "*.tar"))
+	ts.Check(err)
+	if len(args) > 1 {
+		files = nil
+	}
+	for _, name := range args[1:] {
+		files = append(files, filepath.Join(dir, name+".tar"))
+	}
+	if len(files) == 0 {
+		ts.Fatalf("%s has no bundles", args[0])
+	}
+	for _, file := range files {
+		b, err := bundle.Open(file)
+		ts.Check(err)
+		target := dir + "-" + strings.TrimPrefix(b.Name, "node-")
+		if keyfile.ProtectionOf(b.Files[config.HeadKey.File(1)]) != keyfile.ByHolder {
+			providePassphrase(ts, b, ts.MkAbs(filepath.Join("secrets", filepath.Base(target))))
+		}
+		old, _ := os.ReadDir(target) // there is none the first time
+		for _, e := range old {
+			if config.IsFile(e.Name()) && b.Files[e.Name()] == nil {
+				ts.Check(os.Remove(filepath.Join(target, e.Name())))
+			}
+		}
+		ts.Check(b.Unpack(target))
+	}
+}
+
+func providePassphrase(ts *testscript.TestScript, b *bundle.Bundle, file string) {
+	mirror := ""
+	if b.Mirror {
+		mirror = b.Name
+	}
+	passphrase, err := bundle.Passphrase([]byte(ts.Getenv(keyfile.PassphraseVariable)), b.Cluster, mirror)
+	ts.Check(err)
+	ts.Check(os.MkdirAll(filepath.Dir(file), 0o700))
+	ts.Check(os.WriteFile(file, []byte(passphrase), 0o600))
+	if text := b.Files[config.File]; !signedfile.IsSigned(text) && !bytes.Contains(text, []byte("\nkeys:")) {
+		b.Files[config.File] = append([]byte("keys: {passphraseFile: '"+file+"'}\n"), text...)
+	}
+}
