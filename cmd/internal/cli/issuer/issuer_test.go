@@ -133,12 +133,12 @@ func TestEachSourceHasItsState(t *testing.T) {
 	}
 	const first, again = "new state directory", "\nstate directory" // the node then rejects the connector's first request
 	for _, args := range []string{"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv", "a.csv --whole"} {
-		d.run("sync "+args, cli.ExitRefused, first)
-		d.run("sync "+args, cli.ExitRefused, again)
+		d.run("sync "+args, cli.ExitCouldNotRun, first)
+		d.run("sync "+args, cli.ExitCouldNotRun, again)
 	}
-	d.run("sync renewed.url a.sql", cli.ExitRefused, again)
+	d.run("sync renewed.url a.sql", cli.ExitCouldNotRun, again)
 	d.listed.Authority = seals
-	d.run("sync a.url a.sql", cli.ExitRefused, first)
+	d.run("sync a.url a.sql", cli.ExitCouldNotRun, first)
 	d.run("sync a.url", cli.ExitCouldNotRun, "name a database and a query")
 	d.run("sync - --whole", cli.ExitCouldNotRun, "--state")
 
@@ -157,5 +157,5 @@ func TestImportTellsCRLsFromSeals(t *testing.T) {
 	d.run("import other.csv", cli.ExitRefused, "neither a CRL nor a list of seals")
 	d.run("import cut.crl", cli.ExitRefused, "CRL: ")
 	d.run("import ended.csv ended.csv", cli.ExitCouldNotRun, "import it by itself")
-	d.run("import ended.csv", cli.ExitRefused, "role sealMaker")
+	d.run("import ended.csv", cli.ExitCouldNotRun, "role sealMaker")
 }
