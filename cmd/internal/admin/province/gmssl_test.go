@@ -47,6 +47,9 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 		files["anchor "+a.ID] = a.Path
 	}
 	_ = filepath.WalkDir(w.dir, func(path string, _ fs.DirEntry, _ error) error {
+		if filepath.Ext(path) == ".tar" { // it has copies of several files
+			return nil
+		}
 		text, _ := os.ReadFile(path) // a directory has none
 		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 			if c, err := certs.Parse(block.Bytes); block.Type == "CERTIFICATE" && err == nil && c.SM2Key() != nil {

@@ -208,6 +208,7 @@ func (p *Province) inNationalList(k Key) bool {
 // list differs from the request; or retired.
 func (p *Province) KeyState(k Key) string {
 	switch requested, listed := p.inRequest(k), p.inNationalList(k); {
+	case k.Mirror != "" && !keydir.Exists(p.path(k.File)): // the mirror was removed
 	case requested && !listed:
 		return "requested"
 	case listed && !requested:

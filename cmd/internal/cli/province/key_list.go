@@ -1,8 +1,6 @@
 package province
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
@@ -41,13 +39,13 @@ func keyList() *cobra.Command {
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		entries := keysOf(p)
 		var t cli.Table
-		t.Header("kind", "key", "state", "owner", "file")
+		t.Header("key type", "key id", "state", "held by", "file")
 		for _, e := range entries {
 			state := stateWords[e.State]
 			if e.Until != nil {
 				state = phrase.New("until %d", *e.Until)
 			}
-			t.Row(fmt.Sprint(e.Kind), shortID(e.ID), state, e.Owner, e.File)
+			t.Row(string(e.Kind), shortID(e.ID), state, e.Owner, e.File)
 		}
 		return cli.Emit(c, map[string][]keyEntry{"keys": entries}, t.Print)
 	})
