@@ -47,7 +47,7 @@ func (c *Config) defaults() *file {
 	d.DataDir = defaultDataDir(d.Dir)
 	d.fill()
 	if d.Mirror == nil {
-		d.Node = ""
+		d.Node, d.API.Allow = "", nil // the default of api.allow changes with the members
 	}
 	d.Cluster, d.Mirror = Cluster{}, nil
 	return &file{Config: d}
