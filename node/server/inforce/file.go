@@ -73,10 +73,9 @@ func Configure(cfg *config.Config) (*config.Config, error) {
 
 // read sets the document and the removals of first.
 func (s *Store) read(first *Snapshot) error {
-	const reinstall = "install a bundle of `hutong province pack`"
 	s.pin = settings.Pin{Key: new(sm2sig.PublicKey), Province: s.base.Code(), Cluster: s.base.Cluster.ID}
 	if s.pin.Key.UnmarshalText([]byte(s.base.SettingsKey)) != nil {
-		return errors.New("settingsKey is not an SM2 public key in base64; " + reinstall)
+		return errors.New("settingsKey is not an SM2 public key in base64; install a bundle of `hutong province pack`")
 	}
 	own, err := readCopy(Path(s.base))
 	if err != nil {
@@ -96,7 +95,7 @@ func (s *Store) read(first *Snapshot) error {
 		packed, err = s.verify(raw)
 	}
 	if err != nil {
-		return fmt.Errorf("reading %s: %w; %s", path, err, reinstall)
+		return fmt.Errorf("reading %s: %w; install a bundle of `hutong province pack`", path, err)
 	}
 	if packed.Number > first.Document.Number {
 		first.Document = packed

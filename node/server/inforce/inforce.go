@@ -124,14 +124,13 @@ func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	const remedy = "run `hutong province publish` to sign a newer one"
 	switch held := s.Current().Document; {
 	case d.Digest == held.Digest:
 		return nil, s.save()
 	case d.Number < held.Number:
-		return nil, trust.Refuse(trust.Rollback, "province settings %d are older than %d, which are in force; "+remedy, d.Number, held.Number)
+		return nil, trust.Refuse(trust.Rollback, "province settings %d are older than %d, which are in force; run `hutong province publish`", d.Number, held.Number)
 	case d.Number == held.Number:
-		return nil, trust.Refuse(trust.Equivocation, "another document with number %d is in force; "+remedy, d.Number)
+		return nil, trust.Refuse(trust.Equivocation, "another document with number %d is in force; run `hutong province publish`", d.Number)
 	}
 	return d, s.merge(d, nil)
 }

@@ -1,0 +1,51 @@
+package state
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func TestPutSettings(t *testing.T) {
+	db := consensustest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Cluster: trust.Digest{1}, Logger: slog.New(slog.DiscardHandler)}))
+	defer db.Close()
+	b := db.NewBatch()
+	defer b.Drop()
+	put := func(signer byte, number uint64, digest byte) Settings {
+		d := SettingsDocument{Signer: trust.Digest{signer}, Number: number, Digest: trust.Digest{digest}}
+		if err := putSettings(nil, b, &PutSettings{Document: d}); err != nil {
+			t.Fatal(err)
+		}
+		return consensustest.Must(LoadSettings(b))
+	}
+	put(1, 5, 1)
+	for _, number := range []uint64{4, 5} {
+		if s := put(1, number, 2); s.Of(trust.Digest{1}).Digest != (trust.Digest{1}) {
+			t.Errorf("document %d has replaced document 5", number)
+		}
+	}
+	for signer := range byte(2 * maxSigners) {
+		if s := put(2+signer, 1, 3); s.Of(trust.Digest{2 + signer}).Number != 1 || len(s.Documents) > maxSigners {
+			t.Errorf("after a new signer the state has %+v, want its document among at most %d", s.Documents, maxSigners)
+		}
+	}
+}
+
+func TestMergeRemovals(t *testing.T) {
+	var a []Removal
+	for i := range MaxRemovals {
+		a = append(a, Removal{Entry: fmt.Sprint(i), At: trust.Time(i)})
+	}
+	b := []Removal{{Entry: "new", At: MaxRemovals}, {Entry: "7", At: MaxRemovals}}
+	got := MergeRemovals(a, b)
+	if !slices.Equal(got, append(a[1:], b[0])) || !slices.Equal(got, MergeRemovals(b, a)) {
+		t.Errorf("MergeRemovals() has %d, from %v to %v; want the newest, each entry once, in either order", len(got), got[0], got[len(got)-1])
+	}
+}

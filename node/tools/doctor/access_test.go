@@ -1,0 +1,37 @@
+package doctor
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func TestSettingsFindings(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*api.SettingsState)
+		want   string // the check of the only problem
+	}{
+		"all equal":             {func(*api.SettingsState) {}, ""},
+		"a missed removal":      {func(s *api.SettingsState) { s.InForce.Removals = trust.Digest{2} }, "settings"},
+		"a mirror that follows": {func(s *api.SettingsState) { s.Peers[0].Has, s.Peers[0].Following = api.SettingsStamp{}, true }, ""},
+		"not replicated":        {func(s *api.SettingsState) { s.Replicated = false }, "settings"},
+		"restored":              {func(s *api.SettingsState) { s.Restored = 1 }, "access"},
+		"a peer must restart":   {func(s *api.SettingsState) { s.Peers[0].Has.Restart = []string{"stores"} }, "restart"},
+	} {
+		stamp := api.SettingsStamp{Number: 1, Digest: trust.Digest{1}}
+		s := &api.SettingsState{InForce: stamp, Replicated: true, Peers: []api.SettingsPeer{{Name: "node-2", Heard: 1, Has: stamp}}}
+		test.change(s)
+		var r Report
+		r.state(&api.NodeState{Node: "node-1", Settings: s}, 1)
+		got := ""
+		for _, f := range r.Findings {
+			if f.Level == Problem {
+				got += f.Check
+			}
+		}
+		if got != test.want {
+			t.Errorf("%s: problems %q, want %q", name, got, test.want)
+		}
+	}
+}
