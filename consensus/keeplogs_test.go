@@ -14,6 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -44,6 +45,7 @@ func TestKeepLogs(t *testing.T) {
 	for name, change := range edges {
 		all = append(all, edgeLog(t, name, change))
 	}
+	all = append(all, settingsLog(t))
 	if err := flag.Set("rapid.checks", "32"); err != nil {
 		t.Fatal(err)
 	}
@@ -83,11 +85,25 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 		t.Fatal(err)
 	}
 	now, nationalList := consensustest.Start, w.Chain[0]
-	var log []*raft.Log
-	for _, body := range []any{
+	return keptLog(t, name,
 		&state.AdoptNational{Now: now, Pin: nationalList.Digest, Raws: w.Raws()},
 		&state.PublishList{Now: now, Basis: state.Basis{National: nationalList.Digest}, Raw: consensustest.Must(envelope.Marshal())},
-	} {
+	)
+}
+
+// settingsLog has documents of two signers, an older one, and a repeated removal.
+func settingsLog(t *testing.T) consensustest.KeptLog {
+	var bodies []any
+	for i, number := range []uint64{2, 1, 1, 3} {
+		d := state.SettingsDocument{Signer: trust.Digest{byte(i / 2)}, Number: number, Digest: trust.Digest{byte(i)}, Raw: []byte("{}")}
+		bodies = append(bodies, &state.PutSettings{Document: d, Removals: []state.Removal{{Entry: "a", At: trust.Time(9 - i)}}})
+	}
+	return keptLog(t, "province settings", append(bodies, &state.PutSettings{Removals: []state.Removal{{}}})...)
+}
+
+func keptLog(t *testing.T, name string, bodies ...any) consensustest.KeptLog {
+	var log []*raft.Log
+	for _, body := range bodies {
 		log = append(log, &raft.Log{Index: uint64(len(log) + 1), Term: 1, Data: consensustest.Must(state.Encode(body))})
 	}
 	kept := consensustest.KeptLog{Name: name}

@@ -77,7 +77,10 @@ func (m *managed) settle() {
 		}
 	}
 	for _, n := range m.nodes {
-		m.await(n, "equal settings", func(s *api.SettingsState) bool { return s.Replicated && s.Differing() == nil })
+		m.await(n, "equal settings", func(s *api.SettingsState) bool {
+			unheard := func(p api.SettingsPeer) bool { return !p.Mirror && p.Heard.IsZero() }
+			return s.Replicated && s.Differing() == nil && !slices.ContainsFunc(s.Peers, unheard)
+		})
 	}
 }
 

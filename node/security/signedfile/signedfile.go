@@ -25,9 +25,6 @@ import (
 // PayloadType is the DSSE payload type of a Statement.
 const PayloadType = "application/vnd.hutong.signed-file+json"
 
-// Access is the subject of access.yaml.
-const Access = "access"
-
 // Unsigned is the refusal of a file that lacks its signature.
 const Unsigned trust.RefusalCode = "unsigned"
 
@@ -39,7 +36,7 @@ const (
 
 // A Statement is the signed description of a file.
 type Statement struct {
-	Subject string            `json:"subject"` // the file's purpose, such as access or 310000/node-1
+	Subject string            `json:"subject"` // the file's purpose, such as 310000/node-1
 	Serial  uint64            `json:"serial"`  // rises with each signature; usually Unix milliseconds
 	Key     *sm2sig.PublicKey `json:"key"`
 	Digest  trust.Digest      `json:"digest"` // SM3 of everything after the first line

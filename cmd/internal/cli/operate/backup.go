@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -153,6 +154,7 @@ type restoredOutput struct {
 	File    string `json:"file"`
 	DataDir string `json:"dataDir"`
 	backup.Label
+	OldAccess bool `json:"oldAccess"` // this machine has no copy of the province settings from before the backup
 }
 
 func backupRestore() *cobra.Command {
@@ -192,8 +194,15 @@ and signs nothing until it has fetched its published data from the other provinc
 		if out.Label, err = node.Restore(cfg, file, how, log); err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
-		return cli.Emitf(c, out, "%s has the state of %s as of %s, at entry %d; %s\n",
-			out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
+		held, err := inforce.Open(cfg, nil, nil)
+		out.OldAccess = err != nil || !held.Outlasted(out.Made)
+		return cli.Emit(c, out, func(w words.Printer) {
+			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n", out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
+			if out.OldAccess {
+				w.Printf("WARNING: unless another node has kept its settings, access is that of %s, and tokens that were removed later work again.\n", out.Made)
+				w.Printf("Once the nodes run, check `hutong province access list` and run `hutong province publish`.\n")
+			}
+		})
 	})
 }
 
