@@ -85,11 +85,11 @@ func readPayload(payload []byte) (*Document, error) {
 	return d, nil
 }
 
-// A Pin says whose documents a node or a mirror accepts.
+// A Pin says whose documents a node or a mirror accepts. A mirror may know only the key; the other fields are then empty.
 type Pin struct {
 	Key      *sm2sig.PublicKey
 	Province trust.Province
-	Cluster  string // empty: any, for a mirror that does not know it
+	Cluster  string
 }
 
 // Verify is Read for a document that pin.Key has signed for the pinned province and cluster. Refusals: TooLarge, Malformed, BadSignature.
@@ -107,7 +107,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.Province != pin.Province || pin.Cluster != "" && d.Cluster != pin.Cluster {
+	if pin.Province != "" && d.Province != pin.Province || pin.Cluster != "" && d.Cluster != pin.Cluster {
 		return nil, trust.Refuse(trust.BadSignature, "the province settings are for cluster %.64q of %s, not for %q of %s; "+
 			"publish from this cluster's key directory", d.Cluster, d.Province, pin.Cluster, pin.Province)
 	}
