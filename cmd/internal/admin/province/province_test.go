@@ -207,6 +207,14 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	if got := w.province.List.Draft.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
 		t.Errorf("SameKey(police) = %q, want only shared", got)
 	}
+	theft := province.AnchorChange{Status: list.Withdrawn, Reason: "stolen", CompromisedSince: now}
+	if _, err := w.province.List.ChangeAnchor("police", theft, now+1); err != nil {
+		t.Fatal(err)
+	}
+	listed, err := w.province.List.Anchors(now + 1)
+	if err != nil || !slices.ContainsFunc(listed, func(a province.ListedAnchor) bool { return a.ID == "shared" && a.StolenKeyOf == "police" }) {
+		t.Errorf("Anchors() = %+v, %v, want shared marked with the stolen key of police", listed, err)
+	}
 }
 
 func TestAnchorChangeKeepsThePast(t *testing.T) {
