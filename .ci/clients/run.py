@@ -79,19 +79,21 @@ def with_an_own_key():
     """Starts another province, because the demo does not reveal its authorities' keys."""
     authority, base = "11310000002420084Y", free_base_port()
     node = f"http://127.0.0.1:{base + 1001}"
-    hutong("national init --dir national --operator test")
-    hutong(f"province init --dir sh --code 310000 --nodes 1 --base-port {base}")
+    hutong("national init --dir national test")
+    hutong(f"province init 310000 --dir sh --nodes 1 --base-port {base} --plain-http")
     hutong("national admit --dir national sh/request.json")
     for key in 1, 2:
         hutong(f"national sign --dir national --key national/keys/national-{key}.pem --yes")
-    hutong("province nodes --dir sh --national national/national.json --ca national/certificates/310000-ca.pem")
+    hutong("province join --dir sh national/national.json")
     Path("police.json").write_text(run(sys.executable, "-B", ROOT / "docs/examples/python/hutong.py", "request", "310000", authority, "police", "police"))
     hutong("province anchor import --interval 0 --dir sh police.json --type 11100000000013338W011")
     os.environ["HUTONG_TOKEN"] = hutong(f"province access add police --out - --dir sh --authority {authority}").strip()
-    with running("node --config sh/node-1.yaml", stderr=subprocess.DEVNULL):
-        hutong(f"status --node {node} --wait 60s")
-        hutong(f"national publish --dir national --node {node}")
-        hutong(f"province publish --yes --dir sh --node {node}")
+    Path("passphrase").touch(0o600)
+    Path("passphrase").write_text(hutong("province pack --dir sh --show-passphrase"))
+    hutong("node install sh/node-1.tar --dir sh-1 --passphrase-file passphrase")
+    with running("node run --dir sh-1 --passphrase-file passphrase", stderr=subprocess.DEVNULL):
+        hutong(f"status --ready --node {node} --wait 60s")
+        hutong("province publish --yes --dir sh")
         java("SignerTest", node, authority, "%x" % json.loads(Path("authority.json").read_text())["statusKey"], library=BOUNCYCASTLE)
 
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -138,7 +139,7 @@ type compose struct {
 }
 
 // TestCompose: three provinces of three nodes; Raft's networks have no way out and no node of another province; data in
-// volumes, keys read-only, ports on loopback, and no privilege.
+// volumes, keys read-only, no published port, and no privilege.
 func TestCompose(t *testing.T) {
 	data, err := os.ReadFile(composeFile)
 	if err != nil {
@@ -155,13 +156,6 @@ func TestCompose(t *testing.T) {
 			!slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
 			t.Errorf("%s: user %q, image %q, read_only %v, privileged %v, cap_drop %q, security_opt %q, want no privilege", name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt)
 		}
-		if name == "mirror" {
-			if want := []string{"mirror:/var/lib/hutong"}; !slices.Equal(s.Volumes, want) || len(s.Networks) != 1 {
-				t.Errorf("the mirror has the volumes %q and the networks %v, want no keys and no network of a cluster", s.Volumes, s.Networks)
-			}
-			mustRun(t, append(s.Command, "--help"))
-			continue
-		}
 		province, _, _ := strings.Cut(name, "-")
 		nodes[province]++
 		if want := []string{"${HUTONG_FOLDER}/" + name + ":/etc/hutong:ro", name + ":/var/lib/hutong"}; !slices.Equal(s.Volumes, want) {
@@ -170,13 +164,16 @@ func TestCompose(t *testing.T) {
 		if _, named := c.Volumes[name]; !named {
 			t.Errorf("%s: no volume of its name", name)
 		}
-		if want := []string{"127.0.0.1::8100"}; !slices.Equal(s.Ports, want) {
-			t.Errorf("%s: ports %q, want %q", name, s.Ports, want)
+		networks := []string{between, province}
+		if name == "mirror" {
+			networks = networks[:1]
+		} else if !c.Networks[province].Internal {
+			t.Errorf("%s: the network %s has a way out", name, province)
 		}
-		if len(s.Networks) != 2 || !c.Networks[province].Internal || c.Networks[between].Internal {
-			t.Errorf("%s: networks %v, want %s, which is internal, and %s, which is not", name, s.Networks, province, between)
+		if len(s.Networks) != len(networks) || s.Ports != nil {
+			t.Errorf("%s: networks %v and ports %q, want %v and none", name, s.Networks, s.Ports, networks)
 		}
-		for _, network := range []string{province, between} {
+		for _, network := range networks {
 			address := s.Networks[network].Address
 			if other, twice := addresses[address]; twice || address == "" {
 				t.Errorf("%s: address %q in %s, want one of its own (%s)", name, address, network, other)
@@ -192,7 +189,7 @@ func TestCompose(t *testing.T) {
 		}
 		mustRun(t, append(check[2:], "--help"))
 	}
-	if want := map[string]int{"shanghai": 3, "zhejiang": 3, "guangdong": 3}; len(nodes) != 3 || nodes["shanghai"] != 3 || nodes["zhejiang"] != 3 || nodes["guangdong"] != 3 {
+	if want := map[string]int{"shanghai": 3, "zhejiang": 3, "guangdong": 3, "mirror": 1}; !maps.Equal(nodes, want) {
 		t.Errorf("nodes of the provinces: %v, want %v", nodes, want)
 	}
 	if len(c.Networks) != 4 {

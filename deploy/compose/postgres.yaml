@@ -1,7 +1,8 @@
 # Gives 上海 a PostgreSQL for its records of use (docs/operate/records.md). After `up.sh DIR`, in this directory:
 #
 #   set -a; . DIR/compose.env; HUTONG_POSTGRES_PASSWORD=$(od -An -N16 -tx4 /dev/urandom | tr -d ' '); set +a
-#   for f in DIR/nodes/shanghai-?/node.yaml; do echo 'records: {postgres: "postgres://hutong@postgres/records"}' >>$f; done
+#   echo 'records: {postgres: "postgres://hutong@postgres/records"}' >>DIR/shanghai/settings.yaml
+#   DIR/image/hutong province publish --dir DIR/shanghai --passphrase-file $HUTONG_SECRETS/offline   # says that the nodes must restart
 #   docker compose -p $HUTONG_PROJECT -f compose.yaml -f postgres.yaml up -d
 #
 # To remove it, run the last command with `down --volumes` in place of `up -d`, and then `up.sh down DIR`.

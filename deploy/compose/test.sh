@@ -83,7 +83,7 @@ bounded() {
 }
 
 hutong() { bounded "$dir/image/hutong" "$@"; }
-address() { sed -n "s/^$1 //p" "$dir/addresses"; }
+address() { docker inspect -f "https://{{(index .NetworkSettings.Networks \"$(project)_between\").IPAddress}}:8100" "$(container "$1")"; }
 
 # eventually WANT COMMAND…: repeats it until its exit code is WANT.
 eventually() {
@@ -148,8 +148,8 @@ secrets=$(sed -n 's/^HUTONG_SECRETS=//p' "$dir/compose.env")
 [ "$(stat -f -c %T "$secrets")" = tmpfs ] || die "the passphrases are on a disk, in $secrets"
 if grep -rlF -f <(cat "$secrets"/*) "$dir"; then die "a passphrase lies in clear beside the keys"; fi
 HUTONG_PASSPHRASE=$(cat "$secrets/offline")
-HUTONG_TOKEN=$(cat "$dir/token")
-export HUTONG_PASSPHRASE HUTONG_TOKEN
+cat "$dir"/*/https-ca.pem >"$work/ca.pem"
+export HUTONG_PASSPHRASE HUTONG_CACERT=$work/ca.pem
 issue() { hutong issuer issue 11100000000013338W011 --dir "$dir/police"; }
 issue >"$work/kept.txt"
 issue >"$work/later.txt"
@@ -158,7 +158,7 @@ for node in zhejiang-1 guangdong-1 mirror; do
 done
 
 say "revoking it in shanghai"
-hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" "$dir/licence.txt" --reason 违法
+hutong issuer revoke --dir "$dir/police" "$dir/licence.txt" --reason 违法
 for node in shanghai-2 zhejiang-1 zhejiang-2 zhejiang-3 guangdong-1 mirror; do
   judged 1 "$dir/licence.txt" "$node"
 done
@@ -179,7 +179,7 @@ for node in "${others[@]}"; do
 done
 say "zhejiang is led by $(leaderOf "${others[@]}")"
 say "revoking another one in shanghai"
-hutong issuer revoke --dir "$dir/police" --node "$(address shanghai-1)" "$work/later.txt" --reason 违法
+hutong issuer revoke --dir "$dir/police" "$work/later.txt" --reason 违法
 for node in "${others[@]}" mirror; do
   judged 1 "$work/later.txt" "$node"
 done

@@ -5,8 +5,8 @@
 #   deploy/compose/up.sh [DIR]        makes DIR (default: hutong-compose in the temporary directory) and starts
 #   deploy/compose/up.sh down [DIR]   removes containers, volumes, networks and image of that federation, and DIR
 #
-# Needs a Docker engine on this machine with Compose (docker compose or docker-compose), and Go, or a static Linux binary
-# named by HUTONG_BINARY. Everything that it creates is in DIR or has a unique name. It listens on loopback ports alone.
+# Needs a Docker engine on this Linux machine with Compose (docker compose or docker-compose), and Go, or a static Linux binary
+# named by HUTONG_BINARY. Everything that it creates is in DIR or has a unique name. It publishes no port.
 # The passphrases stay in memory (/dev/shm), so the federation does not outlast a reboot.
 set -euo pipefail
 umask 077
@@ -16,19 +16,15 @@ root=$(cd "$here/../.." && pwd)
 say() { printf '%s\n' "$*"; }
 die() { printf 'up.sh: %s\n' "$*" >&2; exit 1; }
 
-# The provinces: name, code, third byte of the own network, tens of the last byte in the common network.
-provinces=("shanghai 310000 31 1" "zhejiang 330000 33 2" "guangdong 440000 44 3")
+provinces=(shanghai zhejiang guangdong)
+codes=(310000 330000 440000)
 authority=11310000002420084Y
 licence=11100000000013338W011
 
 compose() {
-  if docker compose version >/dev/null 2>&1; then
-    docker compose -p "$HUTONG_PROJECT" -f "$here/compose.yaml" "$@"
-  elif command -v docker-compose >/dev/null 2>&1; then
-    docker-compose -p "$HUTONG_PROJECT" -f "$here/compose.yaml" "$@"
-  else
-    die "no Compose: install the plugin \`docker compose\` or the program \`docker-compose\`"
-  fi
+  local program=(docker compose)
+  docker compose version >/dev/null 2>&1 || program=(docker-compose)
+  "${program[@]}" -p "$HUTONG_PROJECT" -f "$here/compose.yaml" "$@"
 }
 
 hutong() { "$dir/image/hutong" "$@"; }
@@ -99,99 +95,65 @@ image() {
   docker build -q --build-arg "UID=${HUTONG_USER%:*}" -t "$HUTONG_IMAGE" -f "$here/../Dockerfile" "$dir/image" >/dev/null
 }
 
-# found makes keys, the national list, the trust lists and an authority of the first province. In production each of these
-# directories belongs to different people on different machines.
+# found makes the keys and the national list, and enrols an authority of the first province. In production each of these directories
+# belongs to different people on different machines.
 found() {
-  HUTONG_PASSPHRASE=$(od -An -N16 -tx4 /dev/urandom | tr -d ' ')
+  local i name
+  HUTONG_PASSPHRASE=$(od -An -N16 -tx4 /dev/urandom | tr -d ' ' | tee "$HUTONG_SECRETS/offline")
   export HUTONG_PASSPHRASE
-  printf '%s\n' "$HUTONG_PASSPHRASE" >"$HUTONG_SECRETS/offline"
-  hutong national init --dir "$dir/national" 国家政务服务平台
-  local name code net tens
-  for province in "${provinces[@]}"; do
-    read -r name code net tens <<<"$province"
-    hutong province init "$code" --dir "$dir/$name" --base-port 7100 \
-      --host "$HUTONG_NET.0.${tens}1,$HUTONG_NET.0.${tens}2,$HUTONG_NET.0.${tens}3"
-    hutong national admit --dir "$dir/national" "$dir/$name/request.json"
+  hutong national init --dir national 国家政务服务平台
+  for i in 0 1 2; do
+    name=${provinces[i]}
+    hutong province init "${codes[i]}" --dir "$name" --host "$(hosts "0.$((i + 1))")" --allow "$HUTONG_NET.0.0/24"
+    hutong national admit --dir national "$name/request.json"
   done
-  hutong national sign --dir "$dir/national" --key "$dir/national/keys/national-1.pem" --yes
-  hutong national sign --dir "$dir/national" --key "$dir/national/keys/national-2.pem" --yes
-  for province in "${provinces[@]}"; do
-    read -r name code net tens <<<"$province"
-    hutong province join "$dir/national/national.json" --dir "$dir/$name"
-  done
-  hutong issuer init --dir "$dir/police" --province 310000 --id 310000-police --authority "$authority" --name 上海市公安局
-  hutong province anchor import --interval 0 --dir "$dir/shanghai" "$dir/police/issuer.json" --type "$licence"
-  hutong province access add police --out - --dir "$dir/shanghai" --authority "$authority" >"$dir/token"
-  for province in "${provinces[@]}"; do
-    read -r name code net tens <<<"$province"
-    hutong province list sign --dir "$dir/$name" --key "$dir/$name/keys/list-1.pem" --yes
-    # Raft uses the province's own network. HTTP also accepts this machine and the mirror.
-    hutong province pack --dir "$dir/$name" --out "$dir/nodes" --container --allow "$HUTONG_NET.0.1/32,$HUTONG_NET.0.41/32" \
-      --cluster-host "$HUTONG_NET.$net.11,$HUTONG_NET.$net.12,$HUTONG_NET.$net.13"
-    hutong province pack --show-passphrase --dir "$dir/$name" >"$HUTONG_SECRETS/$name"
-    for i in 1 2 3; do mv "$dir/nodes/node-$i" "$dir/nodes/$name-$i"; done
-  done
-  sed -n 's/^nationalPin: */HUTONG_PIN=/p' "$dir/nodes/zhejiang-1/node.yaml" >>"$dir/compose.env"
-  load
-  if [ "$(id -u)" -eq 0 ]; then
-    chown -R "$HUTONG_USER" "$dir/nodes" "$HUTONG_SECRETS"/{shanghai,zhejiang,guangdong}
-  fi
+  for i in 1 2; do hutong national sign --dir national --key "national/keys/national-$i.pem" --yes; done
+  for name in "${provinces[@]}"; do hutong province join --dir "$name" national/national.json; done
+  hutong issuer init --dir police --province 310000 --authority "$authority" --name 上海市公安局
+  hutong province anchor import --dir shanghai police/issuer.json --type "$licence" --interval 0
+  hutong province access add --dir shanghai police --authority "$authority" --out police/hutong.profile
+  hutong province node add --dir zhejiang hangzhou "https://$HUTONG_NET.0.41:8100" --mirror --region 330100
 }
 
-# start brings the containers up and writes the loopback address of each node into DIR/addresses.
-start() {
-  compose up -d
-  local name i
-  for province in "${provinces[@]}"; do
-    read -r name _ <<<"$province"
-    for i in 1 2 3; do
-      printf '%s-%s http://%s\n' "$name" "$i" "$(compose port "$name-$i" 8100)" >>"$dir/addresses"
-    done
+# hosts prints three addresses that differ in their last digit.
+hosts() { say "$HUTONG_NET.${1}1,$HUTONG_NET.${1}2,$HUTONG_NET.${1}3"; }
+
+# unpack BUNDLE CONTAINER SECRET
+unpack() { HUTONG_PASSPHRASE=$(cat "$HUTONG_SECRETS/$3") hutong node install "$1" --dir "$HUTONG_FOLDER/$2" --owner "$HUTONG_USER"; }
+
+install_bundles() {
+  local i n name
+  for i in 0 1 2; do
+    name=${provinces[i]}
+    hutong province pack --dir "$name" --container --cluster-host "$(hosts "${codes[i]:0:2}.1")"
+    hutong province pack --dir "$name" --show-passphrase >"$HUTONG_SECRETS/$name"
+    for n in 1 2 3; do unpack "$name/node-$n.tar" "$name-$n" "$name"; done
   done
-  printf 'mirror http://%s\n' "$(compose port mirror 8201)" >>"$dir/addresses"
+  hutong province pack --dir zhejiang --show-passphrase hangzhou >"$HUTONG_SECRETS/mirror"
+  unpack zhejiang/hangzhou.tar mirror mirror
+  chown "$HUTONG_USER" "$HUTONG_SECRETS"/{shanghai,zhejiang,guangdong,mirror}
 }
 
-# address prints the address of one node; nodes prints --node and the address of all.
-address() { sed -n "s/^$1 //p" "$dir/addresses"; }
-nodes() { sed 's/^[^ ]* /--node\n/' "$dir/addresses"; }
-
-# again repeats a command for half a minute: a cluster may be between two leaders.
+# again repeats a command for a minute, and prints the first line of its last output.
 again() {
-  local until=$((SECONDS + 30))
-  until "$@"; do
-    [ "$SECONDS" -lt "$until" ] || die "no success within half a minute: $*"
+  local output until=$((SECONDS + 60))
+  until output=$("$@" 2>&1); do
+    [ "$SECONDS" -lt "$until" ] || die "no success within a minute: $*"$'\n'"$output"
     sleep 0.5
   done
+  head -n 1 <<<"$output"
 }
 
+# publish puts the lists into force, and waits until each province finds a credential of the first one valid.
 publish() {
-  local all name
-  mapfile -t all < <(nodes)
-  hutong status "${all[@]}" --wait 60s >/dev/null
-  read -r name _ <<<"${provinces[0]}"
-  again hutong national sign --dir "$dir/national "$dir/national/national.json" --node "$(address "$name-1")"
-  for province in "${provinces[@]}"; do
-    read -r name _ <<<"$province"
-    again hutong province publish --yes --dir "$dir/$name" --node "$(address "$name-1")"
+  local name answer
+  for name in "${provinces[@]}"; do
+    (cd "$name" && hutong status --ready --wait 60s && again hutong province publish --yes) >>founding.log
   done
-  hutong status --ready "${all[@]}" --wait 60s >/dev/null
-}
-
-# judge issues a credential in the first province and waits until each province finds it valid.
-judge() {
-  hutong issuer issue "$licence" --dir "$dir/police" --claim 姓名=张三 --claim 准驾车型=C1 >"$dir/licence.txt"
-  local name answer until
-  for province in "${provinces[@]}"; do
-    read -r name _ <<<"$province"
-    until=$((SECONDS + 60))
-    until answer=$(hutong verify "$dir/licence.txt" --node "$(address "$name-1")"); do
-      if [ "$SECONDS" -ge "$until" ]; then
-        say "$answer"
-        die "$name does not find the credential valid"
-      fi
-      sleep 0.5
-    done
-    say "issued in shanghai, judged in $name: $(head -n 1 <<<"$answer")"
+  hutong issuer issue --dir police "$licence" --claim 姓名=张三 --claim 准驾车型=C1 >licence.txt
+  for name in "${provinces[@]}"; do
+    answer=$(cd "$name" && again hutong verify ../licence.txt)
+    say "issued in shanghai, judged in $name: $answer"
   done
 }
 
@@ -210,15 +172,20 @@ choose_names
 trap '[ $? -eq 0 ] || say "not all of it came up; remove what did with: $here/up.sh down $dir" >&2' EXIT
 say "building the image"
 image
-say "making keys, lists and configurations in $dir"
-found >"$dir/founding.log"
+say "making keys, lists and bundles in $dir"
+cd "$dir"
+unset HUTONG_NODE HUTONG_TOKEN HUTONG_CACERT HUTONG_KEY_HOLDER # each directory has a profile
+found >founding.log
+install_bundles >>founding.log
 say "starting nine nodes and a mirror as project $HUTONG_PROJECT"
-start
+compose up -d
 publish
-judge
-say
-cat "$dir/addresses"
-say
-say "  $dir/image/hutong verify $dir/licence.txt --node $(address guangdong-1)"
-say "  $dir/image/hutong issuer issue $licence --dir $dir/police --passphrase-file $HUTONG_SECRETS/offline"
-say "  $here/up.sh down $dir"
+cat <<END
+
+The console of 上海 is at https://$HUTONG_NET.0.11:8100/console/, and its CA is $dir/shanghai/https-ca.pem. Try:
+
+  PATH=$dir/image:\$PATH
+  cd $dir/guangdong && hutong verify ../licence.txt
+  cd $dir/police && hutong issuer revoke ../licence.txt --passphrase-file $HUTONG_SECRETS/offline
+  $here/up.sh down $dir
+END

@@ -37,7 +37,7 @@ spec:
       containers:
         - name: hutong
           image: hutong:0.1.0
-          args: [node, --config, /etc/hutong/$(POD)/node.yaml]
+          args: [node, run, --config, /etc/hutong/$(POD)/node.yaml]
           env:
             - name: POD
               valueFrom:
@@ -47,8 +47,8 @@ spec:
             # Below the pod's limit. It also bounds the files that are judged at a time, on a machine of many cores.
             - {name: GOMEMLIMIT, value: 3584MiB}
           ports:
-            - {name: http, containerPort: 8100}
-          # The probes run inside the pod, so api.allow need not admit the machines.
+            - {name: https, containerPort: 8100}
+          # The probes ask api.monitor inside the pod, so they need no CA, and api.allow need not admit the machines.
           startupProbe:
             exec:
               command: [/hutong, status, --node, "http://127.0.0.1:8102"]
@@ -116,9 +116,9 @@ metadata: {name: hutong}
 spec:
   selector: {app.kubernetes.io/name: hutong}
   ports:
-    - {name: http, port: 8100}
+    - {name: https, port: 8100}
 ---
-# Other provinces reach each node at the address in the national list. A node needs them to become ready.
+# Other provinces, mirrors and the operator reach each node at its address from `hutong province init --host`, even if it is not ready.
 apiVersion: v1
 kind: Service
 metadata: {name: hutong-0}
@@ -128,7 +128,8 @@ spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: hutong-0}
   ports:
-    - {name: federation, port: 7201}
+    - {name: federation, port: 7200}
+    - {name: https, port: 8100}
 ---
 apiVersion: v1
 kind: Service
@@ -139,7 +140,8 @@ spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: hutong-1}
   ports:
-    - {name: federation, port: 7202}
+    - {name: federation, port: 7200}
+    - {name: https, port: 8100}
 ---
 apiVersion: v1
 kind: Service
@@ -150,4 +152,5 @@ spec:
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: hutong-2}
   ports:
-    - {name: federation, port: 7203}
+    - {name: federation, port: 7200}
+    - {name: https, port: 8100}

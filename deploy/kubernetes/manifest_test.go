@@ -4,7 +4,9 @@
 package kubernetes
 
 import (
+	"bytes"
 	"encoding/json"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,8 +18,6 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/google/jsonschema-go/jsonschema"
 
-	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
@@ -26,6 +26,7 @@ import (
 const schemaModule, schemaSum = "k8s.io/kubernetes@v1.34.1", "h1:F3p8dtpv+i8zQoebZeK5zBqM1g9x1aIdnA5vthvcuUk="
 
 var (
+	hosts           = []string{"a.example", "b.example", "c.example"} // of the Services hutong-N
 	manifest        = string(trusttest.Must(os.ReadFile("hutong.yaml")))
 	mirrorDocuments = strings.Split(string(trusttest.Must(os.ReadFile("mirror.yaml"))), "\n---\n")
 )
@@ -75,32 +76,31 @@ func TestKubernetes(t *testing.T) {
 	must(t, os.WriteFile("hutong.yaml", []byte(manifest), 0o600))
 	for _, line := range []string{
 		"national init --dir national test",
-		"province init --dir shanghai --code 310000 --host a.example,b.example,c.example",
+		"province init 310000 --dir shanghai --host " + strings.Join(hosts, ",") + " --allow 0.0.0.0/0",
 		"national admit --dir national shanghai/request.json",
 		"national sign --dir national --key national/keys/national-1.pem --yes",
 		"national sign --dir national --key national/keys/national-2.pem --yes",
-		"province nodes --dir shanghai --national national/national.json",
-		"province list sign --dir shanghai --key shanghai/keys/list-1.pem --yes",
-		"province pack --dir shanghai --out out --allow 0.0.0.0/0 --kubernetes hutong.yaml",
-		"province pack --dir shanghai --out compose --allow 0.0.0.0/0 --container --cluster-host 10.0.0.1,10.0.0.2,10.0.0.3", // as in up.sh
+		"province join --dir shanghai national/national.json",
+		"province node add --dir shanghai pudong https://pudong.example:8100 --mirror",
+		"province pack --dir shanghai --kubernetes hutong.yaml",
 	} {
 		hutong(t, line)
 	}
 	var secrets struct{ Items []secret }
 	var raw struct{ Items []json.RawMessage }
-	text := trusttest.Must(os.ReadFile("out/secrets.json"))
+	text := trusttest.Must(os.ReadFile("shanghai/secrets.json"))
 	must(t, json.Unmarshal(text, &secrets))
 	must(t, json.Unmarshal(text, &raw))
-	passphrase := secret{Data: map[string][]byte{"passphrase": []byte(hutong(t, "province node-passphrase --dir shanghai"))}}
-	passphrase.Metadata.Name = "hutong-passphrase"
+	passphrases := []secret{passphrase(t, "hutong-passphrase", ""), passphrase(t, "hutong-passphrase-pudong", "pudong")}
 	for _, s := range secrets.Items {
 		for name, content := range s.Data {
-			if strings.Contains(string(content), string(passphrase.Data["passphrase"])) || strings.Contains(string(content), os.Getenv("HUTONG_PASSPHRASE")) {
-				t.Errorf("%s in the Secret %s has a passphrase", name, s.Metadata.Name)
+			for _, p := range [][]byte{passphrases[0].Data["passphrase"], passphrases[1].Data["passphrase"], []byte(os.Getenv("HUTONG_PASSPHRASE"))} {
+				if bytes.Contains(content, bytes.TrimSpace(p)) {
+					t.Errorf("%s in the Secret %s has a passphrase", name, s.Metadata.Name)
+				}
 			}
 		}
 	}
-	secrets.Items = append(secrets.Items, passphrase)
 	documents := strings.Split(manifest, "\n---\n")
 	var set workload
 	decode(t, documents[0], &set)
@@ -116,10 +116,19 @@ func TestKubernetes(t *testing.T) {
 			}
 		}
 	})
-	t.Run("the same as Compose", func(t *testing.T) {
-		for i, node := range []string{"node-1", "node-2", "node-3"} {
-			compareFiles(t, secrets.Items[i], filepath.Join("compose", node))
+	t.Run("the Secrets are the bundles", func(t *testing.T) {
+		for i, name := range []string{"node-1", "node-2", "node-3", "pudong"} {
+			dir, files := t.TempDir(), map[string][]byte{}
+			run(t, "tar", "-xf", "shanghai/"+name+".tar", "-C", dir)
+			for _, f := range trusttest.Must(os.ReadDir(dir)) {
+				files[f.Name()] = trusttest.Must(os.ReadFile(filepath.Join(dir, f.Name())))
+			}
+			if s := secrets.Items[i]; !maps.EqualFunc(s.Data, files, bytes.Equal) {
+				t.Errorf("the Secret %s differs from %s.tar", s.Metadata.Name, name)
+			}
 		}
+	})
+	t.Run("the same as Compose", func(t *testing.T) {
 		var compose struct {
 			Services map[string]struct {
 				Command     []string
@@ -132,35 +141,14 @@ func TestKubernetes(t *testing.T) {
 			t.Errorf("the pod runs %+v, Compose runs %+v", got, want)
 		}
 	})
-	t.Run("pods", func(t *testing.T) { testPods(t, set, secrets.Items, deploy+"/Dockerfile") })
+	t.Run("pods", func(t *testing.T) { testPods(t, set, slices.Concat(secrets.Items, passphrases), deploy+"/Dockerfile") })
 }
 
-// compareFiles allows only the cluster's addresses and the encrypted keys, which are salted, to differ.
-func compareFiles(t *testing.T, s secret, dir string) {
-	files := trusttest.Must(os.ReadDir(dir))
-	if len(files) != len(s.Data) {
-		t.Errorf("%s has %d files, the Secret has %d", dir, len(files), len(s.Data))
-	}
-	comparable := func(name string, content []byte) any {
-		if p := keyfile.ProtectionOf(content); p != keyfile.InClear {
-			return p
-		}
-		if name != "node.yaml" {
-			return content
-		}
-		c := trusttest.Must(config.Parse(content))
-		c.Cluster.Listen = ""
-		for i, m := range c.Cluster.Members {
-			_, c.Cluster.Members[i].Address, _ = strings.Cut(m.Address, ":")
-		}
-		return c
-	}
-	for _, f := range files {
-		name := f.Name()
-		if !reflect.DeepEqual(comparable(name, s.Data[name]), comparable(name, trusttest.Must(os.ReadFile(filepath.Join(dir, name))))) {
-			t.Errorf("%s differs between %s and the Secret", name, dir)
-		}
-	}
+// passphrase returns a Secret with the passphrase of a mirror, or else of the nodes.
+func passphrase(t *testing.T, name, mirror string) secret {
+	s := secret{Data: map[string][]byte{"passphrase": []byte(hutong(t, "province pack --dir shanghai --show-passphrase "+mirror) + "\n")}}
+	s.Metadata.Name = name
+	return s
 }
 
 // schemas returns a validator that also rejects unknown fields, like kubectl's strict validation.

@@ -1,17 +1,17 @@
-# One mirror. docs/operate/mirror.md has the steps. Set the image and the settings in the ConfigMap.
-# The Secret hutong-mirror has one file, token, from `hutong province mirror add`.
+# The mirror pudong. docs/operate/kubernetes.md has the steps. Set the image, and replace pudong with the name of your mirror.
+# `hutong province pack` writes its Secret. The passphrase has a Secret of its own.
 apiVersion: apps/v1
 kind: Deployment
-metadata: {name: hutong-mirror}
+metadata: {name: hutong-mirror-pudong}
 spec:
   # Records of use wait on the disk, and the province knows a mirror by its token. For a second mirror, copy this file under another name.
   replicas: 1
   strategy: {type: Recreate}
   selector:
-    matchLabels: {app.kubernetes.io/name: hutong-mirror}
+    matchLabels: {app.kubernetes.io/name: hutong-mirror-pudong}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: hutong-mirror}
+      labels: {app.kubernetes.io/name: hutong-mirror-pudong}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -26,19 +26,19 @@ spec:
       containers:
         - name: hutong
           image: hutong:0.1.0
-          args: [mirror, --config, /etc/hutong/mirror.yaml]
+          args: [node, run, --config, /etc/hutong/node.yaml]
           ports:
-            - {name: http, containerPort: 8201}
+            - {name: https, containerPort: 8100}
           # The first download may take long. Meanwhile the mirror is alive and not ready.
           livenessProbe:
             exec:
-              command: [/hutong, status, --node, "http://127.0.0.1:8201"]
+              command: [/hutong, status, --node, "http://127.0.0.1:8102"]
             periodSeconds: 20
             timeoutSeconds: 15
             failureThreshold: 6
           readinessProbe:
             exec:
-              command: [/hutong, status, --ready, --node, "http://127.0.0.1:8201"]
+              command: [/hutong, status, --ready, --node, "http://127.0.0.1:8102"]
             periodSeconds: 5
             timeoutSeconds: 8
             failureThreshold: 3
@@ -51,31 +51,16 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/hutong}
-            - {name: settings, mountPath: /etc/hutong, readOnly: true}
-            - {name: token, mountPath: /run/hutong, readOnly: true}
+            - {name: bundle, mountPath: /etc/hutong, readOnly: true}
+            - {name: passphrase, mountPath: /run/hutong, readOnly: true}
       volumes: # 288 is mode 0440
-        - {name: data, persistentVolumeClaim: {claimName: hutong-mirror}}
-        - {name: settings, configMap: {name: hutong-mirror}}
-        - {name: token, secret: {secretName: hutong-mirror, defaultMode: 288}}
----
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: hutong-mirror}
-data:
-  mirror.yaml: |
-    province: "310000"
-    dataDir: /var/lib/hutong/mirror
-    mirror:
-      upstreams: [https://nodes.sh.example]
-      home: [https://nodes.sh.example]
-      tokenFile: /run/hutong/token
-    api:
-      listen: 0.0.0.0:8201 # put an ingress with TLS before it, and name that in api.trustedProxies
-    nationalPin: "NATIONAL-DIGEST"
+        - {name: data, persistentVolumeClaim: {claimName: hutong-mirror-pudong}}
+        - {name: bundle, secret: {secretName: hutong-mirror-pudong, defaultMode: 288}}
+        - {name: passphrase, secret: {secretName: hutong-passphrase-pudong, defaultMode: 288}}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: hutong-mirror}
+metadata: {name: hutong-mirror-pudong}
 spec:
   accessModes: [ReadWriteOnce]
   resources:
@@ -83,8 +68,8 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: hutong-mirror}
+metadata: {name: hutong-mirror-pudong}
 spec:
-  selector: {app.kubernetes.io/name: hutong-mirror}
+  selector: {app.kubernetes.io/name: hutong-mirror-pudong}
   ports:
-    - {name: http, port: 8201}
+    - {name: https, port: 8100}

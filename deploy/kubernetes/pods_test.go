@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
@@ -64,7 +63,8 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	t.Cleanup(func() { run(t, "docker", "network", "rm", id) })
 
 	start := func(pod string) (ip string) {
-		args := []string{"run", "-d", "--name", id + pod, "--network", id, "--network-alias", pod + "." + set.Spec.ServiceName, "-p", "127.0.0.1::8100"}
+		args := []string{"run", "-d", "--name", id + pod, "--network", id, "--network-alias", pod + "." + set.Spec.ServiceName,
+			"--network-alias", hosts[slices.Index(pods, pod)]}
 		args = append(append(args, spec.flags(t, pod, secrets)...), id)
 		for _, arg := range container.Args {
 			args = append(args, strings.ReplaceAll(arg, "$(POD)", pod))
@@ -77,9 +77,6 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 			eventually(t, "docker", append([]string{"exec", id + pod}, p.Exec.Command...)...)
 		}
 	}
-	publish := func(line, pod string) {
-		eventually(t, binary, append(strings.Fields(line), "--node", "http://"+run(t, "docker", "port", id+pod, "8100"))...)
-	}
 	var before []string
 	for _, pod := range pods {
 		t.Cleanup(func() { remove(t, id+pod) })
@@ -90,7 +87,6 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "run", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json"); strings.Contains(out, "warnings") {
 		t.Errorf("the check of a pod's files = %s, want no passphrase beside the keys", out)
 	}
-	publish("national sign --dir national national/national.json", pods[0])
 	passes(container.ReadinessProbe, pods...)
 
 	run(t, "docker", "rm", "-f", id+pods[0], id+pods[1])
@@ -98,27 +94,20 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 		t.Fatal("a new pod has the address of its predecessor, so the test shows nothing")
 	}
 	passes(container.ReadinessProbe, pods...)
-	publish("province list publish --dir shanghai", pods[0])
-	testMirror(t, id, "http://"+pods[0]+"."+set.Spec.ServiceName+":8100")
+	// The operator's machine knows only the addresses of the Services.
+	eventually(t, "docker", "run", "--rm", "--network", id, "--user", "0", "-e", "HUTONG_PASSPHRASE", "-v", trusttest.Must(filepath.Abs("shanghai"))+":/keys",
+		"-w", "/keys", id, "province", "publish", "--yes")
+	testMirror(t, id, secrets)
 }
 
-// testMirror runs the pod of the mirror's Deployment. id names the image and the network. Its home stays unreachable.
-func testMirror(t *testing.T, id, upstream string) {
+// testMirror runs the pod of the mirror's Deployment. id names the image and the network.
+func testMirror(t *testing.T, id string, secrets []secret) {
 	var deployment workload
-	var settings struct{ Data map[string]string }
 	decode(t, mirrorDocuments[0], &deployment)
-	decode(t, mirrorDocuments[1], &settings)
 	spec, name := deployment.Spec.Template.Spec, id+"mirror"
 	container := spec.Containers[0]
-
-	token := secret{Data: map[string][]byte{"token": []byte(hutong(t, "province mirror add --dir shanghai --region 310115 pudong"))}}
-	token.Metadata.Name = "hutong-mirror"
-	pin := trusttest.Must(config.Parse(trusttest.Must(os.ReadFile("compose/node-1/node.yaml")))).NationalPin
-	filled := strings.NewReplacer("upstreams: [https://nodes.sh.example", "upstreams: ["+upstream, "nodes.sh.example", "127.0.0.1:1", "NATIONAL-DIGEST", pin)
-	must(t, os.WriteFile(filepath.Join(spec.volume(t, "mirror", "settings", nil), "mirror.yaml"), []byte(filled.Replace(settings.Data["mirror.yaml"])), 0o644))
-
 	t.Cleanup(func() { remove(t, name) })
-	run(t, "docker", slices.Concat([]string{"run", "-d", "--name", name, "--network", id}, spec.flags(t, "mirror", []secret{token}), []string{id}, container.Args)...)
+	run(t, "docker", slices.Concat([]string{"run", "-d", "--name", name, "--network", id}, spec.flags(t, "mirror", secrets), []string{id}, container.Args)...)
 	for _, p := range []probe{container.LivenessProbe, container.ReadinessProbe} {
 		eventually(t, "docker", append([]string{"exec", name}, p.Exec.Command...)...)
 	}
@@ -141,7 +130,7 @@ func remove(t *testing.T, name string) {
 	run(t, "docker", "rm", "-f", name)
 }
 
-// volume returns a pod's directory for a Secret or a claim, with the owners and modes that a kubelet sets.
+// volume returns a pod's directory for a Secret or a claim, with the owners, modes and links that a kubelet sets.
 func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string {
 	dir, group := trusttest.Must(filepath.Abs(filepath.Join(pod, name))), s.SecurityContext.FSGroup
 	must(t, errors.Join(os.MkdirAll(dir, 0o700), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|fs.ModeSetgid)))
@@ -149,8 +138,10 @@ func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string
 		if v.Name != name || v.Secret.SecretName == "" {
 			continue
 		}
+		must(t, errors.Join(os.RemoveAll(dir), os.MkdirAll(filepath.Join(dir, "..data"), 0o755)))
 		for file, content := range secrets[slices.IndexFunc(secrets, func(s secret) bool { return s.Metadata.Name == v.Secret.SecretName })].Data {
-			path := filepath.Join(dir, file)
+			path := filepath.Join(dir, "..data", file)
+			must(t, os.Symlink("..data/"+file, filepath.Join(dir, file)))
 			must(t, errors.Join(os.WriteFile(path, content, 0o600), os.Chown(path, 0, group), os.Chmod(path, v.Secret.DefaultMode|0o440)))
 		}
 	}

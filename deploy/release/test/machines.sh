@@ -5,14 +5,12 @@ masked=(getty.target timers.target systemd-binfmt proc-sys-fs-binfmt_misc.automo
 
 make_root() {
   local root=${RELEASE_ROOT:-$work/root}
-  if [ ! -e "$root/root/.ssh/config" ]; then
-    unshare --mount debootstrap --variant=minbase --include=systemd,procps,openssh-server,openssl,curl,prometheus,rpm bookworm "$root"
+  if [ ! -e "$root/root/done" ]; then
+    unshare --mount debootstrap --variant=minbase --include=systemd,procps,openssl,curl,prometheus,rpm bookworm "$root"
     rm -rf "$root"/var/cache/apt "$root"/var/lib/apt/lists "$root"/usr/share/{locale,man} "$root"/usr/bin/promtool
     chroot "$root" systemctl mask "${masked[@]}"
-    chroot "$root" sh -ec 'systemctl disable prometheus
-      mkdir -p /root/.ssh; cd /root/.ssh
-      ssh-keygen -q -t ed25519 -N "" -f id_ed25519; cp id_ed25519.pub authorized_keys
-      printf "StrictHostKeyChecking accept-new\nKexAlgorithms curve25519-sha256\n" >config'
+    chroot "$root" systemctl disable prometheus
+    touch "$root/root/done"
   fi
   tar -cC "$root" . | docker import - "$project"
   root=${root%/}-old # systemd 247 and OpenSSL 1.1.1
@@ -31,7 +29,7 @@ boot() {
   for name; do
     machines+=("$name")
     docker run -d --name "$project-$name" --hostname "$name" --network "$project" --cgroupns private --cap-add SYS_ADMIN --cap-add SYS_PTRACE \
-      --security-opt seccomp=unconfined --security-opt apparmor=unconfined --tmpfs /run --tmpfs /tmp -e container=docker \
+      --security-opt seccomp=unconfined --security-opt apparmor=unconfined --tmpfs /run --tmpfs /tmp -v /srv/disk -e container=docker \
       -v "$work/release:/root/release:ro" -v "$work/next:/root/next:ro" "${image:-$project}" \
       sh -c 'umount -R /sys/fs/cgroup && mount -t cgroup2 none /sys/fs/cgroup && exec /lib/systemd/systemd'
   done
@@ -39,10 +37,14 @@ boot() {
 }
 
 on() { timeout 900 docker exec -w /root -e HUTONG_LANG -e HUTONG_PASSPHRASE=rehearsal-only "$project-$1" bash -eo pipefail -c "${*:2}"; }
+bare() { on "$1" "unset HUTONG_PASSPHRASE; ${*:2}"; }
 address() { docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$project-$1"; }
 
 # put MACHINE FILE writes standard input to the file, which appears only when it is complete.
 put() { docker exec -i -w /root "$project-$1" sh -c "cat >incoming && mv incoming $2"; }
+
+# carry FROM FILE TO
+carry() { on "$1" cat "$2" | put "$3" "${2##*/}"; }
 
 journals() {
   local name
@@ -50,7 +52,7 @@ journals() {
 }
 
 remove_machines() {
-  docker rm -f "${machines[@]/#/$project-}"
+  docker rm -f -v "${machines[@]/#/$project-}"
   wait # for make_root
   docker network rm "$project"
   docker image rm "$project" "$project:old" "hutong:$next"

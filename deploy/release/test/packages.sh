@@ -1,8 +1,13 @@
-# Takes the hand-made node of province.sh through the life of both kinds of package.
+# Takes the node of 浙江 from province.sh through the life of both kinds of package.
 
 test_packages() {
   local rpm="rpm -U --nodeps" advice # Debian's packages are not in the database of rpm
-  on others 'sha256sum /etc/hutong/* >configuration.sums'
+  on others 'sha256sum /etc/hutong/* /etc/systemd/system/hutong.service.d/* >configuration.sums
+    cp /usr/bin/hutong /usr/local/bin/
+    sed s,/usr/bin/,/usr/local/bin/, /lib/systemd/system/hutong.service >hutong.service
+    dpkg --purge hutong
+    mv hutong.service /etc/systemd/system/
+    systemctl enable --now hutong'
   expect 1 "Nothing was changed" on others "$rpm release/*.x86_64.rpm"
   expect 1 "Nothing was changed" on others 'dpkg -i release/*_amd64.deb 2>&1 | tee refusal'
   on others 'test ! -e /usr/bin/hutong; systemctl is-active hutong'
@@ -27,7 +32,7 @@ life() {
 
   on others "$3 hutong"
   expect 1 "" on others pgrep -x hutong
-  on others 'test -z "$(find /usr /etc/systemd -name "hutong*" | tee /dev/stderr)"
+  on others 'test -z "$(find /usr /etc/systemd -name "hutong*" ! -name hutong.service.d | tee /dev/stderr)"
     sha256sum -c configuration.sums; test -s /var/lib/hutong/data/identity.json'
   say "${1##*.}: installed, started, upgraded and removed; keys and data stay"
 }

@@ -16,14 +16,11 @@ unattended() {
   local secret
   on "$1" 'dpkg -i release/*_amd64.deb
     hutong national init --dir national test
-    hutong province init 330000 --dir keys --nodes 1
+    hutong province init 330000 --dir keys --host 127.0.0.1
     hutong national admit --dir national keys/request.json
     for i in 1 2; do hutong national sign --dir national --key national/keys/national-$i.pem --yes; done
     hutong province join national/national.json --dir keys
-    hutong province pack --dir keys --out packed
-    install -m 600 -o hutong -g hutong packed/node-1/* /etc/hutong/
-    hutong province pack --show-passphrase --dir keys | hutong-passphrase seal node
-    systemctl enable hutong'
+    HUTONG_PASSPHRASE=$(hutong province pack --show-passphrase --dir keys) hutong node install keys/node-1.tar'
   expect 1 "nothing was changed" on "$1" 'hutong-passphrase seal node </dev/null'
   secret=$(on "$1" hutong province pack --show-passphrase --dir keys)
   starts_alone "$1"
@@ -35,12 +32,11 @@ unattended() {
     export HUTONG_KEY_HOLDER=holder.sock
     timeout 60 sh -c "until hutong keys report; do sleep 0.2; done"
     hutong keys import keys --yes
-    hutong province pack --dir keys --out held
+    hutong province pack --dir keys
     kill $!; wait
     hutong keys init --dir node-holder --from holder
     printf "%s\n" offline-only "a \\ \$holder %s" | hutong keys passphrase --dir node-holder
-    install -m 600 -o hutong -g hutong held/node-1/* /etc/hutong/
-    cp node-holder/holder.json .'
+    cp node-holder/holder.json keys/node-1.tar .'
   secret='a \ $holder %s'
   # The page's commands for a node.
   sed -n '/^install -d/,/^```/p' "$here/../../docs/secure/key-holder.md" | sed '$d' | put "$1" holder.sh
@@ -70,7 +66,7 @@ verified_start() {
 
 starts_alone() {
   docker restart -t 0 "$project-$1"
-  eventually on "$1" hutong status --node http://127.0.0.1:8101
+  eventually on "$1" 'cd keys; hutong status --ready'
 }
 
 # nowhere MACHINE SECRET DIR... requires that no file contains the secret.

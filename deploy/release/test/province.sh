@@ -1,76 +1,134 @@
-# Runs first-hour.sh for 上海 on the machine "desk". The machine "others" plays the coordinator and 浙江, whose node is installed by hand.
+# An operator's first hour for 上海, with the key directory on the machine "desk". The machine "others" plays the coordinator and 浙江.
+nodes=(node1 node2 node3)
 
 test_first_hour() {
-  boot desk node1 node2 node3 others
-  local started=$SECONDS operator i api
-  put desk release.pem <release.pem
-  put desk first-hour.sh <"$here/first-hour.sh"
-  on desk bash first-hour.sh 310000 "$(address desk) $(address node1) $(address node2) $(address node3)" >first-hour.log 2>&1 &
-  operator=$!
-  until grep -qs request.json first-hour.log; do
-    kill -0 $operator
-    sleep 0.5
-  done
-  on desk cat keys/request.json | put others request.json
+  boot desk "${nodes[@]}" pudong others
+  local started=$SECONDS
+  install_packages
+  on desk "hutong province init 310000 --host $(address node1),$(address node2),$(address node3) --allow $(address desk)/32,$(address pudong)/32"
+  carry desk request.json others
   found_federation
-  on others cat national/national.json | put desk national.json
-  on others cat national/certificates/310000-ca.pem | put desk 310000-ca.pem
-  wait $operator
-  say "the first hour took $((SECONDS - started)) s"
+  carry others national/national.json desk
+  on desk hutong province join national.json
+  install_bundle node1 node-1
+  install_bundle node2 node-2
+  install_bundle node3 node-3 --data-dir /srv/disk
+  on node3 'mountpoint /srv/disk; test -s /srv/disk/data/identity.json; test ! -e /var/lib/hutong/data'
+  on desk "hutong status --ready --wait 60s
+    hutong province node add pudong https://$(address pudong):8100 --mirror
+    hutong province publish --yes"
+  install_bundle pudong pudong
+  verdicts desk "--cacert https-ca.pem --node https://$(address pudong):8100"
+  say "three nodes and a mirror run after $((SECONDS - started)) s"
+  monitor
+  rehearse_restore
+  update_bundles
 
-  for i in 1 2 3; do
-    api=https://$(address node$i):810$i
-    verdicts desk "--cacert keys/api.crt --node $api"
-    expect 0 "<html" on desk curl -fsS --cacert keys/api.crt "$api/console/"
-    expect 0 '"role":"operator"' on desk curl -fsS --cacert keys/api.crt -X POST '-H "Authorization: Bearer $(cat operator.token)"' "$api/v1/session"
+  local node api
+  for node in "${nodes[@]}"; do
+    api=https://$(address "$node"):8100
+    verdicts desk "--node $api"
+    expect 0 "<html" on desk curl -fsS --cacert https-ca.pem "$api/console/"
   done
-  eventually on others "hutong status $zhejiang | grep '310000.* fresh'"
+  for node in node1 node3 pudong; do eventually bare "$node" hutong doctor; done
+  eventually on desk hutong doctor
+  eventually on others "cd keys; hutong status | grep '310000.* fresh'"
   eventually expect 0 ',"3"]' query 'sum(up)'
-  expect 0 '"result":[]' query 'ALERTS{alertstate="firing"}'
-  say "the restored nodes judge another province's credentials, serve the console and are monitored"
+  eventually expect 0 '"result":[]' query 'ALERTS{alertstate="firing"}'
+  say "the restored and updated nodes judge another province's credentials, serve the console and are monitored"
+}
+
+# install_packages checks the release with the commands of docs/operate/release.md first.
+install_packages() {
+  local name
+  put desk release.pem <release.pem
+  sed -n '/^openssl dgst/,/^```/p' "$here/../../docs/operate/release.md" | sed '$d' | put desk check.sh
+  expect 0 "Verified OK" on desk bash -e check.sh
+  for name in "${machines[@]}"; do on "$name" 'dpkg -i release/*_amd64.deb'; done
+}
+
+# install_bundle MACHINE NAME [FLAG...]
+install_bundle() {
+  carry desk "$2.tar" "$1"
+  on "$1" "HUTONG_PASSPHRASE=$(on desk hutong province pack --show-passphrase "$2") hutong node install $2.tar ${*:3}"
 }
 
 found_federation() {
-  local authority=113300000024200847 type=11100000000013338W011 file
-  zhejiang="--node http://$(address others):8101"
-  sed s,/usr/bin/,/usr/local/bin/, "$here/../hutong.service" | put others /etc/systemd/system/hutong.service
-  put others /etc/systemd/system/hutong-passphrase.service <"$here/../hutong-passphrase.service"
-  on others "install release/hutong-*-linux-amd64 /usr/local/bin/hutong
-    hutong national init --dir national test
-    hutong province init 330000 --dir keys --nodes 1 --host $(address others)
+  local authority=113300000024200847 type=11100000000013338W011
+  zhejiang="--cacert keys/https-ca.pem --node https://$(address others):8100"
+  on others "hutong national init --dir national test
+    hutong province init 330000 --dir keys --host $(address others)
     hutong national admit --dir national request.json
     hutong national admit --dir national keys/request.json
-    hutong national sign --dir national --key national/keys/national-1.pem --yes
-    hutong national sign --dir national --key national/keys/national-2.pem --yes
-    hutong province join national/national.json --dir keys
-    hutong issuer init --dir police --province 330000 --id police --authority $authority --name police
-    hutong province anchor import --interval 0 --dir keys police/issuer.json --type $type
-    hutong province list sign --dir keys --key keys/keys/list-1.pem --yes
-    export HUTONG_TOKEN=\$(hutong province access add police --out - --dir keys --authority $authority)
-    hutong province pack --dir keys --out packed
-    useradd --system hutong
-    cp -r packed/node-1 /etc/hutong
-    chown -R hutong: /etc/hutong
-    hutong province pack --show-passphrase --dir keys | install -D -o hutong -m 400 /dev/stdin /run/hutong/passphrase
-    systemctl enable --now hutong
-    hutong status $zhejiang --wait 60s
-    hutong national sign --dir national national/national.json $zhejiang
-    hutong province publish --yes --dir keys $zhejiang
-    hutong issuer issue $type --dir police --claim 姓名=张三 >valid.txt
-    hutong issuer issue $type --dir police --claim 姓名=李四 >revoked.txt
-    hutong issuer revoke --dir police $zhejiang revoked.txt"
-  for file in valid.txt revoked.txt; do on others cat $file | put desk $file; done
+    for i in 1 2; do hutong national sign --dir national --key national/keys/national-\$i.pem --yes; done
+    hutong issuer init --dir police --province 330000 --authority $authority --name police
+    cd keys
+    hutong province join ../national/national.json
+    HUTONG_PASSPHRASE=\$(hutong province pack --show-passphrase) hutong node install node-1.tar
+    hutong province anchor import ../police/issuer.json --type $type --interval 0
+    hutong province access add police --authority $authority --out ../police/hutong.profile
+    hutong status --ready --wait 60s
+    hutong province publish --yes
+    cd ../police
+    hutong issuer issue $type --claim 姓名=张三 >../valid.txt
+    hutong issuer issue $type --claim 姓名=李四 >../revoked.txt
+    hutong issuer revoke ../revoked.txt"
+  carry others valid.txt desk
+  carry others revoked.txt desk
+}
+
+monitor() {
+  put desk /etc/prometheus/prometheus.yml <<END
+global: {scrape_interval: 5s, evaluation_interval: 5s}
+rule_files: [/usr/share/hutong/rules.yml]
+scrape_configs:
+  - job_name: hutong
+    scheme: https
+    tls_config: {ca_file: https-ca.pem}
+    static_configs: [{targets: ["$(address node1):8100", "$(address node2):8100", "$(address node3):8100"]}]
+END
+  on desk 'install -m 644 https-ca.pem /etc/prometheus/; systemctl restart prometheus'
+}
+
+# rehearse_restore works as root, with a backup that only root can read.
+rehearse_restore() {
+  local node
+  on desk 'hutong backup save first.backup; hutong backup inspect first.backup'
+  for node in "${nodes[@]}"; do
+    carry desk first.backup "$node"
+    bare "$node" 'systemctl stop hutong
+      for data in /var/lib/hutong/data /srv/disk/data; do [ ! -e $data ] || mv $data /root/rehearsal; done
+      chmod 600 first.backup; hutong backup restore first.backup'
+  done
+  for node in "${nodes[@]}"; do on "$node" systemctl start hutong; done
+  on desk 'hutong status --ready --wait 120s; hutong province publish --yes'
+  say "a backup is restored"
+}
+
+# update_bundles installs new certificates. The machines remember their passphrase and their disk.
+update_bundles() {
+  local i served
+  on desk hutong province key rotate certificates
+  for i in 1 2 3; do
+    carry desk node-$i.tar node$i
+    bare node$i hutong node install node-$i.tar
+    on desk hutong status --ready --wait 60s
+    served=$(on desk "openssl s_client -connect $(address node$i):8100 </dev/null | openssl x509")
+    expect 0 "$served" on desk cat nodes/node-$i/https.pem
+  done
+  on node3 test ! -e /var/lib/hutong/data
+  say "a second bundle updates each node"
 }
 
 # verdicts MACHINE FLAGS requires the right verdicts on the two credentials of 浙江.
 verdicts() {
   eventually on "$1" hutong verify valid.txt "$2"
-  expect 1 credential-revoked on "$1" hutong verify revoked.txt "$2"
+  eventually expect 1 credential-revoked on "$1" hutong verify revoked.txt "$2"
 }
 
 query() { on desk "curl -fsS localhost:9090/api/v1/query --data-urlencode 'query=$1'"; }
 
 test_alert() {
-  eventually expect 0 :8103 query 'ALERTS{alertname="HutongNodeDown",alertstate="firing"}'
+  eventually expect 0 "$(address node3):8100" query 'ALERTS{alertname="HutongNodeDown",alertstate="firing"}'
   say "a stopped node raises an alert"
 }

@@ -42,7 +42,7 @@ http {
 	include hutong.conf;
 }`
 
-// Start starts nginx. It changes only what an operator would: addresses, file names and the path.
+// Start starts nginx. It changes only what an operator would: addresses, file names, the path, and plain HTTP to the nodes.
 func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	program, err := find("nginx", "nginx-light")
 	if err != nil {
@@ -65,7 +65,8 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", s.Port)
 	n := &Nginx{URL: "https://" + address + s.Path, Certificate: filepath.Join(dir, "hutong.crt"), AccessLog: filepath.Join(dir, "hutong.log")}
-	site := strings.NewReplacer("listen 443 ", "listen "+address+" ", "/etc/nginx/", dir+"/", "/var/log/nginx/", dir+"/",
+	site := strings.NewReplacer("listen 443 ", "listen "+address+" ", "proxy_pass https:", "proxy_pass http:", "proxy_ssl_", "# proxy_ssl_",
+		"/etc/nginx/", dir+"/", "/var/log/nginx/", dir+"/",
 		"/var/lib/nginx/", dir+"/", "10.31.0.0/16 ", "127.0.0.1/32 ", "location / {", "location "+s.Path+"/ {").Replace(string(shipped))
 	site = regexp.MustCompile(`(?m)(?:^ +server 10\.\S+( .*\n))+`).ReplaceAllString(site, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
 	err = errors.Join(

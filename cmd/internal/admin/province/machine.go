@@ -100,6 +100,9 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	if where.Container {
 		bundle.InContainer(c, m.ClusterHost != "")
 	}
+	if where.Kubernetes != "" && m.mirror == nil { // a pod's node.yaml is not in config.InstallDir itself
+		c.DataDir = cmp.Or(c.DataDir, config.InstallDataDir)
+	}
 	for _, section := range sections {
 		if text := draft.own[section]; text != nil {
 			if err := c.Override(text); err != nil {
