@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"strings"
 
 	"github.com/goccy/go-yaml"
@@ -44,6 +45,9 @@ func Decode(data []byte, v any) error {
 	text, err := Text(data)
 	if err != nil {
 		return err
+	}
+	if at := quotedWindowsPath.FindIndex(text); at != nil { // the library would take its backslashes for escapes
+		return invalidLine(bytes.Count(text[:at[0]], []byte("\n")) + 1)
 	}
 	dec := yaml.NewDecoder(bytes.NewReader(text), yaml.Strict())
 	if err := dec.Decode(v); errors.Is(err, io.EOF) {
@@ -91,5 +95,11 @@ func explain(err error, text []byte) error {
 	case wrongType != nil, wrongNode:
 		return fmt.Errorf("line %d: the value has the wrong form; write a list as [a, b], a section as {name: value}, and a space after each colon", n)
 	}
+	return invalidLine(n)
+}
+
+var quotedWindowsPath = regexp.MustCompile(`(?m)^[^#\n]*"[A-Za-z]:\\[^\\]`)
+
+func invalidLine(n int) error {
 	return fmt.Errorf("line %d is not valid YAML; check its indentation, quotes and brackets, and write a Windows path in single quotes", n)
 }

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/goccy/go-yaml"
 )
 
 // TuningVariable is the environment variable with which tests and measurements replace constants, such as
@@ -49,8 +47,12 @@ func (c *Config) constants() map[string]any {
 func (c *Config) Tuning() string {
 	var pairs []string
 	for name, field := range c.constants() {
-		if text, err := yaml.Marshal(field); err == nil && !reflect.ValueOf(field).Elem().IsZero() {
-			pairs = append(pairs, name+"="+strings.TrimSpace(string(text)))
+		if v := reflect.ValueOf(field).Elem(); !v.IsZero() {
+			value := reflect.Indirect(v).Interface()
+			if d, ok := value.(Duration); ok {
+				value = time.Duration(d)
+			}
+			pairs = append(pairs, fmt.Sprint(name, "=", value))
 		}
 	}
 	slices.Sort(pairs)
@@ -62,10 +64,27 @@ func (c *Config) Tune(text string) error {
 	all := c.constants()
 	for pair := range strings.FieldsSeq(text) {
 		name, value, _ := strings.Cut(pair, "=")
-		if field := all[name]; field == nil || value == "" || strings.HasPrefix(value, "-") || yaml.Unmarshal([]byte(value), field) != nil {
+		if strings.HasPrefix(value, "-") || !scan(value, all[name]) {
 			return fmt.Errorf("%s has %.40q, want NAME=VALUE with one of %s", TuningVariable, pair, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 		}
 	}
 	c.fillConstants() // a timer of 0 would spin
 	return nil
+}
+
+// scan reads text into a field of constants, and reports whether that worked. field may be nil.
+func scan(text string, field any) bool {
+	switch field := field.(type) {
+	case nil:
+		return false
+	case *Duration:
+		d, err := time.ParseDuration(text)
+		*field = Duration(d)
+		return err == nil
+	case **int:
+		*field = new(int)
+		return scan(text, *field)
+	}
+	_, err := fmt.Sscanln(text, field)
+	return err == nil
 }
