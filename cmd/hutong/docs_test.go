@@ -1,11 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,28 +13,42 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const firstDay = "../../docs/start/first-day.md"
+const (
+	firstDay   = "../../docs/start/first-day.md"
+	operations = "../../docs/operate/operations.md"
+)
 
-// The page's promise counts every command that names the province's directory or reads its nodes' state.
-func TestFirstDayHasFewCommands(t *testing.T) {
-	page, err := os.ReadFile(firstDay)
-	if err != nil {
-		t.Fatal(err)
+// commandsOn returns the commands in a text that begin with a prefix, once for each person who types them.
+func commandsOn(text, prefix string) (all []string) {
+	for line := range strings.Lines(text) {
+		if command, people, _ := strings.Cut(strings.TrimSpace(line), " # "); strings.HasPrefix(command, prefix) {
+			all = append(all, slices.Repeat([]string{strings.TrimSuffix(command, " &")}, 1+strings.Count(people, ","))...)
+		}
 	}
-	typed := regexp.MustCompile(`hutong ((province|node) .*shanghai|status|crl).*`).FindAll(page, -1)
-	if want := "types 13 commands"; len(typed) != 13 || !bytes.Contains(page, []byte(want)) {
-		t.Errorf("the operator types %d commands, and the page must say so: want %q\n%s", len(typed), want, bytes.Join(typed, []byte("\n")))
-	}
+	return all
 }
 
-func TestPagesQuoteTheFirstHour(t *testing.T) {
-	script, err := os.ReadFile("../../deploy/release/first-hour.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range []string{"../../docs/operate/operations.md", "../../docs/zh-CN/operate/operations.md"} {
-		if page, err := os.ReadFile(path); !strings.Contains(string(page), "```sh\n"+string(script)+"```\n") {
-			t.Errorf("%s does not quote deploy/release/first-hour.sh as it is (%v)", path, err)
+// Each role's journey stays short, and consists of lines of the first day, which TestJourneys runs.
+func TestJourneysAreShort(t *testing.T) {
+	day := string(trusttest.Must(os.ReadFile(firstDay)))
+	install, _, _ := strings.Cut(string(trusttest.Must(os.ReadFile(operations))), "\n## Changing a setting")
+	for _, journey := range []struct {
+		role            string
+		lines           []string
+		commands, flags int
+	}{
+		{"coordinator", commandsOn(day, "hutong national "), 10, 1},
+		{"operator", commandsOn(install, "hutong "), 11, 3},
+		{"authority", append(commandsOn(day, "hutong use "), commandsOn(day, "hutong issuer ")...), 4, 2},
+	} {
+		text := strings.Join(journey.lines, "\n")
+		if len(journey.lines) == 0 || len(journey.lines) > journey.commands || strings.Count(text, " --") > journey.flags {
+			t.Errorf("the %s may type %d commands with %d flags, and types\n%s", journey.role, journey.commands, journey.flags, text)
+		}
+		for _, line := range journey.lines {
+			if !slices.Contains(commandsOn(day, "hutong "), line) {
+				t.Errorf("no test runs %q, because the first day lacks it", line)
+			}
 		}
 	}
 }

@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && linux
 
 package main
 
@@ -8,13 +8,9 @@ import (
 	"encoding/csv"
 	"encoding/pem"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
-
-	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -35,40 +31,27 @@ const (
 // TestPDFPage plays docs/operate/pdf.md after step 1 of the first day.
 func TestPDFPage(t *testing.T) {
 	t.Parallel()
-	joined, _, cut := strings.Cut(string(trusttest.Must(os.ReadFile(firstDay))), "\n## 2. ")
-	if !cut {
-		t.Fatal("found no second step in the first day")
+	s := newStage(t)
+	for name, content := range pdfSamples(t) {
+		s.put("desk", name, content)
 	}
-	const arrived = "```sh\nhutong status --node http://127.0.0.1:8101\n```\n```text\n  national list 1, …\n```\n"
-	files := pdfSamples(t)
-	setUp := func(env *testscript.Env) error {
-		for name, content := range files {
-			path := filepath.Join(env.WorkDir, name)
-			if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-				return err
-			}
-			if err := os.WriteFile(path, content, 0o600); err != nil {
-				return err
-			}
-		}
-		return english(env)
-	}
-	playPage(t, joined+arrived+string(trusttest.Must(os.ReadFile("../../docs/operate/pdf.md"))), setUp, map[string]func(*testscript.TestScript, string){
-		"consent": func(ts *testscript.TestScript, _ string) {
-			editRows(ts, "anchors.csv", func(cell func(string) *string) { *cell("consent") = "yes" })
+	s.steps = map[string]func(string){
+		"running": s.awaitNodes,
+		"consent": func(string) {
+			s.editRows("anchors.csv", func(cell func(string) *string) { *cell("consent") = "yes" })
 		},
-		"save": func(ts *testscript.TestScript, _ string) {
+		"save": func(string) {
 			names := map[string]string{officeCode: "office.pem", companyCode: "office-2023.pem", "": "centre.pem"}
-			editRows(ts, "central.csv", func(cell func(string) *string) {
+			s.editRows("central.csv", func(cell func(string) *string) {
 				name := names[*cell("authority")]
 				if *cell("roles") == "sealMaker" {
 					name = "maker.pem"
 				}
-				ts.Check(os.WriteFile(ts.MkAbs(name), []byte(*cell("certificate")), 0o600))
+				s.put("desk", name, []byte(*cell("certificate")))
 			})
 		},
-		"fill": func(ts *testscript.TestScript, _ string) {
-			editRows(ts, "central.csv", func(cell func(string) *string) {
+		"fill": func(string) {
+			s.editRows("central.csv", func(cell func(string) *string) {
 				if *cell("authority") == "" {
 					*cell("authority") = centreCode
 				}
@@ -77,7 +60,9 @@ func TestPDFPage(t *testing.T) {
 				}
 			})
 		},
-	})
+	}
+	s.play("", section(t, firstDay, "1. "))
+	s.play("desk", string(trusttest.Must(os.ReadFile("../../docs/operate/pdf.md"))))
 }
 
 // pdfSamples returns the files that the page's reader has, by path. The central offices' certificates have the habits of the real ones.
@@ -115,13 +100,12 @@ func pdfSamples(t *testing.T) map[string][]byte {
 }
 
 // editRows calls edit for each row of a spreadsheet, and saves it. cell returns the row's cell in a column.
-func editRows(ts *testscript.TestScript, file string, edit func(cell func(column string) *string)) {
-	rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(ts.ReadFile(file), "\ufeff"))).ReadAll()
-	ts.Check(err)
+func (s *stage) editRows(file string, edit func(cell func(column string) *string)) {
+	rows := readRows(s.path("desk", file))
 	for _, row := range rows[1:] {
 		edit(func(column string) *string { return &row[slices.Index(rows[0], column)] })
 	}
 	var saved bytes.Buffer
-	ts.Check(csv.NewWriter(&saved).WriteAll(rows))
-	ts.Check(os.WriteFile(ts.MkAbs(file), saved.Bytes(), 0o600))
+	s.must(csv.NewWriter(&saved).WriteAll(rows))
+	s.put("desk", file, saved.Bytes())
 }

@@ -1,0 +1,267 @@
+//go:build integration && linux
+
+package main
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/text/encoding/simplifiedchinese"
+
+	"github.com/hutong-project/hutong/cmd/internal/profile"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/pkitest"
+	"github.com/hutong-project/hutong/node/testbed/servers"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+const maintenance = "../../docs/operate/maintenance.md"
+
+// TestJourneys plays the first day and the routine work as the manual has them: with a root and CAs of OpenSSL's, CRLs in slapd, and
+// statuses in PostgreSQL and MariaDB. TestJourneysAreShort ties the page on installing to the same lines.
+func TestJourneys(t *testing.T) {
+	t.Parallel()
+	tier.Need(t, "openssl")
+	t.Run("default", func(t *testing.T) {
+		t.Parallel()
+		j := newJourney(t, map[bool]int{false: 200, true: 4}[testing.Short()])
+		j.install = func(p *person) {
+			path := filepath.Join(p.dir, config.File)
+			j.must(os.WriteFile(path, asOnWindows(string(trusttest.Must(os.ReadFile(path)))), 0o600))
+		}
+		j.firstDay()
+		j.seeSilence()
+		j.routine("desk", "")
+		// All disks are lost, so only the key directory knows of the removal.
+		j.restore("*", func(string) {})
+	})
+	t.Run("gm", func(t *testing.T) {
+		t.Parallel()
+		j, holder := newJourney(t, 4), holdertest.Start(t)
+		j.flags["hutong province init"] = "--tlcp --signed-configuration"
+		j.flags["hutong use laptop.profile"] = "--login laptop.pem"
+		desk := j.person("desk")
+		desk.env = append(desk.env, keyfile.HolderVariable+"="+holder.Socket)
+		j.arrive = func(p *person) {
+			if p.isMachine() && p.name != "machine Z" {
+				p.env = append(p.env, keyfile.HolderVariable+"="+holder.Sibling(t, keyholder.NodeRoles).Socket)
+			}
+		}
+		j.firstDay()
+		j.line("laptop", "hutong keys request --name laptop --out laptop.pem", "")
+		j.routine("laptop", "--certificate laptop.pem")
+		// The key directory has not heard of the removal, so only the nodes' own copies know of it.
+		j.restore("", func(string) { j.checkToken(false) })
+	})
+}
+
+// A journey has what the province of the first day has before it meets Hutong. Each authority has three licences, of which it has revoked the
+// third. Even authorities use PostgreSQL and odd ones MariaDB.
+type journey struct {
+	*stage
+	pki       *pkitest.PKI
+	directory *servers.LDAP
+	databases [2]*servers.Database
+}
+
+func newJourney(t *testing.T, authorities int) *journey {
+	j := &journey{stage: newStage(t), directory: servers.ForTest(t, servers.StartLDAP)}
+	j.databases = [...]*servers.Database{servers.ForTest(t, servers.StartPostgreSQL), servers.ForTest(t, servers.StartMariaDB)}
+	j.pki = pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: authorities, Partitions: 4, LDAP: "ldap://" + j.directory.Address})
+	j.put("coordinator", "root.pem", trusttest.Must(os.ReadFile(j.pki.Root.File)))
+	j.put("desk", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.File)))
+	for partition := range j.pki.Partitions {
+		j.must(j.directory.PutCRL(j.pki.DN(partition), j.pki.CRL(partition)))
+	}
+	j.pki.WriteLicences(j.path("desk", "licences"), 3)
+	var statements [2]strings.Builder
+	for i, a := range j.pki.Authorities {
+		sql := &statements[i%2]
+		fmt.Fprintf(sql, "CREATE TABLE %s (id int PRIMARY KEY, zzbs varchar(128), zt varchar(8), gxsj %s);", tableOf(i), [...]string{"timestamptz", "datetime"}[i%2])
+		for n, status := range []string{"正常", "正常", "吊销"} {
+			id := j.pki.Identifier(pkitest.Licence{Signer: a, Serial: n + 1})
+			fmt.Fprintf(sql, "INSERT INTO %s VALUES (%d, '%s', '%s', now() - INTERVAL '30' DAY);", tableOf(i), n+1, id, status)
+			j.newest[licenceOf(a, n+1)] = j.path("desk", licenceOf(a, n+1))
+		}
+	}
+	for i, db := range j.databases {
+		j.must(db.Exec(t.Context(), statements[i].String()))
+	}
+	return j
+}
+
+func licenceOf(a *pkitest.Party, serial int) string {
+	return fmt.Sprintf("licences/%s-%d.ofd", a.Code, serial)
+}
+
+// tableOf returns an authority's table. The first two have the page's, each in its own database.
+func tableOf(authority int) string {
+	if authority < 2 {
+		return "licences"
+	}
+	return fmt.Sprint("licences", authority)
+}
+
+func asOnWindows(text string) []byte {
+	return []byte("\ufeff" + strings.ReplaceAll(text, "\n", "\r\n"))
+}
+
+// awaitNodes stands for the time between two provinces' admissions.
+func (s *stage) awaitNodes(string) {
+	s.line("desk", "hutong status", "  national list 1, …\n")
+}
+
+func (j *journey) firstDay() {
+	n := len(j.pki.Authorities)
+	page := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600", fmt.Sprint(" ", 3*n)).Replace(string(trusttest.Must(os.ReadFile(firstDay))))
+	query := regexp.MustCompile("`(SELECT .*) licences`").FindStringSubmatch(page)[1]
+	prepare := func(who string, i int) {
+		j.must(os.WriteFile(j.path(who, "database.url"), []byte(j.databases[i%2].Address), 0o600))
+		j.must(os.WriteFile(j.path(who, "licences.sql"), asOnWindows(query+" "+tableOf(i)+"\n"), 0o600))
+	}
+	prepare("police", 0)
+	j.steps = map[string]func(string){
+		"running": j.awaitNodes, "excel": j.editInExcel,
+		"others": func(string) {
+			for i, a := range j.pki.Authorities[1:] {
+				prepare(a.Code, i+1)
+				j.must(os.Rename(j.path("desk", "profiles/"+a.Code+".profile"), j.path(a.Code, profile.File)))
+				j.line(a.Code, "hutong issuer sync database.url licences.sql --once", "")
+			}
+			j.verifyAll()
+		},
+		"sql": func(statement string) { j.must(j.databases[0].Exec(j.Context(), statement)) },
+		"crl": func(string) {
+			third := j.pki.Authorities[2]
+			j.must(j.directory.PutCRL(j.pki.DN(third.Partition), j.pki.CRL(third.Partition, third)))
+		},
+	}
+	j.play("", page)
+	j.verifyAtMirror()
+}
+
+// editInExcel shortens the first authority's interval, and saves the file as Chinese Excel does: in GB 18030 with CRLF.
+func (j *journey) editInExcel(string) {
+	rows := readRows(j.path("desk", "anchors.csv"))
+	for _, row := range rows {
+		if slices.Contains(row, j.pki.Authorities[0].Code) {
+			row[slices.Index(rows[0], "interval")] = "10s"
+		}
+	}
+	var saved bytes.Buffer
+	w := csv.NewWriter(simplifiedchinese.GB18030.NewEncoder().Writer(&saved))
+	w.UseCRLF = true
+	j.must(w.WriteAll(rows))
+	j.put("desk", "anchors.csv", saved.Bytes())
+}
+
+func readRows(path string) [][]string {
+	return trusttest.Must(csv.NewReader(bytes.NewReader(bytes.TrimPrefix(trusttest.Must(os.ReadFile(path)), []byte("\ufeff")))).ReadAll())
+}
+
+// verifyAll checks the verdict on every licence in the other province.
+func (j *journey) verifyAll() {
+	for n, want := range []string{"VALID", "VALID", "INVALID"} {
+		command := "hutong verify"
+		for _, a := range j.pki.Authorities {
+			command += " " + licenceOf(a, n+1)
+		}
+		if out := j.expect(j.person("Zhejiang"), command, n/2, ""); strings.Count(out, "\n"+want+"\n") != len(j.pki.Authorities) {
+			j.Fatalf("want licence %d of every authority to be %s:\n%s", n+1, want, out)
+		}
+	}
+}
+
+// at returns the flags with which a clerk reaches a node or the mirror of Shanghai.
+func (j *journey) at(address string) string {
+	j.put("desk", "trusted.pem", []byte(trusttest.Must(profile.Read(j.path("desk", profile.File))).CA))
+	return " --cacert trusted.pem --node " + j.addresses.Replace(address)
+}
+
+const mirrorAddress = "https://10.31.5.1:8100"
+
+func (j *journey) verifyAtMirror() {
+	j.expect(j.person("clerk"), "hutong verify "+licenceOf(j.pki.Authorities[1], 1)+j.at(mirrorAddress), 0, "VALID\n")
+}
+
+// seeSilence checks the metric on which the alert about a stopped connector rests.
+func (j *journey) seeSilence() {
+	ca := x509.NewCertPool()
+	ca.AppendCertsFromPEM(trusttest.Must(os.ReadFile(j.path("desk", "https-ca.pem"))))
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca}, DisableKeepAlives: true}}
+	silent := regexp.MustCompile(`(?m)^hutong_authority_silent.* 1$`)
+	if !within(3*time.Minute, func() bool {
+		response := trusttest.Must(client.Get(j.addresses.Replace("https://10.31.0.1:8100/metrics")))
+		defer response.Body.Close()
+		return len(silent.FindAll(trusttest.Must(io.ReadAll(response.Body)), -1)) == 1
+	}) {
+		j.Fatal("the metrics do not name one silent authority")
+	}
+}
+
+// routine plays the routine work up to the loss of all data. operator saves the backup and then takes the hall's token away.
+func (j *journey) routine(operator, laptopFlags string) {
+	j.steps["yaml"] = func(text string) { j.put("desk", "settings.yaml", asOnWindows(text)) }
+	j.play("desk", section(j.T, operations, "Changing a setting"))
+	j.play("desk", section(j.T, maintenance, "Each month"))
+
+	lost := j.person("machine 3")
+	j.must(lost.job.Process.Kill())
+	<-lost.job.ended
+	delete(j.people, lost.name)
+	j.line("desk", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"), "310000-3  vote  …unhealthy…\n")
+	j.play("desk", section(j.T, maintenance, "A machine is lost"))
+
+	j.play("desk", section(j.T, maintenance, "Tokens"))
+	j.checkToken(true)
+	j.line("desk", "hutong province access add laptop --operator "+laptopFlags, "")
+	j.play("desk", section(j.T, maintenance, "A desk without a network"))
+	j.play(operator, section(j.T, maintenance, "Each day"))
+	j.play(operator, section(j.T, maintenance, "Taking a token away"))
+	j.checkToken(false)
+}
+
+// checkToken asks with the hall's token at every node and at the mirror.
+func (j *journey) checkToken(accepted bool) {
+	j.Helper()
+	hall := trusttest.Must(profile.Read(j.path("desk", "hall.profile")))
+	j.put("hall", "hall.token", []byte(hall.Token))
+	for _, address := range append(hall.Nodes, mirrorAddress) {
+		question := "hutong ask status --token-file hall.token " + j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
+		out, _ := j.run(j.person("hall"), question+j.at(address))
+		if j.Log(out); strings.Contains(out, "401") == accepted {
+			j.Fatalf("%s accepts the hall's token: %t, want %t:\n%s", address, !accepted, accepted, out)
+		}
+	}
+}
+
+// restore deletes every node's data directory, and what matches it with a suffix, and plays the restore.
+func (j *journey) restore(suffix string, restored func(string)) {
+	for _, name := range j.cluster() {
+		p := j.person(name)
+		j.stop(p)
+		for _, path := range trusttest.Must(filepath.Glob(p.data + suffix)) {
+			j.must(os.RemoveAll(path))
+		}
+	}
+	j.steps["restored"] = restored
+	j.play("desk", section(j.T, maintenance, "All data is lost"))
+	j.checkToken(false)
+	j.line("desk", "hutong verify "+licenceOf(j.pki.Authorities[0], 1)+" # desk; exit code 1", "  credential-revoked: …\n")
+}

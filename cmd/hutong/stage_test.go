@@ -1,0 +1,357 @@
+//go:build integration && linux
+
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A stage plays pages on which several people type. Each has a directory, a passphrase and a terminal of their own. The comment after a
+// command names who types it. A file that a command names is carried over from whoever has written it last.
+//
+// The pages' addresses become loopback addresses. On a machine the stage plays systemd, and the machine's directory stands for /etc/hutong.
+type stage struct {
+	*testing.T
+	dir       string
+	addresses *strings.Replacer
+	people    map[string]*person
+	newest    map[string]string // the path of each file that can be carried, by the name that commands use
+	bundles   string            // the passphrase of bundles that was printed last
+
+	steps   map[string]func(text string) // for <!-- then: NAME -->, and "sql" for a block of SQL
+	flags   map[string]string            // more flags for the commands that begin with a key
+	arrive  func(*person)                // prepares a new person; may be nil
+	install func(*person)                // runs before a machine's first start; may be nil
+}
+
+type person struct {
+	name, dir, passphrase string
+	env                   []string
+	data                  string            // a machine's data directory
+	files                 map[string]string // their content after the last command
+	job                   *job
+}
+
+func (p *person) isMachine() bool { return p.name == "mirror" || strings.HasPrefix(p.name, "machine") }
+
+func newStage(t *testing.T) *stage {
+	s := &stage{T: t, dir: t.TempDir(), people: map[string]*person{}, newest: map[string]string{}, steps: map[string]func(string){}}
+	// Only a loaded machine needs longer than the default.
+	s.flags = map[string]string{"hutong province publish": "--wait 3m", "hutong province access remove": "--wait 3m"}
+	for s.addresses == nil {
+		network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(254), rand.IntN(256))
+		if claim, err := net.Listen("tcp", network+"254:7099"); err == nil {
+			t.Cleanup(func() { claim.Close() })
+			s.addresses = strings.NewReplacer("10.31.0.0/16", "127.0.0.0/8", "10.33.0.0/16", "127.0.0.0/8",
+				"10.31.0.", network, "10.31.5.", network+"5", "10.33.0.", network+"3")
+		}
+	}
+	return s
+}
+
+func (s *stage) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *stage) person(name string) *person {
+	if name == "desk" {
+		name = "Shanghai"
+	}
+	if s.people[name] == nil {
+		dir := filepath.Join(s.dir, strings.ReplaceAll(name, " ", "-"))
+		s.must(os.MkdirAll(dir, 0o700))
+		s.people[name] = &person{name: name, dir: dir, passphrase: "the passphrase of " + name, files: map[string]string{}, env: []string{
+			"PATH=" + os.Getenv("PATH"), "HUTONG_LANG=en", "XDG_CONFIG_HOME=" + dir + "-config", "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
+		}}
+		if s.arrive != nil {
+			s.arrive(s.people[name])
+		}
+	}
+	return s.people[name]
+}
+
+func (s *stage) path(who, name string) string { return filepath.Join(s.person(who).dir, name) }
+
+// put writes a file into somebody's directory. Others can get it from there.
+func (s *stage) put(who, name string, content []byte) {
+	path := s.path(who, name)
+	s.must(os.MkdirAll(filepath.Dir(path), 0o700))
+	s.must(os.WriteFile(path, content, 0o600))
+	s.newest[name] = path
+}
+
+// offer notes the files that p's last command has written. A request and a signer's key travel under their owner's name.
+func (s *stage) offer(p *person) {
+	for _, path := range slices.Concat(trusttest.Must(filepath.Glob(p.dir+"/*.*")), trusttest.Must(filepath.Glob(p.dir+"/profiles/*"))) {
+		name := filepath.Base(path)
+		if content, err := os.ReadFile(path); err == nil && string(content) != p.files[name] {
+			if p.files[name] = string(content); name == "request.json" || name == "signer.json" {
+				name = strings.ToLower(p.name) + ".json"
+			}
+			s.newest[name] = path
+		}
+	}
+}
+
+func (s *stage) carry(p *person, name string) {
+	if from, to := s.newest[name], filepath.Join(p.dir, name); from != "" && from != to {
+		content := trusttest.Must(os.ReadFile(from))
+		s.must(os.MkdirAll(filepath.Dir(to), 0o700))
+		s.must(os.WriteFile(to, content, 0o600))
+		p.files[name] = string(content)
+	}
+}
+
+// section returns the part of a page under a heading.
+func section(t *testing.T, page, heading string) string {
+	t.Helper()
+	_, text, found := strings.Cut(string(trusttest.Must(os.ReadFile(page))), "\n## "+heading)
+	if text, _, _ = strings.Cut(text, "\n## "); !found {
+		t.Fatalf("%s has no section %q", page, heading)
+	}
+	return text
+}
+
+// play runs the blocks of a text. who types the commands that name nobody. A text block is the output of the command before it.
+func (s *stage) play(who, text string) {
+	blocks := pageBlock.FindAllStringSubmatch(s.addresses.Replace(text), -1)
+	for i, block := range blocks {
+		switch language, content := block[1], block[2]; language {
+		case "text":
+		case "sh":
+			lines, shown := strings.Split(strings.TrimSpace(content), "\n"), ""
+			for n, line := range lines {
+				if n == len(lines)-1 && i+1 < len(blocks) && blocks[i+1][1] == "text" {
+					shown = blocks[i+1][2]
+				}
+				s.line(who, line, shown)
+			}
+		default:
+			step := s.steps[cmp.Or(block[3], language)]
+			if step == nil {
+				s.Fatalf("there is no step for %s", block[0])
+			}
+			step(content)
+		}
+	}
+}
+
+var lineComment = regexp.MustCompile(`^(.*?)(?: # (.*?)(?:; exit code (\d))?)?$`)
+
+// line runs one line of a page, for each person that it names.
+func (s *stage) line(who, line, shown string) {
+	s.Helper()
+	m := lineComment.FindStringSubmatch(line)
+	command, names := m[1], strings.Split(cmp.Or(m[2], who), ", ")
+	code, _ := strconv.Atoi(m[3])
+	if m[2] == "each machine" {
+		names = s.cluster()
+	}
+	for start, flags := range s.flags {
+		if strings.HasPrefix(command, start) {
+			command += " " + flags
+		}
+	}
+	for _, name := range names {
+		switch p := s.person(name); {
+		case command == "kill %1" || command == "systemctl stop hutong":
+			s.stop(p)
+		case command == "systemctl start hutong":
+			s.startService(p)
+		case !strings.HasPrefix(command, "hutong ") || strings.ContainsAny(strings.TrimSuffix(command, " &"), "$&|;<>'\"\\`"):
+			s.Fatalf("the page has the command %q, which this test cannot run", command)
+		case strings.HasSuffix(command, " &"):
+			s.start(p, strings.TrimSuffix(command, " &"))
+		case strings.HasPrefix(command, "hutong node install "):
+			s.installBundle(p, command)
+		default:
+			s.expect(p, command, code, shown)
+		}
+	}
+}
+
+// cluster returns the machines of Shanghai's nodes.
+func (s *stage) cluster() (names []string) {
+	for n := range 9 {
+		if name := fmt.Sprint("machine ", n); s.people[name] != nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+var printedPassphrase = regexp.MustCompile(`(?m)^passphrase of .*:\n  (\S+)$`)
+
+// expect runs a command and checks its exit code and output. It repeats one that only reads, because news take a moment to arrive.
+func (s *stage) expect(p *person, command string, code int, shown string) (out string) {
+	s.Helper()
+	var got int
+	met := func() bool { return got == code && matches(shown, out) }
+	within(3*time.Minute, func() bool {
+		out, got = s.run(p, command)
+		return met() || !readOnly.MatchString(command+" ")
+	})
+	if s.Logf("%s$ %s\n%.3000s", p.name, command, out); !met() {
+		s.Fatalf("exit code %d, want %d and\n%s", got, code, shown)
+	}
+	if m := printedPassphrase.FindStringSubmatch(out); m != nil {
+		s.bundles = m[1]
+	}
+	if !p.isMachine() {
+		s.offer(p)
+	}
+	return out
+}
+
+func (s *stage) command(p *person, command string, more ...string) *exec.Cmd {
+	args := append(strings.Fields(command), more...)
+	for _, arg := range args {
+		s.carry(p, arg)
+	}
+	c := exec.Command(args[0], args[1:]...)
+	c.Dir, c.Env = p.dir, slices.Clone(p.env)
+	return c
+}
+
+// run runs a command at a terminal, and returns all that it prints and its exit code.
+func (s *stage) run(p *person, command string, more ...string) (string, int) {
+	keyboard := trusttest.Must(os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0))
+	defer keyboard.Close()
+	s.must(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	n := trusttest.Must(unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN))
+	terminal := trusttest.Must(os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0))
+	defer terminal.Close()
+	c, out := s.command(p, command, more...), &screen{keyboard: keyboard, passphrase: p.passphrase}
+	c.Stdin, c.Stdout, c.Stderr = terminal, out, out
+	code := exitOf(c.Run())
+	return out.String(), code
+}
+
+// A screen collects output. With a keyboard it answers the questions in it.
+type screen struct {
+	mu         sync.Mutex
+	text       []byte
+	keyboard   *os.File
+	passphrase string
+}
+
+var passphrasePrompt = regexp.MustCompile(`^(Passphrase of the \w+|Once more): $`)
+
+func (s *screen) Write(b []byte) (n int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.text = append(s.text, b...)
+	switch line := s.text[bytes.LastIndexByte(s.text, '\n')+1:]; {
+	case s.keyboard == nil:
+	case passphrasePrompt.Match(line):
+		_, err = s.keyboard.WriteString(s.passphrase + "\n")
+	case bytes.HasSuffix(line, []byte("[y/N] ")):
+		s.text = append(s.text, "y\n"...)
+		_, err = s.keyboard.WriteString("y\n")
+	}
+	return len(b), err
+}
+
+func (s *screen) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return string(s.text)
+}
+
+var installed = regexp.MustCompile("(?s)its data is in (\\S+).*start or restart it with `(\\S+=\\S+)? ?hutong node run")
+
+// installBundle runs `node install`, and then does what it leaves to the package: it keeps the passphrase and the pin, and starts the service.
+func (s *stage) installBundle(p *person, command string) {
+	s.Helper()
+	if strings.HasSuffix(command, " /data") {
+		s.must(os.MkdirAll(p.dir+"-disk/lost+found", 0o700))
+		command = strings.TrimSuffix(command, "/data") + p.dir + "-disk"
+	}
+	p.passphrase = s.bundles
+	m := installed.FindStringSubmatch(s.expect(p, command+" --dir .", 0, "start or restart it with …\n"))
+	p.data, p.env = m[1], append(p.env, keyfile.PassphraseVariable+"="+p.passphrase)
+	if m[2] != "" {
+		p.env = append(p.env, m[2])
+	}
+	if s.install != nil {
+		s.install(p)
+	}
+	s.startService(p)
+}
+
+// A job is a command in the background.
+type job struct {
+	*exec.Cmd
+	ended chan struct{}
+}
+
+func (s *stage) start(p *person, command string, env ...string) {
+	j, log := &job{s.command(p, command), make(chan struct{})}, new(screen)
+	j.Env, j.Stdout, j.Stderr = append(j.Env, env...), log, log
+	s.must(j.Start())
+	p.job = j
+	go func() {
+		defer close(j.ended)
+		j.Wait()
+	}()
+	s.Cleanup(func() {
+		j.Process.Kill()
+		<-j.ended
+		if text := log.String(); s.Failed() {
+			s.Logf("the end of the log of %s:\n%s", p.name, text[max(0, len(text)-4000):])
+		}
+	})
+}
+
+// startService starts a machine's node, and waits like systemctl until it reports that it has started.
+func (s *stage) startService(p *person) {
+	s.Helper()
+	socket := fmt.Sprint("@hutong-test-", rand.Uint64())
+	systemd := trusttest.Must(net.ListenPacket("unixgram", socket))
+	defer systemd.Close()
+	s.start(p, "hutong node run", "NOTIFY_SOCKET="+socket)
+	go func(j *job) {
+		<-j.ended
+		systemd.Close()
+	}(p.job)
+	s.must(systemd.SetDeadline(time.Now().Add(3 * time.Minute)))
+	for message := make([]byte, 1024); !bytes.Contains(message, []byte("READY=1")); {
+		if _, _, err := systemd.ReadFrom(message); err != nil {
+			s.Fatalf("the service of %s did not start: %v", p.name, err)
+		}
+	}
+}
+
+// stop ends p's job, if one runs, and wants a clean exit.
+func (s *stage) stop(p *person) {
+	s.Helper()
+	if j := p.job; j != nil {
+		p.job = nil
+		s.must(j.Process.Signal(unix.SIGTERM))
+		if <-j.ended; !j.ProcessState.Success() {
+			s.Fatalf("the job of %s ended with %s", p.name, j.ProcessState)
+		}
+	}
+}
