@@ -41,7 +41,7 @@ func TestQuickstart(t *testing.T) {
 		}
 		page = append(page, more...)
 	}
-	playPage(t, string(page), english, nil)
+	playPage(t, string(page), english)
 }
 
 // TestCoordinatorPages runs each page of docs/coordinate by itself. A page that founds no federation continues the quickstart after its
@@ -67,7 +67,7 @@ func TestCoordinatorPages(t *testing.T) {
 			} else if !strings.Contains(page, "\nhutong national init ") {
 				page = founded + page
 			}
-			playPage(t, page, withExistingRoot, nil)
+			playPage(t, page, withExistingRoot)
 		})
 	}
 }
@@ -81,9 +81,8 @@ func withExistingRoot(env *testscript.Env) error {
 	return errors.Join(keydir.WriteCertificate(filepath.Join(env.WorkDir, "root.pem"), root), english(env))
 }
 
-// playPage runs the commands of a page on free ports, and compares their output with the page's. A comment of the form <!-- then: NAME -->
-// calls a step, for what the page tells a person or another system to do. A block of SQL calls the step "sql".
-func playPage(t *testing.T, page string, setup func(*testscript.Env) error, steps map[string]func(*testscript.TestScript, string)) {
+// playPage runs the commands of a page on free ports, and compares their output with the page's.
+func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 	script, shown, err := scriptOf(onFreePorts(t, page))
 	if err != nil {
 		t.Fatal(err)
@@ -126,9 +125,6 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error, step
 			}
 		}
 	}
-	commands["step"] = func(ts *testscript.TestScript, _ bool, args []string) {
-		steps[args[0]](ts, strings.Join(args[1:], " "))
-	}
 	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: setup})
 }
 
@@ -137,7 +133,7 @@ var (
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(`^hutong (verify|status|(crl|federation) status|national (types --node|status|show)) `)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|national (types --node|status|show)) `)
 	onFiles    = regexp.MustCompile(`^(cat|cp|cp -r|mkdir|mv|rm)( \w[\w./-]*)+$|^curl -s --data-binary @[\w./]+ http://127\.0\.0\.1:[\w/-]+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable   = regexp.MustCompile(`\$[A-Z_]+`)
@@ -151,13 +147,7 @@ func scriptOf(page string) (script string, shown []string, err error) {
 	var b strings.Builder
 	var jobs []bool // of the background: whether each still runs
 	for _, block := range pageBlock.FindAllStringSubmatch(page, -1) {
-		if step := block[3]; step != "" {
-			fmt.Fprintf(&b, "step %s\n", step)
-			continue
-		}
 		switch language, text := block[1], block[2]; language {
-		case "sql":
-			fmt.Fprintf(&b, "step sql '%s'\n", strings.ReplaceAll(strings.TrimSpace(text), "'", "''"))
 		case "text":
 			fmt.Fprintf(&b, "shows %d\n", len(shown))
 			shown = append(shown, text)
@@ -168,7 +158,7 @@ func scriptOf(page string) (script string, shown []string, err error) {
 				}
 			}
 		default:
-			return "", nil, fmt.Errorf("a block in language %q, want sh, sql or text", language)
+			return "", nil, fmt.Errorf("a block in language %q, want sh or text", language)
 		}
 	}
 	for n, runs := range slices.Backward(jobs) {

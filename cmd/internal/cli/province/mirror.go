@@ -80,7 +80,7 @@ func removeMirror(c *cobra.Command, p *province.Province, name string, inCluster
 	if err := out.reached(inCluster(p.Code, func(m *members) error { return m.removeAccess(name) })); err != nil {
 		return err
 	}
-	return cli.Emit(c, out, func(w words.Printer) {
+	return out.emit(c, func(w words.Printer) {
 		w.Printf("mirror %s is removed\n", name)
 		out.printRemaining(w, "hutong province access remove "+name)
 		w.Printf("Run `hutong province publish`, so that the signed settings no longer name it.\n")

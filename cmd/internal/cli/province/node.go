@@ -45,12 +45,20 @@ func withOrWithoutKeys(c *cobra.Command, action func(*province.Province, keyfile
 	})
 }
 
-// reached records the result of the cluster's part of a change. A cluster that cannot be reached is no error.
+// reached records the result of the cluster's part of a change. Without a cluster the key directory still changes.
 func (out *nodeOutput) reached(err error) error {
 	if out.Cluster = err == nil; errors.Is(err, errNoCluster) {
 		return nil
 	}
 	return err
+}
+
+// emit prints the result. It returns exitNotYet while the cluster's part is undone.
+func (out *nodeOutput) emit(c *cobra.Command, print func(words.Printer)) error {
+	if err := cli.Emit(c, out, print); err != nil || out.Cluster {
+		return err
+	}
+	return cli.ResultError(exitNotYet)
 }
 
 func (out *nodeOutput) printRemaining(w words.Printer, command string) {
@@ -98,7 +106,7 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return out.emit(c, func(w words.Printer) {
 			w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node add "+n.ID+" "+n.Member()+map[bool]string{true: " --read-only"}[*readOnly])
@@ -160,7 +168,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) })); err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return out.emit(c, func(w words.Printer) {
 			w.Printf("node %s is now at %s\n", n.ID, p.URL(n))
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.Member())
@@ -226,7 +234,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return out.emit(c, func(w words.Printer) {
 			w.Printf("node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n", n.ID)
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node remove "+n.ID)
