@@ -78,7 +78,7 @@ func ParseShared(text []byte) (*Shared, error) {
 			p.add("records.postgres", "published settings are not secret; remove the password, and add passfile=FILE for a file on each node")
 		}
 	}
-	filled := f.Config
+	filled := (*Config)(f.Shared()) // a copy: the result has no defaults
 	filled.fillShared()
 	filled.checkShared(p)
 	if err := p.err(); err != nil {
