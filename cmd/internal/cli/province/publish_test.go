@@ -81,8 +81,8 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 	if err := os.CopyFS("old", os.DirFS("sh")); err != nil {
 		t.Fatal(err)
 	}
-	for _, key := range []string{"config.pem", "list-1.pem", "list-2.pem"} {
-		if err := os.Chmod("old/keys/"+key, 0o600); err != nil {
+	for _, file := range []string{"keys/config.pem", "keys/list-1.pem", "keys/list-2.pem", "access.yaml"} {
+		if err := os.Chmod("old/"+file, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
