@@ -21,9 +21,10 @@ import (
 )
 
 // mountDisk mounts a file system as mkfs leaves it: open to all, and with lost+found.
+// Its size is only a limit; the records of use refuse a small disk.
 func mountDisk(t *testing.T, flags uintptr) string {
 	dir := trusttest.Must(filepath.EvalSymlinks(t.TempDir()))
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, "size=256m,mode=0755"); err != nil {
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, "size=16g,mode=0755"); err != nil {
 		t.Skipf("mounting a file system: %v", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
