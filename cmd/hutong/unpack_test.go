@@ -11,6 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
@@ -39,8 +40,8 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 		b, err := bundle.Open(file)
 		ts.Check(err)
 		target := dir + "-" + strings.TrimPrefix(b.Name, "node-")
-		if keyfile.ProtectionOf(b.Files[config.HeadKey.File(1)]) != keyfile.ByHolder {
-			providePassphrase(ts, b, ts.MkAbs(filepath.Join("secrets", filepath.Base(target))))
+		if b.Mirror || keyfile.ProtectionOf(b.Files[config.HeadKey.File(1)]) != keyfile.ByHolder {
+			providePassphrase(ts, dir, b, ts.MkAbs(filepath.Join("secrets", filepath.Base(target))))
 		}
 		old, _ := os.ReadDir(target) // there is none the first time
 		for _, e := range old {
@@ -52,12 +53,15 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-func providePassphrase(ts *testscript.TestScript, b *bundle.Bundle, file string) {
-	mirror := ""
+func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, file string) {
+	mirror, guard := "", keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
 	if b.Mirror {
-		mirror = b.Name
+		mirror, guard = b.Name, guardOf(ts)
+		defer guard.Close()
 	}
-	passphrase, err := bundle.Passphrase([]byte(ts.Getenv(keyfile.PassphraseVariable)), b.Cluster, mirror)
+	p, err := province.Load(dir)
+	ts.Check(err)
+	passphrase, err := p.Passphrase(mirror, guard)
 	ts.Check(err)
 	ts.Check(os.MkdirAll(filepath.Dir(file), 0o700))
 	ts.Check(os.WriteFile(file, []byte(passphrase), 0o600))

@@ -32,6 +32,8 @@ type NodeState struct {
 	Mirrors []AdmittedMirror `json:"mirrors,omitzero"`
 	// Settings names the province settings in force here, and at the other members and joined mirrors.
 	Settings *SettingsState `json:"settings,omitzero"`
+	// Keys has the ids of this node's operator and encryption keys, and the digests of its subject keys.
+	Keys []trust.Digest `json:"keys,omitzero"`
 	// Installing is present while this node installs a snapshot.
 	Installing *InstallingState `json:"installing,omitzero"`
 	// CertificateExpires is the expiry of this node's cluster certificate, if it has one.

@@ -43,10 +43,11 @@ func (c *collector) principals() {
 		api.MachineTokensOnly, enrolled, machines, len(all)-enrolled-machines)
 }
 
+// connect reaches the node with its own certificates, so that no profile or variable can lead the checks to another.
 func (c *collector) connect() (*client.Client, error) {
 	l := listenersOf(c.cfg)[0]
 	if l.tlcp == nil {
-		return doctor.Connect(c.cfg, "", c.client)
+		return doctor.Connect(c.cfg, "", connect.Config{})
 	}
 	config, err := c.clientOf(l)
 	if err != nil {

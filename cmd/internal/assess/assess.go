@@ -17,7 +17,6 @@ import (
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/auditlog"
-	"github.com/hutong-project/hutong/node/security/connect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/server/inforce"
@@ -34,7 +33,6 @@ type Options struct {
 	Program     string              // the file that the release must cover
 	Release     string              // directory with SM3SUMS and SM3SUMS.sig
 	ReleaseKey  *sm2sig.PublicKey
-	Client      connect.Config // for requests to a node without TLCP
 }
 
 type collector struct {
@@ -42,7 +40,6 @@ type collector struct {
 	cfg      *config.Config
 	settings *inforce.Store
 	guard    keyfile.Guard
-	client   connect.Config
 	scratch  string // directory for copies
 }
 
@@ -61,7 +58,7 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 	defer os.RemoveAll(scratch)
 	guard, _ := server.Guard(cfg) // each check that needs a key reports its absence
 	defer guard.Close()
-	c := &collector{cfg: cfg, settings: settings, guard: guard, client: o.Client, scratch: scratch, report: &Report{
+	c := &collector{cfg: cfg, settings: settings, guard: guard, scratch: scratch, report: &Report{
 		Notice: notice, Province: cfg.Province, Node: cfg.Node, Time: trust.TimeOf(time.Now()), Version: release.Version,
 		Configuration: sm3.Sum(cfg.Source.Text), Algorithms: algorithms(cfg),
 	}}

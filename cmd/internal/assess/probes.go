@@ -25,7 +25,7 @@ import (
 const (
 	probeTimeout = 5 * time.Second // for one connection
 	tlcpAlert    = "\x15\x01\x01"  // content type and version of a record
-	enableTLCP   = "hutong province set tlcp --dir DIR"
+	enableTLCP   = "hutong province set tlcp"
 	restart      = "确认该端口属于本节点，并用当前配置重启节点"
 	notReached   = "无法判断。节点及其密钥保管程序须在运行，且 allow 须包含本机地址："
 )

@@ -20,7 +20,7 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 	var host *feature.Host
 	return feature.Feature{
 		Open: func(opened *feature.Host) error {
-			host = opened
+			host, h.keys = opened, keyIDs(&opened.Keys)
 			cfg.Metrics, cfg.TLCP = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{}), host.APITLCP()
 			if r := host.Registry; r != nil {
 				cfg.Members, cfg.Health = membership{r.Cluster(), cfg.Records}, r
@@ -34,6 +34,20 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 		},
 		Run: func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) },
 	}
+}
+
+// keyIDs returns api.NodeState.Keys.
+func keyIDs(keys *feature.Keys) (ids []trust.Digest) {
+	if keys.Operator != nil {
+		ids = append(ids, trust.Digest(keys.Operator.Public().ID()))
+	}
+	for _, key := range keys.Encryption {
+		ids = append(ids, trust.Digest(key.Public().ID()))
+	}
+	for _, key := range keys.Subject {
+		ids = append(ids, key.Digest())
+	}
+	return ids
 }
 
 // Records are the records of use; see records.Keeper.

@@ -44,7 +44,7 @@ func (h *Handler) state(c *route.Call) error {
 	state := api.NodeState{
 		Kind: api.KindNode, Node: h.Node, Province: h.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
 		National: nationalState(v, h.Now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
-		Clock: h.clockDoubt(v), Warnings: h.warnings(v),
+		Clock: h.clockDoubt(v), Warnings: h.warnings(v), Keys: h.keys,
 	}
 	if l := v.Loss; l != nil && l.Acknowledged.IsZero() {
 		state.Loss = &api.LossPeriod{Since: min(l.Since, l.UnpublishedSince), Until: l.Finished}

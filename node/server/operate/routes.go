@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/expiry"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -48,6 +49,7 @@ type Config struct {
 type Handler struct {
 	*route.Shared
 	cfg    Config
+	keys   []trust.Digest
 	saving sync.Mutex // allows one backup at a time
 }
 

@@ -14,14 +14,14 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// rounds is the number of PBKDF2 rounds for the files of a bundle. Their passphrase has 128 bits, so more rounds would only slow a node's
+// Rounds is the number of PBKDF2 rounds for the files of a bundle. Their passphrase has 128 bits, so more rounds would only slow a node's
 // start. The cost of guessing the key directory's passphrase lies in Passphrase.
-const rounds = 2048
+const Rounds = 2048
 
-// Passphrase derives the passphrase of a mirror's bundle, or else of all nodes' bundles, from that of the key directory. Guessing the
+// Passphrase derives the passphrase of the nodes' bundles from that of the key directory. Guessing the
 // latter from the former costs as much as guessing it from a key file.
-func Passphrase(directory []byte, cluster trust.Digest, mirror string) (string, error) {
-	key, err := pbkdf2.Key(sha256.New, string(directory), []byte("hutong/v1/bundle/"+cluster.String()+"/"+mirror), sm2sig.Rounds, 16)
+func Passphrase(directory []byte, cluster trust.Digest) (string, error) {
+	key, err := pbkdf2.Key(sha256.New, string(directory), []byte("hutong/v1/bundle/"+cluster.String()+"/"), sm2sig.Rounds, 16)
 	return hex.EncodeToString(key), err
 }
 
@@ -39,14 +39,19 @@ type Sealer struct {
 	done       sync.Map               // by path: func() ([]byte, error)
 }
 
-// NewSealer returns the Sealer for a mirror, or else for all nodes. from opens the key directory.
-func NewSealer(from keyfile.Guard, cluster trust.Digest, mirror string) *Sealer {
+// NewSealer returns the Sealer for all nodes. from opens the key directory.
+func NewSealer(from keyfile.Guard, cluster trust.Digest) *Sealer {
 	return &Sealer{from: from, Passphrase: sync.OnceValues(func() (string, error) {
 		if from.Holder != nil {
 			return "", nil
 		}
-		return Passphrase(from.Passphrase, cluster, mirror)
+		return Passphrase(from.Passphrase, cluster)
 	})}
+}
+
+// MirrorSealer returns the Sealer for a mirror, whose files have its own passphrase in the key directory too.
+func MirrorSealer(own keyfile.Guard) *Sealer {
+	return &Sealer{from: own, Passphrase: func() (string, error) { return string(own.Passphrase), nil }}
 }
 
 // Seal returns what a bundle holds for the secret at path, which has the given content.
@@ -64,7 +69,7 @@ func (s *Sealer) Seal(path string, content []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return keyfile.Convert(path, keyholder.RoleSecret, s.from, keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: rounds})
+		return keyfile.Convert(path, keyholder.RoleSecret, s.from, keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: Rounds})
 	}))
 	return convert.(func() ([]byte, error))()
 }

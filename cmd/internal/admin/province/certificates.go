@@ -165,7 +165,7 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 	}
 	ca, err := c.https()
 	if err == nil && public == nil {
-		public, err = c.newHTTPSKey(file, keyFile)
+		public, err = c.newHTTPSKey(m, file, keyFile)
 	}
 	if err != nil {
 		return err
@@ -178,7 +178,11 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 }
 
 // newHTTPSKey stores a new key as a keyfile.Secret, the form that a key from a licensed CA has too.
-func (c *issuer) newHTTPSKey(certificate, file string) (*ecdsa.PublicKey, error) {
+func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.PublicKey, error) {
+	guard, err := c.p.guardOf(m.owner(), c.guard)
+	if err != nil {
+		return nil, err
+	}
 	key, err := newKeyFor(certificate)
 	if err != nil {
 		return nil, err
@@ -187,7 +191,7 @@ func (c *issuer) newHTTPSKey(certificate, file string) (*ecdsa.PublicKey, error)
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := c.guard.Seal(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	sealed, err := guard.Seal(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	if err != nil {
 		return nil, err
 	}
@@ -230,10 +234,14 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 	if err != nil || whole && old.Sign.Issuer() != ca.Certificate.Subject() {
 		return err
 	}
+	guard, err := c.p.guardOf(m.owner(), c.guard)
+	if err != nil {
+		return err
+	}
 	if !whole {
 		if err := keydir.Remove(paths.Certificate); err != nil { // as in newKeyFor
 			return err
 		}
 	}
-	return writePair(c.p.dir, ca, paths.Certificate, subject, c.guard, c.now)
+	return writePair(c.p.dir, ca, paths.Certificate, subject, guard, c.now)
 }

@@ -116,6 +116,9 @@ func (p *Province) addKey(kind Kind, mirror string, guard keyfile.Guard) (k Key,
 	if err := p.checkGuard(guard); err != nil {
 		return k, nil, err
 	}
+	if guard, err = p.guardOf(mirror, guard); err != nil {
+		return k, nil, err
+	}
 	k = p.nextKey(p.dir, kind, mirror)
 	err = p.change(func(s *State) (err error) {
 		private, err = k.generate(p.dir, guard)
@@ -128,7 +131,7 @@ func (p *Province) addKey(kind Kind, mirror string, guard keyfile.Guard) (k Key,
 // checkGuard detects a wrong passphrase before it protects a new key. It tries the province's newest key that is not offline.
 func (p *Province) checkGuard(guard keyfile.Guard) (err error) {
 	for _, k := range slices.Backward(p.Keys) {
-		if k.Public == nil {
+		if k.Public == nil || k.Mirror != "" {
 			continue
 		}
 		if _, err = keyfile.LoadSM2(p.path(k.File), guard); !errors.Is(err, fs.ErrNotExist) {

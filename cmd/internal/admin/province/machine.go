@@ -90,6 +90,7 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	sections := []string{m.name}
 	if m.mirror != nil {
 		c.Mirror, c.API.Region = &config.Mirror{Home: p.URLs()}, m.mirror.Region
+		c.Keys.Holder = ""
 		if allow := draft.shared.API.Allow; allow != nil {
 			c.API.Allow = allowed(allow, m)
 		}

@@ -2,12 +2,15 @@ package province
 
 import (
 	"cmp"
+	"crypto/rand"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -93,15 +96,19 @@ func (p *Province) createMirror(name, token string, guard keyfile.Guard) error {
 	if err := p.removeMirrorFiles(name); err != nil {
 		return err
 	}
+	own, err := p.newMirrorGuard(name, guard)
+	if err != nil {
+		return err
+	}
 	file := p.path(ownFile(name, config.MirrorToken))
-	sealed, err := guard.Seal(file, []byte(token+"\n"))
+	sealed, err := own.Seal(file, []byte(token+"\n"))
 	if err != nil {
 		return err
 	}
 	err = p.change(func(s *State) error {
 		for _, kind := range mirrorKinds {
 			k := s.nextKey(p.dir, kind, name)
-			if _, err := k.generate(p.dir, guard); err != nil {
+			if _, err := k.generate(p.dir, own); err != nil {
 				return err
 			}
 			s.Keys = append(s.Keys, k)
@@ -112,6 +119,28 @@ func (p *Province) createMirror(name, token string, guard keyfile.Guard) error {
 		return err
 	}
 	return cmp.Or(p.writeAuditKeys(name), keydir.Write(file, sealed))
+}
+
+// newMirrorGuard gives a mirror a random passphrase, which guard protects.
+func (p *Province) newMirrorGuard(name string, guard keyfile.Guard) (keyfile.Guard, error) {
+	random, file := make([]byte, 16), p.path(ownFile(name, keydir.OwnPassphrase))
+	_, _ = rand.Read(random) // never fails
+	own := keyfile.Guard{Passphrase: hex.AppendEncode(nil, random), Rounds: bundle.Rounds}
+	sealed, err := guard.SealOffline(file, own.Passphrase)
+	if err != nil {
+		return own, err
+	}
+	return own, keydir.Write(file, sealed)
+}
+
+// guardOf returns what protects the files of a mirror, or else guard. A mirror stands outside the province's machine room, so it shares
+// neither a passphrase nor a key holder with the nodes.
+func (p *Province) guardOf(mirror string, guard keyfile.Guard) (keyfile.Guard, error) {
+	if mirror == "" {
+		return guard, nil
+	}
+	passphrase, err := keyfile.LoadSecret(p.path(ownFile(mirror, keydir.OwnPassphrase)), guard)
+	return keyfile.Guard{Passphrase: passphrase, Rounds: bundle.Rounds}, err
 }
 
 // RemoveMirror takes a mirror out of the draft, and removes its bundle, token and keys.
@@ -134,7 +163,7 @@ func (p *Province) HadMirror(name string) bool {
 func (p *Province) removeMirrorFiles(name string) error {
 	entries, err := os.ReadDir(p.path(ownFile(name, "")))
 	for _, e := range entries {
-		if config.IsFile(e.Name()) {
+		if config.IsFile(e.Name()) || e.Name() == keydir.OwnPassphrase {
 			err = cmp.Or(err, keydir.Remove(p.path(ownFile(name, e.Name()))))
 		}
 	}

@@ -76,7 +76,7 @@ type Packed struct {
 	Pin        string `json:"pin,omitzero"` // for signedfile.PinVariable, if node.yaml is signed
 	First      bool   `json:"-"`            // with this passphrase
 	Changed    bool   `json:"changed"`      // in more than what a running node gets by itself
-	Passphrase string `json:"-"`            // empty with a key holder
+	Passphrase string `json:"-"`            // empty for a node with a key holder
 }
 
 // Pack issues the missing certificates, and writes the bundles that are missing or out of date. It also writes those that again selects by
@@ -142,14 +142,18 @@ func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []
 		return nil, err
 	}
 	var g errgroup.Group
-	nodes, written := bundle.NewSealer(guard, p.ClusterID, ""), make([]Packed, len(due))
+	nodes, written := bundle.NewSealer(guard, p.ClusterID), make([]Packed, len(due))
 	for i, c := range due {
-		sealer := nodes
-		if c.mirror != nil {
-			sealer = bundle.NewSealer(guard, p.ClusterID, c.name)
-		}
 		g.Go(func() (err error) {
-			if err = p.seal(c, sealer, guard); err == nil {
+			sealer := nodes
+			own, err := p.guardOf(c.owner(), guard)
+			if c.mirror != nil {
+				sealer = bundle.MirrorSealer(own)
+			}
+			if err == nil {
+				err = p.seal(c, sealer, own)
+			}
+			if err == nil {
 				written[i], err = p.writeBundle(c, signers)
 			}
 			if err == nil {
@@ -219,15 +223,19 @@ func (p *Province) BundleName(nameOrID string) (name string, mirror bool, err er
 	return "", false, fmt.Errorf("there is no bundle for %.40q; choose one of %s", nameOrID, strings.Join(names, ", "))
 }
 
-// Passphrase returns the passphrase of a mirror's bundle, or else of the nodes' bundles. It does not open the key directory.
+// Passphrase returns the passphrase of a mirror's bundle, or else of the nodes' bundles.
 func (p *Province) Passphrase(mirror string, guard keyfile.Guard) (string, error) {
+	if mirror != "" {
+		own, err := p.guardOf(mirror, guard)
+		return string(own.Passphrase), err
+	}
 	if guard.Holder != nil {
 		return "", errors.New("nodes with a key holder need no passphrase")
 	}
 	if err := p.checkGuard(guard); err != nil {
 		return "", err
 	}
-	return bundle.Passphrase(guard.Passphrase, p.ClusterID, mirror)
+	return bundle.Passphrase(guard.Passphrase, p.ClusterID)
 }
 
 // UnusedSettings returns the sections of SettingsFile that name no node and no mirror.

@@ -1,7 +1,6 @@
 package province
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -79,18 +78,9 @@ func (p *Province) newPeer(i int, n Node, replaced int, guard keyfile.Guard) (id
 // savePeer signs a request with n as the i-th node and then stores n. If a key cannot be decrypted, nothing changes.
 func (p *Province) savePeer(i int, n Node, file string, guard keyfile.Guard) (*Rotation, error) {
 	r := &Rotation{Node: n, KeyFile: p.path(file)}
-	return r, p.change(func(s *State) error {
+	return r, p.change(func(s *State) (err error) {
 		s.Nodes[i] = n
-		request := p.Request
-		if err := s.describeNodes(&request, p.dir); err != nil {
-			return err
-		}
-		err := p.signRequest(request, guard)
-		if err == nil {
-			r.Request = p.Digest
-		} else if errors.Is(err, errKeyOffline) {
-			return nil
-		}
+		r.Request, err = p.describe(s, guard)
 		return err
 	})
 }

@@ -2,9 +2,12 @@ package province
 
 import (
 	"cmp"
+	"errors"
+	"reflect"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -72,6 +75,29 @@ func (s *State) describeNodes(r *Request, dir string) error {
 	ca, err := s.serverCA(dir)
 	r.Peers, r.API = s.peers(), national.NewAPI(s.URLs(), ca)
 	return err
+}
+
+// describe signs a request that describes the nodes of s, and returns its digest. That is zero if the request's keys are offline.
+func (p *Province) describe(s *State, guard keyfile.Guard) (digest trust.Digest, err error) {
+	r := p.Request
+	if err = s.describeNodes(&r, p.dir); err == nil {
+		err = p.signRequest(r, guard)
+	}
+	if errors.Is(err, errKeyOffline) {
+		return digest, nil
+	}
+	return p.Digest, err
+}
+
+// RefreshRequest signs a new request if the present one names other addresses or CAs than the HTTP interface has. digest is zero if it
+// does not, or if the request's keys are offline.
+func (p *Province) RefreshRequest(guard keyfile.Guard) (digest trust.Digest, outdated bool, err error) {
+	var now Request
+	if err := p.describeNodes(&now, p.dir); err != nil || reflect.DeepEqual(now.API, p.Request.API) {
+		return digest, false, err
+	}
+	digest, err = p.describe(&p.State, guard)
+	return digest, true, err
 }
 
 func (r *Request) keys() []*sm2sig.PublicKey {

@@ -41,7 +41,7 @@ var afterRotation = map[province.Kind]phrase.Text{
 	province.StorageKey:    phrase.New("Keep a copy of the key apart from the backups: they cannot be restored without it."),
 	province.AuditKey:      phrase.New("If the readers have changed, run `hutong province publish`."),
 	province.SecretKey:     phrase.New("Installing the bundles ends all console sessions, holders' codes and download links."),
-	province.ConfigKey:     phrase.New("Install the bundles with --new-key on all nodes and mirrors; then run `hutong province publish`, and destroy the old key's file."),
+	province.ConfigKey:     phrase.New("Install the bundles on all nodes and mirrors with `hutong node install --new-key BUNDLE`; then run `hutong province publish`, and destroy the old key's file."),
 	peerKind:               phrase.New("Run `hutong province publish`; the trust list then names both peers. When the other provinces have it, run `hutong province key drop NODE`."),
 	certificateKind:        phrase.New("The nodes load new certificates without a restart."),
 }

@@ -27,12 +27,14 @@ type publication struct {
 	sign                    *cli.SignFlags
 	out                     string
 	settingsOnly, overwrite bool
+	beforeInstall           bool
 	guard                   func() (keyfile.Guard, error)
 
-	p     *province.Province // nil if a file is published
-	nodes *targets           // nil with --out
-	docs  documents          // the newest signed ones
-	busy  bool               // something else than a renewal was to be done
+	p       *province.Province // nil if a file is published
+	nodes   *targets           // nil with --out
+	inForce *list.Document     // at the nodes, when the command began
+	docs    documents          // the newest signed ones
+	busy    bool               // something else than a renewal was to be done
 	report
 }
 
@@ -45,6 +47,7 @@ func provincePublish() *cobra.Command {
 	c.Flags().StringVar(&b.out, "out", "", "use no network, and write the signed documents to this file for `hutong province publish FILE`")
 	c.Flags().BoolVar(&b.settingsOnly, "settings-only", false, "sign access and settings, even if they are unchanged, and no trust list")
 	c.Flags().BoolVar(&b.overwrite, "overwrite-settings", false, "replace the nodes' access and settings even if another copy of the key directory has published newer ones")
+	c.Flags().BoolVar(&b.beforeInstall, "before-install", false, "publish a new subject or encryption key although a node lacks its bundle")
 	dir, flags := cli.DirFlag(c, cli.ProvinceDir.Usage), addNodeFlags(c)
 	flags.addWait(c)
 	return cli.Does(c, func(args []string) error {
@@ -90,7 +93,7 @@ func (b *publication) toNodes(flags *nodeFlags) error {
 	if err != nil {
 		return err
 	}
-	if b.p.List.Pinned().IsZero() && b.p.List.Behind(inForce) {
+	if b.inForce = inForce; b.p.List.Pinned().IsZero() && b.p.List.Behind(inForce) {
 		return errBehindList(inForce)
 	}
 	if err := b.p.List.Confirmed(inForce); err != nil {
@@ -243,7 +246,11 @@ func (b *publication) publishList() error {
 	if err != nil {
 		return err
 	}
+	if err := b.checkInstalled(d); err != nil {
+		return err
+	}
 	preview := province.Review(l.Last(), d, b.p.National, cli.Now())
+	preview.Warnings = append(preview.Warnings, b.installWarnings(l.Last(), d)...)
 	if pending != nil && pending.Digest != d.Digest {
 		preview.Warnings = append(preview.Warnings,
 			phrase.New("this replaces trust list %d (%s), which lacks signatures and is outdated; its signers sign again", pending.Number, pending.Digest.Short()))
@@ -312,6 +319,9 @@ func (b *publication) deliverList() error {
 	d := l.Newest()
 	if d == nil {
 		return nil
+	}
+	if err := b.checkInstalled(d); err != nil {
+		return err
 	}
 	fresh := d != l.Last()
 	if b.busy = b.busy || fresh; fresh {

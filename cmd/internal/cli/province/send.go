@@ -140,7 +140,12 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		b.lacksSignatures(f, path)
 	}
 	if f.List != nil {
-		if err := b.sendList(f.List); err != nil {
+		if b.inForce, err = b.nodes.trustList(b.nodes.newestList(), f.List); err != nil {
+			return err
+		}
+		if err := b.checkInstalled(f.List); err != nil {
+			b.failed(err)
+		} else if err := b.sendList(f.List); err != nil {
 			b.failed(fmt.Errorf("sending trust list %d: %w; if the file is old, write a new one with `hutong province publish --out FILE`", f.List.Number, err))
 		}
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/assess"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/auditlog"
@@ -45,7 +44,6 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 		if err != nil {
 			return err
 		}
-		o.Client = nodeclient.Config()
 		report, err := assess.Collect(c.Context(), cfg, o)
 		if err == nil {
 			err = writeAssessment(*out, report)

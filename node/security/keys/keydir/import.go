@@ -12,6 +12,10 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 )
 
+// OwnPassphrase is the file with the passphrase of the other files in its folder. They belong to a mirror, which has no part in the
+// province's key holder.
+const OwnPassphrase = "passphrase.pem"
+
 // roles lists the names that the commands give to key files. The first match wins.
 var roles = []struct {
 	pattern string
@@ -27,6 +31,7 @@ var roles = []struct {
 	{"list-*.pem", "", keyholder.RoleList},
 	{"cluster-ca.pem", "", keyholder.RoleOfflineSecret},
 	{"https-ca.pem", "", keyholder.RoleOfflineSecret},
+	{OwnPassphrase, "", keyholder.RoleOfflineSecret},
 	{"ca.pem", "", keyholder.RoleCA},
 	{"*-ca.pem", "", keyholder.RoleCA},
 	{"head*.pem", "", keyholder.RoleHead},
@@ -79,6 +84,8 @@ func PlanImport(path string, role keyholder.Role) (moves []Move, err error) {
 		case entry.IsDir() && role != "":
 			return errors.New("--role applies to one file, not to a directory")
 		case entry.IsDir(), file != path && filepath.Ext(file) != ".pem" && !strings.HasSuffix(file, "token"):
+			return nil
+		case entry.Name() != OwnPassphrase && Exists(filepath.Join(filepath.Dir(file), OwnPassphrase)):
 			return nil
 		}
 		data, err := Read(file)

@@ -75,6 +75,11 @@ func (g Guard) Seal(path string, content []byte) ([]byte, error) {
 	return g.sealSecret(path, keyholder.RoleSecret, content)
 }
 
+// SealOffline is Seal for a secret that a node's key holder must not open.
+func (g Guard) SealOffline(path string, content []byte) ([]byte, error) {
+	return g.sealSecret(path, keyholder.RoleOfflineSecret, content)
+}
+
 func (g Guard) sealSecret(path string, role keyholder.Role, content []byte) ([]byte, error) {
 	if g.Holder == nil {
 		return g.encrypt(secretType, content)
