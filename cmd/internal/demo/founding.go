@@ -98,7 +98,11 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	if err := m.WriteSettings(&shared, own); err != nil {
 		return err
 	}
-	return m.InstallNodes(m.cluster.Nodes)
+	err := m.InstallNodes(m.cluster.Nodes)
+	for _, n := range m.cluster.Nodes {
+		n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
+	}
+	return err
 }
 
 // launch starts the nodes and waits until each node knows its leader.

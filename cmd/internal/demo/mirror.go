@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -67,6 +68,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 	if err := m.Install(map[string]*localnet.Node{mirrorName: mirror}); err != nil {
 		return err
 	}
+	mirror.Config.Mirror.ReportEvery = config.Duration(exchange)
 	w.mirror = mirror
 	if err := mirror.Start(); err != nil {
 		return err

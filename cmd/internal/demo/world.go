@@ -18,7 +18,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-const nodesEach = 3
+const (
+	nodesEach = 3
+	// heartbeat is short, so that the viewer does not wait long for a new leader.
+	heartbeat = 400 * time.Millisecond
+	exchange  = 2 * time.Second
+)
 
 // cast lists the provinces, each with one authority and its credential type. The authorities' codes are fictitious but have valid check
 // characters. The type codes contain the real codes of the defining ministries.

@@ -107,6 +107,9 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 		return err
 	}
 	for _, s := range m.servers {
+		c := &s.Config
+		c.Cluster.Heartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
+		c.Disk.Limit = config.Duration(patience)
 		err = errors.Join(err, s.start())
 	}
 	return err
