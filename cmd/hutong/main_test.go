@@ -138,6 +138,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		},
 		// unpack DIR NAME…
 		"unpack": unpack,
+		// last-settings DIR
+		"last-settings": lastSettings,
 		// expire DIR, renumber DIR FROM TO NODE…
 		"expire":   expire,
 		"renumber": renumber,

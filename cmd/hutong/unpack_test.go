@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -15,6 +16,8 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
 // unpack is the script command `unpack DIR [NAME…]`, for scripts that need running nodes and do not test their installation. It unpacks
@@ -68,4 +71,14 @@ func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, 
 	if text := b.Files[config.File]; !signedfile.IsSigned(text) && !bytes.Contains(text, []byte("\nkeys:")) {
 		b.Files[config.File] = append([]byte("keys: {passphraseFile: '"+file+"'}\n"), text...)
 	}
+}
+
+// lastSettings signs the draft of a key directory's settings with the highest number, as the thief of its config key would.
+func lastSettings(ts *testscript.TestScript, _ bool, args []string) {
+	p, err := province.Load(ts.MkAbs(args[0]))
+	ts.Check(err)
+	draft, err := p.DraftSettings()
+	ts.Check(err)
+	_, err = p.SignSettings(draft, strictjson.MaxInteger-1, guardOf(ts), trust.TimeOf(time.Now()))
+	ts.Check(err)
 }

@@ -178,7 +178,8 @@ func (in *installation) give(path string) error {
 
 // commit moves the staged files into place. The manifest comes last, so that a repetition compares with the same installed bundle.
 func (in *installation) commit() error {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool { return name == ManifestFile })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool { return name == ManifestFile || name == config.File })
+	names = slices.Insert(names, 0, config.File) // a running node checks a changed CA file against its signature
 	var errs []error
 	for _, name := range names {
 		errs = append(errs, in.give(in.path(stagingDir, name)))

@@ -234,14 +234,12 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 	if err != nil || whole && old.Sign.Issuer() != ca.Certificate.Subject() {
 		return err
 	}
-	guard, err := c.p.guardOf(m.owner(), c.guard)
-	if err != nil {
-		return err
+	if whole { // the keys may have a passphrase of their own
+		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{Sign: old.Sign.SM2Key(), Encrypt: old.Encrypt.SM2Key()}, c.now)
 	}
-	if !whole {
-		if err := keydir.Remove(paths.Certificate); err != nil { // as in newKeyFor
-			return err
-		}
+	guard, err := c.p.guardOf(m.owner(), c.guard)
+	if err = cmp.Or(err, keydir.Remove(paths.Certificate)); err != nil { // as in newKeyFor
+		return err
 	}
 	return writePair(c.p.dir, ca, paths.Certificate, subject, guard, c.now)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -62,8 +63,12 @@ func (p *Province) SignSettings(d settings.Document, inForce uint64, guard keyfi
 	if err != nil {
 		return nil, err
 	}
-	if last != nil {
+	// The nodes compare only the numbers of one key, so a new key need not continue what a thief has pushed up.
+	if last != nil && (p.SignedByCurrentKey(last) || last.Number < strictjson.MaxInteger/2) {
 		inForce = max(inForce, last.Number)
+	}
+	if inForce >= strictjson.MaxInteger {
+		return nil, trust.Refuse(trust.TooLarge, "the province settings have the highest number, so the config key was stolen; run `hutong province key rotate config`")
 	}
 	key, err := p.ConfigKey(guard)
 	if err != nil {
