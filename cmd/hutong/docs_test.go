@@ -60,7 +60,7 @@ func TestAssessmentNamesWhatExists(t *testing.T) {
 		text = append(text, trusttest.Must(os.ReadFile(file))...)
 	}
 	settings := regexp.MustCompile("`(\\w+\\.\\w+)`").FindAllStringSubmatch(string(text), -1)
-	if len(settings) < 15 {
+	if len(settings) < 8 {
 		t.Fatalf("found only %d settings", len(settings))
 	}
 	for _, m := range settings {

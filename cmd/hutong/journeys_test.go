@@ -59,7 +59,7 @@ func TestJourneys(t *testing.T) {
 		desk := j.person("desk")
 		desk.env = append(desk.env, keyfile.HolderVariable+"="+holder.Socket)
 		j.arrive = func(p *person) {
-			if p.isMachine() && p.name != "machine Z" {
+			if slices.Contains(j.cluster(), p.name) {
 				p.env = append(p.env, keyfile.HolderVariable+"="+holder.Sibling(t, keyholder.NodeRoles).Socket)
 			}
 		}

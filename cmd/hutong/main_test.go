@@ -257,10 +257,10 @@ func exitOf(err error) int {
 // within polls until met returns true or limit has elapsed. The pause grows, because most polls start a process, which costs about 50 ms
 // of CPU time: at a fixed short pause, the scripts that wait would take the cores from the nodes that they wait for.
 //
-// HUTONG_SCRIPT_WAIT replaces the limit, so that the author of a script need not wait minutes for a failure.
+// HUTONG_SCRIPT_WAIT shortens the limit, so that the author of a script need not wait minutes for a failure.
 func within(limit time.Duration, met func() bool) bool {
 	if d, err := time.ParseDuration(os.Getenv("HUTONG_SCRIPT_WAIT")); err == nil {
-		limit = d
+		limit = min(limit, d)
 	}
 	end := time.Now().Add(limit)
 	for pause := 100 * time.Millisecond; !met(); pause = min(2*pause, time.Second) {

@@ -84,7 +84,10 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 		Keys: config.Keys{PassphraseFile: where.PassphraseFile, Holder: where.Holder},
 	}
 	if m.tlcp {
-		c.API.TLCP, c.API.Monitor = new(tlcpcert.Paths), fmt.Sprint("127.0.0.1:", m.API+monitorOffset)
+		c.API.TLCP, c.API.Monitor = new(tlcpcert.Paths), m.listenOn(m.API+monitorOffset)
+		if at, _ := netip.ParseAddrPort(c.API.Monitor); !at.Addr().IsLoopback() { // else the nodes may share a machine and their ports
+			c.API.Monitor = fmt.Sprint("127.0.0.1:", m.API+monitorOffset)
+		}
 		c.API.Console = &config.Console{Listen: m.listenOn(cmp.Or(m.Console, m.API+consoleOffset)), TLCP: new(tlcpcert.Paths)}
 	}
 	sections := []string{m.name}

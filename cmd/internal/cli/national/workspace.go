@@ -67,7 +67,7 @@ func (w *workspace) first() string {
 
 func (w *workspace) source() source { return source{w.c.Context(), w.first()} }
 
-var errNoNode = errors.New("no node is known; name one with --node")
+var errNoNode = errors.New("no node is known; copy the newest national.json into this directory, or name a node with --node")
 
 // needNode fails if no node is known.
 func (w *workspace) needNode() error {
