@@ -169,6 +169,9 @@ func scriptOf(page string) (script string, shown []string, err error) {
 	return b.String() + "wait\n", shown, nil
 }
 
+// private is the line after which > writes files that only their owner can read.
+const private = "umask 077"
+
 func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	code := "0"
 	if m := exitNote.FindStringSubmatch(line); m != nil {
@@ -196,6 +199,13 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	}
 	if m := intoFile.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "exec %s\ncp stdout %s\n", m[1], m[2])
+		if strings.Contains(b.String(), "# "+private) {
+			fmt.Fprintf(b, "chmod 600 %s\n", m[2])
+		}
+		return nil
+	}
+	if line == private {
+		fmt.Fprintf(b, "# %s\n", line)
 		return nil
 	}
 	plain := variable.ReplaceAllString(line, "")
