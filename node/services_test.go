@@ -87,3 +87,24 @@ func TestServicesInACluster(t *testing.T) {
 		}))
 	})
 }
+
+func TestChangedRightAppliesWithoutARestart(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}}})
+		n, person := f.Clusters[0].Nodes[0], api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
+		if _, _, err := f.Stores[home].Issue(person.Name, person.Number); err != nil {
+			t.Fatal(err)
+		}
+		for _, test := range [][2]string{{"info", "no-right"}, {"identity", "same"}} {
+			n.Config.Services.Rights[0].Operations = test[:1]
+			if err := n.PublishSettings(); err != nil {
+				t.Fatal(err)
+			}
+			a := trusttest.Must(n.Client.CheckIdentity(ctx, f.Askers[home].Token, person))
+			if got := cmp.Or(a.Reason, string(a.Match)); got != test[1] {
+				t.Errorf("with a right to %s: CheckIdentity() = %s, want %s", test[0], got, test[1])
+			}
+		}
+	})
+}

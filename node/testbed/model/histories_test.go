@@ -22,6 +22,8 @@ var (
 	firstSeed  = flag.Uint64("seed", 1, "seed of the first history; the next ones count on; 0 picks one at random")
 )
 
+var refusedRevocations = [3]string{"removed tokens", "revocations", "refused"}
+
 var either = []model.Answer{model.Valid, model.Invalid}
 
 // requiredCases are the answers that a long run must have seen. The names are those of visit.cases.
@@ -47,6 +49,9 @@ func TestModel(t *testing.T) {
 			}
 		}
 	}
+	if *totalSteps >= 2000 && *only+*without == "" && counts.counts[refusedRevocations] == 0 {
+		t.Error("no removed token was tried")
+	}
 	for _, d := range doors {
 		for _, route := range d.routes {
 			if route = d.name + ": " + route; *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"routes of doors", route, "valid"}] == 0 {
@@ -61,6 +66,31 @@ func TestModel(t *testing.T) {
 			t.Errorf("%s has never called a PDF valid", d.name)
 		}
 	}
+}
+
+// TestRemovedTokenStaysRemoved restores a backup that still has the token, and restarts the nodes.
+func TestRemovedTokenStaysRemoved(t *testing.T) {
+	checkOnce(t)
+	rapid.Check(t, func(r *rapid.T) {
+		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+		failure := w.live(t, func() {
+			p := w.provinces[0]
+			w.issueUnder(where(p.anchors, func(a *anchor) bool { return a.authority.Operated })[0], true, false)
+			heal := func() { w.calm = false; w.heal(); w.tryRemovedTokens(p) }
+			p.backups = nil
+			heal() // makes a backup
+			w.replaceToken()
+			w.lose(p)
+			w.restoreFrom(p, p.backups[0])
+			heal()
+			w.stop(p.nodes...)
+			heal()
+			w.expect(w.recent[0])
+		})
+		if failure != nil || w.tally.counts[refusedRevocations] == 0 {
+			t.Errorf("the history ends with %v after%s", failure, w.tally)
+		}
+	})
 }
 
 // TestRestoreUndoesNoDecision runs a history that chance rarely brings about: the backup has an open proposal and an open objection, and

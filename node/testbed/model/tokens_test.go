@@ -1,30 +1,34 @@
 package model_test
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/model"
 )
 
 // A removedToken was taken from an authority's second officer.
 type removedToken struct {
-	token string
-	knows map[*member]bool // nodes that have refused it, or were sent its removal; they must refuse it for good
+	token      string
+	revocation object           // of a licence of that authority
+	knows      map[*member]bool // nodes that have refused it, or were sent its removal; they must refuse it for good
 }
 
 // replaceToken removes a token, with an operator's token or by a document, and publishes a new one under the same name.
 func (w *world) replaceToken() bool {
-	p := w.someProvince()
-	nodes := running(p.nodes)
-	if len(nodes) == 0 {
+	l := w.someLicence(func(l *licence) bool { return l.authority().Operated && len(running(l.home().nodes)) > 0 })
+	if l == nil {
 		return false
 	}
-	n, a := pick(w, "node", nodes), pick(w, "authority", p.authorities)
-	name, old := "second-"+a.ID, &removedToken{a.secondToken, map[*member]bool{}}
+	w.touch(l)
+	p, a := l.home(), l.authority()
+	n := pick(w, "node", running(p.nodes))
+	d := draft{by: a, name: l.name(false), fact: model.Fact{Status: "revoked", Since: int64(now())}}
+	name, old := "second-"+a.ID, &removedToken{a.secondToken, d.json("removed token"), map[*member]bool{}}
+	w.notef("%s is told to replace the token %s", n.name, name)
 	p.removed = append(p.removed, old)
 	if w.chance("without the key directory", 50) {
 		q := request{route: "POST /v1/settings/removals", token: p.operatorToken, body: api.RemovalRequest{NameOrDigest: name}}
@@ -47,18 +51,24 @@ func (w *world) sendSettings(n *member) bool {
 	return w.write(n, request{route: "POST /v1/settings", body: must(n.home.signer.SignSettings())}, nil).ok()
 }
 
-// tryRemovedTokens sends an empty batch under each removed token. A node that knows of the removal must refuse the token, which it checks
-// before the body. It must do so after restarts, restores and recoveries too.
+// tryRemovedTokens sends a revocation under each removed token. A node that knows of the removal must refuse it, also after restarts,
+// restores and recoveries. Any other node may still accept the token, so it gets an empty batch.
 func (w *world) tryRemovedTokens(p *province) {
 	for i, old := range slices.Backward(p.removed[max(0, len(p.removed)-3):]) {
 		for _, n := range running(p.nodes) {
-			r := w.call(n, request{route: "POST /v1/status-batches", token: old.token, body: object{}, within: time.Second}, nil)
+			q := request{route: "POST /v1/status-batches", token: old.token, body: object{}, within: time.Second}
+			if old.knows[n] {
+				q.body = old.revocation
+			}
+			r := w.call(n, q, nil)
 			refused := r.status == http.StatusUnauthorized
 			if old.knows[n] && !refused && r.status != 0 {
 				w.failf("%s accepts removed token %d again: %s", n.name, i, r)
 			}
+			if old.knows[n] && refused {
+				w.tally.add("removed tokens", "revocations", "refused")
+			}
 			old.knows[n] = old.knows[n] || refused
-			w.tally.add("removed tokens", "refused", fmt.Sprint(refused))
 		}
 	}
 }

@@ -35,11 +35,13 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	}{
 		{"no such anchor", unlisted, trust.UnknownAuthority},
 		{"another credential key", other, trust.UnknownKey},
-		{"the key that is listed", listed, trust.Contradiction},
 	} {
 		if _, err := w.province.List.AddStatusKey(test.request, "", now); codeOf(err) != test.want {
 			t.Errorf("%s: AddStatusKey = %v, want %s", test.name, err, test.want)
 		}
+	}
+	if _, err := w.province.List.AddStatusKey(listed, "", now); err != nil {
+		t.Errorf("AddStatusKey(the key that is listed) = %v, want no change", err)
 	}
 	if n := len(w.province.List.Draft.StatusKeys()); n != 2 {
 		t.Errorf("the draft has %d status keys after what was refused, want 2", n)

@@ -1,0 +1,47 @@
+//go:build integration
+
+package operate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestRestoreWarnsOfOldAccess(t *testing.T) {
+	t.Setenv(keyfile.PassphraseVariable, nodetest.Passphrase)
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
+		n, file := f.Nodes()[0], filepath.Join(t.TempDir(), "first.backup")
+		time.Sleep(2 * time.Second) // the node's copy of the settings is older than the backup
+		var saved bytes.Buffer
+		trusttest.Must(n.Client.Snapshot(ctx, trusttest.Must(n.AddOperator("duty")), &saved))
+		if err := errors.Join(n.Stop(), os.WriteFile(file, saved.Bytes(), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		cfg := trusttest.Must(config.Load(n.ConfigFile))
+		for _, lost := range []string{cfg.DataDir, inforce.Path(cfg)} {
+			if err := errors.Join(os.RemoveAll(cfg.DataDir), os.RemoveAll(lost)); err != nil {
+				t.Fatal(err)
+			}
+			var out strings.Builder
+			code := clitest.Run(BackupCommand(), []string{"backup", "restore", "--config", n.ConfigFile, file}, os.Stdin, &out, &out)
+			if want := lost != cfg.DataDir; code != cli.ExitDone || strings.Contains(out.String(), "removed later work again") != want {
+				t.Errorf("without %s: exit code %d with %q, want 0 and a warning: %t", lost, code, out.String(), want)
+			}
+		}
+	})
+}
