@@ -48,18 +48,24 @@ func (p *Province) issuer(guard keyfile.Guard, now time.Time) *issuer {
 	}
 }
 
-// createCAs creates the CAs of a new province, and keeps them open.
+// createCAs creates the CAs that have no certificate file, and keeps them open.
 func (c *issuer) createCAs() error {
 	create := func(file string, open *func() (*clustertls.Authority, error), found func(trust.Province, time.Time) (*clustertls.Authority, error)) error {
+		if keydir.Exists(c.p.path(file)) {
+			return nil
+		}
 		ca, err := found(c.p.Code, c.now)
 		if err != nil {
 			return err
 		}
 		*open = func() (*clustertls.Authority, error) { return ca, nil }
-		return cmp.Or(keyfile.SaveECDSA(c.p.path("keys/"+file), keyholder.RoleOfflineSecret, ca.Key, c.guard), keydir.Write(c.p.path(file), ca.PEM()))
+		if err := keyfile.SaveECDSA(c.p.path("keys/"+file), keyholder.RoleOfflineSecret, ca.Key, c.guard); err != nil {
+			return fmt.Errorf("%s is missing; bring it back, or remove keys/%[1]s too for a new CA: %w", file, err)
+		}
+		return keydir.Write(c.p.path(file), ca.PEM())
 	}
 	err := cmp.Or(create(clusterCA, &c.cluster, clustertls.NewAuthority), create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority))
-	if err == nil && len(c.p.TLCPWires) > 0 {
+	if err == nil && len(c.p.TLCPWires) > 0 && !keydir.Exists(c.p.path(TLCPCAFile)) {
 		_, err = c.private()
 	}
 	return err
@@ -83,10 +89,14 @@ func (p *Province) openCA(file string, guard keyfile.Guard) (*clustertls.Authori
 }
 
 // Renew issues new certificates for the keys of all nodes and mirrors. It leaves those of outside CAs alone. hosts are further names of
-// the nodes' HTTP interface from now on. Call Pack afterwards.
+// the nodes' HTTP interface from now on. A CA whose certificate and key were removed is created anew. Call Pack afterwards.
 func (p *Province) Renew(guard keyfile.Guard, now time.Time, hosts ...string) error {
 	all, err := p.machines()
 	if err = cmp.Or(err, checkNames(hosts), p.checkGuard(guard)); err != nil {
+		return err
+	}
+	c := p.issuer(guard, now)
+	if err := c.createCAs(); err != nil {
 		return err
 	}
 	err = p.change(func(s *State) error {
@@ -96,7 +106,7 @@ func (p *Province) Renew(guard keyfile.Guard, now time.Time, hosts ...string) er
 	if err != nil {
 		return err
 	}
-	return p.issuer(guard, now).certifyAll(all, true)
+	return c.certifyAll(all, true)
 }
 
 // certifyAll issues the certificates that are missing, have lost their key or lack a host. With renew it issues the others too.

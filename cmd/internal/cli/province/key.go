@@ -12,6 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -62,6 +63,7 @@ type rotation struct {
 	threshold int
 	readers   []*sm2sig.PublicKey
 	hosts     []string
+	newCA     bool // set by run
 }
 
 func keyRotate() *cobra.Command {
@@ -106,6 +108,9 @@ func keyRotate() *cobra.Command {
 			case peerKind:
 				printRequest(w, out.Request)
 			}
+			if r.newCA {
+				printNewInterface(w, p, out.Request)
+			}
 			w.Printf("%s\n", afterRotation[r.kind])
 		})
 	})
@@ -122,6 +127,16 @@ func shortID(id string) string {
 func printKeyRequest(w words.Printer, p *province.Province) {
 	w.Printf("request digest\n  %s\n", p.Digest)
 	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n", filepath.Join(p.Dir(), province.RequestFile))
+}
+
+// printNewInterface says who must learn that the nodes have other addresses or another CA.
+func printNewInterface(w words.Printer, p *province.Province, request trust.Digest) {
+	w.Printf("Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n", profile.File)
+	if request.IsZero() {
+		w.Printf("The request still names the old ones; repeat this command when its keys are here.\n")
+	} else {
+		printKeyRequest(w, p)
+	}
 }
 
 func (r *rotation) check() error {
@@ -142,7 +157,11 @@ func (r *rotation) check() error {
 func (r *rotation) run(p *province.Province, guard keyfile.Guard) (keyOutput, error) {
 	switch r.kind {
 	case certificateKind:
-		return keyOutput{Kind: r.kind}, p.Renew(guard, time.Now(), r.hosts...)
+		out, err := keyOutput{Kind: r.kind}, p.Renew(guard, time.Now(), r.hosts...)
+		if err == nil {
+			out.Request, r.newCA, err = p.RefreshRequest(guard)
+		}
+		return out, err
 	case peerKind:
 		done, err := p.RotatePeer(r.owner, guard)
 		if err != nil {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -220,13 +219,7 @@ func (s *setter) nodes(change func(keyfile.Guard) error) error {
 	if err != nil || !outdated || cli.WantsJSON(s.c) {
 		return err
 	}
-	w := cli.Stdout(s.c)
-	w.Printf("Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n", profile.File)
-	if request.IsZero() {
-		w.Printf("The request still names the old ones; repeat this command when its keys are here.\n")
-	} else {
-		printKeyRequest(w, s.p)
-	}
+	printNewInterface(cli.Stdout(s.c), s.p, request)
 	return nil
 }
 
