@@ -38,7 +38,11 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if err := server.CheckHeld(guard, server.SecretFiles(cfg)); err != nil {
 		return false, err
 	}
-	if err := errors.Join(readable(cfg), server.CheckSignIn(cfg, guard)); err != nil {
+	signIn := server.CheckSignIn(cfg, guard)
+	if noGuard != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) { // a bundle's secrets are sealed like its keys
+		signIn = nil
+	}
+	if err := errors.Join(readable(cfg), signIn); err != nil {
 		return false, err
 	}
 	if address := cfg.Records.Postgres; address != "" {
