@@ -2,6 +2,7 @@ package national_test
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,6 +28,11 @@ func withdraw(e *national.Province, since trust.Time) {
 	e.LastHead = &national.HeadRef{Session: e.Session, Sequence: 7, Digest: trust.Digest{1}}
 }
 
+// api returns a change that gives a province an HTTP API.
+func api(cas [][]byte, urls ...string) func(*national.List) {
+	return func(l *national.List) { p(l, "310000").API = &national.API{URLs: urls, CAs: cas} }
+}
+
 func TestListsThatArePermitted(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -48,6 +54,8 @@ func TestListsThatArePermitted(t *testing.T) {
 			e := p(l, "310000")
 			e.Session, e.LogState = 2, &national.LogState{Root: sm3.Sum()}
 		}},
+		{"an API", api([][]byte{make([]byte, 4096)}, "https://10.31.0.1:8100", "http://[::1]:8100")},
+		{"a CA certificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4096) }},
 		{"own clocks", func(l *national.List) {
 			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 		}},
@@ -221,6 +229,26 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"authority in lower case", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"11330000mb0000000a"} }},
 		{"authority twice", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"330000", "330000"} }},
 		{"authorities, none", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{} }},
+
+		{"API without an address", malformed, "310000.api.urls", api(nil)},
+		{"API with too many addresses", malformed, "api.urls", api(nil, slices.Repeat([]string{"https://a"}, national.MaxPeers+1)...)},
+		{"API of another scheme", malformed, "api.urls", api(nil, "file://a")},
+		{"API without a host", malformed, "api.urls", api(nil, "https://")},
+		{"API with a path", malformed, "api.urls", api(nil, "https://a/v1")},
+		{"API with a user", malformed, "api.urls", api(nil, "https://a@b")},
+		{"API with two hosts in one address", malformed, "api.urls", api(nil, "https://a,b")},
+		{"API outside ASCII", malformed, "api.urls", api(nil, "https://上海")},
+		{"API with a long address", malformed, "api.urls", api(nil, "https://"+strings.Repeat("a", national.MaxAddressBytes))},
+		{"API with CAs, none", malformed, "api.cas", api([][]byte{}, "https://a")},
+		{"API with an empty CA", malformed, "api.cas", api([][]byte{{}}, "https://a")},
+		{"API with a large CA", malformed, "api.cas", api([][]byte{make([]byte, 4097)}, "https://a")},
+		{"API with too many CAs", malformed, "api.cas", api(slices.Repeat([][]byte{{1}}, 17), "https://a")},
+		{"empty CA certificate", malformed, "caCertificate", func(l *national.List) { p(l, "310000").CACertificate = []byte{} }},
+		{"large CA certificate", malformed, "caCertificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4097) }},
+		{"CA certificate beside a CA key", contradiction, "caKey and caCertificate", func(l *national.List) {
+			e := p(l, "310000")
+			e.CACertificate, e.CAKey = []byte{1}, proved(99, national.RoleHead, "310000").Key
+		}},
 
 		{"policy without a format version", malformed, "policy.formatVersion", func(l *national.List) { l.Policy.FormatVersion = 0 }},
 		{"policy of a format version beyond reason", malformed, "policy.formatVersion", func(l *national.List) { l.Policy.FormatVersion = 1001 }},

@@ -94,7 +94,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 	c, _ := create(t)
 	signedBy := func(dir string) *head.Document {
 		t.Helper()
-		key, err := keyfile.LoadSM2(filepath.Join(dir, "keys/head.pem"), guard)
+		key, err := keyfile.LoadSM2(filepath.Join(dir, "keys/head-1.pem"), guard)
 		if err != nil {
 			t.Fatal(err)
 		}

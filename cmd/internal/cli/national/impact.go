@@ -37,7 +37,7 @@ func impactAt(ctx context.Context, f *coordinator.Coordinator, node string, affe
 	for _, p := range f.Last().Provinces {
 		d, err := currentList(ctx, f, node, p.Code)
 		if err != nil {
-			m.Unknown = append(m.Unknown, unknownProvince{p.Code, err.Error()})
+			m.Unknown = append(m.Unknown, unknownProvince{p.Code, cli.Message(err)})
 			continue
 		}
 		for _, a := range affected(d) {

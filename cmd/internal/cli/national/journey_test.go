@@ -54,11 +54,11 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		n.lists = append(n.lists, trusttest.Must(national.Read(body)))
 		reply(api.Adopted{})
 	case route == "GET /v1/node" && n.lists == nil:
-		reply(api.NodeState{})
+		reply(api.NodeState{Provinces: []api.ProvinceState{}})
 	case n.lists == nil:
 		http.NotFound(w, r)
 	case route == "GET /v1/node":
-		reply(api.NodeState{National: &api.NationalState{Sequence: n.last().Sequence, Digest: n.last().Digest, NextUpdate: n.last().NextUpdate}})
+		reply(api.NodeState{Provinces: []api.ProvinceState{}, National: &api.NationalState{Sequence: n.last().Sequence, Digest: n.last().Digest, NextUpdate: n.last().NextUpdate}})
 	case route == "GET /v1/national-list":
 		d := n.last()
 		if number, err := strconv.Atoi(r.URL.Query().Get("sequence")); err == nil {
@@ -76,7 +76,7 @@ func (n *fakeNode) last() *national.Document { return n.lists[len(n.lists)-1] }
 
 func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []byte) {
 	n.drafts = append(n.drafts, posted)
-	var waiting []map[string]any
+	waiting := []map[string]any{}
 	for _, d := range draft.Collect(n.last(), n.drafts) {
 		if strings.HasSuffix(r.URL.Path, d.Digest.String()) {
 			_, _ = w.Write(d.Raw)

@@ -43,7 +43,7 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 			before, err := w.send(address, d)
 			result := publishedNode{Node: address, Taken: err == nil, Before: before}
 			if err != nil {
-				result.Error, failed = err.Error(), cmp.Or(failed, err)
+				result.Error, failed = cli.Message(err), cmp.Or(failed, err)
 			}
 			out.Nodes = append(out.Nodes, result)
 		}
@@ -52,7 +52,7 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 	if w.typed("node") {
 		err = cmp.Or(err, failed)
 	} else if failed = cmp.Or(failed, w.failure); failed != nil && d.Sequence > 1 { // no node runs before the first list
-		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s", w.first(), phrase.Message(failed.Error()))
+		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s", w.first(), phrase.Message(cli.Message(failed)))
 	}
 	return cmp.Or(err, w.checkHasDraft(d))
 }

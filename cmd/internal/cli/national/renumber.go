@@ -106,7 +106,7 @@ func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Provin
 	for _, node := range nodes {
 		state, err := cli.NodeState(ctx, node)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w; name another node with --node, or leave its province out with --without", err)
 		}
 		covered = append(covered, string(state.Province))
 		if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == code && p.Sequence == 0 }) {

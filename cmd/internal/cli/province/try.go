@@ -89,7 +89,7 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 		here = dryrun.ListName{Number: cfg.InForce.Number, Digest: cfg.InForce.Digest}
 	}
 	if there.ListDigest != here.Digest {
-		return fmt.Errorf("the node has trust list %d (%s), but the key directory last published %d (%s); use the directory that published it",
+		return fmt.Errorf("the node has trust list %d (%s), but the key directory last published %d (%s); send that with `hutong province publish`, or use the directory that published the node's",
 			there.List, there.ListDigest.Short(), here.Number, here.Digest.Short())
 	}
 	if state.National != nil && state.National.Digest != cfg.National.Digest {
