@@ -63,7 +63,7 @@ func (s *site) event() {
 	if s.events%2 == 1 {
 		verb = "reinstate"
 	}
-	s.hutong("issuer", verb, "--dir", s.path("issuer"), "--node", s.url, "--code", s.path("code.txt"), "--token-file", s.path("token"))
+	s.hutong("issuer", verb, "--dir", s.path("issuer"), "--node", s.url, s.path("code.txt"), "--token-file", s.path("token"))
 	s.events++
 }
 
