@@ -14,7 +14,7 @@ var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/
 // The manifest has no key holder, so its pods could never start.
 func TestManifestWithoutKeyHolder(t *testing.T) {
 	b := &Bundle{Manifest: Manifest{Name: "node-1"}, Files: map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG HELD KEY-----")}}
-	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7201"}}
+	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7200"}}
 	if err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg); err == nil || !strings.Contains(err.Error(), config.HolderSocket) {
 		t.Errorf("check() = %v, want a refusal that names the socket", err)
 	}

@@ -138,7 +138,8 @@ func TestBundleOfAMirror(t *testing.T) {
 	}
 
 	token := func() string {
-		return string(trusttest.Must(keyfile.LoadSecret(w.installed("pudong").Mirror.TokenFile, own)))
+		cfg := w.installed("pudong")
+		return string(trusttest.Must(keyfile.LoadSecret(cfg.Mirror.TokenFile, keyfile.Guard{Passphrase: cfg.Keys.Passphrase})))
 	}
 	first := token()
 	who.SubjectKeys = true
