@@ -144,6 +144,9 @@ func (p *Province) DroppableKind(prefix string) (Kind, error) {
 	for _, k := range p.Keys {
 		if p.inRequest(k) {
 			ids, kinds = append(ids, k.ID), append(kinds, k.Kind)
+		} else if len(prefix) >= minKeyPrefix && strings.HasPrefix(k.ID.String(), strings.ToLower(prefix)) &&
+			slices.Contains([]Kind{StorageKey, SecretKey, EncryptionKey}, k.Kind) {
+			return "", fmt.Errorf("once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`", p.path(k.File))
 		}
 	}
 	for _, k := range p.List.Draft.StatusKeys() {

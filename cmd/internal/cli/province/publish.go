@@ -44,7 +44,7 @@ func provincePublish() *cobra.Command {
 	b := &publication{c: c, sign: cli.AddSignFlags(c, true), guard: sync.OnceValues(func() (keyfile.Guard, error) { return cli.ReadGuard(c) })}
 	c.Flag("key").Usage = "file of the list key to sign with (default: those in the key directory that the passphrase opens)"
 	c.Flags().BoolVar(&b.sign.All, "all", false, "show every change, with each new certificate, instead of a summary")
-	c.Flags().StringVar(&b.out, "out", "", "use no network, and write the signed documents to this file for `hutong province publish FILE`")
+	c.Flags().StringVar(&b.out, "out", "", "use no network, and write the signed documents to this file for hutong province publish FILE")
 	c.Flags().BoolVar(&b.settingsOnly, "settings-only", false, "sign access and settings, even if they are unchanged, and no trust list")
 	c.Flags().BoolVar(&b.overwrite, "overwrite-settings", false, "replace the nodes' access and settings even if another copy of the key directory has published newer ones")
 	c.Flags().BoolVar(&b.beforeInstall, "before-install", false, "publish a new subject or encryption key although a node lacks its bundle")
