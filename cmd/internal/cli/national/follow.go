@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
@@ -16,12 +17,23 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
+// withAddresses returns members with the HTTP interfaces of draft, because a province changes its own before a list says so.
+func withAddresses(members, draft []national.Province) []national.Province {
+	members = slices.Clone(members)
+	for _, d := range draft {
+		if i := slices.IndexFunc(members, func(m national.Province) bool { return m.Code == d.Code }); i >= 0 {
+			members[i].API = d.API
+		}
+	}
+	return members
+}
+
 // catchUp chooses the node and follows it. A newer list may suspend that node's province, so it then chooses again.
 func (w *workspace) catchUp() error {
 	for {
 		last, asked, members := w.f.Last(), w.node, w.f.Draft.Provinces
 		if last != nil {
-			members = last.Provinces
+			members = withAddresses(last.Provinces, members)
 		}
 		if err := w.chooseNode(members); err != nil || w.probed && w.node == asked {
 			return err
