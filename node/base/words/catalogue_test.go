@@ -8,9 +8,9 @@ import (
 )
 
 // properNames are the products, formats and programs that have no Chinese name.
-var properNames = strings.Fields(`Raft Linux Unix Go OpenID Connect Noise Office Word Excel Pod Service Secret
+var properNames = strings.Fields(`Raft Linux Unix Windows Go OpenID Connect Noise Office Word Excel Pod Service Secret
 	http https zip gzip zlib pcap pcapng systemd root shell bash zsh fish powershell zh en
-	chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls`)
+	deb rpm sudo chmod rm dmesg smartctl iostat tcpdump tshark openssl icacls`)
 
 var (
 	// literal matches what a reader types or looks for: quotations, verbs, our commands, and the field that starts a message.

@@ -98,13 +98,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func TestNobodyWithoutAFile(t *testing.T) {
-	tokens, err := OpenTokens("")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := tokens.Principal("ht_x"); !errors.Is(err, ErrUnknownToken) {
-		t.Errorf("Principal without a file = %v, want ErrUnknownToken", err)
+func TestNobodyWithoutSettings(t *testing.T) {
+	if _, err := NewTokens(nil).Principal("ht_x"); !errors.Is(err, ErrUnknownToken) {
+		t.Errorf("Principal without settings = %v, want ErrUnknownToken", err)
 	}
 }
 

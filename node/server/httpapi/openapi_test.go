@@ -365,8 +365,9 @@ func TestTokensAreDescribed(t *testing.T) {
 	guard := route.NewGuard(new(route.Shared), apitest.Open(t).Tokens, slog.Default())
 	for _, rt := range node.Routes() {
 		rt.Handle = func(*route.Call) error { return nil }
-		out := httptest.NewRecorder()
-		if guard.Handler(rt)(out, httptest.NewRequest(http.MethodGet, "/", nil)); out.Code == http.StatusUnauthorized && rt.Token == "" {
+		out, in := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+		in.Header.Set("X-Forwarded-For", "192.0.2.1") // so that api.followers admits nobody
+		if guard.Handler(rt)(out, in); out.Code == http.StatusUnauthorized && rt.Token == "" {
 			t.Errorf("%s needs a token; say whose in Route.Token", rt.Pattern)
 		}
 	}
