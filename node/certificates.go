@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A clusterCertificate is the content of cluster.tls or of cluster.tlcp. The zero value stands for plain TCP.
+// A clusterCertificate is the TLS certificate or the TLCP pair for the cluster. The zero value stands for plain TCP.
 type clusterCertificate struct {
 	tls  *clustertls.Files
 	tlcp *tlcpnodes.Cluster

@@ -31,7 +31,7 @@ type Node struct {
 
 	identity       crypto.PrivKey // in the federation
 	certificate    clusterCertificate
-	federationTLCP *tlcpnodes.Federation // nil without federation.tlcp
+	federationTLCP *tlcpnodes.Federation // nil unless the federation uses TLCP
 }
 
 // Addr returns the address on which HTTP is served.

@@ -20,10 +20,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// ErrNoStorageKey is returned when an operation needs keys.storage and the setting is empty.
+// ErrNoStorageKey is returned when an operation needs a storage key and the node has none.
 var ErrNoStorageKey = errors.New("the node has no storage key: run `hutong province key rotate storage`, and install the new bundle")
 
-// StorageKeys opens keys.storage. Without that setting it returns nil, and needs neither a passphrase nor a holder.
+// StorageKeys opens the storage keys. Without any it returns nil, and needs neither a passphrase nor a holder.
 func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil

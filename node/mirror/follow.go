@@ -86,7 +86,7 @@ func (m *Mirror) token(file string) (string, error) {
 	return strings.TrimSpace(string(token)), err
 }
 
-// client returns a client for an address, with the settings mirror.ca and mirror.tlcpCertificate.
+// client returns a client for an address, with the CA of the upstreams and the TLCP pair of the mirror.
 func (m *Mirror) client(address string) (*http.Client, error) {
 	c := connect.Config{
 		CAFile: m.cfg.Mirror.CA, Certificate: m.cfg.Mirror.TLCPCertificate, Verifier: m.cfg.Source.Signed,

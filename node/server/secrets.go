@@ -100,7 +100,7 @@ func CheckHeld(guard keyfile.Guard, files []SecretFile) error {
 	return nil
 }
 
-// OpenStorageKeys opens keys.storage. It returns nil without that setting.
+// OpenStorageKeys opens the storage keys. It returns nil if there are none.
 func OpenStorageKeys(cfg *config.Config, guard keyfile.Guard) (_ *atrest.Keys, err error) {
 	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.Storage))
 	for i, file := range cfg.Keys.Storage {

@@ -47,7 +47,7 @@ type Server struct {
 	holder    *holderWatch
 	listener  net.Listener
 	sides     []sideListener
-	https     *apitls.Files // nil without api.tls
+	https     *apitls.Files // nil without HTTPS
 	api       *httpapi.Server
 	service   *sdnotify.Service // nil without a service manager
 	stop      stopClock
@@ -117,7 +117,7 @@ func (s *Server) OpenSettings() (err error) {
 // EnforceSignature stores the serial of a signed configuration.
 func (s *Server) EnforceSignature() error { return s.Config.Source.Signed.Enforce(s.Log) }
 
-// KnownKeysFeature keeps the parsed trust lists, and the tables of verify.tablesMiB for their keys.
+// KnownKeysFeature keeps the parsed trust lists, and the precomputed tables for their keys.
 func (s *Server) KnownKeysFeature() feature.Feature {
 	f := feature.Step("setting up the caches", func() error {
 		s.known = knownkeys.New(s.Source, s.Config.Verify.Tables(), s.Log.With("part", "knownkeys"))

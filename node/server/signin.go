@@ -131,7 +131,7 @@ func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err err
 	return c, err
 }
 
-// CheckSignIn reads the files of api.oidc and api.tls, and creates none.
+// CheckSignIn reads the files of api.oidc and HTTPS, and creates none.
 func CheckSignIn(cfg *config.Config, guard keyfile.Guard) error {
 	var oidcErr error
 	if cfg.API.OIDC != nil {

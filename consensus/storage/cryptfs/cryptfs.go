@@ -130,7 +130,7 @@ func (e *encrypted) Stat(path string) (vfs.FileInfo, error) {
 	return f.Stat()
 }
 
-// IsMismatch reports whether err means that keys.storage does not fit data that may well be intact.
+// IsMismatch reports whether err means that the storage keys do not fit data that may well be intact.
 func IsMismatch(err error) bool {
 	return errors.Is(err, atrest.ErrKey) || errors.Is(err, atrest.ErrPlain)
 }

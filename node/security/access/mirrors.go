@@ -59,15 +59,6 @@ func MirrorsOf(all []Principal) []Principal {
 // Mirrors returns the admitted mirrors, ordered by name. The caller must not change the slice.
 func (t *Tokens) Mirrors() []Principal { return t.current.Load().mirrors }
 
-// AddMirrorToken is AddToken for a mirror. It uses the Name, Region, Address and SubjectKeys of who.
-func AddMirrorToken(path string, who Principal) (string, error) {
-	who = Principal{Name: who.Name, Role: RoleMirror, Machine: true, Region: who.Region, Address: strings.TrimRight(who.Address, "/"), SubjectKeys: who.SubjectKeys}
-	if err := who.CheckMirror(); err != nil {
-		return "", err
-	}
-	return Add(path, who)
-}
-
 // ChangeMirror applies change to the mirror with a name in the file at path, and returns the result. The mirror keeps its token.
 func ChangeMirror(path, name string, change func(*Principal)) (changed Principal, err error) {
 	all, err := List(path)

@@ -9,7 +9,11 @@ import (
 
 func TestMirrorEntries(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	token, err := AddMirrorToken(path, Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example/"})
+	add := func(who Principal) (string, error) {
+		who.Role, who.Machine = RoleMirror, true
+		return Add(path, who)
+	}
+	token, err := add(Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -17,8 +21,8 @@ func TestMirrorEntries(t *testing.T) {
 		{Name: "suzhou", Region: "320500"}, {Name: "Wu Xi", Region: "320200"}, {Name: "wuxi", Region: "3202"},
 		{Name: "wuxi", Region: "320200", Address: "wuxi.example"}, {Name: "wuxi", Region: "320200", Address: "https://a:b@wuxi.example"},
 	} {
-		if _, err := AddMirrorToken(path, bad); err == nil {
-			t.Errorf("AddMirrorToken(%+v) = nil, want an error", bad)
+		if _, err := add(bad); err == nil {
+			t.Errorf("Add(%+v) = nil, want an error", bad)
 		}
 	}
 	if _, err := Add(path, Principal{Name: "li", Role: RoleOperator, SubjectKeys: true}); err == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// A Cluster is the channel of cluster.tlcp. It is safe for concurrent use.
+// A Cluster is the TLCP channel within a cluster. It is safe for concurrent use.
 type Cluster struct{ *tlcpcert.Files }
 
 // OpenCluster loads the files. The pair must name the given node and lead to the CA.

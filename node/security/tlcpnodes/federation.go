@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Federation is the channel of federation.tlcp. It is safe for concurrent use.
+// A Federation is the TLCP channel between provinces. It is safe for concurrent use.
 type Federation struct {
 	*tlcpcert.Files
 	national func() *national.Document

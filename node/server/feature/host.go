@@ -39,7 +39,7 @@ type Host struct {
 	Settings *inforce.Store
 	Tokens   *access.Tokens
 	Pairs    map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
-	Audit    *auditlog.Log              // nil without keys.audit
+	Audit    *auditlog.Log              // nil without an audit key
 
 	Source    *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
 	Registry  *consensus.Registry // nil in a mirror, where the next two are unusable
@@ -55,7 +55,7 @@ func (h *Host) SetRegistry(r *consensus.Registry) {
 // Now returns the time of the clock.
 func (h *Host) Now() trust.Time { return trust.TimeOf(h.Clock()) }
 
-// APITLCP returns nil without api.tlcp.
+// APITLCP returns nil unless the API uses TLCP.
 func (h *Host) APITLCP() *tlcp.Config {
 	return h.Pairs[config.APITLCP].ServerConfig(h.Config.API.RequireClientCertificate)
 }
@@ -72,7 +72,7 @@ type Keys struct {
 	Storage        *atrest.Keys
 }
 
-// ClusterKey derives the key for a purpose from keys.secret, so all nodes of the cluster get the same. It fails if the key holder does.
+// ClusterKey derives the key for a purpose from the cluster secret, so all nodes of the cluster get the same. It fails if the key holder does.
 func (h *Host) ClusterKey(purpose string) ([32]byte, error) { return h.derive(h.Keys.Secret, purpose) }
 
 // ClusterKeys is ClusterKey for stored data: it returns the keys from the earlier secrets, and then the current one.

@@ -37,10 +37,10 @@ type Node struct {
 	Pin        string         // the value of HUTONG_CONFIG_PIN, for a signed configuration
 	// Settings, if set, make Configure pin their key and write a document with the shared settings of Config.
 	Settings *Settings
-	// TLCP configures Client for a node with api.tlcp. Nil means an anonymous client that trusts api.tlcp.ca.
+	// TLCP configures Client for a node whose API uses TLCP. Nil means an anonymous client that trusts the node's CA.
 	TLCP *tlcp.Config
 
-	// If Binary is set, the node is a child process: `Binary node --config ConfigFile`. It logs to ConfigFile + ".log".
+	// If Binary is set, the node is a child process: `Binary node run --config ConfigFile`. It logs to ConfigFile + ".log".
 	Binary string
 	Env    []string // added to the child's environment
 	Args   []string // replace the arguments, to run another server such as a licence store

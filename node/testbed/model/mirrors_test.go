@@ -65,7 +65,7 @@ func admitMirror(cfg *config.Config, dir string, home *province, nodes []string)
 	node := home.nodes[0].cfg
 	cfg.Disk.CacheMiB, cfg.Verify.TablesMiB, cfg.Keys.Passphrase = 8, new(0), node.Keys.Passphrase
 	cfg.Mirror.Home, cfg.Mirror.TokenFile = nodes, filepath.Join(dir, cfg.Node+".token")
-	token := must(access.AddMirrorToken(home.signer.Settings.Draft, access.Principal{Name: cfg.Node, Region: home.name(), SubjectKeys: true}))
+	token := must(access.Add(home.signer.Settings.Draft, access.Principal{Name: cfg.Node, Role: access.RoleMirror, Machine: true, Region: home.name(), SubjectKeys: true}))
 	check(os.WriteFile(cfg.Mirror.TokenFile, []byte(token), 0o600))
 }
 

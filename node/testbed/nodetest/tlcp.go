@@ -21,7 +21,7 @@ func NodeAuthority(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authorit
 	return &tlcpcert.Authority{Key: key, Certificate: w.Root.Certify(t, key.Public())}
 }
 
-// writePairs gives each node cluster.tlcp and federation.tlcp.
+// writePairs gives each node TLCP pairs for the cluster and the federation.
 func writePairs(c *localnet.Cluster, provincial *tlcpcert.Authority) error {
 	own, caFile := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now())), filepath.Join(c.Dir, "tlcp-nodes-ca.pem")
 	return errors.Join(keyfile.Write(caFile, own.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {

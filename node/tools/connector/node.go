@@ -174,7 +174,7 @@ func (a *authority) checkPromise() error {
 	}
 	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority }) // checkAuthority has found one
 	return fmt.Errorf("the trust list promises no signs of life for the authority %s, so its licences would stay valid if the connector stopped; "+
-		"the province's operator must run `hutong province anchor change --dir DIR %s --interval 15m`, and sign and publish the list", a.Authority, a.anchors[i].ID)
+		"the province's operator must run `hutong province anchor change %s --interval 15m`, and then `hutong province publish`", a.Authority, a.anchors[i].ID)
 }
 
 // signOfLife states that the log has all that the source had at asOf. The caller must have held nothing back.

@@ -132,7 +132,7 @@ func (r *Report) province(p *api.ProvinceState) {
 	for _, a := range p.Refused {
 		if p.Local {
 			r.add(Problem, "anchor", fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, a.ID, a.Code, a.Detail),
-				advice{listSigners, "Correct the entry with `hutong province anchor`, sign and publish. If its CA is revoked, list a new certificate and withdraw the anchor."})
+				advice{listSigners, "Correct the entry with `hutong province anchor change`, and publish. If its CA is revoked, list a new certificate and withdraw the anchor."})
 		}
 	}
 	r.silent(p.Silent)

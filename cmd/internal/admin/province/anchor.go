@@ -21,9 +21,6 @@ import (
 )
 
 const (
-	defaultHeartbeat = time.Second
-	defaultExchange  = 10 * time.Second
-
 	// certificateYears is the lifetime of an authority's certificate. Credentials outlive it, because their time of issue decides.
 	certificateYears = 5
 	year             = 365 * 24 * time.Hour

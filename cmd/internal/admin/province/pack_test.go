@@ -81,6 +81,10 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		}
 		trusttest.Must(p.Rotate(kind, "", guard, now))
 	}
+	secret := p.Keys[slices.IndexFunc(p.Keys, func(k province.Key) bool { return k.Kind == province.SecretKey })]
+	if _, err := p.DroppableKind(secret.ID.Short()); err == nil || !strings.Contains(err.Error(), "secret-1.pem out of the key directory") {
+		t.Errorf("DroppableKind(the old secret) = %v, want the advice to move its file", err)
+	}
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
 	cfg, after := w.installed("node-1"), w.bundle("node-1")
 	w.wantFiles("node-1", "audit-2.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem encryption-2.pem head-1.pem https-key.pem https.pem "+
