@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -64,15 +63,9 @@ func TestAssessmentNamesWhatExists(t *testing.T) {
 		t.Fatalf("found only %d settings", len(settings))
 	}
 	for _, m := range settings {
-		section := reflect.TypeFor[config.Config]()
-		for name := range strings.SplitSeq(m[1], ".") {
-			field, ok := section.FieldByNameFunc(func(f string) bool { return strings.EqualFold(f, name) })
-			if !ok {
-				t.Fatalf("%s does not exist", m[0])
-			}
-			if section = field.Type; section.Kind() == reflect.Pointer {
-				section = section.Elem()
-			}
+		err := new(config.Config).Override([]byte(strings.Replace(m[1], ".", ": {", 1) + ": null}"))
+		if err != nil && strings.Contains(err.Error(), "there is no setting") {
+			t.Errorf("%s does not exist: %v", m[0], err)
 		}
 	}
 }

@@ -132,8 +132,8 @@ func (j *journey) firstDay() {
 	page := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600", fmt.Sprint(" ", 3*n)).Replace(string(trusttest.Must(os.ReadFile(firstDay))))
 	query := regexp.MustCompile("`(SELECT .*) licences`").FindStringSubmatch(page)[1]
 	prepare := func(who string, i int) {
-		j.must(os.WriteFile(j.path(who, "database.url"), []byte(j.databases[i%2].Address), 0o600))
-		j.must(os.WriteFile(j.path(who, "licences.sql"), asOnWindows(query+" "+tableOf(i)+"\n"), 0o600))
+		j.put(who, "database.url", []byte(j.databases[i%2].Address))
+		j.put(who, "licences.sql", asOnWindows(query+" "+tableOf(i)+"\n"))
 	}
 	prepare("police", 0)
 	j.steps = map[string]func(string){
