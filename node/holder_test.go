@@ -233,7 +233,7 @@ func TestRestoreBelowAMark(t *testing.T) {
 	trusttest.Must(node.Restore(trusttest.Must(config.Load(p.here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, p.here.Logger))
 	must(p.there.Start(), p.here.Start(), nodetest.Until(ctx, "the doctor names the way out", func() (bool, error) {
 		report := examine(ctx, p.here)
-		return strings.Contains(fmt.Sprint(report.Findings), "keys reset-mark"), nil
+		return strings.Contains(fmt.Sprint(report.Findings), "keys repair"), nil
 	}))
 	trusttest.Must(holders[p.here].Server.ResetMark("head/"+string(home), "restored"))
 	awaitHeads(t, ctx, p.there)

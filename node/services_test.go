@@ -96,7 +96,7 @@ func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 		if _, _, err := f.Stores[home].Issue(person.Name, person.Number); err != nil {
 			t.Fatal(err)
 		}
-		for _, test := range [][2]string{{"info", "no-right"}, {"identity", "same"}} {
+		for _, test := range [][2]string{{"info", "right-needed"}, {"identity", "same"}} {
 			n.Config.Services.Rights[0].Operations = test[:1]
 			if err := n.PublishSettings(); err != nil {
 				t.Fatal(err)
