@@ -105,9 +105,9 @@ found() {
   for i in 0 1 2; do
     name=${provinces[i]}
     hutong province init "${codes[i]}" --dir "$name" --host "$(hosts "0.$((i + 1))")" --allow "$HUTONG_NET.0.0/24"
-    hutong national admit --dir national "$name/request.json"
+    hutong national admit --offline --dir national "$name/request.json"
   done
-  for i in 1 2; do hutong national sign --dir national --key "national/keys/national-$i.pem" --yes; done
+  for i in 1 2; do hutong national sign --offline --dir national --key "national/keys/national-$i.pem" --yes; done
   for name in "${provinces[@]}"; do hutong province join --dir "$name" national/national.json; done
   hutong issuer init --dir police --province 310000 --authority "$authority" --name 上海市公安局
   hutong province anchor import --dir shanghai police/issuer.json --type "$licence" --interval 0
@@ -148,7 +148,7 @@ again() {
 publish() {
   local name answer
   for name in "${provinces[@]}"; do
-    (cd "$name" && hutong status --ready --wait 60s && again hutong province publish --yes) >>founding.log
+    (cd "$name" && again hutong province publish --yes) >>founding.log
   done
   hutong issuer issue --dir police "$licence" --claim 姓名=张三 --claim 准驾车型=C1 >licence.txt
   for name in "${provinces[@]}"; do
@@ -169,14 +169,15 @@ if [ "$command" = down ]; then
 fi
 docker version >/dev/null 2>&1 || die "no Docker engine answers"
 choose_names
-trap '[ $? -eq 0 ] || say "not all of it came up; remove what did with: $here/up.sh down $dir" >&2' EXIT
+exec 3>&2
+trap '[ $? -eq 0 ] || say "not all of it came up; see $dir/founding.log, and remove the rest with: $here/up.sh down $dir" >&3' EXIT
 say "building the image"
 image
 say "making keys, lists and bundles in $dir"
 cd "$dir"
 unset HUTONG_NODE HUTONG_TOKEN HUTONG_CACERT HUTONG_KEY_HOLDER # each directory has a profile
-found >founding.log
-install_bundles >>founding.log
+found >founding.log 2>&1
+install_bundles >>founding.log 2>&1
 say "starting nine nodes and a mirror as project $HUTONG_PROJECT"
 compose up -d
 publish

@@ -14,7 +14,7 @@ test_first_hour() {
   install_bundle node2 node-2
   install_bundle node3 node-3 --data-dir /srv/disk
   on node3 'mountpoint /srv/disk; test -s /srv/disk/data/identity.json; test ! -e /var/lib/hutong/data'
-  on desk "hutong status --ready --wait 60s
+  on desk "hutong status --wait 60s
     hutong province node add pudong https://$(address pudong):8100 --mirror
     hutong province publish --yes"
   install_bundle pudong pudong
@@ -67,7 +67,7 @@ found_federation() {
     HUTONG_PASSPHRASE=\$(hutong province pack --show-passphrase) hutong node install node-1.tar
     hutong province anchor import ../police/issuer.json --type $type --interval 0
     hutong province access add police --authority $authority --out ../police/hutong.profile
-    hutong status --ready --wait 60s
+    hutong status --wait 60s
     hutong province publish --yes
     cd ../police
     hutong issuer issue $type --claim 姓名=张三 >../valid.txt
