@@ -57,7 +57,7 @@ found_federation() {
   local authority=113300000024200847 type=11100000000013338W011
   zhejiang="--cacert keys/https-ca.pem --node https://$(address others):8100"
   on others "hutong national init --dir national test
-    hutong province init 330000 --dir keys --host $(address others)
+    hutong province init 330000 --dir keys --host $(address others) --signed-configuration
     hutong national admit --dir national request.json
     hutong national admit --dir national keys/request.json
     for i in 1 2; do hutong national sign --dir national --key national/keys/national-\$i.pem --yes; done
@@ -101,7 +101,7 @@ rehearse_restore() {
       chmod 600 first.backup; hutong backup restore first.backup'
   done
   for node in "${nodes[@]}"; do on "$node" systemctl start hutong; done
-  on desk 'hutong status --ready --wait 120s; hutong province publish --yes'
+  on desk 'hutong status --ready --wait 120s; hutong status loss --acknowledge; hutong province publish --yes'
   say "a backup is restored"
 }
 
