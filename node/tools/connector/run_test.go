@@ -51,7 +51,7 @@ func noPromise(o *office) {
 	o.export(o.rows("吊销")...)
 	c, done := o.open()
 	err := c.Run(o.Context())
-	if done(); err == nil || !strings.Contains(err.Error(), "`hutong province anchor change --dir DIR office-0 --interval 15m`") || len(o.events()) > 0 {
+	if done(); err == nil || !strings.Contains(err.Error(), "`hutong province anchor change office-0 --interval 15m`") || len(o.events()) > 0 {
 		o.Errorf("Run() = %v, want the operator's command and nothing sent", err)
 	}
 	o.once(1, false) // a person sees its exit code
