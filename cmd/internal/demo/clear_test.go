@@ -20,6 +20,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -70,7 +71,7 @@ func TestNothingInClear(t *testing.T) {
 			t.Error("the search misses the keys outside a holder")
 		}
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
-		wantFound(t, "files", onDisk, "subject", licences.NodeTokenFile)
+		wantFound(t, "files", onDisk, licences.NodeTokenFile)
 		wantFound(t, "traffic", r.inStreams(), holder, holderNumber, purpose, r.visit.revoked, "credential", "handle", "machine token", licences.NodeTokenFile)
 	})
 }
@@ -159,18 +160,27 @@ func (r *recording) checkWires(t *testing.T) {
 // addKeys adds the content of each held file and each token file to the search. It lists the key files that are not held.
 func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 	masters := r.addMasterKeys(t)
-	err := filepath.WalkDir(r.dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || !d.Type().IsRegular() {
-			return err
-		}
-		switch data := must(os.ReadFile(path)); {
+	add := func(path string, data []byte) {
+		switch {
 		case keyholder.IsFile(data):
 			held++
 			r.secrets.Add(path, r.unwrap(t, must(keyholder.ParseFile(data)), masters))
 		case filepath.Ext(path) == ".token":
-			r.secrets.Add(d.Name(), bytes.TrimSpace(data))
+			r.secrets.Add(filepath.Base(path), bytes.TrimSpace(data))
 		case keyfile.ProtectionOf(data) == keyfile.ByPassphrase, bytes.Contains(data, []byte("PRIVATE KEY-----")):
 			others = append(others, path)
+		}
+	}
+	err := filepath.WalkDir(r.dir, func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil || !d.Type().IsRegular():
+			return err
+		case filepath.Ext(path) == ".tar":
+			for name, data := range must(bundle.Open(path)).Files {
+				add(filepath.Join(path, name), data)
+			}
+		default:
+			add(path, must(os.ReadFile(path)))
 		}
 		return nil
 	})

@@ -83,7 +83,7 @@ func (s *Store) read(first *Snapshot) error {
 	}
 	first.Removals, s.created, s.unsaved = state.MergeRemovals(Stored(own.Removals), nil), s.now(), true
 	if d, err := s.verify(own.Envelope); err == nil { // otherwise there is no copy, or the settings key has been replaced
-		first.Document, s.created = d, own.Created
+		first.Document, s.created, s.kept = d, own.Created, true
 	}
 	path := s.base.Path(config.SettingsFile)
 	raw, err := os.ReadFile(path)
@@ -117,7 +117,7 @@ func readCopy(path string) (f file, _ error) {
 }
 
 // Outlasted reports whether this machine has a copy that can supply what a backup of a date lacks.
-func (s *Store) Outlasted(backup trust.Time) bool { return s.pin.Key != nil && s.created < backup }
+func (s *Store) Outlasted(backup trust.Time) bool { return s.kept && s.created < backup }
 
 // Save writes the own copy unless it is up to date. The error wraps ErrNotSaved.
 func (s *Store) Save() error {

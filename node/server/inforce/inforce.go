@@ -55,6 +55,7 @@ type Store struct {
 	base, started *config.Config // without shared settings, and with those of the start
 	pin           settings.Pin   // its key is nil without settingsKey
 	created       trust.Time     // see file.Created
+	kept          bool           // Open has found an own copy
 	clock         func() time.Time
 	log           *slog.Logger
 	current       atomic.Pointer[Snapshot]

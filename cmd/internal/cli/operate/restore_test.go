@@ -23,25 +23,28 @@ import (
 
 func TestRestoreWarnsOfOldAccess(t *testing.T) {
 	t.Setenv(keyfile.PassphraseVariable, nodetest.Passphrase)
+	dir, configFile := t.TempDir(), ""
+	file := filepath.Join(dir, "first.backup")
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
-		n, file := f.Nodes()[0], filepath.Join(t.TempDir(), "first.backup")
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Dir: dir, Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
+		n := f.Nodes()[0]
+		configFile = n.ConfigFile
 		time.Sleep(2 * time.Second) // the node's copy of the settings is older than the backup
 		var saved bytes.Buffer
 		trusttest.Must(n.Client.Snapshot(ctx, trusttest.Must(n.AddOperator("duty")), &saved))
 		if err := errors.Join(n.Stop(), os.WriteFile(file, saved.Bytes(), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		cfg := trusttest.Must(config.Load(n.ConfigFile))
-		for _, lost := range []string{cfg.DataDir, inforce.Path(cfg)} {
-			if err := errors.Join(os.RemoveAll(cfg.DataDir), os.RemoveAll(lost)); err != nil {
-				t.Fatal(err)
-			}
-			var out strings.Builder
-			code := clitest.Run(BackupCommand(), []string{"backup", "restore", "--config", n.ConfigFile, file}, os.Stdin, &out, &out)
-			if want := lost != cfg.DataDir; code != cli.ExitDone || strings.Contains(out.String(), "removed later work again") != want {
-				t.Errorf("without %s: exit code %d with %q, want 0 and a warning: %t", lost, code, out.String(), want)
-			}
-		}
 	})
+	cfg := trusttest.Must(config.Load(configFile))
+	for _, lost := range []string{cfg.DataDir, inforce.Path(cfg)} {
+		if err := errors.Join(os.RemoveAll(cfg.DataDir), os.RemoveAll(lost)); err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		code := clitest.Run(BackupCommand(), []string{"backup", "restore", "--config", configFile, file}, os.Stdin, &out, &out)
+		if want := lost != cfg.DataDir; code != cli.ExitDone || strings.Contains(out.String(), "removed later work again") != want {
+			t.Errorf("without %s: exit code %d with %q, want 0 and a warning: %t", lost, code, out.String(), want)
+		}
+	}
 }
