@@ -161,7 +161,8 @@ func TestBundleOfAMirror(t *testing.T) {
 }
 
 func TestKubernetes(t *testing.T) {
-	w := newWorld(t, province.Options{})
+	hosts := []string{"10.31.0.1", "10.31.0.2", "10.31.0.3"}
+	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout(hosts, province.BasePort, 0))})
 	w.join()
 	manifest, p := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml"))), w.province
 	secrets := func(manifest string) (err error) {

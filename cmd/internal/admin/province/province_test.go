@@ -202,7 +202,7 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	draft := &w.province.List.Draft.Anchors
 	own := (*draft)[slices.IndexFunc(*draft, func(a list.Anchor) bool { return a.ID == "police" })]
 	shared := own
-	shared.ID = "shared"
+	shared.ID, shared.StatusKeys = "shared", nil
 	*draft = append(*draft, shared)
 	if got := w.province.List.Draft.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
 		t.Errorf("SameKey(police) = %q, want only shared", got)
