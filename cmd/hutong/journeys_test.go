@@ -67,7 +67,7 @@ func TestJourneys(t *testing.T) {
 		j.line("laptop", "hutong keys request --name laptop --out laptop.pem", "")
 		j.routine("laptop", "--certificate laptop.pem")
 		// The key directory has not heard of the removal, so only the nodes' own copies know of it.
-		j.restore("", func(string) { j.checkToken(false) })
+		j.restore("", func(string) { j.checkToken(refused) })
 	})
 }
 
@@ -227,26 +227,37 @@ func (j *journey) routine(operator, laptopFlags string) {
 	delete(j.people, lost.name)
 	j.line("desk", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"), "310000-3  vote  …unhealthy…\n")
 	j.play("desk", section(j.T, maintenance, "A machine is lost"))
+	if !within(3*time.Minute, func() bool {
+		out, _ := j.run(j.person("desk"), "hutong status members")
+		return regexp.MustCompile(`310000-4  (vote|leader) `).MatchString(out)
+	}) {
+		j.Fatal("the new node gets no vote")
+	}
 
 	j.play("desk", section(j.T, maintenance, "Tokens"))
-	j.checkToken(true)
+	j.checkToken(accepted)
 	j.line("desk", "hutong province access add laptop --operator "+laptopFlags, "")
 	j.play("desk", section(j.T, maintenance, "A desk without a network"))
 	j.play(operator, section(j.T, maintenance, "Each day"))
 	j.play(operator, section(j.T, maintenance, "Taking a token away"))
-	j.checkToken(false)
+	j.checkToken(refused)
 }
 
+// The answers to the hall's question. It has no right to an answer, which a node says only to a token that it accepts.
+const (
+	accepted = "right-needed: "
+	refused  = "(401 unauthorized)"
+)
+
 // checkToken asks with the hall's token at every node and at the mirror.
-func (j *journey) checkToken(accepted bool) {
+func (j *journey) checkToken(want string) {
 	j.Helper()
 	hall := trusttest.Must(profile.Read(j.path("desk", "hall.profile")))
 	j.put("hall", "hall.token", []byte(hall.Token))
 	for _, address := range append(hall.Nodes, mirrorAddress) {
 		question := "hutong ask status --token-file hall.token " + j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
-		out, _ := j.run(j.person("hall"), question+j.at(address))
-		if j.Log(out); strings.Contains(out, "401") == accepted {
-			j.Fatalf("%s accepts the hall's token: %t, want %t:\n%s", address, !accepted, accepted, out)
+		if out, _ := j.run(j.person("hall"), question+j.at(address)); !strings.Contains(out, want) {
+			j.Fatalf("%s answers the hall's token with\n%swant %q", address, out, want)
 		}
 	}
 }
@@ -262,6 +273,6 @@ func (j *journey) restore(suffix string, restored func(string)) {
 	}
 	j.steps["restored"] = restored
 	j.play("desk", section(j.T, maintenance, "All data is lost"))
-	j.checkToken(false)
-	j.line("desk", "hutong verify "+licenceOf(j.pki.Authorities[0], 1)+" # desk; exit code 1", "  credential-revoked: …\n")
+	j.checkToken(refused)
+	j.expect(j.person("desk"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1, "  credential-revoked: …\n")
 }

@@ -225,8 +225,8 @@ func (s *stage) expect(p *person, command string, code int, shown string) (out s
 	return out
 }
 
-func (s *stage) command(p *person, command string, more ...string) *exec.Cmd {
-	args := append(strings.Fields(command), more...)
+func (s *stage) command(p *person, command string) *exec.Cmd {
+	args := strings.Fields(command)
 	for _, arg := range args {
 		s.carry(p, arg)
 	}
@@ -236,14 +236,14 @@ func (s *stage) command(p *person, command string, more ...string) *exec.Cmd {
 }
 
 // run runs a command at a terminal, and returns all that it prints and its exit code.
-func (s *stage) run(p *person, command string, more ...string) (string, int) {
+func (s *stage) run(p *person, command string) (string, int) {
 	keyboard := trusttest.Must(os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0))
 	defer keyboard.Close()
 	s.must(unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
 	n := trusttest.Must(unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN))
 	terminal := trusttest.Must(os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0))
 	defer terminal.Close()
-	c, out := s.command(p, command, more...), &screen{keyboard: keyboard, passphrase: p.passphrase}
+	c, out := s.command(p, command), &screen{keyboard: keyboard, passphrase: p.passphrase}
 	c.Stdin, c.Stdout, c.Stderr = terminal, out, out
 	code := exitOf(c.Run())
 	return out.String(), code
