@@ -176,8 +176,8 @@ image
 say "making keys, lists and bundles in $dir"
 cd "$dir"
 unset HUTONG_NODE HUTONG_TOKEN HUTONG_CACERT HUTONG_KEY_HOLDER # each directory has a profile
-found >founding.log 2>&1
-install_bundles >>founding.log 2>&1
+found >/dev/null 2>founding.log # their output has the passphrases
+install_bundles >/dev/null 2>>founding.log
 say "starting nine nodes and a mirror as project $HUTONG_PROJECT"
 compose up -d
 publish
