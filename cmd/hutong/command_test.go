@@ -31,10 +31,10 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, args := range []string{
-		"snapshot restore " + file,
+		"backup restore " + file,
 		"cluster recover --inspect",
 		"cluster recover --lost shanghai-2,shanghai-3",
-		"node compact-log",
+		"node compact",
 	} {
 		var errs strings.Builder
 		code := cli.Run(rootCommand(), append(strings.Fields(args), "--config", file), strings.NewReader(""), io.Discard, &errs)

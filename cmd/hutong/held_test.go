@@ -20,8 +20,8 @@ func TestScriptsWithAHolder(t *testing.T) {
 	t.Parallel()
 	files := []string{"testdata/import-and-pack.txtar"}
 	for _, name := range []string{
-		"documents", "encryption-key", "issue", "recover", "rotate", "rotate-head",
-		"snapshot", "stolen-status-key", "storage", "subject-key", "tlcp-request",
+		"backup", "documents", "encryption-key", "issue", "recover", "rotate", "rotate-head",
+		"stolen-status-key", "storage", "subject-key", "tlcp-request",
 	} {
 		files = append(files, "testdata/script/"+name+".txtar")
 	}
