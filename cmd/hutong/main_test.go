@@ -10,10 +10,8 @@ import (
 	"image"
 	"image/draw"
 	"image/png"
-	"io"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -191,22 +189,6 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		"hangup": func(ts *testscript.TestScript, _ bool, _ []string) {
 			for _, c := range ts.BackgroundCmds() {
 				ts.Check(c.Process.Signal(syscall.SIGHUP))
-			}
-		},
-		// metric URL NAME VALUE: waits until a node's metric has the value.
-		"metric": func(ts *testscript.TestScript, _ bool, args []string) {
-			var got []byte
-			met := within(time.Minute, func() bool {
-				resp, err := http.Get(args[0] + "/metrics")
-				if err != nil {
-					return false
-				}
-				defer resp.Body.Close()
-				got, err = io.ReadAll(resp.Body)
-				return err == nil && bytes.Contains(got, []byte("\n"+args[1]+" "+args[2]+"\n"))
-			})
-			if !met {
-				ts.Fatalf("%s is not %s after a minute:\n%s", args[1], args[2], got)
 			}
 		},
 		// replace FILE TEXT OTHER: replaces the first TEXT in a file; \n in OTHER begins a line.

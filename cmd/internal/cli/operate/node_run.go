@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -75,7 +76,7 @@ and encryption need a configuration, which replaces the other flags.`
 		case check && cfg.Mirror != nil:
 			return checkMirror(c, cfg)
 		case check:
-			return checkNode(c, cfg)
+			return withLostFile(cfg, checkNode(c, cfg))
 		}
 		return serve(c, cfg, hangup, &level)
 	})
@@ -115,7 +116,15 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 	if cfg.Mirror != nil {
 		return mirror.Run(ctx, mirror.Config{Settings: cfg, Logger: log}, changes)
 	}
-	return node.Run(ctx, cfg, log, changes)
+	return withLostFile(cfg, node.Run(ctx, cfg, log, changes))
+}
+
+// withLostFile adds the remedy if err is about a missing file of the node's bundle. Its name is fixed, so there is no path to correct.
+func withLostFile(cfg *config.Config, err error) error {
+	if lost, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(lost, fs.ErrNotExist) && filepath.Dir(lost.Path) == cfg.Dir && config.IsFile(filepath.Base(lost.Path)) {
+		return fmt.Errorf("%w; run `hutong node install BUNDLE` again, or add a mirror to verify without a node's keys", err)
+	}
+	return err
 }
 
 func checkNode(c *cobra.Command, cfg *config.Config) error {
