@@ -13,27 +13,25 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
-// addresses replaces the ports in an example by free ones.
+// addresses replaces those in an example by free ones of this machine.
 var addresses = strings.NewReplacer(
-	"--base-port 7100", "--base-port $SH", "http://127.0.0.1:8101", "$SH_API",
-	"--base-port 7300", "--base-port $ZJ", "http://127.0.0.1:8301", "$ZJ_API",
-	"127.0.0.1:8200", "$STORE", "127.0.0.1:8400", "127.0.0.1:0", "127.0.0.1:8210", "127.0.0.1:0",
+	"http://127.0.0.1:8101", "$SH_API", "http://127.0.0.1:8301", "$ZJ_API", "127.0.0.1:8200", "$STORE", "add 10.31.0.4", "add 127.0.0.1",
 )
 
 // TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell that runs that line of the help.
-// After "confirmed", a terminal answers its question with yes.
+// After "confirmed", a terminal answers its question with yes. After "+" come flags that only a test needs, such as a free port.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	dir, examples := t.TempDir(), examplesByName()
 	for file, story := range readStories(t) {
 		script := exampleLine.ReplaceAllStringFunc(story, func(text string) string {
 			m := exampleLine.FindStringSubmatch(text)
-			prefix, line := m[1], addresses.Replace(examples[m[2]])
+			prefix, line := m[1], addresses.Replace(examples[m[2]])+m[3]
 			switch prefix {
 			case "":
 				prefix = "exec "
 			case "confirmed ":
-				prefix = "ttyin -stdin yes\nexec "
+				prefix = "ttyin -stdin $WORK/yes\nexec "
 			case "exec ": // in the background, where signals must reach the program
 				line = "exec " + line
 			}

@@ -19,6 +19,8 @@ var onlyParsed = map[string]string{
 	"cluster upgrade 2": "needs a newer release; TestRollingUpgrade builds one",
 	"issuer sync 1":     "needs a database; TestDatabases starts two",
 	"national set 3":    "needs a release that reads format version 2",
+	"node install 1":    "needs root and the package; deploy/release/test.sh has both",
+	"node install 2":    "likewise",
 }
 
 // allCommands returns c and all commands below it, in the order of the help.
@@ -75,7 +77,7 @@ func TestExamplesParse(t *testing.T) {
 
 var (
 	includeLine = regexp.MustCompile(`(?m)^include (\w+)$`)
-	exampleLine = regexp.MustCompile(`(?m)^(|confirmed |exec |code \d+ |eventually \d+ )example ([a-z\d -]*[a-z\d])`)
+	exampleLine = regexp.MustCompile(`(?m)^(|confirmed |exec |code \d+ |eventually \d+ )example ([a-z\d -]*[a-z\d])(?: \+((?: [^&\s]+)+))?`)
 )
 
 // readStories returns the scripts in testdata/examples by file name. The line "include NAME" stands for the content of NAME.txt.

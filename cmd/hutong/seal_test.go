@@ -76,12 +76,13 @@ func holderOf(ts *testscript.TestScript, guard keyfile.Guard, province, id strin
 	return ofdtest.Holder{Certificate: listed[0], Key: key}
 }
 
-// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER. It writes an OFD without an identifier that SIGNER signs.
+// bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [NAME VALUE]…. It writes an OFD without an identifier that SIGNER signs.
 func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	guard, t := guardOf(ts), fatal{ts}
 	defer guard.Close()
 	value := ofdtest.Value{Form: ofdtest.Message, Signer: holderOf(ts, guard, args[1], args[2]), Time: trust.TimeOf(time.Now())}
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]), ofdtest.Document("producer", args[0]).Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
+	document := ofdtest.Document(append([]string{"producer", args[0]}, args[3:]...)...)
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
 }
 
 // sealedPDF is the script command sealed-pdf OUT PROVINCE SIGNER [TWICE | OTHER COPY]. It writes a PDF that SIGNER signs, and sets RANGE
