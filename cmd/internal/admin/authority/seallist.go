@@ -80,8 +80,11 @@ func sealRowsOfJSON(text string) (rows []sealRow, err error) {
 
 func sealRowsOfCSV(text string) (rows []sealRow, _ error) {
 	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
-	if err != nil || len(lines) == 0 || !slices.Contains(lines[0], "sealCode") || !slices.Contains(lines[0], "revocationTime") {
-		return nil, errors.Join(errors.New("want a JSON array, or CSV with the columns sealCode and revocationTime"), err)
+	if bad, ok := errors.AsType[*csv.ParseError](err); ok && bad.StartLine > 1 {
+		return nil, fmt.Errorf("line %d has a stray quote, or not as many cells as the first; export the list again", bad.StartLine)
+	}
+	if len(lines) == 0 || !slices.Contains(lines[0], "sealCode") || !slices.Contains(lines[0], "revocationTime") {
+		return nil, errors.New("want a JSON array, or CSV with the columns sealCode and revocationTime")
 	}
 	for _, line := range lines[1:] {
 		cell := func(name string) sealValue {
