@@ -76,17 +76,21 @@ func (n *fakeNode) last() *national.Document { return n.lists[len(n.lists)-1] }
 
 func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []byte) {
 	n.drafts = append(n.drafts, posted)
-	waiting := []map[string]any{}
+	waiting := []api.NationalDraft{}
 	for _, d := range draft.Collect(n.last(), n.drafts) {
 		if strings.HasSuffix(r.URL.Path, d.Digest.String()) {
 			_, _ = w.Write(d.Raw)
 			return
 		}
-		if waiting = append(waiting, map[string]any{"digest": d.Digest}); d.Missing() == 0 {
+		waiting = append(waiting, api.NationalDraft{
+			Number: d.Sequence, Digest: d.Digest, Previous: d.Previous, Issued: d.Issued,
+			Changes: []api.Sentence{}, Warnings: []api.Sentence{}, Signed: []trust.KeyID{}, Unsigned: []trust.KeyID{},
+		})
+		if d.Missing() == 0 {
 			n.lists = append(n.lists, d.Document)
 		}
 	}
-	_ = json.NewEncoder(w).Encode(map[string]any{"inForce": n.last().Sequence, "drafts": waiting})
+	_ = json.NewEncoder(w).Encode(api.NationalDrafts{InForce: n.last().Sequence, Drafts: waiting})
 }
 
 // A country has the directories of three signers and the coordinator, who has admitted 310000 and its node with a private CA.
