@@ -66,7 +66,8 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		_, _ = w.Write(d.Raw)
 	case route == "GET /v1/country":
-		reply(struct{}{})
+		said := api.Sentence{EN: "well", ZH: "正常"}
+		reply(api.Country{Now: cli.Now(), Province: "310000", Level: api.LevelUnknown, Headline: said, Summary: said, Due: []api.Due{}, Members: []api.Member{}})
 	default:
 		n.serveDrafts(w, r, body)
 	}

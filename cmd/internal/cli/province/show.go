@@ -56,11 +56,13 @@ func provinceShow() *cobra.Command {
 		for _, code := range d.Codes {
 			out.Codes = append(out.Codes, codeOutput{code, p.List.CheckCode(code) == nil})
 		}
-		if p.National == nil {
+		switch {
+		case p.National == nil:
 			out.failed(province.ErrNoNational)
-		} else if out.compareDraft(p); *offline {
+		case *offline:
+			out.compareDraft(p)
 			out.lacks(exitNotYet, "the nodes were not asked")
-		} else {
+		default:
 			out.failed(out.compareNodes(c, p, flags))
 		}
 		if out.describe(out.docs); *all && out.preview != nil {
@@ -99,17 +101,23 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	}
 }
 
+// compareNodes is compareDraft, and also compares the nodes. It asks them first, because they may have a list that was completed elsewhere.
 func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
 	nodes, err := flags.open(c, p)
 	if err != nil {
+		o.compareDraft(p)
 		return err
 	}
 	defer nodes.close()
-	if nodes.survey() == nil {
-		inForce, err := nodes.trustList(nodes.newestList(), o.docs.list)
+	reached := nodes.survey() == nil
+	if reached {
+		inForce, err := nodes.trustList(nodes.newestList(), p.List.Newest())
 		if o.failed(err); p.List.Pinned().IsZero() && p.List.Behind(inForce) {
 			o.failed(errBehindList(inForce))
 		}
+		o.failed(p.List.Confirmed(inForce))
+	}
+	if o.compareDraft(p); reached {
 		if ahead := nodes.settingsAhead(o.docs.settings); ahead != nil {
 			o.failed(errBehindSettings(ahead))
 		}
