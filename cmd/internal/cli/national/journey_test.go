@@ -185,14 +185,14 @@ func TestCoordinatorsJourney(t *testing.T) {
 	c.run(0, "centre", "admit 330000.json")
 	c.carry("centre/national.json", "wang/national.json")
 	c.run(0, "wang", "sign national.json")
-	c.run(cli.ExitRefused, "centre", "set policy --skew 7") // the signature at the node has frozen the list
+	c.run(cli.ExitRefused, "centre", "set policy --skew 7s") // the signature at the node has frozen the list
 	c.run(0, "li", "sign")
 	c.wantInForce(2, 2)
 	if d := c.list("li/national.json"); d.Sequence != 2 || d.CheckPinned(d.Digest) != nil || d.HasTrialRoot() {
 		t.Errorf("the last signer has list %d, want the complete list 2 on the existing root", d.Sequence)
 	}
 
-	c.run(0, "centre", "set policy --skew 7")
+	c.run(0, "centre", "set policy --skew 7s")
 	c.run(0, "wang", "member 330000 suspend --reason theft")
 	c.run(0, "li", "sign")
 	if out := c.run(cli.ExitRefused, "centre", "sign ../li/national.json"); !strings.Contains(out, "lacks changes of the draft") {
