@@ -123,6 +123,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 	h.eventually(1, "province", "node", "remove", "--dir", "sh", "310000-3", "--lose-records", "--node", url(1))
 	h.add(4)
 	h.start(4, 4)
+	h.allow(1)
 	h.eventually(4, "cluster", "role", "310000-4", "voter", "--node", url(4))
 	h.eventually(2, "backup", "save", "--node", url(2), "sh.backup")
 	h.stop(1, 2, 3, 4)
@@ -150,6 +151,7 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		h.on(i, "backup", "restore", "--config", config(i), "--no-other-province", "--force", "--members", "310000-5="+IP(5)+":7100,310000-6="+IP(6)+":7100", "sh.backup")
 		h.start(i, i)
 	}
+	h.allow(5)
 	if got, want := h.members(5), []string{"310000-5", "310000-6"}; !slices.Equal(got, want) {
 		t.Errorf("members on new machines = %v, want %v", got, want)
 	}
@@ -159,8 +161,16 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 // add creates and installs node i for machine i. It joins the cluster if that runs.
 func (h *machines) add(i int) {
 	h.t.Helper()
-	h.on(1, "province", "node", "add", "--dir", "sh", IP(i))
+	if _, err := h.try(1, "province", "node", "add", "--dir", "sh", IP(i)); err != nil && !strings.Contains(err.Error(), "exit status 2") {
+		h.t.Fatal(err)
+	}
 	h.install("sh", i)
+}
+
+// allow publishes the province settings at the node on a machine, so that api.allow has the added machines.
+func (h *machines) allow(machine int) {
+	h.t.Helper()
+	h.eventually(1, "province", "publish", "--dir", "sh", "--settings-only", "--yes", "--node", url(machine))
 }
 
 // lose removes the data of node i.

@@ -174,7 +174,7 @@ func TestKubernetes(t *testing.T) {
 		return err
 	}
 	for _, c := range []struct{ from, to, want string }{
-		{"node-1 node-2", "node-2 node-1", "of the pod hutong-1"},
+		{"federation, port: 7200", "federation, port: 7201", "of the pod hutong-0"},
 		{"replicas: 3", "replicas: 2", "want 3 or 5"},
 		{"replicas: 3", "replicas: 5", "has 5 replicas"},
 		{"node-1 node-2", "node-1 node-1", "the province has the nodes"},
