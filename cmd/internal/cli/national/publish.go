@@ -30,7 +30,7 @@ type publishedNode struct {
 }
 
 // conclude prints the state of the list d in file, and first sends it to the nodes if it is complete. One node is enough, because the
-// others fetch it from there. Only a failure of a node on the command line is an error: the file can still reach the provinces.
+// others fetch it from there. If the remembered node fails, a step remains: the file can still reach the provinces.
 func (w *workspace) conclude(d *national.Document, file string, p *signing.Progress, changes []phrase.Text) error {
 	out := signOutput{Progress: *p, NextUpdate: d.NextUpdate, Changes: changes, File: file}
 	var failed error
@@ -53,6 +53,9 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 		err = cmp.Or(err, failed)
 	} else if failed = cmp.Or(failed, w.failure); failed != nil && d.Sequence > 1 { // no node runs before the first list
 		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s", w.first(), phrase.Message(cli.Message(failed)))
+		if p.Complete {
+			return cmp.Or(err, w.checkHasDraft(d), error(cli.ResultError(cli.ExitIndeterminate)))
+		}
 	}
 	return cmp.Or(err, w.checkHasDraft(d))
 }

@@ -69,6 +69,10 @@ func provinceDiscard() *cobra.Command {
 			return restoreDraft(c, p, flags)
 		case *draft:
 			return revertDraft(c, p, id)
+		case *never:
+			if err := checkNeverPublished(c, p, flags); err != nil {
+				return err
+			}
 		}
 		switch err := p.List.DropSigned(*never); {
 		case errors.Is(err, signing.ErrComplete):
@@ -80,6 +84,21 @@ func provinceDiscard() *cobra.Command {
 		}
 		return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
 	})
+}
+
+// checkNeverPublished refuses if a node has the list that would be dropped, whose number would then be signed twice. Where no node
+// answers, as on a machine without a network, the operator's statement stands.
+func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlags) error {
+	nodes, err := flags.open(c, p)
+	if err != nil {
+		return err
+	}
+	defer nodes.close()
+	pending, _ := p.List.BeingSigned()
+	if d := cmp.Or(pending, p.List.Last()); d != nil && nodes.survey() == nil && nodes.newestList() == d.Digest {
+		return trust.Refuse(trust.Rollback, "trust list %d is in force at the nodes; correct the draft, and run `hutong province publish`", d.Number)
+	}
+	return nil
 }
 
 func revertDraft(c *cobra.Command, p *province.Province, id string) error {

@@ -53,6 +53,7 @@ type fakeCluster struct {
 		restart  []string
 	}
 	restored trust.Time
+	mirrors  []api.SettingsPeer
 }
 
 // newCluster founds a province with two list keys, lists the authority police, and gives the environment an operator's token.
@@ -149,7 +150,7 @@ func (f *fakeCluster) state(i int) api.SettingsState {
 	if removed := len(s.Access) - len(f.entries(i)); removed > 0 {
 		stamp.Removals = sm3.Sum([]byte{byte(removed)})
 	}
-	return api.SettingsState{InForce: stamp, Replicated: true, Restored: f.restored}
+	return api.SettingsState{InForce: stamp, Replicated: true, Restored: f.restored, Peers: f.mirrors}
 }
 
 func (f *fakeCluster) serve(i int, w http.ResponseWriter, r *http.Request) {

@@ -172,6 +172,8 @@ func (b *publication) publishSettings() error {
 		cli.PrintChanges(w, phrase.New("province settings of %s:", b.p.Code), changes)
 		if !restored.IsZero() {
 			cli.Hanging(w, 0, "! The cluster was restored: %s.", phrase.Message(api.RestoredAccess(restored)))
+		}
+		if !restored.IsZero() || inForce > 0 { // the changes above are not those against what was in force
 			cli.Hanging(w, 0, "! Removals that were made without this key directory may be lost. These entries will be in force; repeat `hutong province access remove` where needed:")
 			for _, e := range draft.Access {
 				w.Printf("  %s\n", province.DescribeAccess(e))

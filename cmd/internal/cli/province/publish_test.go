@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -64,6 +65,16 @@ func TestPublishFailsWhileANodeDiffers(t *testing.T) {
 	f.inForce(1, list.Granted)
 }
 
+func TestPublishFailsWhileAMirrorDiffers(t *testing.T) {
+	f := newCluster(t, 1)
+	f.change(func() {
+		f.mirrors = []api.SettingsPeer{{Name: "pudong", Mirror: true, Heard: cli.Now(), Following: true}}
+	})
+	f.run(0, publish, "with its next report")
+	f.change(func() { f.mirrors[0].Following = false })
+	f.run(2, publish, "the mirror pudong keeps earlier access")
+}
+
 func TestPublishIsNotStoppedByFaultySettings(t *testing.T) {
 	f := newCluster(t, 1)
 	f.run(0, publish)
@@ -89,6 +100,7 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 	f.run(0, addWang)
 	f.run(0, publish)
 	f.run(1, "publish --dir old --yes --settings-only", "has province settings 2, which this key directory did not publish")
+	f.run(3, "publish --dir old --settings-only --overwrite-settings", "These entries will be in force")
 	f.run(0, withdraw)
 	f.run(0, publish)
 	f.run(1, "publish --dir old --yes", "have trust list 2", "discard --restore")
@@ -125,10 +137,23 @@ func TestPublishWithoutANetwork(t *testing.T) {
 	f.run(2, publish+" --out 3.json", "trust list 3 of")
 	f.run(0, "publish 3.json")
 	f.inForce(3, list.Withdrawn)
+	f.run(1, "discard --dir sh --never-published", "trust list 3 is in force")
 	f.run(1, "publish 2.json", "if the file is old")
 	f.run(0, publish)
 	f.inForce(4, list.Withdrawn)
-	f.run(3, "discard --dir sh --never-published", "no list is being signed")
+	f.run(1, "discard --dir sh --never-published", "trust list 4 is in force")
+}
+
+func TestPublishOfAFileComparesTheDraft(t *testing.T) {
+	for _, change := range []string{withdraw, addWang} {
+		t.Run(change, func(t *testing.T) {
+			f := newCluster(t, 1)
+			f.run(2, publish+" --out 1.json")
+			f.run(0, "publish 1.json --dir sh")
+			f.run(0, change)
+			f.run(2, "publish 1.json --dir sh", "the draft has changes that the file lacks")
+		})
+	}
 }
 
 func TestAccessRemove(t *testing.T) {

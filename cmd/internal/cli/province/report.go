@@ -134,8 +134,10 @@ func (r *report) compare(s *targets, d documents) {
 			r.lacks(cli.ExitCouldNotRun, "%s has not confirmed the settings; start it, and run `hutong province publish` again", p.Name)
 		case p.Heard.IsZero():
 			n.text = phrase.New("is a mirror that has not reported yet")
-		default:
+		case p.Following:
 			n.text = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report", n.Settings)
+		default:
+			r.lacks(exitNotYet, "the mirror %s keeps earlier access; start it, install its newest bundle, or remove it with `hutong province node remove`", p.Name)
 		}
 		r.add(n, p.Has)
 	}

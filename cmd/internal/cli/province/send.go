@@ -103,7 +103,7 @@ func (b *publication) lacksSignatures(f *province.Publication, file string) {
 }
 
 // fromFile adds the signature of --key to the documents in a file, and then sends them or writes them to --out. It needs no key directory.
-// If dir is the one that wrote the file, it learns of a list that was completed elsewhere.
+// If dir is the province's, it learns of a list that was completed elsewhere, and its draft is compared with the file.
 func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 	f, err := province.ReadPublication(path)
 	if err != nil {
@@ -118,7 +118,7 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		}
 	}
 	if province.IsDir(dir) {
-		if err := cli.ProvinceDir.Change(dir, func(p *province.Province) error { return p.List.Confirmed(f.List) }); err != nil {
+		if err := cli.ProvinceDir.Change(dir, func(p *province.Province) error { return b.compareWithDraft(f, p) }); err != nil {
 			return err
 		}
 	}
@@ -153,6 +153,18 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		b.lacks(exitNotYet, "the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again")
 	}
 	return b.confirm()
+}
+
+// compareWithDraft records a problem if the draft of p has changed since f was written.
+func (b *publication) compareWithDraft(f *province.Publication, p *province.Province) error {
+	if p.Code != f.Province {
+		return nil
+	}
+	draft, err := p.DraftSettings()
+	if b.failed(err); err == nil && !f.Partial && (len(province.SettingsChanges(f.Settings, draft)) > 0 || !p.List.IsDraft(cmp.Or(f.Signing, f.List))) {
+		b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
+	}
+	return p.List.Confirmed(f.List)
 }
 
 // signFile shows the list in f that lacks signatures, and adds that of --key. This machine cannot tell whether the lists that f compares
