@@ -99,7 +99,7 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 		return err
 	}
 	shared := &config.Config{Records: config.Records{Keep: config.Duration(time.Duration(w.Days/4) * day)}}
-	own := founding.Section{"all": founding.Section{"disk": founding.Section{"reserveMiB": 0, "cacheMiB": 40}}}
+	own := founding.Section{"all": founding.Section{"disk": founding.Section{"cacheMiB": 40}}}
 	if err := m.WriteSettings(shared, own); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 	for _, s := range m.servers {
 		c := &s.Config
 		c.Cluster.Heartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
-		c.Disk.Limit = config.Duration(patience)
+		c.Disk.Limit, c.Disk.ReserveMiB = config.Duration(patience), new(0)
 		err = errors.Join(err, s.start())
 	}
 	return err
