@@ -3,8 +3,10 @@
 package netlab
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -161,16 +163,24 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 // add creates and installs node i for machine i. It joins the cluster if that runs.
 func (h *machines) add(i int) {
 	h.t.Helper()
-	if _, err := h.try(1, "province", "node", "add", "--dir", "sh", IP(i)); err != nil && !strings.Contains(err.Error(), "exit status 2") {
-		h.t.Fatal(err)
-	}
+	h.atTheDesk("node", "add", IP(i))
 	h.install("sh", i)
 }
 
 // allow publishes the province settings at the node on a machine, so that api.allow has the added machines.
 func (h *machines) allow(machine int) {
 	h.t.Helper()
-	h.eventually(1, "province", "publish", "--dir", "sh", "--settings-only", "--yes", "--node", url(machine))
+	h.eventually(1, "status", "--ready", "--node", url(machine))
+	h.atTheDesk("publish", "--settings-only", "--yes", "--node", url(machine))
+}
+
+// atTheDesk runs a command of `hutong province` on machine 1. It may report that a step remains.
+func (h *machines) atTheDesk(args ...string) {
+	h.t.Helper()
+	_, err := h.try(1, slices.Concat([]string{"province"}, args, []string{"--dir", "sh"})...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != 2) {
+		h.t.Fatal(err)
+	}
 }
 
 // lose removes the data of node i.
