@@ -33,8 +33,14 @@ func url(machine int) string { return fmt.Sprintf("http://%s:8100", IP(machine))
 // eventually repeats a command until it succeeds.
 func (h *machines) eventually(machine int, args ...string) string {
 	h.t.Helper()
+	return h.until(func(err error) bool { return err == nil }, machine, args...)
+}
+
+// until repeats a command until done accepts its error.
+func (h *machines) until(done func(error) bool, machine int, args ...string) string {
+	h.t.Helper()
 	out, err := h.try(machine, args...)
-	for end := time.Now().Add(limit); err != nil; out, err = h.try(machine, args...) {
+	for end := time.Now().Add(limit); !done(err); out, err = h.try(machine, args...) {
 		if time.Now().After(end) {
 			h.t.Fatalf("not within %s: %v", limit, err)
 		}
@@ -170,17 +176,16 @@ func (h *machines) add(i int) {
 // allow publishes the province settings at the node on a machine, so that api.allow has the added machines.
 func (h *machines) allow(machine int) {
 	h.t.Helper()
-	h.eventually(1, "status", "--ready", "--node", url(machine))
 	h.atTheDesk("publish", "--settings-only", "--yes", "--node", url(machine))
 }
 
-// atTheDesk runs a command of `hutong province` on machine 1. It may report that a step remains.
+// atTheDesk repeats a command of `hutong province` on machine 1 until it succeeds or reports that a step remains.
 func (h *machines) atTheDesk(args ...string) {
 	h.t.Helper()
-	_, err := h.try(1, slices.Concat([]string{"province"}, args, []string{"--dir", "sh"})...)
-	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != 2) {
-		h.t.Fatal(err)
-	}
+	h.until(func(err error) bool {
+		exit, ok := errors.AsType[*exec.ExitError](err)
+		return err == nil || ok && exit.ExitCode() == 2
+	}, 1, slices.Concat([]string{"province"}, args, []string{"--dir", "sh"})...)
 }
 
 // lose removes the data of node i.
