@@ -51,7 +51,7 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 	if old {
 		cfg.Reads = 1
 	}
-	c, err := openClock(filepath.Dir(filepath.Dir(file)))
+	c, err := openClock(filepath.Join(filepath.Dir(file), "../../..")) // file is PROVINCE/machines/NODE/node.yaml
 	if err != nil {
 		return err
 	}
