@@ -18,7 +18,7 @@ import (
 
 // admit compares the bundle's manifest with the installed one.
 func (in *installation) admit() error {
-	raw, err := keydir.Read(in.path(ManifestFile))
+	raw, err := in.read(ManifestFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return in.admitKey(in.Pinned)
 	} else if err != nil {

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
@@ -53,8 +55,9 @@ type installation struct {
 	*Bundle
 	Target
 	Installed
-	old *Manifest      // nil for the first installation
-	cfg *config.Config // the new one
+	root *os.Root       // Dir, whose owner may lay links at any time; nothing that root reads or changes through them may lie outside
+	old  *Manifest      // nil for the first installation
+	cfg  *config.Config // the new one
 }
 
 // Install makes b the content of a node's directory, and leaves alone the files there that a node does not read.
@@ -77,7 +80,11 @@ func (b *Bundle) Install(t Target) (done Installed, err error) {
 	}
 	defer unlock()
 	in := &installation{Bundle: b, Target: t, Installed: Installed{Dir: t.Dir}}
-	defer os.RemoveAll(in.path(stagingDir))
+	if in.root, err = os.OpenRoot(t.Dir); err != nil {
+		return done, err
+	}
+	defer in.root.Close()
+	defer in.root.RemoveAll(stagingDir)
 	for _, step := range []func() error{in.admit, in.stage, in.admitData, in.check, in.keepEdits, in.createDataHome, in.commit} {
 		if err := step(); err != nil {
 			return done, err
@@ -90,22 +97,51 @@ func (in *installation) path(names ...string) string {
 	return filepath.Join(in.Target.Dir, filepath.Join(names...))
 }
 
-// stage writes the files into stagingDir and loads them.
-func (in *installation) stage() (err error) {
-	if err := cmp.Or(os.RemoveAll(in.path(stagingDir)), in.Unpack(in.path(stagingDir))); err != nil {
+// read returns the content of a file in Dir. It follows no link.
+func (in *installation) read(name string) ([]byte, error) {
+	if info, err := in.root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxBytes) {
+		return nil, fmt.Errorf("%s is a link or no file of a node; find out who put it there, delete it, and repeat the command", in.path(name))
+	}
+	return in.root.ReadFile(name)
+}
+
+// write creates a subdirectory of Dir with private files.
+func (in *installation) write(dir string, files map[string][]byte) error {
+	if runtime.GOOS == "windows" { // modes do not make a file private there
+		return (&Bundle{Files: files}).Unpack(in.path(dir))
+	}
+	if err := in.root.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
+	for name, content := range files {
+		f, err := in.root.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		_, err = f.Write(content)
+		if err := cmp.Or(err, f.Sync(), f.Close()); err != nil {
+			return err
+		}
+	}
+	return atomicfile.SyncDir(in.path(dir))
+}
+
+func staged(name string) string { return filepath.Join(stagingDir, name) }
+
+// stage writes the files into stagingDir and loads them.
+func (in *installation) stage() (err error) {
+	files := maps.Clone(in.Files)
 	if in.DataHome != "" {
 		if in.DataHome, err = filepath.Abs(in.DataHome); err != nil {
 			return err
 		}
-		err = keydir.Write(in.path(stagingDir, config.DataHomeFile), []byte(in.DataHome+"\n"))
-	} else if remembered, missing := keydir.Read(in.path(config.DataHomeFile)); missing == nil {
-		err = keydir.Write(in.path(stagingDir, config.DataHomeFile), remembered)
-	} else if !errors.Is(missing, fs.ErrNotExist) {
-		err = missing
+		files[config.DataHomeFile] = []byte(in.DataHome + "\n")
+	} else if remembered, err := in.read(config.DataHomeFile); err == nil {
+		files[config.DataHomeFile] = remembered
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
-	if err != nil {
+	if err := cmp.Or(in.root.RemoveAll(stagingDir), in.write(stagingDir, files)); err != nil {
 		return err
 	}
 	if in.cfg, err = config.LoadFor(in.path(stagingDir, config.File), in.Target.Dir); err == nil {
@@ -133,13 +169,13 @@ func (in *installation) keepEdits() error {
 	if err != nil {
 		return err
 	}
-	edits := &Bundle{Files: map[string][]byte{}}
+	edits := map[string][]byte{}
 	for _, e := range entries {
 		name := e.Name()
 		if !config.IsFile(name) {
 			continue
 		}
-		content, err := keydir.Read(in.path(name))
+		content, err := in.read(name)
 		if err != nil {
 			return err
 		}
@@ -148,14 +184,15 @@ func (in *installation) keepEdits() error {
 			in.Removed = append(in.Removed, name)
 		}
 		if installed := in.old != nil && slices.Contains(in.old.Digests, File{name, sm3.Sum(content)}); !installed && !bytes.Equal(content, next) {
-			in.Edited, edits.Files[name] = append(in.Edited, name), content
+			in.Edited, edits[name] = append(in.Edited, name), content
 		}
 	}
 	if in.Edited == nil {
 		return nil
 	}
-	in.KeptIn = in.path(keydir.UnusedName(in.Target.Dir, "edited-%d", 1))
-	return cmp.Or(edits.Unpack(in.KeptIn), atomicfile.SyncDir(in.Target.Dir))
+	dir := keydir.UnusedName(in.Target.Dir, "edited-%d", 1)
+	in.KeptIn = in.path(dir)
+	return cmp.Or(in.write(dir, edits), atomicfile.SyncDir(in.Target.Dir))
 }
 
 // createDataHome gives the node a directory in which it can create the data directory and its siblings. A restore renames the data
@@ -166,14 +203,14 @@ func (in *installation) createDataHome() error {
 		return nil
 	}
 	// The node's user must be able to pass through new parents.
-	return cmp.Or(os.MkdirAll(filepath.Dir(home), 0o755), os.MkdirAll(home, 0o700), in.give(home))
+	return cmp.Or(os.MkdirAll(filepath.Dir(home), 0o755), os.MkdirAll(home, 0o700), in.give(os.Lchown, home))
 }
 
-func (in *installation) give(path string) error {
+func (in *installation) give(chown func(string, int, int) error, path string) error {
 	if in.Owner == nil {
 		return nil
 	}
-	return os.Lchown(path, in.Owner.UID, in.Owner.GID)
+	return chown(path, in.Owner.UID, in.Owner.GID)
 }
 
 // commit moves the staged files into place. The manifest comes last, so that a repetition compares with the same installed bundle.
@@ -182,15 +219,15 @@ func (in *installation) commit() error {
 	names = slices.Insert(names, 0, config.File) // a running node checks a changed CA file against its signature
 	var errs []error
 	for _, name := range names {
-		errs = append(errs, in.give(in.path(stagingDir, name)))
+		errs = append(errs, in.give(in.root.Lchown, staged(name)))
 	}
 	for _, name := range []string{config.DataHomeFile, ManifestFile} { // they stay the installer's, and hold no secret
 		if keydir.Exists(in.path(stagingDir, name)) {
-			names, errs = append(names, name), append(errs, os.Chmod(in.path(stagingDir, name), 0o644))
+			names, errs = append(names, name), append(errs, in.root.Chmod(staged(name), 0o644))
 		}
 	}
 	if in.Target.Dir != config.InstallDir {
-		errs = append(errs, in.give(in.Target.Dir))
+		errs = append(errs, in.give(os.Lchown, in.Target.Dir))
 	} else if in.Owner != nil {
 		errs = append(errs, os.Chown(in.Target.Dir, 0, in.Owner.GID), os.Chmod(in.Target.Dir, 0o750))
 	}
@@ -213,7 +250,7 @@ func (in *installation) commit() error {
 		}
 	}
 	for _, name := range names {
-		if err := os.Rename(in.path(stagingDir, name), in.path(name)); err != nil {
+		if err := in.root.Rename(staged(name), name); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -181,5 +182,20 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 	}
 	if done = trusttest.Must(packed(t, func(b *Bundle) { b.Serial++ }).Install(at)); done.Pin != "" || keydir.Exists(cfg.SerialsFile()) {
 		t.Errorf("an unsigned bundle left the pin %q or the serials", done.Pin)
+	}
+}
+
+func TestLinksAreNotFollowed(t *testing.T) {
+	for name, target := range map[string]string{".lock": "new", config.DataHomeFile: "secret", "head-1.pem": "secret", ManifestFile: "secret"} {
+		at, outside := installedAt(t), t.TempDir()
+		put(t, "/secret", outside, "secret")
+		_ = os.Remove(filepath.Join(at.Dir, name))
+		if runtime.GOOS == "windows" || os.Symlink(filepath.Join(outside, target), filepath.Join(at.Dir, name)) != nil {
+			t.Skip("no links here")
+		}
+		before := filesOf(outside)
+		if _, err := packed(t, nil).Install(at); err == nil || !strings.Contains(err.Error(), "link") || !maps.Equal(before, filesOf(outside)) {
+			t.Errorf("Install() with a linked %s = %v, want a refusal that changes nothing outside", name, err)
+		}
 	}
 }
