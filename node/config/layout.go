@@ -35,8 +35,9 @@ const (
 
 // The files that `hutong node install` adds to the directory.
 const (
-	DataHomeFile   = "data-home"   // one line: the directory on this machine that has the data directory, unless File sets dataDir
-	IncompleteFile = ".incomplete" // exists while the files are being replaced
+	ManifestFile   = "manifest.json" // lists the files of the bundle
+	DataHomeFile   = "data-home"     // one line: the directory on this machine that has the data directory, unless File sets dataDir
+	IncompleteFile = ".incomplete"   // exists while the files are being replaced
 )
 
 // The places of an installed node or mirror.

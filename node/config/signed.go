@@ -2,11 +2,13 @@ package config
 
 import (
 	"crypto/x509"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/security/signedfile"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
 // A Source is the file from which Load read a configuration.
@@ -23,7 +25,7 @@ type Source struct {
 func (c *Config) Subject() string { return "node/" + c.Node }
 
 // CheckSignature verifies the text that Load read and the CA files, and sets Source.Signed. It writes nothing, and fails like
-// signedfile.Open.
+// signedfile.Open. It also fails if a file of the installed bundle is missing.
 func (c *Config) CheckSignature() (err error) {
 	s, serials := &c.Source, c.SerialsFile()
 	if s.NoSerials {
@@ -32,7 +34,32 @@ func (c *Config) CheckSignature() (err error) {
 	s.Signed, err = signedfile.Open(signedfile.Config{
 		Path: s.Path, Subject: c.Subject(), Text: s.Text, Pin: s.Pin, Serials: serials,
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return c.checkComplete()
+}
+
+// checkComplete looks for the files that ManifestFile lists, because the loss of one could switch HTTPS or encryption off. Whoever can
+// delete them can also delete ManifestFile; only the signature of File guards against that.
+func (c *Config) checkComplete() error {
+	if !c.Has(ManifestFile) {
+		return nil
+	}
+	raw, err := os.ReadFile(c.Path(ManifestFile))
+	if err != nil {
+		return err
+	}
+	var manifest struct{ Files []struct{ Name string } }
+	if envelope, err := dsse.Parse(raw, len(raw)); err != nil || json.Unmarshal(envelope.Payload, &manifest) != nil {
+		return fmt.Errorf("%s is damaged; delete it, and run `hutong node install BUNDLE` again", c.Path(ManifestFile))
+	}
+	for _, f := range manifest.Files {
+		if !c.Has(f.Name) {
+			return fmt.Errorf("%s of the installed bundle is missing; run `hutong node install BUNDLE` again", c.Path(f.Name))
+		}
+	}
+	return nil
 }
 
 // SerialsFile remembers the accepted signatures. It lies beside the data directory, so that a restore keeps it.

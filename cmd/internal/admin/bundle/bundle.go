@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -27,7 +28,7 @@ import (
 
 const (
 	// ManifestFile is the signed Manifest, in a bundle and in an installed directory.
-	ManifestFile = "manifest.json"
+	ManifestFile = config.ManifestFile
 	// PayloadType is the DSSE payload type of a Manifest.
 	PayloadType = "application/vnd.hutong.bundle+json"
 

@@ -199,3 +199,16 @@ func TestLinksAreNotFollowed(t *testing.T) {
 		}
 	}
 }
+
+func TestLostFileStopsTheNode(t *testing.T) {
+	at := installedAt(t)
+	b := packed(t, func(b *Bundle) { b.Files["storage-1.pem"] = []byte("key") })
+	trusttest.Must(b.Install(at))
+	trusttest.Must(0, os.Remove(filepath.Join(at.Dir, "storage-1.pem")))
+	file := filepath.Join(at.Dir, config.File)
+	if _, err := config.LoadChecked(file); err == nil || !strings.Contains(err.Error(), "storage-1.pem of the installed bundle is missing") {
+		t.Errorf("LoadChecked() = %v, want the missing file named", err)
+	}
+	trusttest.Must(b.Install(at))
+	trusttest.Must(config.LoadChecked(file))
+}
