@@ -2,7 +2,8 @@
 // and a signed manifest. It also encrypts the secrets in it, and adapts it to containers and Kubernetes.
 //
 // The manifest names the keys that signed it, so Read proves only that the bundle is complete and unchanged. The first installation
-// trusts the bundle because the nodes' passphrase opens its keys; later ones compare the signers with the installed settingsKey.
+// trusts the bundle because its passphrase or key holder opens a seal that names the signer;
+// later ones also compare the signers with the installed settingsKey.
 package bundle
 
 import (
@@ -52,6 +53,7 @@ type Manifest struct {
 	Origins []File `json:"origins,omitzero"`
 	// Keys have all signed the manifest: the config key first, then the earlier config keys that the key directory still has.
 	Keys    []*sm2sig.PublicKey `json:"keys"`
+	Seal    string              `json:"seal"`  // ties the config key to the secrets: see CheckSeal
 	Digests []File              `json:"files"` // of all files but ManifestFile, in ascending order of name
 }
 

@@ -64,12 +64,47 @@ func (s *Sealer) Seal(path string, content []byte) ([]byte, error) {
 	case p == keyfile.ByPassphrase && held:
 		return nil, fmt.Errorf("%s is not in the key holder; run `hutong keys import`", path)
 	}
-	convert, _ := s.done.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
+	return s.once(path, func(to keyfile.Guard) ([]byte, error) { return keyfile.Convert(path, keyholder.RoleSecret, s.from, to) })
+}
+
+func (s *Sealer) once(path string, seal func(to keyfile.Guard) ([]byte, error)) ([]byte, error) {
+	result, _ := s.done.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
 		passphrase, err := s.Passphrase()
 		if err != nil {
 			return nil, err
 		}
-		return keyfile.Convert(path, keyholder.RoleSecret, s.from, keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: Rounds})
+		return seal(keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: Rounds})
 	}))
-	return convert.(func() ([]byte, error))()
+	return result.(func() ([]byte, error))()
+}
+
+// sealText has a zero byte, so that no token in a bundle can pass for it.
+func sealText(key *sm2sig.PublicKey) string { return "hutong/v1/bundle-seal\x00" + key.ID().String() }
+
+// Vouch returns the Manifest.Seal for the config key, which must be the same in all calls.
+func (s *Sealer) Vouch(key *sm2sig.PublicKey) (string, error) {
+	seal, err := s.once(ManifestFile, func(to keyfile.Guard) ([]byte, error) { return to.Seal(ManifestFile, []byte(sealText(key))) })
+	return string(seal), err
+}
+
+// CheckSeal proves that the manifest's signer was chosen by somebody who has what guard has. Anybody could put the encrypted keys into
+// a bundle of their own. It fails like keyfile.Secret.Open, or with a refusal.
+func (b *Bundle) CheckSeal(guard keyfile.Guard) error {
+	forged := trust.Refuse(trust.UnknownKey, "the bundle was not signed by the key directory that its keys come from; "+
+		"report that to the province's operator, and get a new one from `hutong province pack`")
+	by := keyfile.ProtectionOf([]byte(b.Seal))
+	if by == keyfile.InClear {
+		return forged
+	}
+	for name, content := range b.Files { // a forger's own key holder must not vouch for keys under the passphrase, or the reverse
+		p := keyfile.ProtectionOf(content)
+		if p != keyfile.InClear && p != by && (by != keyfile.ByHolder || !strings.HasPrefix(name, "tlcp-api-")) {
+			return forged
+		}
+	}
+	text, err := keyfile.NewSecret(ManifestFile, guard).Open([]byte(b.Seal))
+	if err == nil && string(text) != sealText(b.Keys[0]) {
+		return forged
+	}
+	return err
 }

@@ -154,6 +154,9 @@ func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []
 				err = p.seal(c, sealer, own)
 			}
 			if err == nil {
+				c.Seal, err = sealer.Vouch(signers[0].Public())
+			}
+			if err == nil {
 				written[i], err = p.writeBundle(c, signers)
 			}
 			if err == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
@@ -67,7 +68,9 @@ With another --dir it only writes the files, for a trial or a container.`
 		var keys config.Keys
 		t.Check = func(cfg *config.Config) error {
 			err := checkBundle(c, b, cfg, unit != nil && !t.Replace)
-			keys = cfg.Keys
+			if keys = cfg.Keys; err == nil && unit != nil {
+				return fitsUnit(cfg.DataDir, keys.Holder, cfg.Source.Pin)
+			}
 			return err
 		}
 		cli.SayDir(c, t.Dir)
@@ -106,13 +109,16 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 		k.Holder = ""
 	}
 	check := func() error {
+		guard := keyfile.Guard{Passphrase: k.Passphrase}
+		if k.Holder != "" {
+			guard.Holder = keyholder.New(keyholder.Config{Socket: k.Holder})
+		}
+		defer guard.Close()
+		if err := b.CheckSeal(guard); err != nil { // first, because nothing else is authentic without it
+			return err
+		}
 		if cfg.Mirror != nil {
 			return mirror.Check(cfg)
-		}
-		if keyfile.ProtectionOf(b.Files[filepath.Base(k.Head[0])]) == keyfile.ByPassphrase { // first, for an error that names the cause
-			if _, err := keyfile.LoadSM2(k.Head[0], keyfile.Guard{Passphrase: k.Passphrase}); err != nil {
-				return err
-			}
 		}
 		opened, err := node.Check(cfg)
 		if err == nil && !opened {

@@ -52,7 +52,7 @@ func systemService(ctx context.Context) *service {
 var (
 	pinLine = regexp.MustCompile(`(?m)^Environment=` + signedfile.PinVariable + `=(.*)$`)
 	// outsideUnit matches the paths that the unit's sandbox hides, or that its syntax would misread.
-	outsideUnit = regexp.MustCompile(`^/(home|root|tmp|var/tmp|run/user)(/|$)|[\s%"'\\]`)
+	outsideUnit = regexp.MustCompile(`^/(home|root|tmp|var/tmp|run/user)(/|$)|[\s\pC%"'\\]`)
 )
 
 // prepare checks that the service can be set up, before anything changes, and completes t.
@@ -70,14 +70,21 @@ func (s *service) prepare(t *bundle.Target) error {
 	if t.Owner, err = parseOwner(u.Uid + ":" + u.Gid); err != nil {
 		return err
 	}
-	if home, _ := filepath.Abs(t.DataHome); t.DataHome != "" && outsideUnit.MatchString(home) {
-		return fmt.Errorf("the service cannot use %s; choose a --data-dir outside home and temporary directories, without spaces or quotes", home)
-	}
 	text, _ := os.ReadFile(s.dropIn) // absent without a pin
 	if found := pinLine.FindSubmatch(text); found != nil {
 		pin, err := signedfile.ParsePin(string(found[1]))
 		t.Pinned = pin.Key
 		return err
+	}
+	return nil
+}
+
+// fitsUnit refuses values that must not get into the drop-in.
+func fitsUnit(values ...string) error {
+	for _, value := range values {
+		if outsideUnit.MatchString(value) {
+			return fmt.Errorf("the service cannot use %q; choose a --data-dir, dataDir or key holder outside home and temporary directories, without spaces or quotes", value)
+		}
 	}
 	return nil
 }

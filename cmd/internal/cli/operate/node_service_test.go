@@ -42,3 +42,13 @@ func TestServiceSetUp(t *testing.T) {
 		}
 	}
 }
+
+func TestFitsUnit(t *testing.T) {
+	for value, want := range map[string]bool{
+		"": true, "/srv/数据/data": true, "K:1:node/a": true, "/x\nExecStartPre=+/y": false, "/x\x00": false, "/%h": false, "/home/li/data": false,
+	} {
+		if err := fitsUnit(config.InstallDataDir, value); (err == nil) != want {
+			t.Errorf("fitsUnit(%q) = %v, want it accepted: %t", value, err, want)
+		}
+	}
+}
