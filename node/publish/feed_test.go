@@ -9,10 +9,12 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/publish/feed"
+	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 // A polledReader calls waiting when a request begins to wait.
@@ -24,6 +26,25 @@ type polledReader struct {
 func (r polledReader) Changed() <-chan struct{} {
 	defer r.waiting()
 	return r.Reader.Changed()
+}
+
+func TestFeedEndsWithItsToken(t *testing.T) {
+	w := apitest.Open(t)
+	tokens := access.NewTokens(nil) // those of the world are shared
+	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		apitest.With(t, feed.Feature(), w.Host())(c)
+		c.Tokens, c.Reader = tokens, polledReader{c.Reader, func() { tokens.Set(access.Source{}, nil) }}
+	})
+	page := api.Page{More: true}
+	for page.More {
+		path := "/v1/feed/310000?after=" + page.Next
+		page = api.Page{}
+		apitest.Read(t, f.Send(apitest.Request{Path: path, Token: w.OwnToken}), &page)
+	}
+	if got := f.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.OwnToken}); got.Code != http.StatusUnauthorized {
+		t.Errorf("status %d after the token was removed during the wait, want 401", got.Code)
+	}
 }
 
 func TestFeedWaitsForAChange(t *testing.T) {

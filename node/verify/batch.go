@@ -71,12 +71,16 @@ func (h *Handler) batch(c *route.Call) error {
 
 func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHandler {
 	authority, _ := requester(c) // a batch sends no code home
+	standing := c.Standing()
 	return &lineHandler{
 		defaults: defaults, log: c.Log, route: c.R.Pattern,
 		admit: func(ctx context.Context, lines int) error { return h.Gate.Wait(ctx, c.R, lines) },
 		open: func(ctx context.Context) (Verifier, func(), error) {
 			err := h.await(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
 			h.cores <- struct{}{}
+			if err == nil && authority != "" { // a batch may stay open for days
+				err = standing()
+			}
 			if err != nil {
 				return Verifier{}, func() { <-h.cores }, err
 			}

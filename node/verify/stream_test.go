@@ -25,6 +25,9 @@ import (
 // A stream is a batch in flight on an unbuffered connection in a synctest bubble.
 type stream struct {
 	*apitest.Front
+	token    string
+	tokens   *access.Tokens
+	head     string // of the request that begin sends
 	listener net.Listener
 	dial     func() net.Conn // another connection to the server
 	conn     net.Conn
@@ -35,13 +38,16 @@ type stream struct {
 // streaming runs f in a bubble against a server with an empty registry, so that lines are cheap.
 func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testing.T, s *stream)) {
 	w := apitest.Open(t)
+	tokens := access.NewTokens(nil) // those of the world are shared
+	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
 	synctest.Test(t, func(t *testing.T) {
 		front := w.FrontWith(t, func(c *apitest.Config) {
 			c.Reader, c.Gate, c.Consistency = apitest.FixedView{View: registry.New(registry.View{})}, g(t), never{}
+			c.Tokens = tokens
 		})
 		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
 		l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
-		s := &stream{Front: front, listener: l, ended: make(chan error, 1)}
+		s := &stream{Front: front, token: w.OwnToken, tokens: tokens, head: streamHead, listener: l, ended: make(chan error, 1)}
 		go func() { s.ended <- s.Serve(l) }()
 		s.dial = func() net.Conn { return memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1)) }
 		s.conn = s.dial()
@@ -67,7 +73,7 @@ func (s *stream) say(text string) error {
 // begin sends the first piece and reads the response header.
 func (s *stream) begin(t *testing.T, text string) {
 	t.Helper()
-	if _, err := io.WriteString(s.conn, streamHead); err != nil {
+	if _, err := io.WriteString(s.conn, s.head); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.say(text); err != nil {
@@ -203,6 +209,19 @@ func TestStopDuringBatch(t *testing.T) {
 		if err := s.Shutdown(ctx); err != nil {
 			t.Errorf("Shutdown = %v, want that it need not wait", err)
 		}
+	})
+}
+
+func TestBatchEndsWithItsToken(t *testing.T) {
+	streaming(t, admitAll, func(t *testing.T, s *stream) {
+		s.head = strings.Replace(streamHead, "Host:", "Authorization: Bearer "+s.token+"\r\nHost:", 1)
+		s.begin(t, "a\n")
+		s.expect(t, 1, `"result":"not-read"`)
+		s.tokens.Set(access.Source{}, nil)
+		if err := s.say("b\n"); err != nil {
+			t.Fatal(err)
+		}
+		s.expect(t, 2, `"status":401`)
 	})
 }
 

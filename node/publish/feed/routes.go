@@ -74,7 +74,7 @@ func (h *handler) page(c *route.Call) error {
 	for {
 		before := h.Source.View().Provinces[code]
 		page, err := h.read(c, size)
-		if err != nil {
+		if err := cmp.Or(err, c.Standing()()); err != nil {
 			return err
 		}
 		if len(page.Changes) > 0 || page.More || page.Reset != "" || ctx.Err() != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -16,10 +17,13 @@ const now trust.Time = 1_800_000_000
 
 func TestTickets(t *testing.T) {
 	var all tickets
-	secret := all.Issue(now)
+	secret := all.Issue(now, func() error { return nil })
 	got := [...]bool{all.Redeem("", now), all.Redeem(secret, now.Add(ticketLife)), all.Redeem(secret, now), all.Redeem(secret, now)}
 	if want := [...]bool{false, false, true, false}; got != want {
 		t.Errorf("Redeem of empty, expired, valid, used = %v, want %v", got, want)
+	}
+	if all.Redeem(all.Issue(now, func() error { return access.ErrUnknownToken }), now) {
+		t.Error("Redeem accepts the ticket of a removed operator")
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // Operations collects reports from all members, and manages backup tickets that any member accepts once.
 type Operations interface {
 	Reports(ctx context.Context) Reports
-	IssueTicket() string
+	IssueTicket(standing func() error) string
 	RedeemTicket(ctx context.Context, ticket string) bool
 }
 
@@ -44,7 +44,7 @@ func (h *Handler) reports(c *route.Call) error {
 
 func (h *Handler) newLink(c *route.Call) error {
 	c.Log.Info("issuing a backup link")
-	ticket := h.cfg.Operations.IssueTicket()
+	ticket := h.cfg.Operations.IssueTicket(c.Standing())
 	c.Trail.NoteTicket(ticket)
 	return c.WritePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
 }

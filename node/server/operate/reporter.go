@@ -134,9 +134,9 @@ func (r *Reporter) report() Report {
 	return own
 }
 
-// IssueTicket returns a ticket that names this node.
-func (r *Reporter) IssueTicket() string {
-	return r.tickets.Issue(r.host.Now()) + "." + r.host.Config.Node
+// IssueTicket returns a ticket that names this node. It is void once standing fails.
+func (r *Reporter) IssueTicket(standing func() error) string {
+	return r.tickets.Issue(r.host.Now(), standing) + "." + r.host.Config.Node
 }
 
 // RedeemTicket asks the member that issued the ticket. It returns false if that member does not respond.

@@ -20,27 +20,28 @@ type tickets struct {
 }
 
 type ticket struct {
-	secret  string
-	expires trust.Time
+	secret   string
+	expires  trust.Time
+	standing func() error // of the operator who asked for it
 }
 
 // Issue returns a new ticket: at least 128 random bits in base32.
-func (t *tickets) Issue(now trust.Time) string {
+func (t *tickets) Issue(now trust.Time, standing func() error) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.next = (t.next + 1) % len(t.ring)
-	t.ring[t.next] = ticket{rand.Text(), now.Add(ticketLife)}
+	t.ring[t.next] = ticket{rand.Text(), now.Add(ticketLife), standing}
 	return t.ring[t.next].secret
 }
 
-// Redeem reports whether secret is a valid ticket, and invalidates it.
+// Redeem reports whether secret is a valid ticket whose operator still has access, and invalidates it.
 func (t *tickets) Redeem(secret string, now trust.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i, held := range t.ring {
 		if now < held.expires && subtle.ConstantTimeCompare([]byte(held.secret), []byte(secret)) == 1 {
 			t.ring[i] = ticket{}
-			return true
+			return held.standing() == nil
 		}
 	}
 	return false

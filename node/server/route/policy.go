@@ -42,5 +42,28 @@ func RequireToken(allowed func(access.Principal) bool, forbidden error) Policy {
 	}
 }
 
+// Standing returns a check for whatever outlasts the call's policy: a stream, a wait or a link. The check fails once c.Principal has lost
+// its entry or its role. It is cheap and safe for concurrent use, and always passes for an anonymous call.
+func (c *Call) Standing() func() error {
+	was := c.Principal
+	if was.Name == "" {
+		return func() error { return nil }
+	}
+	find, key := c.tokens.Principal, BearerToken(c.R)
+	// The ticket that stands for a certificate may expire during a long download.
+	if entries, ok := c.tokens.(interface {
+		ByDigest(string) (access.Principal, error)
+	}); ok && was.Digest != "" {
+		find, key = entries.ByDigest, was.Digest
+	}
+	return func() error {
+		p, err := find(key)
+		if err == nil && (p.Role != was.Role || p.Asker() != was.Asker()) {
+			return access.ErrUnknownToken
+		}
+		return err
+	}
+}
+
 // BearerToken returns the access token of r, or "". The server has turned a session or a certificate into one.
 func BearerToken(r *http.Request) string { return access.BearerToken(r.Header.Get("Authorization")) }

@@ -10,16 +10,21 @@ import (
 )
 
 // A DownloadWriter renews the write deadline for every write, so that a large response may take long but a stalled client may not.
+// It fails once the caller has lost its access.
 type DownloadWriter struct {
-	w       http.ResponseWriter
-	Written int64 // bytes written
+	w        http.ResponseWriter
+	standing func() error
+	Written  int64 // bytes written
 }
 
 // Download returns the writer for a large response.
-func (c *Call) Download() *DownloadWriter { return &DownloadWriter{w: c.W} }
+func (c *Call) Download() *DownloadWriter { return &DownloadWriter{w: c.W, standing: c.Standing()} }
 
 // Write implements io.Writer.
 func (d *DownloadWriter) Write(b []byte) (int, error) {
+	if err := d.standing(); err != nil {
+		return 0, err
+	}
 	if err := IfSupported(http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(WriteTimeout))); err != nil {
 		return 0, err
 	}

@@ -170,6 +170,11 @@ func (m *Manager) principalOf(c claims) (access.Principal, error) {
 	return access.Principal{Name: c.Name, Role: grant.Role, Authority: grant.Authority}, err
 }
 
+// ByDigest is access.Tokens.ByDigest.
+func (m *Manager) ByDigest(digest string) (access.Principal, error) {
+	return m.cfg.Tokens.ByDigest(digest)
+}
+
 // Principal implements access.Authenticator for both tickets and access tokens. It fails with ErrEnded or access.ErrUnknownToken.
 func (m *Manager) Principal(secret string) (access.Principal, error) {
 	if !strings.HasPrefix(secret, TicketPrefix) {
