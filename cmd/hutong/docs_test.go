@@ -38,7 +38,7 @@ func TestJourneysAreShort(t *testing.T) {
 	}{
 		{"coordinator", commandsOn(day, "hutong national "), 10, 1},
 		{"operator", commandsOn(install, "hutong "), 11, 3},
-		{"authority", append(commandsOn(day, "hutong use "), commandsOn(day, "hutong issuer ")...), 4, 2},
+		{"authority", append(commandsOn(day, "hutong use 11"), commandsOn(day, "hutong issuer ")...), 4, 2},
 	} {
 		text := strings.Join(journey.lines, "\n")
 		if len(journey.lines) == 0 || len(journey.lines) > journey.commands || strings.Count(text, " --") > journey.flags {

@@ -141,7 +141,8 @@ func (j *journey) firstDay() {
 		"others": func(string) {
 			for i, a := range j.pki.Authorities[1:] {
 				prepare(a.Code, i+1)
-				j.must(os.Rename(j.path("desk", "profiles/"+a.Code+".profile"), j.path(a.Code, profile.File)))
+				j.must(os.Rename(j.path("desk", "profiles/"+a.Code+".profile"), j.path(a.Code, "own.profile")))
+				j.line(a.Code, "hutong use own.profile", "")
 				j.line(a.Code, "hutong issuer sync database.url licences.sql --once", "")
 			}
 			j.verifyAll()
@@ -274,5 +275,6 @@ func (j *journey) restore(suffix string, restored func(string)) {
 	j.steps["restored"] = restored
 	j.play("desk", section(j.T, maintenance, "All data is lost"))
 	j.checkToken(refused)
+	j.line("desk", "hutong use ./hutong.profile", "")
 	j.expect(j.person("desk"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1, "  credential-revoked: …\n")
 }

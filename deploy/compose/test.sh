@@ -82,7 +82,7 @@ bounded() {
   timeout -k 5 "$left" "$@"
 }
 
-hutong() { bounded "$dir/image/hutong" "$@"; }
+hutong() { XDG_CONFIG_HOME=$dir/settings bounded "$dir/image/hutong" "$@"; }
 address() { docker inspect -f "https://{{(index .NetworkSettings.Networks \"$(project)_between\").IPAddress}}:8100" "$(container "$1")"; }
 
 # eventually WANT COMMAND…: repeats it until its exit code is WANT.
@@ -150,6 +150,7 @@ if grep -rlF -f <(cat "$secrets"/*) "$dir"; then die "a passphrase lies in clear
 HUTONG_PASSPHRASE=$(cat "$secrets/offline")
 cat "$dir"/*/https-ca.pem >"$work/ca.pem"
 export HUTONG_PASSPHRASE HUTONG_CACERT=$work/ca.pem
+hutong use "$dir/police/hutong.profile" >/dev/null
 issue() { hutong issuer issue 11100000000013338W011 --dir "$dir/police"; }
 issue >"$work/kept.txt"
 issue >"$work/later.txt"

@@ -27,7 +27,7 @@ compose() {
   "${program[@]}" -p "$HUTONG_PROJECT" -f "$here/compose.yaml" "$@"
 }
 
-hutong() { "$dir/image/hutong" "$@"; }
+hutong() { XDG_CONFIG_HOME=$dir/settings "$dir/image/hutong" "$@"; }
 
 # down removes only the resources that DIR/compose.env names.
 down() {
@@ -150,9 +150,11 @@ publish() {
   for name in "${provinces[@]}"; do
     (cd "$name" && again hutong province publish --yes) >>founding.log
   done
+  hutong use police/hutong.profile >>founding.log
   hutong issuer issue --dir police "$licence" --claim 姓名=张三 --claim 准驾车型=C1 >licence.txt
   for name in "${provinces[@]}"; do
-    answer=$(cd "$name" && again hutong verify ../licence.txt)
+    hutong use "$name/hutong.profile" >>founding.log
+    answer=$(again hutong verify licence.txt)
     say "issued in shanghai, judged in $name: $answer"
   done
 }
@@ -185,8 +187,8 @@ cat <<END
 
 The console of 上海 is at https://$HUTONG_NET.0.11:8100/console/, and its CA is $dir/shanghai/https-ca.pem. Try:
 
-  PATH=$dir/image:\$PATH
-  cd $dir/guangdong && hutong verify ../licence.txt
-  cd $dir/police && hutong issuer revoke ../licence.txt --passphrase-file $HUTONG_SECRETS/offline
+  PATH=$dir/image:\$PATH; export XDG_CONFIG_HOME=$dir/settings
+  cd $dir/guangdong && hutong use hutong.profile && hutong verify ../licence.txt
+  cd $dir/police && hutong use hutong.profile && hutong issuer revoke ../licence.txt --passphrase-file $HUTONG_SECRETS/offline
   $here/up.sh down $dir
 END

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/security/connect"
@@ -67,29 +68,60 @@ func connectionFlags(c *cobra.Command) {
 // An invocation is the command that this process runs. It reads the profile at the first need, so that a faulty profile cannot stop a
 // command that calls no node.
 type invocation struct {
-	c    *cobra.Command
-	find func() (found, error)
+	c     *cobra.Command
+	named bool // a flag or a variable names the nodes
+	find  func() (found, error)
 	// usable is for a command whose nodes are named otherwise. It warns about a faulty profile and returns nil.
 	usable func() *profile.Profile
 }
 
 type found struct {
 	*profile.Profile
-	path string
+	path  string
+	stray bool // only the current directory vouches for its nodes
+}
+
+// findProfile returns the profile of c. Anybody can send an archive with a profile in it, so that of a directory counts only in a
+// province's key directory, and only for the commands of its operator.
+func findProfile(c *cobra.Command) (f found, err error) {
+	_, below, _ := strings.Cut(c.CommandPath(), " ")
+	group, _, _ := strings.Cut(below, " ")
+	operator := slices.Contains([]string{"province", "status", "doctor", "assess", "backup", "cluster", "audit"}, group)
+	if dir := c.Flags().Lookup("dir"); operator && dir != nil && dir.Changed && province.Exists(dir.Value.String()) {
+		f.Profile, f.path, err = profile.Find(dir.Value.String())
+		return f, err
+	}
+	f.Profile, f.path, err = profile.Find()
+	if !operator || !province.Exists(".") || err != nil && group != "province" {
+		return f, err
+	}
+	here, path, err := profile.Find(".")
+	switch {
+	case group == "province":
+		return found{here, path, false}, err
+	case f.Profile == nil:
+		return found{here, path, true}, err
+	case err == nil && here != nil && here.CA == f.CA && f.Owns(strings.Join(here.Nodes, ",")):
+		return found{here, path, false}, nil
+	}
+	return f, nil
+}
+
+// refuseStray fails if the nodes come from a profile that merely lies in the current directory. Call it before using a token or a
+// certificate that is not the profile's.
+func (in *invocation) refuseStray() error {
+	if f, _ := in.find(); in.named || !f.stray || f.Profile == nil {
+		return nil
+	}
+	return errors.New("only hutong.profile in this directory names the nodes, so they get no other token or log-in; " +
+		"if you trust it, run `hutong use hutong.profile`, or else pass --node URL")
 }
 
 var running atomic.Pointer[invocation]
 
 // begin makes c the running command, and fills its --node if that is required or an OptionalNodeFlag.
 func begin(c *cobra.Command) error {
-	in := &invocation{c: c, find: sync.OnceValues(func() (f found, err error) {
-		dirs := []string{"."}
-		if dir := c.Flags().Lookup("dir"); dir != nil && dir.Changed {
-			dirs = []string{dir.Value.String(), "."}
-		}
-		f.Profile, f.path, err = profile.Find(dirs...)
-		return f, err
-	})}
+	in := &invocation{c: c, named: len(SplitList(given(c, "node"))) > 0, find: sync.OnceValues(func() (found, error) { return findProfile(c) })}
 	in.usable = sync.OnceValue(func() *profile.Profile {
 		f, err := in.find()
 		if err != nil {

@@ -17,7 +17,7 @@ type KeyDir[T any] struct {
 // ProvinceDir is the key directory of a province.
 var ProvinceDir = KeyDir[*province.Province]{Usage: "the province's key directory", Load: province.Load}
 
-// DirFlag adds --dir, whose default is the current directory. A profile in that directory is the command's profile.
+// DirFlag adds --dir, whose default is the current directory.
 func DirFlag(c *cobra.Command, usage string) *string { return c.Flags().String("dir", ".", usage) }
 
 // Change locks and loads dir, and calls action.

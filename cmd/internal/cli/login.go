@@ -55,6 +55,12 @@ func (in *invocation) identity() identity {
 // ReadToken returns the running command's access token: from file, which only its owner may read, from the environment, or from the
 // profile if the command's Nodes are its own. Send it to no other address. If there is only a certificate, it returns client.ByCertificate.
 func ReadToken(file string) (string, error) {
+	in := running.Load()
+	if in != nil && cmp.Or(file, os.Getenv(TokenVariable)) != "" {
+		if err := in.refuseStray(); err != nil {
+			return "", err
+		}
+	}
 	if file != "" {
 		data, err := keyfile.LoadSecret(file, HolderGuard())
 		if text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); err != nil || text != "" {
@@ -62,7 +68,6 @@ func ReadToken(file string) (string, error) {
 		}
 		return "", fmt.Errorf("%s is empty; name a file with an access token", file)
 	}
-	in := running.Load()
 	switch id := in.identity(); {
 	case strings.TrimSpace(id.token) != "":
 		data, err := keyfile.NewSecret(profile.File, HolderGuard()).Open([]byte(id.token))
@@ -92,6 +97,9 @@ func LoginFlags(c *cobra.Command) {
 		id := running.Load().identity()
 		if id.token != "" || id.login == "" {
 			return nil
+		}
+		if err := running.Load().refuseStray(); err != nil && given(c, "login") != "" {
+			return err
 		}
 		audience, err := trust.ParseProvince(id.audience)
 		if err != nil {

@@ -10,6 +10,7 @@ test_first_hour() {
   found_federation
   carry others national/national.json desk
   on desk hutong province join national.json
+  on desk hutong use hutong.profile
   install_bundle node1 node-1
   install_bundle node2 node-2
   install_bundle node3 node-3 --data-dir /srv/disk
@@ -70,6 +71,8 @@ found_federation() {
     hutong status --wait 60s
     hutong province publish --yes
     cd ../police
+    export XDG_CONFIG_HOME=\$PWD
+    hutong use hutong.profile
     hutong issuer issue $type --claim 姓名=张三 >../valid.txt
     hutong issuer issue $type --claim 姓名=李四 >../revoked.txt
     hutong issuer revoke ../revoked.txt"

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -18,13 +17,13 @@ import (
 // Run runs a command line in English, with c as the only command of hutong, and returns the exit code. It never reads the profile
 // that the person who runs the tests has remembered.
 func Run(c *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int {
-	hideProfile()
 	return cli.Run(cli.Root(c), append([]string{"--lang=en"}, args...), in, out, errs)
 }
 
-var hideProfile = sync.OnceFunc(func() {
+// It runs before any test, so that a test can remember a profile of its own.
+func init() {
 	_ = os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text())) // the name is valid
-})
+}
 
 // CheckWidth fails the test for each line that is wider than the screen.
 func CheckWidth(t *testing.T, text string) {

@@ -28,7 +28,7 @@ const (
 	handle  = "000102030405060708090a0b0c0d0e0f"
 )
 
-// A desk is a current directory with a profile. Its node names the token's authority and rejects all other requests.
+// A desk is a current directory and a remembered profile. Its node names the token's authority and rejects all other requests.
 type desk struct {
 	*testing.T
 	mu       sync.Mutex
@@ -52,7 +52,8 @@ func newDesk(t *testing.T) *desk {
 	t.Cleanup(node.Close)
 	t.Chdir(t.TempDir())
 	t.Setenv(keyfile.PassphraseVariable, "a passphrase for the tests")
-	if err := profile.Write(profile.File, &profile.Profile{Name: "police", Province: "310000", Nodes: []string{node.URL}, Token: "token"}); err != nil {
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	if _, err := profile.Remember(&profile.Profile{Name: "police", Province: "310000", Nodes: []string{node.URL}, Token: "token"}); err != nil {
 		t.Fatal(err)
 	}
 	return d

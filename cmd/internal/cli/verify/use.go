@@ -28,7 +28,8 @@ func UseCommand() *cobra.Command {
 	c := cli.Command("use [FILE | URL…]", cobra.ArbitraryArgs, "Remember the nodes, CA and token for later commands, or show what is remembered")
 	c.Long = `With FILE, a profile from the province's operator, it keeps a copy that only you can read. With URL, it makes a profile.
 Either way it also remembers --cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. It calls no node.
-A command takes its flags first, then the environment, then hutong.profile in --dir or the current directory, and then this profile.
+A command takes its flags first, then the environment, and then this profile.
+An operator's commands also find hutong.profile in a province's key directory.
 A profile's token and CA are used only for the profile's own nodes.`
 	forget := c.Flags().Bool("forget", false, "delete the remembered profile")
 	c.Flags().String("name", "", "the name under which commands show the profile (default: that in FILE, or the host of URL)")
@@ -115,9 +116,6 @@ func rememberProfile(c *cobra.Command, args []string) error {
 	path, err := profile.Remember(p)
 	if err != nil {
 		return err
-	}
-	if _, first, _ := profile.Find("."); first != path {
-		cli.Stderr(c).Printf("warning: in this directory, %s takes precedence\n", first)
 	}
 	return showProfile(c, p, path)
 }

@@ -29,7 +29,7 @@ func echoNode(t *testing.T, name string, start func(*httptest.Server)) *httptest
 	return s
 }
 
-// run runs a command line, which may begin with a variable, and returns all output. `hutong change` prints the response of an echoNode.
+// run runs a command line, which may begin with a variable, and returns all output. `hutong backup` prints the response of an echoNode.
 func run(t *testing.T, line string) string {
 	args := strings.Fields(line)
 	if name, value, ok := strings.Cut(args[0], "="); ok {
@@ -37,7 +37,7 @@ func run(t *testing.T, line string) string {
 		defer t.Setenv(name, "")
 		args = args[1:]
 	}
-	c := cli.Changes(cli.Command("change", cobra.NoArgs, ""))
+	c := cli.Changes(cli.Command("backup", cobra.NoArgs, ""))
 	cli.DirFlag(c, "")
 	cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		_, err := n.Snapshot(c.Context(), token, c.OutOrStdout())
@@ -65,7 +65,7 @@ func TestProfiles(t *testing.T) {
 	}
 	for name, content := range map[string][]byte{
 		"ca.pem": ca, "token": []byte("secret-2\r\n"), "police.profile": trusttest.Must(profile.Marshal(police)),
-		"hall/" + profile.File: trusttest.Must(profile.Marshal(hall)),
+		"hall/" + profile.File: trusttest.Must(profile.Marshal(hall)), "hall/province.json": nil,
 	} {
 		if err := os.WriteFile(name, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -76,28 +76,28 @@ func TestProfiles(t *testing.T) {
 		"PLAIN_AS_HTTPS", "https://"+plain.Listener.Addr().String(), "OWN", own.URL, "OTHER", other.URL, "PLAIN", plain.URL, "GONE", gone.URL)
 	for _, step := range [][2]string{
 		{"use", "no profile is in effect"},
-		{"change", "no node is known; run `hutong use FILE`"},
+		{"backup", "no node is known; run `hutong use FILE`"},
 		{"verify HT1:X", "or pass --node URL; offline, pass --registry DIR"},
 		{"use police.profile", "police"},
 		{"use", "hutong.profile"},
 		{"use -o json", `"hasToken":true`},
-		{"change", "at OWN (profile police)\nown got Bearer secret-1"},
-		{"change --node OWN/", "own got Bearer secret-1"},
-		{"change --token-file token", "own got Bearer secret-2"},
-		{"HUTONG_TOKEN=variable change", "own got Bearer variable"},
+		{"backup", "at OWN (profile police)\nown got Bearer secret-1"},
+		{"backup --node OWN/", "own got Bearer secret-1"},
+		{"backup --token-file token", "own got Bearer secret-2"},
+		{"HUTONG_TOKEN=variable backup", "own got Bearer variable"},
 		{"HUTONG_TOKEN=variable use", "take precedence: HUTONG_TOKEN"},
-		{"change --dir hall", "at PLAIN (profile hall)\nplain got Bearer secret-3"},
+		{"backup --dir hall", "at PLAIN (profile hall)\nplain got Bearer secret-3"},
 
-		{"change --node PLAIN", "goes only to its own nodes"},
-		{"HUTONG_NODE=PLAIN change", "goes only to its own nodes"},
-		{"change --node OWN --node OTHER --cacert ca.pem", "goes only to its own nodes"},
-		{"change --node OTHER --token-file token", "OTHER: its certificate is not from a trusted CA"},
-		{"HUTONG_NODE=PLAIN change --node OTHER --token-file token --cacert ca.pem", "at node OTHER\nother got Bearer secret-2"},
+		{"backup --node PLAIN", "goes only to its own nodes"},
+		{"HUTONG_NODE=PLAIN backup", "goes only to its own nodes"},
+		{"backup --node OWN --node OTHER --cacert ca.pem", "goes only to its own nodes"},
+		{"backup --node OTHER --token-file token", "OTHER: its certificate is not from a trusted CA"},
+		{"HUTONG_NODE=PLAIN backup --node OTHER --token-file token --cacert ca.pem", "at node OTHER\nother got Bearer secret-2"},
 
-		{"change --token-file token --node OWN_AS_HTTP", "write https:// in its address"},
-		{"change --token-file token --node PLAIN_AS_HTTPS", "write http:// in its address"},
-		{"change --token-file token --node OWN_BY_NAME --cacert ca.pem", `127.0.0.1 ::1", not for this host`},
-		{"change --token-file token --node GONE", "; is a node running there?"},
+		{"backup --token-file token --node OWN_AS_HTTP", "write https:// in its address"},
+		{"backup --token-file token --node PLAIN_AS_HTTPS", "write http:// in its address"},
+		{"backup --token-file token --node OWN_BY_NAME --cacert ca.pem", `127.0.0.1 ::1", not for this host`},
+		{"backup --token-file token --node GONE", "; is a node running there?"},
 		{"verify HT1:X --record r", "--record works only with --registry"},
 		{"ask mend", "must be an operation: status, compare"},
 		{"ask status", "type `hutong ask status IDENTIFIER`"},
@@ -108,15 +108,32 @@ func TestProfiles(t *testing.T) {
 		{"use token", "token is not a profile"},
 		{"use OTHER --cacert token", "the CA must be PEM"},
 		{"use --token-file token", "name the profile or the node"},
-		{"change", "own got Bearer secret-1"}, // no refusal has changed the profile
+		{"backup", "own got Bearer secret-1"}, // no refusal has changed the profile
 		{"HUTONG_TOKEN=variable use OTHER --cacert ca.pem", "OTHER"},
-		{"change", "no access token"},
+		{"backup", "no access token"},
 		{"use OTHER --cacert ca.pem --token-file token --name second", "second"},
-		{"change", "(profile second)\nother got Bearer secret-2"},
+		{"backup", "(profile second)\nother got Bearer secret-2"},
 		{"use --forget", "deleted "},
 		{"use --forget", "no profile was remembered"},
-		{"change", "no node is known"},
+		{"backup", "no node is known"},
+
+		{"cd hall", ""}, // as if it came in an archive
+		{"backup", "plain got Bearer secret-3"},
+		{"verify HT1:X", "or pass --node URL"},
+		{"ask status x", "no node is known"},
+		{"HUTONG_TOKEN=variable backup", "get no other token"},
+		{"backup --token-file ../token", "get no other token"},
+		{"backup --token-file ../token --dir .", "plain got Bearer secret-2"},
+		{"use ../police.profile", "police"},
+		{"backup", "own got Bearer secret-1"},
+		{"use PLAIN", "PLAIN"},
+		{"backup", "plain got Bearer secret-3"},
+		{"HUTONG_TOKEN=variable backup", "plain got Bearer variable"},
 	} {
+		if dir, ok := strings.CutPrefix(step[0], "cd "); ok {
+			t.Chdir(dir)
+			continue
+		}
 		got, want := run(t, places.Replace(step[0])), places.Replace(step[1])
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") != strings.Contains(want, "secret") {
 			t.Errorf("hutong %s printed %q, want %q in it, and no other token", step[0], got, want)
