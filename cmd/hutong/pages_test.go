@@ -63,7 +63,7 @@ func TestCommandPages(t *testing.T) {
 
 var (
 	usageHeading = regexp.MustCompile(`\n.*\n  hutong\b`)
-	flagLine     = regexp.MustCompile(`(?m)^ +((?:-\w, )?--([\w-]+))(?: \w+)?  +(.*)`)
+	flagLine     = regexp.MustCompile(`(?m)^ +((?:-\w, )?--([\w-]+))(?: \w+(?:\[=\S+\])?)?  +(.*)`)
 	markup       = strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;")
 )
 
