@@ -33,7 +33,7 @@ func parseAddresses(text string) (all []*address, _ error) {
 		base, mirror := strings.CutPrefix(strings.TrimSpace(part), MirrorPrefix)
 		u, err := url.Parse(base)
 		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
-			return nil, fmt.Errorf("reading a node's address: %.80q, want http://host:port", part)
+			return nil, fmt.Errorf("reading a node's address: %.80q, want https://host:port or http://host:port", part)
 		}
 		a := &address{base: strings.TrimRight(base, "/"), scheme: u.Scheme, given: true, untrusted: mirror}
 		if len(all) > 0 && a.scheme != all[0].scheme {

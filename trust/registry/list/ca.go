@@ -34,7 +34,7 @@ func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 	case top.Issuer() == top.Subject():
 		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`", top.SubjectText)
 	}
-	return fmt.Sprintf("the issuer %q is missing; list it with the role ca, or have the coordinator add it with `hutong national root add`", top.IssuerText)
+	return fmt.Sprintf("the issuer %q is missing; put its certificate into the same file, or have the coordinator add it with `hutong national root add`", top.IssuerText)
 }
 
 // Revoked returns the anchors that count but have a certificate in their path that n revokes or holds, with the code NotChained. They

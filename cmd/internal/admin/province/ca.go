@@ -19,7 +19,7 @@ import (
 
 // errNoCA is returned when the province should issue a certificate but has no CA under a national root.
 var errNoCA = errors.New("the province has no CA certificate under a national root, so it certifies no authority; " +
-	"the authority asks a licensed CA with `hutong issuer init`, and you list the result with `hutong province anchor import`")
+	"the authority asks a licensed CA with `hutong issuer init`, and you list the result with `hutong province anchor import CERT.pem --request issuer.json`")
 
 // loadCA takes the CA certificate from the province's entry. It ignores one whose root the coordinator has removed.
 func (e *Enrollment) loadCA() error {

@@ -38,7 +38,7 @@ func firstSettings(node string, allow []string) []byte {
 
 # The clients' networks, beside the nodes and mirrors themselves. 客户端网段（节点和镜像自身除外）。
 ` + ranges + `
-# Production needs PostgreSQL for the records of use. 生产环境须用 PostgreSQL 保存使用记录。
+# Production needs PostgreSQL for the records of use. 生产环境须用 PostgreSQL 保存用证记录。
 # records:
 #   postgres: postgres://hutong@db.example/hutong?passfile=/etc/hutong/pgpass
 

@@ -68,7 +68,7 @@ func (e *Enrollment) readNational(raw []byte) (*national.Document, error) {
 		return nil, err
 	}
 	if err := d.CheckPinned(d.Digest); err != nil { // checks only the list's own threshold
-		return nil, err
+		return nil, fmt.Errorf("%w; the coordinator has it fully signed with `hutong national sign`, and sends it again", err)
 	}
 	if _, ok := d.Province(e.Request.Code); !ok {
 		return nil, trust.Refuse(trust.UnknownProvince, "national list %d has no province %s; the coordinator admits it with `hutong national admit`", d.Sequence, e.Request.Code)

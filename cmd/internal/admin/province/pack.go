@@ -1,6 +1,7 @@
 package province
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -253,6 +255,33 @@ func (p *Province) UnusedSettings() (sections []string) {
 		}
 	}
 	return sections
+}
+
+// StaleBundles returns the machines whose bundle has another node.yaml than the draft yields. It needs no key. It passes over a bundle that
+// is missing or unreadable, because the operator may have moved it to its machine.
+func (p *Province) StaleBundles() (names []string, _ error) {
+	draft, _ := p.draftSettings()
+	if draft == nil {
+		return nil, nil // DraftSettings reports the error
+	}
+	machines, err := p.machines()
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range machines {
+		old, err := bundle.Open(p.BundleFile(m.name))
+		if err != nil {
+			continue
+		}
+		text, err := p.configOf(m, draft)
+		if err != nil {
+			return nil, err
+		}
+		if !bytes.Equal(signedfile.Body(old.Files[config.File]), text) {
+			names = append(names, m.name)
+		}
+	}
+	return names, nil
 }
 
 // WriteSecrets writes the present bundles to SecretsFile for the remembered Kubernetes manifest, and returns that path.

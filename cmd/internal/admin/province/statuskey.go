@@ -67,7 +67,7 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 	draft := l.Draft.clone()
 	a := draft.find(r.ID)
 	if a == nil {
-		return nil, trust.Refuse(trust.UnknownAuthority, "the draft has no anchor %s; `hutong province anchor import` with --type lists one, with its status key", r.ID)
+		return nil, trust.Refuse(trust.UnknownAuthority, "the draft has no anchor %s; `hutong province anchor import` with --type lists one, with its status key; name a certificate from a licensed CA as CERT.pem --request issuer.json", r.ID)
 	}
 	c, err := certs.Parse(a.Certificate)
 	if err != nil {

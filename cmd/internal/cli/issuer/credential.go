@@ -57,11 +57,14 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	}
 	name := identifier.Canonical(args[0])
 	_, unparsed := identifier.ParseName(name)
+	_, noHandle := parseHandle(args[0])
 	switch isFile := cli.IsFileName(args[0]); {
 	case unparsed == nil && keydir.Exists(args[0]):
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
 	case !isFile && (unparsed == nil || strings.HasPrefix(name, identifier.Root+".") || strings.HasPrefix(args[0], identifier.Verbatim)):
 		f.identifier = args[0]
+	case !isFile && noHandle == nil:
+		return errors.New("the argument looks like a status handle; put --handle before it")
 	default:
 		f.text, err = cli.CredentialText(c, args[0])
 	}

@@ -3,6 +3,7 @@ package national
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -84,7 +85,11 @@ func (w *workspace) open(action func() error) error {
 		if err := w.chooseNode(w.signersMembers()); err != nil {
 			return err
 		}
-		return action()
+		err := action()
+		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil && coordinator.SignerFile(*w.dir) != "" {
+			return fmt.Errorf("the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs", w.first())
+		}
+		return err
 	}
 	return coordinatorDir.Change(*w.dir, func(f *coordinator.Coordinator) error {
 		w.f = f

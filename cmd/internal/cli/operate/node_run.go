@@ -92,7 +92,9 @@ func runSettings(file, dir string, flags flagMirror) (*config.Config, error) {
 	if dir != "" {
 		file = filepath.Join(dir, config.File)
 	}
-	if cfg, err := cli.LoadConfig(file); err != nil || cfg.Mirror == nil {
+	if cfg, err := cli.LoadConfig(file); errors.Is(err, cli.ErrNoConfig) {
+		return nil, fmt.Errorf("%w; --dir names the directory of a node that is installed elsewhere", err)
+	} else if err != nil || cfg.Mirror == nil {
 		return cfg, err
 	}
 	limit.FitCgroup()

@@ -42,7 +42,11 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 		}
 	}
 	return cli.Emit(c, out, func(w words.Printer) {
-		w.Printf("%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
+		if out.Status == list.Withdrawn { // Chinese has another word for it than for a province
+			w.Printf("%s %s (%s) is withdrawn since %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
+		} else {
+			w.Printf("%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
+		}
 		for _, t := range out.Types {
 			w.Printf("  may issue %s\n", p.National.Types().Label(t))
 		}

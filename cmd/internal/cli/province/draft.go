@@ -34,7 +34,7 @@ func resolveTypes(p *province.Province, types []string) (err error) {
 			return province.ErrNoNational
 		}
 		if types[i], err = p.National.Types().Resolve(types[i]); err != nil {
-			return err
+			return fmt.Errorf("%w (`hutong province join` without a file fetches the newest national list, which may have more types)", err)
 		}
 	}
 	return nil

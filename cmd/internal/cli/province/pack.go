@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,6 +45,17 @@ func repack(c *cobra.Command, p *province.Province, guard keyfile.Guard) error {
 		written.print(cli.Stdout(c))
 	}
 	return err
+}
+
+// checkBundles reports the settings that only a bundle takes to a machine. p may be nil.
+func (r *report) checkBundles(p *province.Province) {
+	if p == nil {
+		return
+	}
+	stale, err := p.StaleBundles()
+	if r.failed(err); len(stale) > 0 {
+		r.lacks(exitNotYet, "the draft changes the node.yaml of %s; run `hutong province pack`, and `hutong node install BUNDLE` on each of these machines", strings.Join(stale, ", "))
+	}
 }
 
 // print names the bundles, the passphrase of those that are new, and the next step.

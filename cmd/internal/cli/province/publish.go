@@ -116,6 +116,7 @@ func (b *publication) confirm() error {
 	if b.docs.settings != nil {
 		b.checkRemovals(b.nodes, b.docs)
 	}
+	b.checkBundles(b.p)
 	return b.finish(b.c, b.docs)
 }
 
@@ -182,12 +183,12 @@ func (b *publication) publishSettings() error {
 		if !slices.ContainsFunc(draft.Access, access.Principal.Operator) {
 			cli.Hanging(w, 0, "! No operator has access. Run `hutong province access add NAME --operator --out hutong.profile`.")
 		}
-		if err := b.sign.Confirm(b.c); err != nil {
-			return declined{err}
-		}
 		guard, err := b.guard()
 		if err != nil {
 			return err
+		}
+		if err := b.sign.Confirm(b.c); err != nil {
+			return declined{err}
 		}
 		if last, err = b.p.SignSettings(draft, inForce, guard, cli.Now()); err != nil {
 			return err
@@ -278,13 +279,18 @@ func (b *publication) publishList() error {
 	return nil
 }
 
-// approve shows a list to its signer, and asks for confirmation.
+// approve shows a list to its signer, and asks for the passphrase and then for confirmation, like every command that signs.
 func (b *publication) approve(preview *signing.Preview) error {
 	if b.sign.All {
 		preview.Summary = nil
 	}
 	if err := b.sign.Show(b.c, preview); err != nil {
 		return declined{err}
+	}
+	if b.hasListKey() {
+		if _, err := b.guard(); err != nil {
+			return err
+		}
 	}
 	if err := b.sign.Confirm(b.c); err != nil {
 		return declined{err}
@@ -299,9 +305,11 @@ func (b *publication) signed(progress *signing.Progress) {
 	}
 }
 
+func (b *publication) hasListKey() bool { return b.sign.Key != "" || len(b.p.List.KeyFiles()) > 0 }
+
 // listKeys opens the keys at hand. A list that goes to a file needs none, because other machines can sign it.
 func (b *publication) listKeys() ([]*sm2sig.PrivateKey, error) {
-	if b.sign.Key == "" && len(b.p.List.KeyFiles()) == 0 {
+	if !b.hasListKey() {
 		if b.out == "" {
 			return nil, province.ErrNoListKey
 		}

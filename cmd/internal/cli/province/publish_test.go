@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
@@ -84,6 +85,34 @@ func TestPublishIsNotStoppedByFaultySettings(t *testing.T) {
 	}
 	f.run(3, publish, "settings.yaml")
 	f.inForce(2, list.Withdrawn)
+}
+
+func TestPublishNamesStaleBundles(t *testing.T) {
+	f := newCluster(t, 1)
+	f.run(0, "pack --dir sh")
+	f.run(0, publish)
+	if err := os.WriteFile("sh/settings.yaml", []byte("nodes: {all: {log: {level: debug}}}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f.run(2, publish, "node.yaml of node-1", "hutong province pack", "hutong node install")
+	f.run(0, "show --dir sh", "node.yaml of node-1")
+	f.run(0, "pack --dir sh")
+	f.run(0, publish)
+}
+
+func TestPublishAsksForThePassphraseFirst(t *testing.T) {
+	f := newCluster(t, 1)
+	passphrase := os.Getenv(keyfile.PassphraseVariable)
+	for range 2 { // with the settings, and the list alone
+		t.Setenv(keyfile.PassphraseVariable, "")
+		f.run(3, "publish --dir sh", keyfile.PassphraseVariable)
+		t.Setenv(keyfile.PassphraseVariable, passphrase)
+		f.run(0, publish)
+	}
+}
+
+func TestUnknownTypeAdvisesJoin(t *testing.T) {
+	newCluster(t, 1).run(3, "anchor import --dir sh police/issuer.json --type 机动车驾驶证", "no credential type is named", "`hutong province join`")
 }
 
 func TestPublishFromAnOldCopy(t *testing.T) {

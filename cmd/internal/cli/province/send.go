@@ -81,6 +81,7 @@ func (b *publication) toFile() error {
 		return b.finish(b.c, b.docs)
 	}
 	f.Partial = len(b.Problems) > 0
+	b.checkBundles(b.p)
 	return b.write(f)
 }
 

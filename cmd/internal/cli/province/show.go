@@ -99,6 +99,7 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	case o.docs.list != nil && province.Due(o.docs.list, cli.Now()):
 		o.lacks(exitNotYet, "the trust list is due for renewal; run `hutong province publish`")
 	}
+	o.checkBundles(p)
 }
 
 // compareNodes is compareDraft, and also compares the nodes. It asks them first, because they may have a list that was completed elsewhere.
