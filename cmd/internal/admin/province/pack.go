@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/goccy/go-yaml"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
@@ -273,11 +274,16 @@ func (p *Province) StaleBundles() (names []string, _ error) {
 		if err != nil {
 			continue
 		}
+		packed := signedfile.Body(old.Files[config.File])
+		var was struct{ API struct{ Allow []string } }
+		if m.mirror != nil && yaml.Unmarshal(packed, &was) == nil {
+			draft.shared.API.Allow = was.API.Allow // the province's ranges are only a mirror's default when it is packed
+		}
 		text, err := p.configOf(m, draft)
 		if err != nil {
 			return nil, err
 		}
-		if !bytes.Equal(signedfile.Body(old.Files[config.File]), text) {
+		if !bytes.Equal(packed, text) {
 			names = append(names, m.name)
 		}
 	}

@@ -89,12 +89,18 @@ func TestPublishIsNotStoppedByFaultySettings(t *testing.T) {
 
 func TestPublishNamesStaleBundles(t *testing.T) {
 	f := newCluster(t, 1)
-	f.run(0, "pack --dir sh")
-	f.run(0, publish)
-	if err := os.WriteFile("sh/settings.yaml", []byte("nodes: {all: {log: {level: debug}}}\n"), 0o600); err != nil {
-		t.Fatal(err)
+	write := func(settings string) {
+		if err := os.WriteFile("sh/settings.yaml", []byte(settings), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
-	f.run(2, publish, "node.yaml of node-1", "hutong province pack", "hutong node install")
+	f.run(0, "node add --dir sh pudong https://10.31.5.1:8100 --mirror")
+	f.run(0, publish)
+	write("api: {allow: [10.31.0.0/16]}\n")
+	f.run(0, publish)
+	f.run(0, "pack --dir sh")
+	write("api: {allow: [10.32.0.0/16]}\nnodes: {all: {log: {level: debug}}}\n")
+	f.run(2, publish, "node.yaml of node-1;", "hutong province pack", "hutong node install")
 	f.run(0, "show --dir sh", "node.yaml of node-1")
 	f.run(0, "pack --dir sh")
 	f.run(0, publish)
