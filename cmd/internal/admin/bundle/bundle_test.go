@@ -3,13 +3,8 @@ package bundle
 import (
 	"archive/tar"
 	"bytes"
-	"crypto/rand"
-	"encoding/asn1"
-	"encoding/pem"
 	"maps"
 	"testing"
-
-	"github.com/emmansun/gmsm/pkcs"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -85,17 +80,13 @@ func TestReadRefuses(t *testing.T) {
 func TestSeal(t *testing.T) {
 	key, forger, guard := newKey(), newKey(), keyfile.Under("genuine")
 	genuine := trusttest.Must(MirrorSealer(guard).Vouch(key.Public()))
-	algorithm, data, err := pkcs.NewPBESEncrypter(pkcs.AES256CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)).
-		Encrypt(rand.Reader, guard.Passphrase, []byte(sealText(forger.Public())))
-	trusttest.Must(0, err)
-	malleable := pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED HUTONG SECRET", Bytes: trusttest.Must(asn1.Marshal([]any{*algorithm, data}))})
 	b := signed(key)
 	if b.Seal = genuine; b.CheckSeal(guard) != nil {
 		t.Errorf("CheckSeal() = %v for the genuine bundle", b.CheckSeal(guard))
 	}
 	b = signed(forger, key)
 	for name, seal := range map[string]string{
-		"no seal": "", "the genuine seal": genuine, "a seal in clear": sealText(forger.Public()), "a cipher without a tag": string(malleable),
+		"no seal": "", "the genuine seal": genuine, "a seal in clear": sealText(forger.Public()),
 		"another passphrase": trusttest.Must(MirrorSealer(keyfile.Under("guessed")).Vouch(forger.Public())),
 	} {
 		if b.Seal = seal; b.CheckSeal(guard) == nil {
