@@ -20,9 +20,12 @@ func Run(c *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int
 	return cli.Run(cli.Root(c), append([]string{"--lang=en"}, args...), in, out, errs)
 }
 
-// It runs before any test, so that a test can remember a profile of its own.
+// It runs before any test, so that a test can remember a profile of its own. Scripts run copies of the test program under other names,
+// and give those a directory for profiles themselves.
 func init() {
-	_ = os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text())) // the name is valid
+	if strings.HasSuffix(strings.TrimSuffix(os.Args[0], ".exe"), ".test") {
+		_ = os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text())) // the name is valid
+	}
 }
 
 // CheckWidth fails the test for each line that is wider than the screen.
