@@ -112,7 +112,7 @@ func changeSettings(b *store.Batch, change func(*Settings)) error {
 // does not depend on the order of the arguments, so copies that exchange their removals become equal.
 func MergeRemovals(a, b []Removal) []Removal {
 	all := slices.Concat(a, b)
-	slices.SortFunc(all, func(x, y Removal) int {
+	slices.SortStableFunc(all, func(x, y Removal) int {
 		return cmp.Or(cmp.Compare(x.At, y.At), strings.Compare(x.Entry, y.Entry), strings.Compare(x.By, y.By), strings.Compare(x.Name, y.Name))
 	})
 	seen := map[string]bool{}

@@ -3,11 +3,11 @@ package national
 import (
 	"bytes"
 	"encoding/pem"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
 const (
@@ -50,9 +50,7 @@ func (a *API) Check(at string) error {
 		return trust.BadField(at+".urls", "%d addresses, want 1 to %d", len(a.URLs), MaxPeers)
 	}
 	for _, address := range a.URLs {
-		u, err := url.Parse(address)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || address != u.Scheme+"://"+u.Host ||
-			len(address) > MaxAddressBytes || strings.ContainsFunc(address, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
+		if !validAPIAddress(address) {
 			return trust.BadField(at+".urls", "%.60q, want an address such as https://10.31.0.1:8100", address)
 		}
 	}
@@ -61,6 +59,13 @@ func (a *API) Check(at string) error {
 		return trust.BadField(at+".cas", "want 1 to %d certificates of at most %d bytes", maxAPICAs, maxCertificate)
 	}
 	return nil
+}
+
+// validAPIAddress accepts http://HOST and https://HOST with an optional :PORT, and nothing after it.
+func validAPIAddress(s string) bool {
+	scheme, host, _ := strings.Cut(s, "://")
+	return (scheme == "http" || scheme == "https") && len(s) <= MaxAddressBytes &&
+		!strings.ContainsAny(host, "/?") && characters.ValidHTTPS("https://"+host)
 }
 
 // lines describes a, which may be nil, for Diff.
