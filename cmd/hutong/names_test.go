@@ -146,7 +146,7 @@ func TestWrongNamesAreFound(t *testing.T) {
 		"请粘贴 hutong cluster mend 的输出":                    "1: hutong cluster has no command mend",
 		"`hutong login code`":                            "1: hutong login has no command code",
 		"hutong verify x \\\n  --mend":                   "1: hutong verify has no flag --mend",
-		"ExecStart=/usr/bin/hutong node run --config x":  "1: hutong node has no flag --config",
+		"ExecStart=/usr/bin/hutong node run --mend x":    "1: hutong node run has no flag --mend",
 	} {
 		got := ""
 		eachWrongName(rootCommand(), text, func(line int, fault string) { got += fmt.Sprint(line, ": ", fault) })
