@@ -141,7 +141,6 @@ func (j *journey) firstDay() {
 		"others": func(string) {
 			for i, a := range j.pki.Authorities[1:] {
 				prepare(a.Code, i+1)
-				j.must(os.Rename(j.path("desk", "profiles/"+a.Code+".profile"), j.path(a.Code, a.Code+".profile")))
 				j.line(a.Code, "hutong use "+a.Code+".profile", "")
 				j.line(a.Code, "hutong issuer sync database.url licences.sql --once", "")
 			}
