@@ -14,7 +14,7 @@ import (
 
 // from returns a new connection to the server of s from the address 10.0.0.host.
 func (s *stream) from(host int) *stream {
-	return &stream{conn: memnet.DialUnbuffered(s.listener, net.IPv4(10, 0, 0, byte(host)))}
+	return &stream{head: streamHead, conn: memnet.DialUnbuffered(s.listener, net.IPv4(10, 0, 0, byte(host)))}
 }
 
 // TestSlowBatchesYield fills all slots with slow batches from different addresses. Another client must get a slot and keep it while
