@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
 // mountDisk mounts a file system as mkfs leaves it: open to all, and with lost+found.
@@ -25,7 +26,7 @@ import (
 func mountDisk(t *testing.T, flags uintptr) string {
 	dir := trusttest.Must(filepath.EvalSymlinks(t.TempDir()))
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, "size=16g,mode=0755"); err != nil {
-		t.Skipf("mounting a file system: %v", err)
+		tier.Lacks(t, "the right to mount a file system: "+err.Error())
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	_ = os.Mkdir(filepath.Join(dir, "lost+found"), 0o700) // fails on the read-only one
