@@ -54,13 +54,17 @@ func TestRecords(t *testing.T) {
 			t.Parallel()
 			var database *servers.Database
 			plan := nodetest.ClusterPlan{Province: code, Nodes: nodes, Authorities: []trusttest.Grant{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}}}
+			address := ""
 			if store == "postgres" {
 				database = servers.ForTest(t, servers.StartPostgreSQL)
+				passfile := filepath.Join(t.TempDir(), "pgpass") // published settings must not contain the password
+				if err := os.WriteFile(passfile, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				address = strings.Replace(database.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + passfile
 			}
 			plan.Configure = func(c *config.Config) {
-				if c.Cluster.ID = strings.Repeat("ab", 32); database != nil {
-					c.Records.Postgres = database.Address
-				}
+				c.Cluster.ID, c.Records.Postgres = strings.Repeat("ab", 32), address
 			}
 			f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Binary: tier.Program(t), Clusters: []nodetest.ClusterPlan{plan}})
 			r := &recordsTrial{Federation: f, t: t, database: database}
