@@ -37,7 +37,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		foreignHead := c.world.Provinces[foreign]
 		forgedList := foreignHead.NextList(nil).Raw
 		events := revokedNow("b")
-		life := statuslog.SignOfLife{Authority: consensustest.Police}
+		heartbeat := statuslog.Heartbeat{Authority: consensustest.Police}
 		signAs, removal := leader.Events{Authority: consensustest.Labour, Events: events}, members.Remove{ID: target.id, Force: true}
 		for _, test := range []struct {
 			name  string
@@ -47,7 +47,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		}{
 			{"events for the operator to sign, without a token", signAs, "", trust.BadToken},
 			{"events of one authority with the token of another", signAs, "token of " + consensustest.Police, trust.BadToken},
-			{"a sign of life without a token", life, "", trust.BadToken},
+			{"an issuer heartbeat without a token", heartbeat, "", trust.BadToken},
 			{"a join token", members.AddToken{Token: trust.Digest{1}, Expires: now() + 60}, "", trust.BadToken},
 			{"the removal of a node", removal, "", trust.BadToken},
 			{"the removal of a node, with an authority's token", removal, "token of " + consensustest.Labour, trust.BadToken},
@@ -69,14 +69,14 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			}
 		}
 		numberOf := func(q any) uint8 { return consensustest.Must(rowOf(q)).number }
-		rawLife := consensustest.Must(transport.Marshal(life))
+		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		for name, e := range map[string]envelope{
-			"a sign of life disguised as a join":         {Number: numberOf(members.Join{}), Body: rawLife},
-			"a sign of life disguised as a registration": {Number: numberOf(members.Register{}), Body: rawLife},
-			"a ready-made command":                       {Number: numberOf(adopt.Batch{}), Body: command},
-			"an unknown request":                         {Number: 99, Body: rawLife},
-			"nothing at all":                             {},
+			"an issuer heartbeat disguised as a join":         {Number: numberOf(members.Join{}), Body: rawHeartbeat},
+			"an issuer heartbeat disguised as a registration": {Number: numberOf(members.Register{}), Body: rawHeartbeat},
+			"a ready-made command":                            {Number: numberOf(adopt.Batch{}), Body: command},
+			"an unknown request":                              {Number: 99, Body: rawHeartbeat},
+			"nothing at all":                                  {},
 		} {
 			raw := consensustest.Must(transport.Marshal(e))
 			if _, err := target.core.Calls().Table().Serve(t.Context(), liar.id, callForward, raw); codeOf(err) != trust.Malformed {

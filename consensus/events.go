@@ -80,13 +80,13 @@ func (r *Registry) DecideProposal(ctx context.Context, q *state.DecideProposal) 
 	return r.write(ctx, *q)
 }
 
-// RecordLife records the sign of life of an authority for which the operator signs. The call is idempotent.
+// RecordHeartbeat records the issuer heartbeat of an authority for which the operator signs. The call is idempotent.
 // Refusals: Malformed, NotReady, ForeignProvince, UnknownKey, FromFuture, state.Conflict.
-func (r *Registry) RecordLife(ctx context.Context, s statuslog.SignOfLife) error {
+func (r *Registry) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) error {
 	return r.write(ctx, s)
 }
 
-// RecordSignedLife is RecordLife for a sign that the authority has signed. Further refusals: TooLarge, BadSignature.
-func (r *Registry) RecordSignedLife(ctx context.Context, envelope []byte) error {
-	return r.write(ctx, adopt.SignedLife{Raw: envelope})
+// RecordSignedHeartbeat is RecordHeartbeat for a heartbeat that the authority has signed. Further refusals: TooLarge, BadSignature.
+func (r *Registry) RecordSignedHeartbeat(ctx context.Context, envelope []byte) error {
+	return r.write(ctx, adopt.SignedHeartbeat{Raw: envelope})
 }

@@ -68,8 +68,8 @@ var metrics = []struct{ name, label, help string }{
 	{"log_diverged", "province", "1 while the local log differs from the one that the national list names."},
 	{"list_shrunk", "province", "1 while the trust list lacks entries of an earlier one."},
 	{"log_not_counting", "province", "Leaves of the province's status log that have no effect."},
-	{"authorities_silent", "province", "Authorities of the province that owe a sign of life."},
-	{"authority_silent", "authority", "1 while an authority of the own province owes a sign of life."},
+	{"authorities_heartbeat_overdue", "province", "Authorities of the province whose heartbeat is overdue."},
+	{"authority_heartbeat_overdue", "authority", "1 while the heartbeat of an authority of the own province is overdue."},
 	{"equivocation", "province", "1 while the province has contradicted itself in its session."},
 }
 
@@ -114,7 +114,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	emit("national_contested", bit(view.Contested))
 	for _, p := range view.Provinces {
 		collectProvince(emit, view.National, p, w.cfg.Clock())
-		collectLives(emit, view, p)
+		collectHeartbeats(emit, view, p)
 		collectStatus(emit, view, p)
 	}
 	if s := c.of.cluster.AutopilotState(); s != nil {
@@ -140,14 +140,14 @@ func collectStatus(emit emitFunc, v *registry.View, p *registry.Province) {
 	}
 }
 
-func collectLives(emit emitFunc, v *registry.View, p *registry.Province) {
+func collectHeartbeats(emit emitFunc, v *registry.View, p *registry.Province) {
 	if p.List == nil {
 		return
 	}
-	emit("authorities_silent", float64(len(v.Silent(p))), string(p.Code))
+	emit("authorities_heartbeat_overdue", float64(len(v.Overdue(p))), string(p.Code))
 	if p.Code == v.Own {
-		for _, promise := range p.List.Promises {
-			emit("authority_silent", bit(v.Life(p, promise.Authority).Silent), promise.Authority)
+		for _, interval := range p.List.HeartbeatIntervals {
+			emit("authority_heartbeat_overdue", bit(v.Heartbeat(p, interval.Authority).Overdue), interval.Authority)
 		}
 	}
 }

@@ -277,7 +277,7 @@ func FuzzCommand(f *testing.F) {
 		&state.PublishList{Raw: []byte("x")}, &state.SignHead{Raw: []byte("y")}, &state.AdoptUpdate{}, &state.RecordEquivocation{},
 		&state.AddToken{Now: 1}, &state.Enroll{Member: state.Member{ID: "n4"}}, &state.Retire{ID: "n4"}, &state.Relocate{ID: "n4"}, &state.RaiseVersion{To: 1},
 		&state.OpenProposal{Officer: state.Officer{Name: "a"}}, &state.DecideProposal{},
-		&state.RecordLife{Now: 1},
+		&state.RecordHeartbeat{Now: 1},
 	} {
 		f.Add(consensustest.Must(state.Encode(body)))
 	}

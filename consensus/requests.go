@@ -28,13 +28,13 @@ var requests = []request{
 	define[adopt.Update](5, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptUpdate)),
 	define[adopt.Leaves](6, anyMember, idempotent, onAdopter((*adopt.Adopter).StageLeaves)),
 	define[evidence.Proof](8, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptProof)),
-	define[adopt.SignedLife](15, anyMember, idempotent, onAdopter((*adopt.Adopter).RecordSignedLife)),
+	define[adopt.SignedHeartbeat](15, anyMember, idempotent, onAdopter((*adopt.Adopter).RecordSignedHeartbeat)),
 
 	// Unsigned requests in the name of an authority.
 	define[leader.Events](20, authorityOfEvents, idempotentWithKey, signEvents),
 	define[state.OpenProposal](22, proposingOfficer, idempotent, onAdopter((*adopt.Adopter).OpenProposal)),
 	define[state.DecideProposal](23, decidingOfficer, idempotent, onAdopter((*adopt.Adopter).DecideProposal)),
-	define[statuslog.SignOfLife](25, authorityOfLife, idempotent, onAdopter((*adopt.Adopter).RecordLife)),
+	define[statuslog.Heartbeat](25, authorityOfHeartbeat, idempotent, onAdopter((*adopt.Adopter).RecordHeartbeat)),
 
 	// Questions of other provinces cause these, so there is no access token. A repeated CountNotes counts twice, which is accepted.
 	define[state.ClaimNote](30, anyMember, idempotent, onAdopter((*adopt.Adopter).ClaimNote)),

@@ -24,7 +24,7 @@ func authorityOfEvents(r *Registry, token string, q leader.Events) error {
 	return r.permitAuthority(token, q.Authority)
 }
 
-func authorityOfLife(r *Registry, token string, q statuslog.SignOfLife) error {
+func authorityOfHeartbeat(r *Registry, token string, q statuslog.Heartbeat) error {
 	return r.permitAuthority(token, q.Authority)
 }
 

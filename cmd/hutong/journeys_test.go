@@ -46,7 +46,7 @@ func TestJourneys(t *testing.T) {
 			j.must(os.WriteFile(path, asOnWindows(string(trusttest.Must(os.ReadFile(path)))), 0o600))
 		}
 		j.firstDay()
-		j.seeSilence()
+		j.seeOverdue()
 		j.routine("desk", "")
 		// All disks are lost, so only the key directory knows of the removal.
 		j.restore("*", func(string) {})
@@ -200,18 +200,18 @@ func (j *journey) verifyAtMirror() {
 	j.expect(j.person("clerk"), "hutong verify "+licenceOf(j.pki.Authorities[1], 1)+j.at(mirrorAddress), 0, "VALID\n")
 }
 
-// seeSilence checks the metric on which the alert about a stopped connector rests.
-func (j *journey) seeSilence() {
+// seeOverdue checks the metric on which the alert about a stopped connector rests.
+func (j *journey) seeOverdue() {
 	ca := x509.NewCertPool()
 	ca.AppendCertsFromPEM(trusttest.Must(os.ReadFile(j.path("desk", "https-ca.pem"))))
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca}, DisableKeepAlives: true}}
-	silent := regexp.MustCompile(`(?m)^hutong_authority_silent.* 1$`)
+	overdue := regexp.MustCompile(`(?m)^hutong_authority_heartbeat_overdue.* 1$`)
 	if !within(3*time.Minute, func() bool {
 		response := trusttest.Must(client.Get(j.addresses.Replace("https://10.31.0.1:8100/metrics")))
 		defer response.Body.Close()
-		return len(silent.FindAll(trusttest.Must(io.ReadAll(response.Body)), -1)) == 1
+		return len(overdue.FindAll(trusttest.Must(io.ReadAll(response.Body)), -1)) == 1
 	}) {
-		j.Fatal("the metrics do not name one silent authority")
+		j.Fatal("the metrics do not name one overdue authority")
 	}
 }
 

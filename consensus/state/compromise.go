@@ -94,7 +94,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	if err := cutLog(b, p, c.Log, own); err != nil {
 		return err
 	}
-	p.floor, p.lives.lost = nil, true
+	p.floor, p.heartbeats.lost = nil, true
 	b.Delete(store.FloorKey(p.code))
 	if p.head != nil && p.head.Compromise() != *c {
 		p.head = nil

@@ -52,9 +52,9 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"last":        "the same",
 		"notCounting": "the tally's sum covers it", "saved": "when to keep the counter for the next start",
 		"headEntry": "which entry that was is no decision", "pendingEntry": "the same",
-		"lives": "the next head has the signs of life, and the outcome of a sign shows the epoch",
-		"cut":   "it follows from the national lists and the logs that they cut",
-		"dirty": "when to make the summary", "unseen": "when to make a view",
+		"heartbeats": "the next head has the issuer heartbeats, and the outcome of one shows the generation",
+		"cut":        "it follows from the national lists and the logs that they cut",
+		"dirty":      "when to make the summary", "unseen": "when to make a view",
 		"sum": "the summary", "anchors": "remembers the sum of what was found out about the list", "read": "goes into the digest of one entry",
 	}
 	before := func() *province { p := newProvince("310000"); p.log.staged = longer(); return p }

@@ -31,7 +31,7 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 	if p.head != nil && p.head.Session == p.entry.Session {
 		h.Sequence = p.head.Sequence + 1
 	}
-	h.SignsOfLife = p.signsOfLife(h.Issued)
+	h.Heartbeats = p.encodeHeartbeats(h.Issued)
 	payload, err := h.Payload()
 	if err != nil {
 		return err

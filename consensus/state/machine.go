@@ -71,7 +71,7 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 			return fmt.Errorf("loading province %s: %w", p.code, err)
 		}
 		if p.local {
-			if err := p.loadLives(v); err != nil {
+			if err := p.loadHeartbeats(v); err != nil {
 				return err
 			}
 		}
@@ -137,7 +137,7 @@ func (m *Machine) Skip(b *store.Batch, index, term uint64, data []byte) error {
 
 func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []byte, reply *Reply) error {
 	if p := m.provinces[m.own]; p != nil {
-		if err := p.followLives(b, m.newest); err != nil {
+		if err := p.followHeartbeats(b, m.newest); err != nil {
 			return fmt.Errorf("applying entry %d: %w", index, err)
 		}
 	}
@@ -192,7 +192,7 @@ func (m *Machine) setTime(b *store.Batch, t trust.Time) {
 func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
 	m.setTime(b, min(m.newest, c.Now))
 	if p := m.provinces[m.own]; p != nil {
-		p.forgetSignsAfter(b, m.newest)
+		p.forgetHeartbeatsAfter(b, m.newest)
 	}
 	return nil
 }

@@ -184,7 +184,7 @@ func (p *province) setEntry(n *national.Document) {
 // startSession drops the old session's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
 // removed from this province's own log are appended again.
 func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Province) error {
-	p.session, p.lives.lost = entry.Session, true
+	p.session, p.heartbeats.lost = entry.Session, true
 	if u := m.recovery.status; u != nil && p.local && u.Stuck {
 		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, From: u.From})
 	}

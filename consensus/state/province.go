@@ -38,12 +38,12 @@ func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
 // A province is the in-memory state of one province: its trust list, heads and log. Views share the values behind its pointers, so
 // these are replaced and never modified.
 type province struct {
-	code    trust.Province
-	entry   *national.Province // nil: no longer in the national list
-	local   bool               // it is the own province
-	session uint64
-	log     statusLog
-	lives   lives // used only in the own province
+	code       trust.Province
+	entry      *national.Province // nil: no longer in the national list
+	local      bool               // it is the own province
+	session    uint64
+	log        statusLog
+	heartbeats heartbeats // used only in the own province
 
 	list       *storedList  // in force; nil: none yet
 	keyDropped bool         // list omits a subject key of keeper

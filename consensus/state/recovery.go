@@ -196,7 +196,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		}
 	}
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
-		p.lives.lost = true
+		p.heartbeats.lost = true
 		for done := false; !done; { // a source may have stopped halfway
 			var err error
 			if done, err = p.log.dropStaged(b); err != nil {

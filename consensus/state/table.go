@@ -37,7 +37,7 @@ var commands = []definition{
 	define[RaiseVersion](31, nil, (*Machine).raiseVersion),
 	define[OpenProposal](40, checks{notRecovering}, openProposal),
 	define[DecideProposal](41, checks{notRecovering}, decideProposal),
-	define[RecordLife](45, checks{notRecovering}, (*Machine).recordLife),
+	define[RecordHeartbeat](45, checks{notRecovering}, (*Machine).recordHeartbeat),
 	define[ClaimNote](50, checks{notRecovering}, claimNote),
 	define[CountNotes](51, checks{notRecovering}, countNotes),
 	define[PutObjection](55, checks{notRecovering}, putObjection),

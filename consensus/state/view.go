@@ -43,7 +43,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	if p.list != nil {
 		q.List, q.ListKeysRevoked = p.list.Held, p.list.ListKeysRevoked
 	}
-	q.Local, q.OwnSigns, q.LastBatches = p.local, p.lives.signs, nil
+	q.Local, q.OwnHeartbeats, q.LastBatches = p.local, p.heartbeats.times, nil
 	if p.local {
 		q.LastBatches = p.log.tally.lastNumbers()
 	}

@@ -61,11 +61,11 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
 
-      - alert: HutongAuthoritySilent
-        expr: min by (job, authority) (hutong_authority_silent) == 1
+      - alert: HutongIssuerHeartbeatOverdue
+        expr: min by (job, authority) (hutong_authority_heartbeat_overdue) == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关停止报送，其证照无法判定。"}
+        annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
 
       - alert: HutongAnchorsRefused
         expr: min by (job, province) (hutong_anchors_refused) > 0 unless on (job, province) hutong_province_admitted == 0

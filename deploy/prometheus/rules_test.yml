@@ -102,15 +102,15 @@ tests:
             exp_annotations: {summary: "A province's data is over 15 minutes old.", summary_zh: "某省数据滞后超过 15 分钟。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_authority_silent{job="hutong", instance="a", authority="11310000MB0000000A"}', values: 0x59 1x60}
-      - {series: 'hutong_authority_silent{job="hutong", instance="cut-off", authority="11310000MB0000000A"}', values: 1x120}
+      - {series: 'hutong_authority_heartbeat_overdue{job="hutong", instance="a", authority="11310000MB0000000A"}', values: 0x59 1x60}
+      - {series: 'hutong_authority_heartbeat_overdue{job="hutong", instance="cut-off", authority="11310000MB0000000A"}', values: 1x120}
     alert_rule_test:
-      - {alertname: HutongAuthoritySilent, eval_time: 59m}
-      - alertname: HutongAuthoritySilent
+      - {alertname: HutongIssuerHeartbeatOverdue, eval_time: 59m}
+      - alertname: HutongIssuerHeartbeatOverdue
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, authority: 11310000MB0000000A, severity: critical}
-            exp_annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关停止报送，其证照无法判定。"}
+            exp_annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_anchors_refused{job="hutong", instance="a", province="310000"}', values: 0x59 2x60}

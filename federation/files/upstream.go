@@ -199,7 +199,7 @@ func (u *upstream) note(advanced bool, err error) {
 		said = live.lastAnswer()
 	}
 	if advanced || isLive && err == nil {
-		u.contact, u.notFresh = now, said.notFresh // an old file in a directory is no sign of life
+		u.contact, u.notFresh = now, said.notFresh // an old file in a directory does not show that its source is running
 	}
 	if err != nil {
 		if u.reading.failed(err, time.Now(), now) {

@@ -15,17 +15,17 @@ type AuthorityProfile struct {
 	SealMaker     bool           `json:"sealMaker"`     // it has an anchor with that role, so its events about seals reach the licences of others
 	LastBatch     uint64         `json:"lastBatch"`     // number of its last batch that counts; 0: none
 
-	// The other fields are absent unless the trust list has its promise of signs of life.
-	Interval uint32     `json:"interval,omitzero"` // seconds that its latest sign may be old; send one at least three times as often
-	Epoch    uint64     `json:"epoch,omitzero"`    // for the next sign; if it changes, the log may have lost changes of the authority
-	AsOf     trust.Time `json:"asOf,omitzero"`     // time of its latest sign that counts
-	Silent   bool       `json:"silent,omitzero"`   // no credential of the authority is valid until its next sign
+	// The other fields are absent unless the trust list has its heartbeat interval.
+	Interval   uint32     `json:"interval,omitzero"`   // seconds that its latest heartbeat may be old; send one at least three times as often
+	Generation uint64     `json:"generation,omitzero"` // for the next heartbeat; if it changes, the log may have lost changes of the authority
+	AsOf       trust.Time `json:"asOf,omitzero"`       // time of its latest heartbeat that counts
+	Overdue    bool       `json:"overdue,omitzero"`    // no credential of the authority is valid until its next heartbeat
 }
 
-// A SignOfLife states that the log has every change that the authority's source had at some time.
-type SignOfLife = statuslog.SignOfLife
+// An IssuerHeartbeat states that the log has every change that the authority's source had at some time.
+type IssuerHeartbeat = statuslog.Heartbeat
 
-// EnvelopeType is the media type of a signed SignOfLife.
+// EnvelopeType is the media type of a signed IssuerHeartbeat.
 const EnvelopeType = "application/vnd.dsse.envelope.v1+json"
 
 // An EventPreview tells what one event would do if it were appended now, alone.

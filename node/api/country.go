@@ -89,10 +89,10 @@ type Member struct {
 // AuthorityCounts counts the authorities of a member that may issue. Log and None add up to Total.
 type AuthorityCounts struct {
 	Total    int        `json:"total"`
-	Log      int        `json:"log"`    // their revocations reach the status log
-	None     int        `json:"none"`   // verdicts miss their revocations
-	Silent   int        `json:"silent"` // they owe a sign of life
-	Ending   int        `json:"ending"` // their last certificate, or a CA above it, expires within 30 days or has just expired
+	Log      int        `json:"log"`     // their revocations reach the status log
+	None     int        `json:"none"`    // verdicts miss their revocations
+	Overdue  int        `json:"overdue"` // their heartbeat is overdue
+	Ending   int        `json:"ending"`  // their last certificate, or a CA above it, expires within 30 days or has just expired
 	FirstEnd trust.Time `json:"firstEnd,omitzero"`
 }
 
@@ -112,7 +112,7 @@ type MemberDetail struct {
 	Now    trust.Time `json:"now"`
 	Member Member     `json:"member"`
 	Due    []Due      `json:"due"` // what concerns this member, or the node itself
-	// Authorities starts at position from, counted from 0. Silent ones are first, then those that end, then those without coverage.
+	// Authorities starts at position from, counted from 0. Those with an overdue heartbeat are first, then those that end, then those without coverage.
 	Authorities []MemberAuthority `json:"authorities"`
 	Next        int               `json:"next,omitzero"` // from of the next page; absent on the last
 	Refused     []RefusedAnchor   `json:"refusedAnchors"`
@@ -126,7 +126,7 @@ type MemberAuthority struct {
 	Coverage  string     `json:"coverage"` // log or none: the worst among those anchors
 	Until     trust.Time `json:"until"`    // when the last of them expires
 	Ending    bool       `json:"ending,omitzero"`
-	Interval  uint32     `json:"interval,omitzero"` // its promise of signs of life, in seconds
-	Silent    bool       `json:"silent,omitzero"`
-	AsOf      trust.Time `json:"asOf,omitzero"` // time of its latest sign of life
+	Interval  uint32     `json:"interval,omitzero"` // its heartbeat interval, in seconds
+	Overdue   bool       `json:"overdue,omitzero"`
+	AsOf      trust.Time `json:"asOf,omitzero"` // time of its latest heartbeat
 }

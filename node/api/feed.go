@@ -14,9 +14,9 @@ const MaxFeedWait = 30 * time.Second
 // A Page is a consecutive part of one province's changes.
 type Page struct {
 	Province trust.Province    `json:"province"`
-	Standing registry.Standing `json:"standing"`        // unless it is fresh, the node may lack changes
-	Silent   []string          `json:"silent,omitzero"` // authorities that owe a sign of life; the log may lack their changes
-	Reset    Reset             `json:"reset,omitzero"`  // if present, discard all rows of the province first; the page restarts the log
+	Standing registry.Standing `json:"standing"`         // unless it is fresh, the node may lack changes
+	Overdue  []string          `json:"overdue,omitzero"` // authorities whose heartbeat is overdue; the log may lack their changes
+	Reset    Reset             `json:"reset,omitzero"`   // if present, discard all rows of the province first; the page restarts the log
 	Changes  []Change          `json:"changes"`
 	Next     string            `json:"next"` // the cursor for the next request; store it together with the changes
 	More     bool              `json:"more"` // the node already has a further page

@@ -105,29 +105,29 @@ type NationalState struct {
 
 // A ProvinceState summarizes this node's data of one province.
 type ProvinceState struct {
-	Province   trust.Province    `json:"province"`
-	NameZH     string            `json:"nameZh"`
-	NameEN     string            `json:"nameEn"`
-	Status     string            `json:"status"` // status in the national list
-	Local      bool              `json:"local"`  // this cluster signs its heads
-	Freshness  string            `json:"freshness"`
-	Oldest     string            `json:"oldest,omitzero"` // the part of its data that is no longer fresh
-	Session    uint64            `json:"session"`
-	Sequence   uint64            `json:"sequence"` // sequence of the adopted head; 0 if none
-	Issued     trust.Time        `json:"issued,omitzero"`
-	AgeSeconds int64             `json:"ageSeconds"`
-	List       uint64            `json:"trustList"` // number of the trust list; 0 if none
-	ListDigest trust.Digest      `json:"trustListDigest,omitzero"`
-	Anchors    int               `json:"anchors"`
-	Refused    []RefusedAnchor   `json:"refusedAnchors"`
-	Log        LogState          `json:"log"`
-	Evidence   string            `json:"equivocation,omitzero"` // why the province is disputed
-	Diverged   bool              `json:"diverged,omitzero"`     // this cluster's log differs from the one that the national list names
-	Shrunk     string            `json:"shrunk,omitzero"`       // entries of an earlier trust list that the current one omits
-	Source     string            `json:"source,omitzero"`
-	LastError  string            `json:"lastError,omitzero"`
-	CatchUp    *CatchUp          `json:"catchUp,omitzero"` // while this node fetches the log
-	Silent     []SilentAuthority `json:"silent,omitzero"`  // only if Local
+	Province   trust.Province     `json:"province"`
+	NameZH     string             `json:"nameZh"`
+	NameEN     string             `json:"nameEn"`
+	Status     string             `json:"status"` // status in the national list
+	Local      bool               `json:"local"`  // this cluster signs its heads
+	Freshness  string             `json:"freshness"`
+	Oldest     string             `json:"oldest,omitzero"` // the part of its data that is no longer fresh
+	Session    uint64             `json:"session"`
+	Sequence   uint64             `json:"sequence"` // sequence of the adopted head; 0 if none
+	Issued     trust.Time         `json:"issued,omitzero"`
+	AgeSeconds int64              `json:"ageSeconds"`
+	List       uint64             `json:"trustList"` // number of the trust list; 0 if none
+	ListDigest trust.Digest       `json:"trustListDigest,omitzero"`
+	Anchors    int                `json:"anchors"`
+	Refused    []RefusedAnchor    `json:"refusedAnchors"`
+	Log        LogState           `json:"log"`
+	Evidence   string             `json:"equivocation,omitzero"` // why the province is disputed
+	Diverged   bool               `json:"diverged,omitzero"`     // this cluster's log differs from the one that the national list names
+	Shrunk     string             `json:"shrunk,omitzero"`       // entries of an earlier trust list that the current one omits
+	Source     string             `json:"source,omitzero"`
+	LastError  string             `json:"lastError,omitzero"`
+	CatchUp    *CatchUp           `json:"catchUp,omitzero"` // while this node fetches the log
+	Overdue    []OverdueAuthority `json:"overdue,omitzero"` // only if Local
 
 	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
 	NationalList uint64           `json:"nationalList"`
@@ -138,12 +138,12 @@ type ProvinceState struct {
 	Compromised  bool       `json:"compromised,omitzero"`  // the keys of its numbering session were stolen
 }
 
-// A SilentAuthority owes a sign of life, so none of its credentials is valid.
-type SilentAuthority struct {
+// An OverdueAuthority has not sent its heartbeat in time, so none of its credentials is valid.
+type OverdueAuthority struct {
 	Authority string     `json:"authority"`
 	Name      string     `json:"name"`          // of its last anchor
-	Interval  uint32     `json:"interval"`      // its promise, in seconds
-	AsOf      trust.Time `json:"asOf,omitzero"` // time of its latest sign; absent if none counts
+	Interval  uint32     `json:"interval"`      // its heartbeat interval, in seconds
+	AsOf      trust.Time `json:"asOf,omitzero"` // time of its latest heartbeat; absent if none counts
 }
 
 // A LogState describes the extent of a status log.

@@ -11,9 +11,9 @@ import (
 type OwnBatches struct {
 	Province  trust.Province    `json:"province"`
 	Standing  registry.Standing `json:"standing"`
-	Silent    bool              `json:"silent,omitzero"` // the authority owes a sign of life
-	TrustList trust.Digest      `json:"trustList"`       // the list under which the batches count
-	Reset     Reset             `json:"reset,omitzero"`  // if present, discard all earlier pages first
+	Overdue   bool              `json:"overdue,omitzero"` // the authority's heartbeat is overdue
+	TrustList trust.Digest      `json:"trustList"`        // the list under which the batches count
+	Reset     Reset             `json:"reset,omitzero"`   // if present, discard all earlier pages first
 	Batches   []OwnBatch        `json:"batches"`
 	Next      string            `json:"next"` // the cursor for the next request
 	More      bool              `json:"more"` // the node already has a further page

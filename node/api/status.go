@@ -24,7 +24,7 @@ type CredentialStatus struct {
 	Province trust.Province    `json:"province"`
 	Standing registry.Standing `json:"standing"`          // unless it is fresh, a revocation may be missing
 	NotFresh bool              `json:"notFresh,omitzero"` // the responder is not ready or is cut off; another may know more
-	Silent   []string          `json:"silent,omitzero"`   // authorities that owe a sign of life; their revocations may be missing
+	Overdue  []string          `json:"overdue,omitzero"`  // authorities whose heartbeat is overdue; their revocations may be missing
 	Log      LogState          `json:"log"`
 	Statuses []AuthorityStatus `json:"statuses"`
 	// Affirmations is present in a lookup by file. A file is in force only if its issuer's entry here is valid, and Statuses has nothing

@@ -28,10 +28,10 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 			out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
 			out.SealMaker = out.SealMaker || a.HasRole(list.RoleSealMaker)
 		}
-		life := v.Life(own, authority)
-		out.LastBatch, out.Interval, out.AsOf, out.Silent = own.LastBatches[authority], life.Interval, life.Latest, life.Silent
-		if i, promised := own.List.PromiseOf(authority); promised {
-			out.Epoch = own.OwnSigns[i].Epoch
+		heartbeat := v.Heartbeat(own, authority)
+		out.LastBatch, out.Interval, out.AsOf, out.Overdue = own.LastBatches[authority], heartbeat.Interval, heartbeat.Latest, heartbeat.Overdue
+		if i, hasInterval := own.List.HeartbeatIndex(authority); hasInterval {
+			out.Generation = own.OwnHeartbeats[i].Generation
 		}
 	}
 	return out

@@ -42,7 +42,7 @@ func Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
 			if p.host = h; h.Registry != nil {
-				c.StatusLog, c.Proposals, c.Lives, c.Publication, c.Confirmations = h.Registry, h.Registry, h.Registry, p, p
+				c.StatusLog, c.Proposals, c.Heartbeats, c.Publication, c.Confirmations = h.Registry, h.Registry, h.Registry, p, p
 			}
 			return nil
 		},

@@ -23,7 +23,7 @@ type Config struct {
 	Publication   Publication    // if nil, no batch is ever confirmed as published
 	Proposals     Proposals      // nil disables the routes of proposals
 	Confirmations Confirmations  // nil disables the progress route
-	Lives         Lives          // nil disables the route of signs of life
+	Heartbeats    Heartbeats     // nil disables the route of issuer heartbeats
 	Records       verify.Records // may be nil
 }
 
@@ -74,10 +74,10 @@ func (h *Handler) Routes() []route.Route {
 			ZH: "本机关的签名与复核方式", EN: "How the calling authority changes statuses", Token: "authority",
 			Out: api.AuthorityProfile{},
 		},
-		{ // not AuditChange: a sign changes no status, and two durable entries for each would bury all others
-			Pattern: "POST /v1/signs-of-life", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
-			Handle: h.signOfLife, Off: h.cfg.Lives == nil,
-			ZH: "报送存活信号", EN: "Send a sign of life", Token: "authority", In: api.SignOfLife{}, Media: api.EnvelopeType,
+		{ // not AuditChange: a heartbeat changes no status, and two durable entries for each would bury all others
+			Pattern: "POST /v1/issuer-heartbeats", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Handle: h.heartbeat, Off: h.cfg.Heartbeats == nil,
+			ZH: "发送签发机关心跳", EN: "Send an issuer heartbeat", Token: "authority", In: api.IssuerHeartbeat{}, Media: api.EnvelopeType,
 			Out: api.AuthorityProfile{},
 		},
 		{

@@ -89,7 +89,7 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if keyed {
 		c.Trail.NoteSubjects(subjects...)
 	}
-	out, authority := api.CredentialStatus{Province: in.Province, Standing: log.Standing, NotFresh: !h.Fresh(), Silent: log.Silent(), Log: route.LogState(log.Province)}, ""
+	out, authority := api.CredentialStatus{Province: in.Province, Standing: log.Standing, NotFresh: !h.Fresh(), Overdue: log.Overdue(), Log: route.LogState(log.Province)}, ""
 	if own {
 		authority = c.Principal.Authority
 	}

@@ -33,7 +33,7 @@ func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *b
 }
 
 // CheckLog returns nil if this node has a province's log completely, up to the head that it shows. A complete log may still be old: see
-// Log.Standing and Log.Life. Refusals: UnknownProvince, and NotReady with the reason.
+// Log.Standing and Log.Heartbeat. Refusals: UnknownProvince, and NotReady with the reason.
 func (v *View) CheckLog(code trust.Province, now trust.Time) error {
 	_, p, err := v.Member(code)
 	if err != nil {

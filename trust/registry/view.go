@@ -96,8 +96,8 @@ type Province struct {
 	Shrunk string
 	// KeyDropped is true if those entries include a subject key. The events under it cannot be found, so it counts as missing.
 	KeyDropped bool
-	// OwnSigns has one element for each of List.Promises. It is set only for the cluster's own province; read it through View.Life.
-	OwnSigns []OwnSigns
+	// OwnHeartbeats has one element for each of List.HeartbeatIntervals. It is set only for the cluster's own province; read it through View.Heartbeat.
+	OwnHeartbeats []OwnHeartbeats
 	// LastBatches has the number of each authority's last counting batch. It is set only if Local.
 	LastBatches map[string]uint64
 

@@ -117,7 +117,7 @@ var about = map[verdict.Step]string{
 		"- A credential that states an identifier is looked up under each subject key in the province's list. If one key is unavailable, absence proves nothing.\n" +
 		"- It is looked up under [each of its names](../formats/status-batch.md#names-of-a-licence), and the gravest status counts. An end that the log states counts like one on the credential.\n" +
 		"- If the data is past grace, a suspension (暂扣) is unknown. A final status still applies.\n" +
-		"- An authority that promises [signs of life](../integrate/signs-of-life.md) is covered from its first one on. While it is silent, neither the absence of events nor the status valid passes, even with `acceptStale`. A final status still applies, and a suspension until the silence has lasted for `grace`. `evidence.authority` has the age of its data.\n\n" +
+		"- An authority that must send [heartbeats](../integrate/signs-of-life.md) is covered from its first one on. While its heartbeat is overdue, neither the absence of events nor the status valid passes, even with `acceptStale`. A final status still applies, and a suspension until the silence has lasted for `grace`. `evidence.authority` has the age of its data.\n\n" +
 		"For the certificates in its chain:\n\n" +
 		"- Only the [national list's revocations](../formats/national-list.md#revoked-certificates), imported CRLs and the events of the anchor's own authority count. " +
 		"None of them lifts another. The national list alone governs national roots.\n" +

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// An AuthorityData is the age of the statuses of an authority that promises signs of life.
+// An AuthorityData is the age of the statuses of an authority that has a heartbeat interval.
 type AuthorityData struct {
-	IntervalSeconds uint32     `json:"intervalSeconds"`     // its promise
-	AsOf            trust.Time `json:"asOf,omitzero"`       // the log has all its changes up to then; absent before its first sign of life
+	IntervalSeconds uint32     `json:"intervalSeconds"`     // its heartbeat interval
+	AsOf            trust.Time `json:"asOf,omitzero"`       // the log has all its changes up to then; absent before its first heartbeat
 	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // of asOf, at evaluatedAt; absent with asOf, and if the clock is in doubt
 }
 
@@ -25,8 +25,8 @@ type AuthorityData struct {
 // It is the only place of that rule: verdicts on files and codes call it, and so do answers about a store's record (see InForce).
 //
 // A licence is in force if its dates include the time, none of its names has an adverse status, and the log would show one. The last
-// condition matters because most licences have no event at all: the authority must publish its statuses, must have sent its signs of
-// life, and the verifier must be able to derive every subject.
+// condition matters because most licences have no event at all: the authority must publish its statuses, must have sent its
+// heartbeats, and the verifier must be able to derive every subject.
 func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	j.judgePeriod(v, l)
 	names := l.names(p, j.in.SubjectKeys)
@@ -42,7 +42,7 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 		v.report(StatusUnavailable, err.Error())
 		return
 	}
-	j.judgeLife(v, &log, log.Life(l.authority))
+	j.judgeHeartbeat(v, &log, log.Heartbeat(l.authority))
 	stated, err := j.judgeNames(v, &log, l, &names)
 	if err != nil {
 		v.report(statusErrorCode(err), "")
@@ -110,23 +110,23 @@ func (j *judgement) judgeExpiry(v *Verdict, until trust.Time) {
 // earlier returns the earlier of two ends, of which zero is the latest.
 func earlier(a, b trust.Time) trust.Time { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// judgeLife judges the issuing authority's signs of life. A status against the licence still decides the result.
-func (j *judgement) judgeLife(v *Verdict, log *registry.Log, life registry.Life) {
-	if life.Interval == 0 {
+// judgeHeartbeat judges the issuing authority's heartbeats. A status against the licence still decides the result.
+func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat registry.HeartbeatState) {
+	if heartbeat.Interval == 0 {
 		return
 	}
-	data := &AuthorityData{IntervalSeconds: life.Interval, AsOf: life.Latest}
-	if !life.Latest.IsZero() && !j.clockInDoubt {
-		data.AgeSeconds = new(int64(max(0, j.in.Now-life.Latest)))
+	data := &AuthorityData{IntervalSeconds: heartbeat.Interval, AsOf: heartbeat.Latest}
+	if !heartbeat.Latest.IsZero() && !j.clockInDoubt {
+		data.AgeSeconds = new(int64(max(0, j.in.Now-heartbeat.Latest)))
 	}
 	v.Evidence.Authority = data
 	switch {
-	case life.Latest.IsZero():
+	case heartbeat.Latest.IsZero():
 		v.report(AuthorityNotLoaded, "")
-	case life.Silent:
-		v.report(AuthoritySilent, fmt.Sprintf("last sign of life %s, promised every %d s", life.Latest, life.Interval))
-	case !log.Covers(life, j.validAt):
-		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", life.First, j.validAt))
+	case heartbeat.Overdue:
+		v.report(AuthoritySilent, fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.Latest, heartbeat.Interval))
+	case !log.Covers(heartbeat, j.validAt):
+		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", heartbeat.First, j.validAt))
 	}
 }
 
@@ -206,7 +206,7 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 	case state.Status == statuslog.StatusInDoubt:
 		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", state.Entry.Status, state.Since))
 		return
-	case code == CredentialSuspended && (j.pastGrace(log.Province) || j.silentPastGrace(log.Province, log.Life(l.authority))):
+	case code == CredentialSuspended && (j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))):
 		code = CredentialSuspendedPastGrace
 	case code == CredentialTransferred && !j.transferConfirmed(log.Province.Code, append(slices.Clip(n.own), state.Entry.Subject), state.Successor):
 		code = TransferPending
@@ -263,10 +263,10 @@ func (j *judgement) pastGrace(p *registry.Province) bool {
 	return j.view.Age(p.Code, j.in.Now).Freshness >= registry.Expired
 }
 
-// silentPastGrace reports whether the authority has been silent for so long that it may have lifted a suspension since.
-func (j *judgement) silentPastGrace(p *registry.Province, life registry.Life) bool {
+// overduePastGrace reports whether the authority has sent no heartbeat for so long that it may have lifted a suspension since.
+func (j *judgement) overduePastGrace(p *registry.Province, heartbeat registry.HeartbeatState) bool {
 	grace := trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace)
-	return life.Silent && !life.Latest.IsZero() && life.Late(life.Interval, j.in.Now-grace)
+	return heartbeat.Overdue && !heartbeat.Latest.IsZero() && heartbeat.OverdueAt(heartbeat.Interval, j.in.Now-grace)
 }
 
 // log opens the status log of a province for this request.

@@ -197,7 +197,7 @@ var (
 	StatusInDoubt        = define("status-in-doubt", StepStatus, Unknown, "曾有对该证照或其证书不利的状态记录，现已不被采信，颁发机构尚未重新确认", "An event against the credential or its certificate no longer counts, and the issuer has not stated the status again.", askIssuer)
 	StatusNotCovered     = define("status-not-covered", StepStatus, Unknown, "状态日志不涵盖所查询的时间", "The status log does not cover the requested time.", askIssuer)
 	AuthorityNotLoaded   = define("authority-not-loaded", StepStatus, Unknown, "发证机关的证照状态尚未全部载入", "The issuing authority has not finished loading the statuses of its credentials.", authorityBehind)
-	AuthoritySilent      = define("authority-silent", StepStatus, Unknown, "发证机关未按承诺的间隔报送状态，证照现状不明", "The issuing authority has not reported within the interval that it promised; the current status is unknown.", authorityBehind)
+	AuthoritySilent      = define("authority-silent", StepStatus, Unknown, "发证机关未按心跳间隔报送状态，证照现状不明", "The issuing authority has not reported within its heartbeat interval; the current status is unknown.", authorityBehind)
 	StatusSubjectMissing = define("status-subject-missing", StepStatus, Unknown, "证照没有可查询状态的标识", "The credential has no handle or identifier for looking up its status.", askIssuer)
 	SubjectKeyMissing    = define("subject-key-missing", StepStatus, Unknown, "证照状态不明：本处没有查询所需的主体密钥", "The status is unknown: it is found with the province's subject key, which is not available here.", askOperator)
 	IdentifierNotLinked  = define("identifier-not-linked", StepStatus, Unknown, "证照库只给出本省证照号码，无法查询按证照标识声明的状态", "The licence store gave only a local number, so a status under the licence's identifier could not be looked up.", authorityBehind)

@@ -54,9 +54,9 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 	v.Evidence.Log = new(LogVersion)
 	j.inForce(v, p, l)
 	if l.unlisted { // any issuer of the type may be the one
-		for _, life := range view.Silent(p) {
-			if list.First(p.List.Select(list.ByAuthority(life.Authority)).Anchors(), func(a *list.Anchored) bool { return a.Authority == life.Authority && issues(a) }) != nil {
-				j.judgeLife(v, &log, life)
+		for _, heartbeat := range view.Overdue(p) {
+			if list.First(p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(), func(a *list.Anchored) bool { return a.Authority == heartbeat.Authority && issues(a) }) != nil {
+				j.judgeHeartbeat(v, &log, heartbeat)
 			}
 		}
 	}

@@ -65,7 +65,7 @@ func (j *judgement) statement(v *Verdict, use *keyUse, subject trust.Subject, au
 }
 
 // otherSpeakers returns the authorities beside those of use that list c and may have events about it. They may be thousands, so one
-// look-up leaves out the silent ones. An offline pack cannot answer that look-up.
+// look-up leaves out those with an overdue heartbeat. An offline pack cannot answer that look-up.
 func otherSpeakers(use *keyUse, c registry.ListedCertificate) (others []string) {
 	if !use.logOpen || len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0]) {
 		return nil

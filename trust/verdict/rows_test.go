@@ -44,7 +44,7 @@ var tables = map[string][]row{
 	"paths":              pathRows,
 	"revoked CAs":        revokedCARows,
 	"transfer":           transferRows,
-	"signs of life":      lifeRows,
+	"issuer heartbeats":  heartbeatRows,
 	"coverage":           coverageRows,
 	"freshness":          freshnessRows,
 	"clock":              clockRows,

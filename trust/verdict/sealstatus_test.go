@@ -121,7 +121,7 @@ func sealRow(name string, want verdict.Result, found codes, changes ...change) r
 
 var sealStatusRows = []row{
 	sealRow("lost before the sealing", verdict.Invalid, codes{verdict.SealLost}, sealedPlainly, sealIs(sealLost, issued)),
-	sealRow("the maker's authority is silent", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, func(w *world) {
+	sealRow("the maker's authority is overdue", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, func(w *world) {
 		a := w.anchor(shanghai, "second")
 		a.StatusCoverage, a.StatusSigner, a.StatusKeys = list.Coverage{Kind: list.CoverageLog, Since: begin, Interval: 60}, list.SignerOperator, nil
 	}),

@@ -235,7 +235,7 @@ type Evidence struct {
 	TrustList    *ListVersion   `json:"trustList,omitzero"`
 	Head         *HeadVersion   `json:"head,omitzero"`
 	Log          *LogVersion    `json:"log,omitzero"`
-	Authority    *AuthorityData `json:"authority,omitzero"` // present if the issuing authority promises signs of life
+	Authority    *AuthorityData `json:"authority,omitzero"` // present if the issuing authority has a heartbeat interval
 }
 
 // A ListVersion names a trust list of the issuer's province.

@@ -40,7 +40,7 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 			own = *d
 		}
 		own.NextUpdate, own.Anchors = now, slices.Clone(own.Anchors)
-		for i := range own.Anchors { // signs of life and CRLs are supposed to arrive
+		for i := range own.Anchors { // issuer heartbeats and CRLs are supposed to arrive
 			own.Anchors[i].StatusCoverage.Interval, own.Anchors[i].CRLs = 0, nil
 		}
 		evaluated := list.Evaluate(&own, entry, fresh.Roots)

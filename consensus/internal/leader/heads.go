@@ -143,21 +143,21 @@ func (s *signer) due(d *state.Reading, p *registry.Province) (*sm2sig.PrivateKey
 	}
 	interval := time.Duration(p.Entry.ClocksOf(d.View.National.Policy).HeadInterval) * time.Second
 	age := s.cfg.Clock().Sub(p.Head.Issued.Std())
-	return key, max(soonest, min(interval-age, untilSilenceChanges(p, s.cfg.Clock())))
+	return key, max(soonest, min(interval-age, untilOverdueChanges(p, s.cfg.Clock())))
 }
 
-// untilSilenceChanges returns how long p's head stays right about which authorities are silent, if no sign of life arrives. Other
-// signs of life wait for the next regular head.
-func untilSilenceChanges(p *registry.Province, now time.Time) time.Duration {
-	wait, published := time.Duration(math.MaxInt64), p.HeadSigns()
-	if len(published) != len(p.OwnSigns) {
+// untilOverdueChanges returns how long p's head stays right about which authorities are overdue, if no issuer heartbeat arrives. Other
+// issuer heartbeats wait for the next regular head.
+func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
+	wait, published := time.Duration(math.MaxInt64), p.HeadHeartbeats()
+	if len(published) != len(p.OwnHeartbeats) {
 		return wait
 	}
 	at := max(trust.TimeOf(now), p.Head.Issued)
-	for i, s := range p.OwnSigns {
-		interval := p.List.Promises[i].Interval
-		late := s.Late(interval, at)
-		if late != published[i].Late(interval, p.Head.Issued) || s.Latest.IsZero() != published[i].Latest.IsZero() {
+	for i, s := range p.OwnHeartbeats {
+		interval := p.List.HeartbeatIntervals[i].Interval
+		late := s.OverdueAt(interval, at)
+		if late != published[i].OverdueAt(interval, p.Head.Issued) || s.Latest.IsZero() != published[i].Latest.IsZero() {
 			return 0
 		}
 		if !late {

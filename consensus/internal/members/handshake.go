@@ -19,7 +19,7 @@ import (
 
 // Every connection between two nodes starts with a handshake, inside TLS if that is configured. The dialer names its node, data directory
 // and process. The listener does the same and accepts or rejects the dialer. Each side echoes a nonce of the other, so that bytes from
-// a process that has since exited are not mistaken for a sign of life.
+// a process that has since exited are not mistaken for a response.
 
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.

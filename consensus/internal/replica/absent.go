@@ -48,7 +48,7 @@ func (t patientTransport) awaits(id string, term uint64) bool {
 	return err == nil && t.of.Leads() && running.CurrentTerm() == term
 }
 
-// Met records a sign of life of a member. If the member was absent, a leader resumes replication to it and sends its heartbeats early:
+// Met records a contact with a member. If the member was absent, a leader resumes replication to it and sends its heartbeats early:
 // a node that has started is not ready until it hears from the leader. The heartbeats help only after a short absence, because they
 // do not end Raft's growing pause after a failed one. Met does not block.
 func (r *Replica) Met(id string) {

@@ -23,8 +23,8 @@ var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch Status StatusAt",
 	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
 		"Page List Find History CountryChanges CredentialTypes Settings " + // reads
-		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushLife " +
-		"PushSignedLife Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
+		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushHeartbeat " +
+		"PushSignedHeartbeat Propose File Decide DecideConsent PublishSettings RemoveAccess", // writes that count once
 	"any node, only if unsent": "Ask CheckIdentity HolderCode NewJoinToken Join ChangeMember Import",
 	"the first node": "NationalDrafts NationalDraft PostNationalDraft Node Ready Raw Addresses Federation Country CountryMember Members Upgrade Records Loss AcknowledgeLoss " +
 		"Snapshot Export AuditCheckpoint ConsoleCode",

@@ -15,21 +15,21 @@ import (
 // An authority is one that may issue, or could until recently.
 type authority struct {
 	list.Issuer
-	silent, ending bool
+	overdue, ending bool
 }
 
 // authoritiesOf returns p's authorities. It omits those whose last certificate expired more than list.ExpiryWarning ago.
 func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []authority {
 	const warning = trust.Time(list.ExpiryWarning / time.Second)
-	silent := map[list.Term]bool{}
-	for _, life := range v.Silent(p) {
-		silent[list.ByAuthority(life.Authority)] = true
+	overdue := map[list.Term]bool{}
+	for _, heartbeat := range v.Overdue(p) {
+		overdue[list.ByAuthority(heartbeat.Authority)] = true
 	}
 	issuers := p.List.Issuers()
 	all := make([]authority, 0, len(issuers))
 	for _, is := range issuers {
 		if is.Until >= now-warning {
-			all = append(all, authority{is, silent[is.Term], is.Until < now+warning})
+			all = append(all, authority{is, overdue[is.Term], is.Until < now+warning})
 		}
 	}
 	return all
@@ -37,7 +37,7 @@ func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []aut
 
 func count(all []authority) (n api.AuthorityCounts) {
 	for _, a := range all {
-		n.Total, n.Silent, n.Ending = n.Total+1, n.Silent+one(a.silent), n.Ending+one(a.ending)
+		n.Total, n.Overdue, n.Ending = n.Total+1, n.Overdue+one(a.overdue), n.Ending+one(a.ending)
 		n.None, n.Log, n.FirstEnd = n.None+one(a.Uncovered), n.Log+one(!a.Uncovered), earlier(n.FirstEnd, a.Until)
 	}
 	return n
@@ -80,7 +80,7 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 	}
 	all := authoritiesOf(v, p, d.Now)
 	slices.SortFunc(all, func(a, b authority) int {
-		return cmp.Or(one(b.silent)-one(a.silent), one(b.ending)-one(a.ending), one(b.Uncovered)-one(a.Uncovered),
+		return cmp.Or(one(b.overdue)-one(a.overdue), one(b.ending)-one(a.ending), one(b.Uncovered)-one(a.Uncovered),
 			cmp.Compare(a.Until, b.Until), cmp.Compare(a.Term, b.Term))
 	})
 	page := all[min(from, len(all)):]
@@ -88,10 +88,10 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 		page, d.Next = page[:api.MaxAuthorities], from+api.MaxAuthorities
 	}
 	for i, named := range l.read(p, page) {
-		a, life := &page[i], v.Life(p, named.code)
+		a, heartbeat := &page[i], v.Heartbeat(p, named.code)
 		d.Authorities = append(d.Authorities, api.MemberAuthority{
 			Authority: named.code, Name: named.name, Anchors: a.Anchors, Coverage: a.coverage(), Until: a.Until, Ending: a.ending,
-			Interval: life.Interval, Silent: a.silent, AsOf: life.Latest,
+			Interval: heartbeat.Interval, Overdue: a.overdue, AsOf: heartbeat.Latest,
 		})
 	}
 	refused := p.List.Refusals()

@@ -57,8 +57,8 @@ func examine(v *registry.View, p *registry.Province, format uint64, now trust.Ti
 	}
 	m.examineData(v, p, now)
 	m.examineBuild(v)
-	if m.Authorities.Silent > 0 {
-		m.find(silent, 0, 0)
+	if m.Authorities.Overdue > 0 {
+		m.find(overdue, 0, 0)
 	}
 	if m.Authorities.Ending > 0 {
 		m.find(ending, 0, m.Authorities.FirstEnd)

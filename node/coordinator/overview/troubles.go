@@ -16,7 +16,7 @@ type trouble struct {
 
 // troubles has all of them. Within a level, this is their order in a response.
 var troubles = []*trouble{
-	equivocation, rivalList, diverged, compromised, unfitBuild, stale, listExpired, shrunk, olderList, newerList, noData, listEnding, silent,
+	equivocation, rivalList, diverged, compromised, unfitBuild, stale, listExpired, shrunk, olderList, newerList, noData, listEnding, overdue,
 	suspended, ending, oldBuild,
 }
 
@@ -113,9 +113,9 @@ var listExpired = &trouble{
 	text: phrase.New("Its credentials are indeterminate everywhere until it publishes a new one."),
 }
 
-var silent = &trouble{
-	kind: "silent", level: api.LevelWarning, who: itsOperator, command: showMember,
-	word: ambiguous(api.Sentence{ZH: "机关停报", EN: "silent"}), title: phrase.New("authorities owe a sign of life"),
+var overdue = &trouble{
+	kind: "overdue", level: api.LevelWarning, who: itsOperator, command: showMember,
+	word: ambiguous(api.Sentence{ZH: "机关心跳超时", EN: "overdue"}), title: phrase.New("issuer heartbeats are overdue"),
 	text: phrase.New("Their credentials are indeterminate, because their revocations may be missing."),
 }
 

@@ -60,7 +60,7 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 		next.position = cut
 	}
 	return &api.Page{
-		Province: l.province.Code, Standing: l.standing, Silent: l.silent, Reset: reset, Changes: w.changes,
+		Province: l.province.Code, Standing: l.standing, Overdue: l.overdue, Reset: reset, Changes: w.changes,
 		Next: next.String(), More: index < l.province.Log.Size || cut < l.province.Cut,
 	}, nil
 }

@@ -15,7 +15,7 @@ import (
 type Log struct {
 	province    *registry.Province
 	standing    registry.Standing
-	silent      []string
+	overdue     []string
 	subjectKeys int // how many the trust list names; it never removes one
 	// reported is a digest of the cut events that a mirror has from its upstream, or 0. They may change within a session.
 	reported uint64
@@ -36,7 +36,7 @@ func Of(ctx context.Context, r *state.Reading, code trust.Province, now trust.Ti
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{province: log.Province, standing: log.Standing, silent: log.Silent(), subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}
+	l := &Log{province: log.Province, standing: log.Standing, overdue: log.Overdue(), subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}
 	version, err := r.CutVersion(code)
 	if digest := version.Reported(); len(digest) >= 8 {
 		l.reported = binary.BigEndian.Uint64(digest) | 1

@@ -66,7 +66,7 @@ func (l *Log) batchesOf(r *state.Reading, authority string, at cursor) (*api.Own
 	}
 	p, size := l.province, 0
 	page := &api.OwnBatches{Province: p.Code, Standing: l.standing, TrustList: p.List.Digest, Reset: reset, Batches: []api.OwnBatch{}, Next: at.String()}
-	page.Silent = slices.Contains(l.silent, authority)
+	page.Overdue = slices.Contains(l.overdue, authority)
 	if reset == "" && next == p.Log.Size {
 		return page, nil
 	}

@@ -339,21 +339,21 @@ func TestBothNodesCheckACopy(t *testing.T) {
 	}
 }
 
-func (f *fixture) silencePolice() {
-	f.view.Provinces[guangdong].List.Promises = []list.Promise{{Authority: f.police.Code, Interval: 60}}
+func (f *fixture) makePoliceOverdue() {
+	f.view.Provinces[guangdong].List.HeartbeatIntervals = []list.HeartbeatInterval{{Authority: f.police.Code, Interval: 60}}
 }
 
 // An identifier with a region code does not name its authority, so any issuer of the type may be the one.
-func TestSilenceOfAPossibleIssuer(t *testing.T) {
+func TestOverduePossibleIssuer(t *testing.T) {
 	f := newFixture(t)
 	f.id = trusttest.Must(identifier.NewLicence(cardType, "440100", "1", 1)).Text()
 	f.want(f.question(ask.Status), "answered active")
-	f.silencePolice()
+	f.makePoliceOverdue()
 	f.want(f.question(ask.Status), "answered unknown")
 }
 
-// The national list may refuse an authority's anchors. Its promise stays in the trust list, and so does its silence.
-func TestSilenceOfARefusedAuthority(t *testing.T) {
+// The national list may refuse an authority's anchors. Its heartbeat interval stays in the trust list, and so does its overdue heartbeat.
+func TestOverdueRefusedAuthority(t *testing.T) {
 	f := newFixture(t)
 	p := f.view.Provinces[guangdong]
 	f.view = registry.New(registry.View{Own: guangdong, National: f.view.National, Provinces: map[trust.Province]*registry.Province{
@@ -362,7 +362,7 @@ func TestSilenceOfARefusedAuthority(t *testing.T) {
 	if f.view.Provinces[guangdong].HasAuthority(f.police.Code) {
 		t.Fatal("the anchor is accepted without a root, want it refused")
 	}
-	f.silencePolice()
+	f.makePoliceOverdue()
 	f.want(f.question(ask.Status), "answered unknown")
 }
 
@@ -375,7 +375,7 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 		"restarted":  {func(f *fixture) { f.view.CatchingUp = true }, ask.TryLater, ask.TryLater},
 		"recovering": {func(f *fixture) { f.view.Recovering = &registry.Recovering{Since: f.now} }, ask.TryLater, ask.TryLater},
 		"stale":      {func(f *fixture) { f.now += 400 }, ask.Answered, errUnclear.outcome},
-		"silent":     {(*fixture).silencePolice, ask.Answered, errUnclear.outcome},
+		"overdue":    {(*fixture).makePoliceOverdue, ask.Answered, errUnclear.outcome},
 	} {
 		f := newFixture(t)
 		c.change(f)

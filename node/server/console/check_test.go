@@ -74,16 +74,16 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 		}
 		p.Audit("check-" + row.state)
 	}
-	promising := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
-	promising.Evidence.Authority = &verdict.AuthorityData{IntervalSeconds: 3600, AgeSeconds: new(int64(2820))}
-	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(promising))))
+	withHeartbeat := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: c.valid}))
+	withHeartbeat.Evidence.Authority = &verdict.AuthorityData{IntervalSeconds: 3600, AgeSeconds: new(int64(2820))}
+	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	counterPaste(p, c.warned+"\r\n")
 	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
 	restore()
 	zh, en, _ := verdict.Message(verdict.IssuerNotEnrolled)
-	promising.Result, promising.Issuer, promising.Claimed = verdict.Indeterminate, nil, &verdict.Claimed{Name: counterMarkup, Signed: true}
-	promising.Reasons = []verdict.Reason{{Code: verdict.IssuerNotEnrolled, Step: verdict.StepSignature, Outcome: verdict.Unknown, ZH: zh, EN: en}}
-	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(promising))))
+	withHeartbeat.Result, withHeartbeat.Issuer, withHeartbeat.Claimed = verdict.Indeterminate, nil, &verdict.Claimed{Name: counterMarkup, Signed: true}
+	withHeartbeat.Reasons = []verdict.Reason{{Code: verdict.IssuerNotEnrolled, Step: verdict.StepSignature, Outcome: verdict.Unknown, ZH: zh, EN: en}}
+	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	counterPaste(p, c.valid+"\r\n")
 	for _, want := range []string{"“" + counterMarkup + "”", "无人为此担保", "未能链至国家根证书"} {
 		p.WaitText(".verdict.open .facts", want)

@@ -146,8 +146,8 @@ func TestOperateStates(t *testing.T) {
 		province(`ageSeconds: 2820, standing: "` + standing + `"`)
 		operateShows(p, "province-"+standing, want)
 	}
-	province(`silent: [{ authority: "x", name: "贵州省公安厅", interval: 60 }]`)
-	operateShows(p, "province-silent", "1 个签发机关停止报送")
+	province(`overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60 }]`)
+	operateShows(p, "province-overdue", "1 个签发机关心跳超时")
 	province(`catchUp: { have: 1000, of: 4000 }, refusedAnchors: [{ id: "police", code: "over-claim", detail: "<b>markup</b>" }]`)
 	operateShows(p, "province-fetching", "<b>markup</b>")
 	p.WaitText(".pairs", "1,000 / 4,000")

@@ -109,7 +109,7 @@ func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
 			continue
 		}
 		state := provinceState(v, p, now)
-		state.Silent = silentOf(v, p)
+		state.Overdue = overdueOf(v, p)
 		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
 		states = append(states, state)
 	}
@@ -196,20 +196,20 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 	return state
 }
 
-// silentOf returns the silent authorities of the own province. Those of other provinces are their operators' concern.
-func silentOf(v *registry.View, p *registry.Province) (silent []api.SilentAuthority) {
-	lives := v.Silent(p)
-	if !p.Local || len(lives) == 0 {
+// overdueOf returns the overdue authorities of the own province. Those of other provinces are their operators' concern.
+func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAuthority) {
+	overdueStates := v.Overdue(p)
+	if !p.Local || len(overdueStates) == 0 {
 		return nil
 	}
-	for _, l := range lives {
+	for _, l := range overdueStates {
 		name := ""
 		for _, a := range p.List.Part(l.Authority).Anchors {
 			name = a.Name
 		}
-		silent = append(silent, api.SilentAuthority{Authority: l.Authority, Name: name, Interval: l.Interval, AsOf: l.Latest})
+		overdue = append(overdue, api.OverdueAuthority{Authority: l.Authority, Name: name, Interval: l.Interval, AsOf: l.Latest})
 	}
-	return silent
+	return overdue
 }
 
 // refusedOf returns what the operator of the own province must mend, or the rejected anchors of another province.

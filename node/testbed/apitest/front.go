@@ -63,7 +63,7 @@ func configOf(p *sample.Province, tokens *access.Tokens, log *slog.Logger) Confi
 			Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, Gate: everybody, Usage: route.NewUsage(nil), Clock: time.Now,
 		},
 		serverConfig: httpapi.Config{Tokens: tokens, Logger: log},
-		Issuing:      issuing.Config{StatusLog: p.Registry, Lives: p.Registry},
+		Issuing:      issuing.Config{StatusLog: p.Registry, Heartbeats: p.Registry},
 		Lists:        p.Registry,
 	}
 }

@@ -197,8 +197,8 @@ type tap struct {
 var errCrash = errors.New("the connector has crashed")
 
 func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.URL.Path == "/v1/signs-of-life" {
-		t.truth.SignOfLife(t.by.Code, int64(now()))
+	if r.URL.Path == "/v1/issuer-heartbeats" {
+		t.truth.IssuerHeartbeat(t.by.Code, int64(now()))
 	}
 	if r.URL.Path != "/v1/status-batches" {
 		return t.client.RoundTrip(r)
@@ -280,5 +280,5 @@ func askOwnBatches(v *visit) {
 	for _, s := range where(states, func(s statuslog.State) bool { return s.Status != 0 }) {
 		status = gravest(status, withEnd(s.Status.String(), s.Expires))
 	}
-	v.hearStatus(status, page.Standing == "fresh" && !page.Silent)
+	v.hearStatus(status, page.Standing == "fresh" && !page.Overdue)
 }

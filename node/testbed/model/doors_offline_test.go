@@ -40,7 +40,7 @@ type feedChange struct {
 
 type feedPage struct {
 	Standing, Reset, Next string
-	Silent                []string
+	Overdue               []string
 	More                  bool
 	Changes               []feedChange
 }
@@ -86,7 +86,7 @@ func askFeed(v *visit) {
 	}
 	v.detail += page.Standing
 	status := gravest(withEnd(last.Status, last.Expires), gravest(withEnd(linked.Status, linked.Expires), withEnd(local.Status, local.Expires)))
-	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Silent, l.authority().Code))
+	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
 }
 
 // A reading is a pack that has been verified. Nodes that agree hand out the same content, so they share the reading.

@@ -407,7 +407,7 @@ func askStatus(v *visit) {
 	}
 	var out struct {
 		Standing               string
-		Silent                 []string
+		Overdue                []string
 		Statuses, Affirmations []struct{ Authority, Status string }
 	}
 	if !v.send(q, &out).ok() {
@@ -420,7 +420,7 @@ func askStatus(v *visit) {
 		}
 	}
 	v.detail, v.inDoubt = v.detail+out.Standing, status == "in-doubt"
-	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Silent, l.authority().Code))
+	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
 }
 
 func askHistory(v *visit) {

@@ -212,8 +212,8 @@ func (w *world) expect(l *licence) {
 	w.await(func() string {
 		maker := l.home().authorities[0] // of the seal
 		for _, a := range slices.Compact([]*authority{l.authority(), maker}) {
-			if a.promises && a.reporting {
-				w.signOfLife(a)
+			if a.hasInterval && a.reporting {
+				w.heartbeat(a)
 			}
 		}
 		visits := w.ask(l, doors)
@@ -223,10 +223,10 @@ func (w *world) expect(l *licence) {
 		for _, h := range visits {
 			want := w.truth.Healed(h.node.truth, l.truth, h.Scope, int64(now()))
 			if !h.EventsOnly {
-				want = w.truth.UnderSilence(l.truth, want, int64(now()))
+				want = w.truth.WhenOverdue(l.truth, want, int64(now()))
 			}
-			if h.Scope != model.Status { // a silent maker may owe the report of a lost seal; only some forms have one
-				want |= w.truth.UnderSilence(model.Credential{Authority: maker.Code}, want, int64(now()))
+			if h.Scope != model.Status { // a maker with an overdue heartbeat may not have sent the report of a lost seal; only some forms have one
+				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
 			refused := h.door.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
 			if h.door.neverInvalid && want&model.Invalid != 0 || refused || h.excused {

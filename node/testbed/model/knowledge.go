@@ -43,8 +43,8 @@ type World struct {
 	stated int     // number of facts, including the dropped ones
 	nodes  []*Node
 
-	doubted []*Fact          // events that have left the log; a node may remember them as void
-	signs   map[string]int64 // when each authority last sent a sign of life
+	doubted    []*Fact          // events that have left the log; a node may remember them as void
+	heartbeats map[string]int64 // when each authority last sent an issuer heartbeat
 }
 
 // AddNode adds a node to the cluster of a province.
@@ -239,8 +239,8 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 		if s.WrongDemand && s.Says == Valid {
 			return fmt.Errorf("%s says valid; the request demands another holder", s.Door)
 		}
-		if w.hidesSilence(n, c, s) {
-			return fmt.Errorf("%s says valid; it must know that the authority is silent", s.Door)
+		if w.hidesOverdue(n, c, s) {
+			return fmt.Errorf("%s says valid; it must know that the authority's heartbeat is overdue", s.Door)
 		}
 		needed, explained := w.explain(n, c, s, now)
 		if !explained {

@@ -45,7 +45,7 @@ var operations = []operation{
 	{"issue-pdf", 20, (*world).issuePDF},
 	{"event", 180, (*world).statusEvent},
 	{"wait", 50, (*world).wait},
-	{"silence", 10, (*world).silence},
+	{"heartbeats", 10, (*world).changeHeartbeats},
 	{"heal", 20, (*world).healAndExpect},
 
 	{"correction", 40, (*world).correction},
@@ -62,7 +62,7 @@ var operations = []operation{
 	{"foreign-certificate", 8, (*world).foreignCertificateEvent},
 	{"seal", 30, (*world).sealEvent},
 	{"crl", 15, (*world).crl},
-	{"promise", 10, (*world).promise},
+	{"heartbeat-interval", 10, (*world).changeInterval},
 
 	{"add-anchor", 8, (*world).addAnchor},
 	{"second-ca", 6, (*world).secondCA},

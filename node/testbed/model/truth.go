@@ -58,21 +58,21 @@ type Kind int
 
 // The kinds. Each comment names Fact.About and the values of Fact.Status.
 const (
-	Event        Kind = iota // a licence; a status of docs/formats/status-batch.md
-	Affirmation              // a sealed PDF; valid, from its own authority
-	Hearsay                  // a sealed PDF; such a status, from another authority
-	Certificate              // an anchor; such a status, from the anchor's own authority
-	Seal                     // see SealOf; such a status, from the anchor's own authority
-	SealByMaker              // the same, from the authority of the seal's maker
-	CRL                      // a key; such a status, from its CA
-	Standing                 // an anchor; granted, suspended or withdrawn
-	Compromise               // a key
-	Completeness             // a province; stated or dropped: it has listed all issuers
-	Promise                  // an authority; made or dropped
-	Grant                    // an authority; granted, or refused because its anchors claim too much
-	Membership               // a province; admitted, suspended or withdrawn
-	Pin                      // a province whose keys were stolen
-	RootCRL                  // a province; such a status of the CA above all its anchors, from the coordinator
+	Event             Kind = iota // a licence; a status of docs/formats/status-batch.md
+	Affirmation                   // a sealed PDF; valid, from its own authority
+	Hearsay                       // a sealed PDF; such a status, from another authority
+	Certificate                   // an anchor; such a status, from the anchor's own authority
+	Seal                          // see SealOf; such a status, from the anchor's own authority
+	SealByMaker                   // the same, from the authority of the seal's maker
+	CRL                           // a key; such a status, from its CA
+	Standing                      // an anchor; granted, suspended or withdrawn
+	Compromise                    // a key
+	Completeness                  // a province; stated or dropped: it has listed all issuers
+	HeartbeatInterval             // an authority; made or dropped
+	Grant                         // an authority; granted, or refused because its anchors claim too much
+	Membership                    // a province; admitted, suspended or withdrawn
+	Pin                           // a province whose keys were stolen
+	RootCRL                       // a province; such a status of the CA above all its anchors, from the coordinator
 	kinds
 )
 
@@ -92,7 +92,7 @@ func (k Kind) Record() Record {
 	switch {
 	case k <= CRL:
 		return StatusLog
-	case k <= Promise:
+	case k <= HeartbeatInterval:
 		return TrustList
 	}
 	return NationalList

@@ -105,8 +105,8 @@ type authority struct {
 	table       *table  // of its connector; may be nil
 	ownType     string  // a type that only its anchors claim
 	covered     bool    // the log covers its credentials
-	promises    bool    // the latest trust list has an interval for it
-	reporting   bool    // it sends signs of life while the test waits for the doors
+	hasInterval bool    // the latest trust list has an interval for it
+	reporting   bool    // it sends issuer heartbeats while the test waits for the doors
 }
 
 type anchor struct {

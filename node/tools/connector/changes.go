@@ -15,7 +15,7 @@ import (
 )
 
 // Apply treats the source as a list of changes that a person states. It sends those that the log lacks, so it may be repeated. It leaves
-// other licences alone, and sends no sign of life.
+// other licences alone, and sends no issuer heartbeat.
 func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 	err := again(func() error {
 		if _, err := c.catchUp(ctx); err != nil {
@@ -32,7 +32,7 @@ func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 		out, err = c.apply(ctx, in)
 		return err
 	})
-	out.Sent, out.Statuses, out.Silent = c.total, c.statuses, c.authority != nil && c.authority.Silent
+	out.Sent, out.Statuses, out.Overdue = c.total, c.statuses, c.authority != nil && c.authority.Overdue
 	return out, err
 }
 

@@ -55,7 +55,7 @@ type Outcome struct {
 	Reported int   `json:"reported"`      // lines of the report
 	Hold     *Hold `json:"held,omitzero"` // what waits for Confirm
 
-	Silent bool `json:"silent,omitzero"` // set by Apply: the authority owes a sign of life, which Apply does not send
+	Overdue bool `json:"overdue,omitzero"` // set by Apply: the authority's heartbeat is overdue; Apply sends none
 
 	Statuses map[string]int `json:"statuses,omitzero"` // set by a dry run: the events in Sent, by status
 }
@@ -72,12 +72,12 @@ type Connector struct {
 	compared  *reading    // the last comparison, without its rows; nil: the next pass must start with one
 	running   *comparison // may be nil
 	failed    bool        // the last comparison in the background
-	slow      bool        // the last comparison took too long for the promise
+	slow      bool        // the last comparison took too long for the heartbeat interval
 	since     time.Time   // where the next read follows changes
 	newest    int64       // see reading.newest
 	unsettled bool        // the store may have pending rows
 
-	signed   time.Time // of the last sign of life
+	signed   time.Time // of the last issuer heartbeat
 	outcome  Outcome
 	total    int
 	statuses map[string]int // see Outcome
@@ -128,19 +128,19 @@ func (c *Connector) ReportPath() string {
 	return filepath.Join(c.cfg.Dir, ReportFile)
 }
 
-// Run makes passes until ctx ends. It refuses to start unless the trust list has the authority's promise of signs of life, without which
+// Run makes passes until ctx ends. It refuses to start unless the trust list has the authority's heartbeat interval, without which
 // nobody would notice that it has stopped. It also returns an error if the first pass fails, which usually means a wrong setting, and if
-// the source is incomplete. Other failures are logged, and no sign of life is sent while they last.
+// the source is incomplete. Other failures are logged, and no issuer heartbeat is sent while they last.
 func (c *Connector) Run(ctx context.Context) error {
 	if _, err := c.catchUp(ctx); ctx.Err() != nil {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	if err := c.authority.checkPromise(); err != nil {
+	if err := c.authority.checkInterval(); err != nil {
 		return err
 	}
-	for first, failure, promised := true, "", true; ; first = false {
+	for first, failure, hasInterval := true, "", true; ; first = false {
 		start := time.Now()
 		_, err := c.Pass(ctx)
 		switch {
@@ -156,11 +156,11 @@ func (c *Connector) Run(ctx context.Context) error {
 			c.cfg.Log.Info("following the source", "rows", c.compared.count)
 		}
 		if err == nil { // to stop now would lose the revocations too
-			dropped := c.authority.checkPromise()
-			if promised && dropped != nil {
-				c.cfg.Log.Error("the promise of signs of life was dropped", "error", dropped)
+			dropped := c.authority.checkInterval()
+			if hasInterval && dropped != nil {
+				c.cfg.Log.Error("the heartbeat interval was removed from the trust list", "error", dropped)
 			}
-			promised = dropped == nil
+			hasInterval = dropped == nil
 		}
 		rest := c.within(c.cfg.Poll, 10)
 		if c.compared == nil || !c.compared.Follows || c.unsettled && !first { // the next pass will be as long, and must not keep the source busy
@@ -172,7 +172,7 @@ func (c *Connector) Run(ctx context.Context) error {
 	}
 }
 
-// within shortens d to a part of the interval that the authority has promised, if any.
+// within shortens d to a part of the authority's heartbeat interval, if any.
 func (c *Connector) within(d, parts time.Duration) time.Duration {
 	if c.authority == nil || c.authority.Interval == 0 {
 		return d
@@ -180,7 +180,7 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 	return min(d, time.Duration(c.authority.Interval)*time.Second/parts)
 }
 
-// Pass treats the source as the whole table. It reads it, sends what the log lacks, and sends a sign of life if one is due and nothing is
+// Pass treats the source as the whole table. It reads it, sends what the log lacks, and sends an issuer heartbeat if one is due and nothing is
 // held back. The first pass compares the whole table. Later ones follow changes, and compare in the background.
 func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
 	err := again(func() error { return c.pass(ctx) })
@@ -227,7 +227,7 @@ func (c *Connector) pass(ctx context.Context) error {
 	if c.unsettled || c.failed || c.cfg.DryRun || c.authority.Interval == 0 || asOf.Sub(c.signed) < c.within(time.Minute, 4) {
 		return nil
 	}
-	return c.signOfLife(ctx, asOf)
+	return c.heartbeat(ctx, asOf)
 }
 
 // refresh brings the copy of the table up to date.
@@ -274,9 +274,9 @@ func (c *Connector) adopt(ctx context.Context, whole *reading) error {
 		s.Pass++
 		s.Emptied, c.unsettled = s.Pass, true
 	}
-	slow := c.within(whole.took, 4) < whole.took // a sign must last for two comparisons and the rest between them
+	slow := c.within(whole.took, 4) < whole.took // a heartbeat must last for two comparisons and the rest between them
 	if slow && !c.slow {
-		c.cfg.Log.Warn("the table is too large for the promised interval, so the authority may fall silent; promise at least four times what a comparison takes",
+		c.cfg.Log.Warn("the table is too large for the heartbeat interval, so the heartbeat may become overdue; set an interval of at least four times what a comparison takes",
 			"comparison", whole.took.Round(time.Millisecond), "interval", time.Duration(c.authority.Interval)*time.Second)
 	}
 	whole.rows, c.slow = nil, slow
@@ -310,7 +310,7 @@ func (c *Connector) tend(ctx context.Context) error {
 		return r.err
 	} else if r.err != nil {
 		if !c.failed {
-			c.cfg.Log.Error("comparing the whole table has failed, so no sign of life is sent", "error", r.err)
+			c.cfg.Log.Error("comparing the whole table has failed, so no issuer heartbeat is sent", "error", r.err)
 		}
 		c.failed = true
 		return nil
@@ -319,8 +319,8 @@ func (c *Connector) tend(ctx context.Context) error {
 	return c.adopt(ctx, r.result)
 }
 
-// betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits to be repaired. A promise may
-// need more, because each sign of life needs a comparison.
+// betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits to be repaired. A heartbeat interval may
+// need more, because each issuer heartbeat needs a comparison.
 func (c *Connector) betweenComparisons() time.Duration {
 	longest := c.within(c.cfg.Compare, 4)
 	if h := c.outcome.Hold; h != nil && h.Unnamed == 0 {

@@ -30,7 +30,7 @@ func TestDatabases(t *testing.T) {
 			for name, test := range map[string]func(*office){
 				"following": following, "bad rows": badRows, "first load": firstLoad, "mass changes": massChanges, "restored": restored,
 				"restored without times": restoredWithoutTimes, "zones": zones, "bad queries": badQueries, "two at once": twoAtOnce,
-				"spellings": spellings, "unnamed": unnamed, "time of a sign": timeOfSign, "restored in place": restoredInPlace,
+				"spellings": spellings, "unnamed": unnamed, "time of a heartbeat": timeOfHeartbeat, "restored in place": restoredInPlace,
 				"versions": versions, "files by path": filesByPath, "files in rows": filesInRows,
 				"withheld rows": withheldRows, "reloaded": reloaded, "changing table": changingTable, "server's zone": serversZone,
 				"encoding": encoding, "sign-in": signIn, "rebuilt": rebuilt,
@@ -60,8 +60,8 @@ func following(o *office) {
 		}
 	}
 	pass(1)
-	if o.profile().Silent {
-		o.Error("the authority is silent after its first load")
+	if o.profile().Overdue {
+		o.Error("the authority is overdue after its first load")
 	}
 	o.set("暂扣", "n IN (1, 2)")
 	pass(3)
@@ -94,8 +94,8 @@ func badRows(o *office) {
 	must(0, connector.Confirm(o.cfg.Dir, o.once(5, true).Hold.Code))
 	o.once(0, false)
 	o.want("other other other revoked -")
-	if got := o.status("verbatim:" + o.id(2) + "X"); got != "revoked" || o.profile().Silent {
-		o.Errorf("the odd identifier is %s, and the authority is silent: %v", got, o.profile().Silent)
+	if got := o.status("verbatim:" + o.id(2) + "X"); got != "revoked" || o.profile().Overdue {
+		o.Errorf("the odd identifier is %s, and the authority is overdue: %v", got, o.profile().Overdue)
 	}
 	o.wantReport("no-licence", "odd-identifier", "other-authority", "twice", "unknown-status")
 	o.once(0, false)
@@ -111,8 +111,8 @@ func badRows(o *office) {
 func firstLoad(o *office) {
 	right := o.database.Query
 	c, done := o.open()
-	if out := must(c.Apply(o.Context())); !out.Silent {
-		o.Error("a list of changes does not say that the authority owes a sign of life")
+	if out := must(c.Apply(o.Context())); !out.Overdue {
+		o.Error("a list of changes does not say that the authority's heartbeat is overdue")
 	}
 	done()
 	for _, wrong := range []string{
@@ -121,8 +121,8 @@ func firstLoad(o *office) {
 		"SELECT id AS identifier, '吊销' AS status FROM $T",
 	} {
 		o.database.Query = strings.ReplaceAll(wrong, "$T", o.table)
-		if o.once(0, true); !o.profile().Silent {
-			o.Fatalf("a sign of life after %s", wrong)
+		if o.once(0, true); !o.profile().Overdue {
+			o.Fatalf("an issuer heartbeat after %s", wrong)
 		}
 	}
 	o.database.Query = "SELECT id AS identifier, id AS status FROM " + o.table
@@ -132,12 +132,12 @@ func firstLoad(o *office) {
 	o.database.Query = right
 	o.set("吊销", "n = 0")
 	o.set("暂停", "n = 1")
-	if _, err := o.try(); !errors.Is(err, connector.ErrUnmapped) || !strings.Contains(err.Error(), `"暂停"`) || len(o.events()) > 0 || !o.profile().Silent {
+	if _, err := o.try(); !errors.Is(err, connector.ErrUnmapped) || !strings.Contains(err.Error(), `"暂停"`) || len(o.events()) > 0 || !o.profile().Overdue {
 		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
 	}
 	o.cfg.Words["暂停"] = statuslog.StatusSuspended
-	if o.once(2, false); o.profile().Silent {
-		o.Error("no sign of life after the right query")
+	if o.once(2, false); o.profile().Overdue {
+		o.Error("no issuer heartbeat after the right query")
 	}
 	o.wantReport()
 }
@@ -277,7 +277,7 @@ func badQueries(o *office) {
 	o.database.Address = strings.Replace(o.db.Address, "@", "x@", 1)
 	fails("a wrong password", "password")
 	o.database = source.Config{Address: o.db.Address, Query: strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep, Timeout: 200 * time.Millisecond}
-	if fails("a database that hangs", "has sent nothing"); !o.profile().Silent {
-		o.Error("a sign of life without a successful read")
+	if fails("a database that hangs", "has sent nothing"); !o.profile().Overdue {
+		o.Error("an issuer heartbeat without a successful read")
 	}
 }

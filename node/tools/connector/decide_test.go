@@ -199,7 +199,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestComparisonsFollowThePromise(t *testing.T) {
+func TestComparisonsFollowTheInterval(t *testing.T) {
 	var log strings.Builder
 	c := trusttest.Must(Open(Config{Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&log, nil))}))
 	defer c.Close()

@@ -52,12 +52,12 @@ func unnamed(o *office) {
 	o.sql("INSERT INTO $T VALUES (-1, NULL, '正常', NULL), (-2, NULL, '吊销', NULL)")
 	hold := o.once(3, true).Hold
 	o.want("revoked revoked revoked -")
-	if o.once(0, true); hold.Unnamed != 2 || !o.profile().Silent || !strings.Contains(o.log.String(), "name no licence") {
-		o.Fatalf("the hold is %+v, want two rows, a warning and no sign of life", hold)
+	if o.once(0, true); hold.Unnamed != 2 || !o.profile().Overdue || !strings.Contains(o.log.String(), "name no licence") {
+		o.Fatalf("the hold is %+v, want two rows, a warning and no issuer heartbeat", hold)
 	}
 	must(0, connector.Confirm(o.cfg.Dir, hold.Code))
-	if o.once(0, false); o.profile().Silent {
-		o.Error("no sign of life after the confirmation")
+	if o.once(0, false); o.profile().Overdue {
+		o.Error("no issuer heartbeat after the confirmation")
 	}
 	o.set("吊销", "n = -1") // it looks like a confirmed row
 	o.once(0, true)
@@ -65,8 +65,8 @@ func unnamed(o *office) {
 	o.once(0, false)
 }
 
-// timeOfSign checks that a sign does not pass a revocation which only a comparison can find.
-func timeOfSign(o *office) {
+// timeOfHeartbeat checks that a heartbeat does not pass a revocation which only a comparison can find.
+func timeOfHeartbeat(o *office) {
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
 	compared := time.Now().Add(-10 * time.Minute)
@@ -77,7 +77,7 @@ func timeOfSign(o *office) {
 	o.sql("UPDATE $T SET zt = '吊销' WHERE n = 0")
 	must(c.Pass(o.Context()))
 	if got := o.profile().AsOf; got != trust.TimeOf(compared) {
-		o.Errorf("the sign has the time %s, want that of the comparison, %s", got, compared)
+		o.Errorf("the heartbeat has the time %s, want that of the comparison, %s", got, compared)
 	}
 }
 

@@ -30,14 +30,14 @@ func (o *office) sealAgain(f pdfbuild.File) pdfbuild.File {
 	return pdftest.Seal(o.T, f, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: trust.TimeOf(time.Now())}})
 }
 
-// wantVerdict waits for the first reason, or "valid". A sign of life counts only from the next head on.
+// wantVerdict waits for the first reason, or "valid". A heartbeat counts only from the next head on.
 func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 	for i, f := range files {
 		got := ""
-		must(0, nodetest.Until(ctx, "a sign of life", func() (bool, error) {
+		must(0, nodetest.Until(ctx, "an issuer heartbeat", func() (bool, error) {
 			v := must(client.WhileBusy(o.Context(), func() (*verdict.Verdict, error) {
 				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
 			}))

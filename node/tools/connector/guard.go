@@ -31,13 +31,13 @@ type Counts struct {
 
 func (c *Counts) all() [4]*int { return [...]*int{&c.Adverse, &c.Lifted, &c.Missing, &c.Flawed} }
 
-// A Hold waits for a person, and no sign of life is sent meanwhile. It is a mass change, unless Unnamed is set.
+// A Hold waits for a person, and no issuer heartbeat is sent meanwhile. It is a mass change, unless Unnamed is set.
 type Hold struct {
 	Code string `json:"code"` // for Confirm
 	Rows int    `json:"rows"` // that the source has now
 	Counts
 
-	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold back only the signs of life.
+	// Unnamed counts the rows that are not valid and name no licence of the authority. They hold back only the issuer heartbeats.
 	Unnamed int `json:"unnamed,omitzero"`
 }
 
@@ -101,7 +101,7 @@ func (c *Connector) publish(hold *Hold) error {
 		return err
 	}
 	if hold.Unnamed > 0 {
-		c.cfg.Log.Warn("rows that are not valid name no licence of this authority; no sign of life is sent until a person mends or confirms them",
+		c.cfg.Log.Warn("rows that are not valid name no licence of this authority; no issuer heartbeat is sent until a person mends or confirms them",
 			"code", hold.Code, "rows", hold.Unnamed, "file", c.ReportPath())
 	} else {
 		c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,

@@ -167,36 +167,36 @@ func (c *Connector) checkAuthority(a *authority) error {
 	return nil
 }
 
-// checkPromise returns an error that names the operator's command if the trust list has no interval for the authority.
-func (a *authority) checkPromise() error {
+// checkInterval returns an error that names the operator's command if the trust list has no interval for the authority.
+func (a *authority) checkInterval() error {
 	if a.Interval != 0 {
 		return nil
 	}
 	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority }) // checkAuthority has found one
-	return fmt.Errorf("the trust list promises no signs of life for the authority %s, so its licences would stay valid if the connector stopped; "+
+	return fmt.Errorf("the trust list has no heartbeat interval for the authority %s, so its licences would stay valid if the connector stopped; "+
 		"the province's operator must run `hutong province anchor change %s --interval 15m`, and then `hutong province publish`", a.Authority, a.anchors[i].ID)
 }
 
-// signOfLife states that the log has all that the source had at asOf. The caller must have held nothing back.
-func (c *Connector) signOfLife(ctx context.Context, asOf time.Time) error {
-	a := c.compared.authority // its epoch was read before the comparison
-	s := api.SignOfLife{Province: a.province, Authority: a.Authority, Epoch: a.Epoch, Time: trust.TimeOf(asOf), Batch: c.store.Number}
+// heartbeat states that the log has all that the source had at asOf. The caller must have held nothing back.
+func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
+	a := c.compared.authority // its generation was read before the comparison
+	s := api.IssuerHeartbeat{Province: a.province, Authority: a.Authority, Generation: a.Generation, Time: trust.TimeOf(asOf), Batch: c.store.Number}
 	_, err := ask(ctx, c, func() (none api.AuthorityProfile, _ error) {
 		if c.cfg.Signer == nil {
-			return c.cfg.Node.PushLife(ctx, c.cfg.Token, s)
+			return c.cfg.Node.PushHeartbeat(ctx, c.cfg.Token, s)
 		}
-		envelope, err := c.cfg.Signer.SignLife(s)
+		envelope, err := c.cfg.Signer.SignHeartbeat(s)
 		if err != nil {
 			return none, err
 		}
-		return c.cfg.Node.PushSignedLife(ctx, c.cfg.Token, envelope)
+		return c.cfg.Node.PushSignedHeartbeat(ctx, c.cfg.Token, envelope)
 	})
 	if hasCode(err, "conflict") { // the log may have lost changes
 		c.authority, c.compared, c.signed = nil, nil, time.Time{}
 		return errMoved
 	}
 	if err != nil {
-		return fmt.Errorf("sending a sign of life: %w", err)
+		return fmt.Errorf("sending an issuer heartbeat: %w", err)
 	}
 	c.signed = asOf
 	return nil

@@ -119,7 +119,7 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 	if r.flaw.hidesStatus() { // the word may be from the wrong column, and so be personal data
 		r.status, r.effective, r.reason, r.word, r.links = statuslog.StatusOther, 0, "", "", ""
 	}
-	if r.key.kind() == 0 { // the status decides whether the row holds back signs of life
+	if r.key.kind() == 0 { // the status decides whether the row holds back issuer heartbeats
 		r.status, r.spelling = status, 1
 	}
 	return r, nil

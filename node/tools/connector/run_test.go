@@ -28,7 +28,7 @@ import (
 func TestRuns(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
-		"no promise": noPromise, "after a hold": afterHold, "dry run": dryRun, "a later comparison fails": laterFailure,
+		"no interval": noInterval, "after a hold": afterHold, "dry run": dryRun, "a later comparison fails": laterFailure,
 		"first changes with an unmapped word": unmappedChanges,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
@@ -45,7 +45,7 @@ func (o *office) rows(words ...string) []string {
 	return rows
 }
 
-func noPromise(o *office) {
+func noInterval(o *office) {
 	o.Authority = o.Provinces[province].Authorities[0]
 	o.cfg.Token = o.Token
 	o.export(o.rows("吊销")...)
@@ -71,7 +71,7 @@ func afterHold(o *office) {
 		return hold
 	}
 	o.export(o.rows()...)
-	o.cfg.Source = comparedAt{o.cfg.Source, time.Now().Add(-2 * time.Hour)} // longer ago than the promise
+	o.cfg.Source = comparedAt{o.cfg.Source, time.Now().Add(-2 * time.Hour)} // longer ago than the heartbeat interval
 	o.once(0, false)
 	first := change(10, 40, "失效", 0, 30)
 	change(0, 1, "吊销", 1, 30)
@@ -80,8 +80,8 @@ func afterHold(o *office) {
 	o.want("revoked revoked -")
 
 	findings := doctor.Examine(o.Context(), doctor.Options{Node: o.node.Base(), Now: trust.TimeOf(time.Now())}).Findings
-	if !o.profile().Silent || !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Check == "silent" && strings.Contains(f.Symptom, o.Code) }) {
-		o.Errorf("the doctor finds %+v, want the silent authority %s", findings, o.Code)
+	if !o.profile().Overdue || !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Check == "heartbeat" && strings.Contains(f.Symptom, o.Code) }) {
+		o.Errorf("the doctor finds %+v, want the overdue authority %s", findings, o.Code)
 	}
 	must(0, connector.Confirm(o.cfg.Dir, first.Code))
 	change(0, 0, "", 30, 30)
@@ -100,8 +100,8 @@ func dryRun(o *office) {
 			o.Errorf("a dry run = %+v with %d lines, want %s, held = %v and no event", out, listed, want, held)
 		}
 	}
-	if dry("map[revoked:1 suspended:2]", false, "吊销", "暂扣", "暂扣"); !o.profile().Silent {
-		o.Error("a dry run has sent a sign of life")
+	if dry("map[revoked:1 suspended:2]", false, "吊销", "暂扣", "暂扣"); !o.profile().Overdue {
+		o.Error("a dry run has sent an issuer heartbeat")
 	}
 	o.once(3, false)
 	dry("map[]", true, slices.Repeat([]string{"吊销"}, 50)...)

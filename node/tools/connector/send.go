@@ -18,8 +18,8 @@ import (
 type Signer interface {
 	// Append signs events as the batch with exactly this number, and sends it. Its error wraps the node's *client.ProblemError, if any.
 	Append(ctx context.Context, number uint64, events []statuslog.Event) error
-	// SignLife returns a sign of life in its envelope.
-	SignLife(statuslog.SignOfLife) ([]byte, error)
+	// SignHeartbeat returns an issuer heartbeat in its envelope.
+	SignHeartbeat(statuslog.Heartbeat) ([]byte, error)
 }
 
 // errMoved is returned when the log is not the one that a pass decided on. The next pass decides again.

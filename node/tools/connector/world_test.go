@@ -37,7 +37,7 @@ const (
 
 func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
-// A world is one node, whose authorities promise signs of life, except for the first. Each test takes another authority of its own.
+// A world is one node, whose authorities have a heartbeat interval, except for the first. Each test takes another authority of its own.
 type world struct {
 	*nodetest.Federation
 	node  *client.Client

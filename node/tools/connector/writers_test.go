@@ -146,12 +146,12 @@ func secondOfficer(o *office) {
 	o.set("暂扣", "n = 2")
 	o.once(1, false)
 	must(0, os.RemoveAll(o.cfg.Dir))
-	if out := o.once(0, false); out.Waiting != 2 || !o.profile().Silent {
-		o.Fatalf("Pass() = %+v, want 2 waiting and no sign of life", out)
+	if out := o.once(0, false); out.Waiting != 2 || !o.profile().Overdue {
+		o.Fatalf("Pass() = %+v, want 2 waiting and no issuer heartbeat", out)
 	}
 	decide("approve")
-	if out := o.once(0, false); out.Waiting != 0 || o.profile().Silent {
-		o.Fatalf("Pass() after the approval = %+v, want none waiting and a sign of life", out)
+	if out := o.once(0, false); out.Waiting != 0 || o.profile().Overdue {
+		o.Fatalf("Pass() after the approval = %+v, want none waiting and an issuer heartbeat", out)
 	}
 	o.set("暂扣", "n BETWEEN 3 AND 6") // above the day's number
 	o.once(0, false)

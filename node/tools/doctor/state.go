@@ -135,11 +135,11 @@ func (r *Report) province(p *api.ProvinceState) {
 				advice{listSigners, "Correct the entry with `hutong province anchor change`, and publish. If its CA is revoked, list a new certificate and withdraw the anchor."})
 		}
 	}
-	r.silent(p.Silent)
+	r.overdue(p.Overdue)
 }
 
-// silent reports all silent authorities in one finding, because one cause often silences hundreds.
-func (r *Report) silent(all []api.SilentAuthority) {
+// overdue reports all overdue authorities in one finding, because one cause often affects hundreds.
+func (r *Report) overdue(all []api.OverdueAuthority) {
 	if len(all) == 0 {
 		return
 	}
@@ -148,8 +148,8 @@ func (r *Report) silent(all []api.SilentAuthority) {
 	for _, a := range all[:min(len(all), named)] {
 		names = append(names, a.Name+" ("+a.Authority+")")
 	}
-	r.add(Problem, "silent", fmt.Sprintf("authorities that owe a sign of life: %d, among them %s; their credentials are indeterminate", len(all), strings.Join(names, ", ")),
-		advice{authority, "Start the connector or the other program that reports the statuses. If it runs, read its log: a change may wait for `hutong issuer confirm`. `hutong status -o json` lists all silent authorities."})
+	r.add(Problem, "heartbeat", fmt.Sprintf("authorities whose heartbeat is overdue: %d, among them %s; their credentials are indeterminate", len(all), strings.Join(names, ", ")),
+		advice{authority, "Start the connector or the other program that reports the statuses. If it runs, read its log: a change may wait for `hutong issuer confirm`. `hutong status -o json` lists all of them."})
 }
 
 // stale attributes old data to the people who renew its oldest part.

@@ -25,7 +25,7 @@ type compact struct {
 	Root             trust.Digest
 	NationalSequence uint64
 	NationalDigest   trust.Digest
-	SignsOfLife      []byte
+	Heartbeats       []byte
 	Signatures       []compactSignature
 }
 
@@ -58,7 +58,7 @@ func (d *Document) Compact() []byte {
 		Version: d.Version, Province: d.Province, Session: d.Session, Sequence: d.Sequence, Issued: int64(d.Issued),
 		ListNumber: d.TrustList.Number, ListDigest: d.TrustList.Digest,
 		Size: d.Log.Size, Root: d.Log.Root,
-		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest, SignsOfLife: d.SignsOfLife,
+		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest, Heartbeats: d.Heartbeats,
 	}
 	for _, s := range d.envelope.Signatures {
 		var id trust.KeyID
@@ -110,8 +110,8 @@ func (c *compact) envelope() ([]byte, error) {
 		Log:          national.LogState{Size: c.Size, Root: c.Root},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},
 	}
-	if len(c.SignsOfLife) > 0 {
-		h.SignsOfLife = c.SignsOfLife
+	if len(c.Heartbeats) > 0 {
+		h.Heartbeats = c.Heartbeats
 	}
 	payload, err := strictjson.Marshal(&h) // Read validates it
 	if err != nil {

@@ -17,9 +17,9 @@ var format = dsse.Format{Name: "head", PayloadType: PayloadType, MaxBytes: MaxBy
 // A Document is a parsed head: well-formed but not verified. It must not be modified and is safe for concurrent use.
 type Document struct {
 	Head
-	Digest trust.Digest // SM3 of the payload as carried
-	Raw    []byte       // the envelope as carried
-	Signs  []Signs      // SignsOfLife, decoded
+	Digest         trust.Digest     // SM3 of the payload as carried
+	Raw            []byte           // the envelope as carried
+	HeartbeatTimes []HeartbeatTimes // Heartbeats, decoded
 
 	envelope dsse.Envelope
 }
@@ -31,11 +31,11 @@ func Read(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	signs, _ := h.readSigns() // ReadPayload has checked them
-	return &Document{Head: *h, Signs: signs, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
+	times, _ := h.readHeartbeats() // ReadPayload has checked them
+	return &Document{Head: *h, HeartbeatTimes: times, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
 }
 
-// ReadPayload is Read for a bare payload. A cluster agrees on the payload before it signs it.
+// ReadPayload is Read for a bare payload. A cluster agrees on the payload before it times it.
 func ReadPayload(payload []byte) (*Head, error) {
 	if len(payload) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "head: %d bytes, want at most %d", len(payload), MaxBytes)
@@ -85,7 +85,7 @@ func (h *Head) check() error {
 	case h.NationalList.Sequence < 1 || h.NationalList.Digest.IsZero():
 		return trust.BadField("nationalList", "sequence %d with digest %s names no list", h.NationalList.Sequence, h.NationalList.Digest.Short())
 	}
-	if _, err := h.readSigns(); err != nil {
+	if _, err := h.readHeartbeats(); err != nil {
 		return err
 	}
 	return h.Log.Check("log")

@@ -11,7 +11,7 @@ const PayloadType = "application/vnd.hutong.head+json"
 // FormatVersion is the only payload version that this package reads and writes.
 const FormatVersion = 1
 
-// MaxBytes bounds an enveloped head as carried. The signs of life of list.MaxPromises authorities need up to 36 KiB.
+// MaxBytes bounds an enveloped head as carried. The issuer heartbeats of list.MaxHeartbeatIntervals authorities need up to 36 KiB.
 const MaxBytes = 48 << 10
 
 // A Head pins a province's trust list and status log and proves that the province is alive.
@@ -23,8 +23,8 @@ type Head struct {
 	Issued       trust.Time        `json:"issued"`
 	TrustList    ListRef           `json:"trustList"`
 	Log          national.LogState `json:"log"`
-	NationalList NationalRef       `json:"nationalList"`         // the newest that the signer has adopted
-	SignsOfLife  []byte            `json:"signsOfLife,omitzero"` // see EncodeSigns
+	NationalList NationalRef       `json:"nationalList"`        // the newest that the signer has adopted
+	Heartbeats   []byte            `json:"heartbeats,omitzero"` // see EncodeHeartbeats
 }
 
 // A ListRef pins one trust list of the head's province and session.

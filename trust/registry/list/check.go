@@ -64,7 +64,7 @@ func (l *List) check() error {
 	if k := l.EncryptionKey; k != nil && keys[k.ID()] != "" {
 		return trust.Inconsistent("encryptionKey", "also appears in %s", keys[k.ID()])
 	}
-	return l.checkPromises()
+	return l.checkHeartbeatIntervals()
 }
 
 func (l *List) checkHead() error {

@@ -21,7 +21,7 @@ type Summary struct {
 	EarlierSubjectKeys []trust.Digest
 	Peers              []national.Peer
 	ApprovalAbove      uint32
-	Promises           []Promise // see List.Promises
+	HeartbeatIntervals []HeartbeatInterval // see List.HeartbeatIntervals
 }
 
 // Summary returns the summary of d. It shares slices with d.
@@ -29,7 +29,7 @@ func (d *Document) Summary() *Summary {
 	return &Summary{
 		Province: d.Province, Session: d.Session, Number: d.Number, Issued: d.Issued, NextUpdate: d.NextUpdate, Previous: d.Previous,
 		Digest: d.Digest, SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, Peers: d.Peers,
-		ApprovalAbove: d.ApprovalAbove, Promises: d.Promises(),
+		ApprovalAbove: d.ApprovalAbove, HeartbeatIntervals: d.HeartbeatIntervals(),
 	}
 }
 

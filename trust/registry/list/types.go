@@ -83,7 +83,7 @@ const (
 type Coverage struct {
 	Kind  CoverageKind `json:"kind"`
 	Since trust.Time   `json:"since,omitzero"` // with CoverageLog: complete from then on
-	// Interval is the authority's promise, in seconds: its latest sign of life is never older. Zero promises nothing.
+	// Interval is the authority's heartbeat interval, in seconds: its latest heartbeat is never older. Zero requires none.
 	Interval uint32 `json:"interval,omitzero"`
 }
 

@@ -77,7 +77,7 @@ func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	d.note(riskFurtherCertificate, a.ID, phrase.New("is new"))
 	weaker := func(old *list.Anchor) bool {
 		was, is := old.StatusCoverage, a.StatusCoverage
-		return was.Kind == list.CoverageLog && is.Kind != was.Kind || weakerPromise(was, is)
+		return was.Kind == list.CoverageLog && is.Kind != was.Kind || weakerInterval(was, is)
 	}
 	if i := slices.IndexFunc(siblings, weaker); i >= 0 && a.HasRole(list.RoleIssuer) {
 		d.compareCoverage(a.ID, siblings[i].StatusCoverage, a.StatusCoverage)

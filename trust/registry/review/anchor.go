@@ -114,16 +114,16 @@ func (d *Difference) compareCoverage(id string, old, new list.Coverage) {
 		d.note(riskCoverage, id, phrase.New("status coverage: %s → %s", coverageText(old), coverageText(new)))
 	}
 	if old.Interval != new.Interval {
-		if weakerPromise(old, new) {
-			d.note(riskCoverage, id, phrase.New("%s; it was: %s", promiseChange(new.Interval), intervalText(old)))
+		if weakerInterval(old, new) {
+			d.note(riskCoverage, id, phrase.New("%s; it was: %s", intervalChange(new.Interval), intervalText(old)))
 		} else {
-			d.note(routine, id, promiseChange(new.Interval))
+			d.note(routine, id, intervalChange(new.Interval))
 		}
 	}
 }
 
-// weakerPromise reports whether an authority may stay silent for longer under new.
-func weakerPromise(old, new list.Coverage) bool {
+// weakerInterval reports whether an authority may send no heartbeat for longer under new.
+func weakerInterval(old, new list.Coverage) bool {
 	return old.Interval != 0 && (new.Interval == 0 || new.Interval > old.Interval)
 }
 
@@ -136,9 +136,9 @@ func coverageText(c list.Coverage) phrase.Text {
 
 func intervalText(c list.Coverage) phrase.Text {
 	if c.Interval == 0 {
-		return phrase.New("no sign of life promised")
+		return phrase.New("no heartbeat interval")
 	}
-	return phrase.New("a sign of life every %d s", c.Interval)
+	return phrase.New("an issuer heartbeat every %d s", c.Interval)
 }
 
 // noteForeignCRLs notes and returns the addresses that c does not name. c may be nil.

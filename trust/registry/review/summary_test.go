@@ -151,32 +151,32 @@ func TestDangerousChanges(t *testing.T) {
 		want   risk
 		says   string
 	}{
-		"a CA with subjects":     {add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }), riskVouching, "anchor b + subject victim"},
-		"a further subject":      {edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }), riskVouching, "victim"},
-		"another authority":      {add(3, foreign, asItIs), riskOtherAuthority, "CN=某局"},
-		"an earlier grant":       {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
-		"a later suspension":     {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
-		"a later compromise":     {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
-		"a re-grant":             {edit(func(a *list.Anchor) { then(a, list.Granted) }), riskRegrant, "suspended → granted"},
-		"a re-grant in between":  {edit(func(a *list.Anchor) { then(a, list.Granted); then(a, list.Suspended) }), riskRegrant, "suspended → granted"},
-		"a stolen key anew":      {add(2, certificateFor(2, 0), asItIs), riskRegrant, "has the key of anchor a"},
-		"operator signing":       {edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
-		"the same by a sibling":  {add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
-		"a sibling's status key": {add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }), riskStatusSigner, "+ status key"},
-		"a sibling":              {add(1, own, asItIs), riskFurtherCertificate, own.Digest().String()},
-		"a sibling's silence":    {add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }), riskCoverage, "no longer promises"},
-		"no coverage":            {edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), riskCoverage, "→ none"},
-		"a longer interval":      {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }), riskCoverage, "1h"},
-		"no CRL":                 {edit(func(a *list.Anchor) { a.CRLs = nil }), riskCRL, "− CRL address " + ownCRL},
-		"a foreign CRL":          {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }), riskCRL, "http://x.example"},
-		"no second officer":      {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
-		"a counter field":        {func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} }, riskCounter, "type t at once: f, 姓名"},
-		"a type is opened":       {func(l *list.List) { l.OpenedTypes = []string{"t"} }, riskOpened, "the type t is opened"},
-		"all issuers listed":     {func(l *list.List) { l.CompleteTypes = []string{"t"} }, riskComplete, "all issuers of the type t"},
-		"a higher limit":         {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
-		"a lower limit":          {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
-		"a shorter interval":     {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }), routine, "every 1m"},
-		"a new authority":        {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }), routine, "201"},
+		"a CA with subjects":             {add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }), riskVouching, "anchor b + subject victim"},
+		"a further subject":              {edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }), riskVouching, "victim"},
+		"another authority":              {add(3, foreign, asItIs), riskOtherAuthority, "CN=某局"},
+		"an earlier grant":               {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
+		"a later suspension":             {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
+		"a later compromise":             {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
+		"a re-grant":                     {edit(func(a *list.Anchor) { then(a, list.Granted) }), riskRegrant, "suspended → granted"},
+		"a re-grant in between":          {edit(func(a *list.Anchor) { then(a, list.Granted); then(a, list.Suspended) }), riskRegrant, "suspended → granted"},
+		"a stolen key anew":              {add(2, certificateFor(2, 0), asItIs), riskRegrant, "has the key of anchor a"},
+		"operator signing":               {edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
+		"the same by a sibling":          {add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
+		"a sibling's status key":         {add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }), riskStatusSigner, "+ status key"},
+		"a sibling":                      {add(1, own, asItIs), riskFurtherCertificate, own.Digest().String()},
+		"a sibling drops its heartbeats": {add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }), riskCoverage, "no longer has a heartbeat interval"},
+		"no coverage":                    {edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), riskCoverage, "→ none"},
+		"a longer interval":              {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }), riskCoverage, "1h"},
+		"no CRL":                         {edit(func(a *list.Anchor) { a.CRLs = nil }), riskCRL, "− CRL address " + ownCRL},
+		"a foreign CRL":                  {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }), riskCRL, "http://x.example"},
+		"no second officer":              {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
+		"a counter field":                {func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} }, riskCounter, "type t at once: f, 姓名"},
+		"a type is opened":               {func(l *list.List) { l.OpenedTypes = []string{"t"} }, riskOpened, "the type t is opened"},
+		"all issuers listed":             {func(l *list.List) { l.CompleteTypes = []string{"t"} }, riskComplete, "all issuers of the type t"},
+		"a higher limit":                 {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
+		"a lower limit":                  {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
+		"a shorter interval":             {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }), routine, "every 1m"},
+		"a new authority":                {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }), routine, "201"},
 	} {
 		next := fullList()
 		next.Anchors = append(next.Anchors, crowd...)
@@ -194,6 +194,6 @@ func TestDangerousChanges(t *testing.T) {
 	}
 	s := Compare(old, next).Summarize()
 	if len(s) != 1 || s[0].Dangerous != 200 || len(s[0].Lines) != 1 || strings.Count(s[0].Lines[0].String(), "n1") != 111 {
-		t.Errorf("200 dropped promises give %v, want one line that names every anchor", s)
+		t.Errorf("200 dropped intervals give %v, want one line that names every anchor", s)
 	}
 }

@@ -67,10 +67,10 @@ func encryptionKeyIDs(l *list.List) []string {
 	return []string{l.EncryptionKey.ID().Short()}
 }
 
-// promiseChange describes an anchor's new interval and its effect.
-func promiseChange(interval uint32) phrase.Text {
+// intervalChange describes an anchor's new interval and its effect.
+func intervalChange(interval uint32) phrase.Text {
 	if interval == 0 {
-		return phrase.New("no longer promises signs of life: its credentials can be valid although its authority has stopped reporting")
+		return phrase.New("no longer has a heartbeat interval: its credentials can be valid although its authority has stopped reporting")
 	}
-	return phrase.New("promises a sign of life every %s: without one, no credential of its authority is valid", time.Duration(interval)*time.Second)
+	return phrase.New("must send a heartbeat every %s: without one, no credential of its authority is valid", time.Duration(interval)*time.Second)
 }

@@ -100,7 +100,7 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	plan := nodetest.Plan{Binary: o.Binary, Clusters: []nodetest.ClusterPlan{home, {Province: "330000", Configure: configure}}}
 	return r, withFederation(ctx, plan, func(f *nodetest.Federation) error {
 		s := &syncRun{o, f, f.Provinces[sample.Code].Authorities[0], db, &r.Figures}
-		for _, step := range []func(context.Context) error{s.promise, s.firstLoad, s.follow, s.compare, s.files} {
+		for _, step := range []func(context.Context) error{s.requireHeartbeats, s.firstLoad, s.follow, s.compare, s.files} {
 			if err := step(ctx); err != nil {
 				return err
 			}
@@ -109,8 +109,8 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	})
 }
 
-// promise lists signs of life for the office, without which the connector does not run, and lets it issue PDFs.
-func (s *syncRun) promise(ctx context.Context) error {
+// requireHeartbeats lists a heartbeat interval for the office, without which the connector does not run, and lets it issue PDFs.
+func (s *syncRun) requireHeartbeats(ctx context.Context) error {
 	l := s.Provinces[sample.Code].DraftList()
 	a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == s.office.ID })]
 	a.StatusCoverage.Interval, a.Formats = 3600, append(slices.Clip(a.Formats), pdf.Format)

@@ -67,7 +67,7 @@ var columns = []column{
 	{"since", "授权起始", false, func(r *Row) any { return timeText(cmp.Or(r.Since, r.Certificate.NotBefore)) }},
 	{"signer", "状态签署方", false, func(r *Row) any { return string(cmp.Or(r.Signer, list.SignerSelf)) }},
 	{"coverage", "状态覆盖", false, func(r *Row) any { return string(cmp.Or(r.Coverage, list.CoverageNone)) }},
-	{"interval", "承诺间隔", false, func(r *Row) any { return intervalText(r.Interval) }},
+	{"interval", "心跳间隔", false, func(r *Row) any { return intervalText(r.Interval) }},
 	{"crls", "CRL地址", false, func(r *Row) any { return strings.Join(r.CRLs, " | ") }},
 	{"id", "编号", false, func(r *Row) any { return r.ID }},
 	{"subject", "证书主体", true, func(r *Row) any { return r.Certificate.SubjectText }},
@@ -196,7 +196,7 @@ func (r *Row) readStatusTerms(from sheet.Row) error {
 	}
 	interval, err := time.ParseDuration(cmp.Or(from.Text("interval"), intervalText(province.DefaultInterval)))
 	if r.Interval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.Interval)*time.Second {
-		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for no promise", from.Text("interval"))
+		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for none", from.Text("interval"))
 	}
 	return nil
 }

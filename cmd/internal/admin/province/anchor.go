@@ -36,7 +36,7 @@ type AnchorGrant struct {
 	Formats  []string          // empty: HT1
 	Signer   list.SignerKind   // empty: self
 	Coverage list.CoverageKind // empty: log
-	Interval uint32            // seconds within which it promises a sign of life; 0: no promise
+	Interval uint32            // heartbeat interval in seconds; 0: none
 	Since    trust.Time        // zero: now
 	Force    bool              // list the anchor even if nodes will reject it
 }

@@ -22,7 +22,7 @@ type AnchorTerms struct {
 	Since                   trust.Time // the corrected start of the current status
 	Signer                  list.SignerKind
 	Coverage                list.CoverageKind
-	Interval                *uint32  // seconds between signs of life, for the whole authority; 0 drops the promise
+	Interval                *uint32  // heartbeat interval in seconds, for the whole authority; 0 removes it
 	AddCRLs, DropCRLs       []string // addresses
 	Force                   bool     // add types that the national list does not grant, or that look misspelt
 }
@@ -74,7 +74,7 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	}
 	var others []phrase.Text
 	if t.Interval != nil {
-		others = setPromise(draft.Anchors, a, *t.Interval)
+		others = setInterval(draft.Anchors, a, *t.Interval)
 	}
 	changes := append(review.AnchorChanges(&before, a), others...)
 	if len(changes) == 0 {

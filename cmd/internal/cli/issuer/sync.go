@@ -36,7 +36,7 @@ func issuerSync() *cobra.Command {
 	c.Long = `DATABASE.url has the address, postgres://USER:PASSWORD@HOST/DATABASE or mysql://… (default: $HUTONG_DATABASE). QUERY.sql has one SELECT statement that returns every licence.
 FILE has changes as CSV with a header line, or as one JSON object per line; - is standard input.
 The query or the file has the columns identifier or handle, and status; for sealed files without an identifier, file, content or digest. It may also have effective, expires, reason and changed.
-With a query, the command runs until it is stopped, and the trust list must promise signs of life for the authority. Rows that need a person are listed in report.csv in the state directory.`
+With a query, the command runs until it is stopped, and the trust list must have a heartbeat interval for the authority. Rows that need a person are listed in report.csv in the state directory.`
 	flags := c.Flags()
 	flags.StringVar(&f.Dir, "state", "", "directory for the connector's state and its report (default: beside the query or the file, one for each source and authority)")
 	flags.StringVar(&f.database.Query, "query", "", "the SELECT statement itself, instead of QUERY.sql")
@@ -124,7 +124,7 @@ func (f *syncFlags) print(w words.Printer, out *connector.Outcome, report string
 		w.Printf("changes that a second officer has not approved: %d\n", out.Waiting)
 	}
 	if h := out.Hold; h != nil && h.Unnamed > 0 {
-		w.Printf("No sign of life is sent. Rows that are not valid and name no licence of this authority: %d.\n", h.Unnamed)
+		w.Printf("No issuer heartbeat is sent. Rows that are not valid and name no licence of this authority: %d.\n", h.Unnamed)
 		if !f.DryRun {
 			w.Printf("Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
 		}
@@ -140,16 +140,16 @@ func (f *syncFlags) print(w words.Printer, out *connector.Outcome, report string
 	if out.Reported > 0 {
 		w.Printf("rows that need a person: %d, in %s\n", out.Reported, report)
 	}
-	if out.Silent {
-		w.Printf("No licence of this authority is valid until it sends a sign of life. If the file has every licence, add --whole, which sends one.\n")
+	if out.Overdue {
+		w.Printf("No licence of this authority is valid until it sends an issuer heartbeat. If the file has every licence, add --whole, which sends one.\n")
 	}
 }
 
 // A signer is the connector.Signer of a key directory.
 type signer struct{ *sender }
 
-func (s signer) SignLife(sign statuslog.SignOfLife) ([]byte, error) {
-	return s.authority.SignLife(sign)
+func (s signer) SignHeartbeat(sign statuslog.Heartbeat) ([]byte, error) {
+	return s.authority.SignHeartbeat(sign)
 }
 
 func (s signer) Append(ctx context.Context, number uint64, events []statuslog.Event) error {

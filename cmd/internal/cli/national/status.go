@@ -66,11 +66,11 @@ func printCountry(w words.Printer, all api.Country) {
 	printDue(w, all.Due)
 	w.Printf("\n")
 	t := cli.Table{Unwrapped: true}
-	t.Header("member", "state", "list", "age", "format", "auth.", "uncovered", "silent")
+	t.Header("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
 	for _, m := range all.Members {
 		a := m.Authorities
 		t.Row(string(m.Province)+" "+cli.Cut(say(w, m.Name), nameColumns), say(w, m.State), heldList(m), ageOf(m), known(m.FormatVersion > 0, m.FormatVersion),
-			known(m.TrustList > 0, a.Total), known(m.TrustList > 0, a.None), known(m.TrustList > 0, a.Silent))
+			known(m.TrustList > 0, a.Total), known(m.TrustList > 0, a.None), known(m.TrustList > 0, a.Overdue))
 	}
 	t.Print(w)
 	w.Printf("\nNational list %d is valid until %s.\n", all.National.Sequence, all.National.NextUpdate)
@@ -146,8 +146,8 @@ func printMember(w words.Printer, d api.MemberDetail) {
 	t.Header("authority", "revocations", "ends", "name")
 	for _, a := range d.Authorities {
 		coverage := coverageWords[a.Coverage]
-		if a.Silent {
-			coverage = phrase.New("SILENT")
+		if a.Overdue {
+			coverage = phrase.New("OVERDUE")
 		}
 		t.Row(words.Printable(a.Authority), coverage, a.Until.Std().Format(time.DateOnly), words.Printable(a.Name))
 	}

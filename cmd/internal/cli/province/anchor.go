@@ -51,7 +51,7 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 			w.Printf("  may issue %s\n", p.National.Types().Label(t))
 		}
 		if every := x.StatusCoverage.Interval; every > 0 && x.Status == list.Granted {
-			w.Printf("  its credentials are valid only while it gives a sign of life every %s\n", time.Duration(every)*time.Second)
+			w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n", time.Duration(every)*time.Second)
 		}
 		for _, id := range out.SameKey {
 			w.Printf("  the theft also applies to anchor %s, which has the same key\n", id)
@@ -156,7 +156,7 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 	})
 }
 
-// intervalFlag adds --interval, an authority's promise of signs of life. Without the flag, *seconds stays nil.
+// intervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds stays nil.
 func intervalFlag(c *cobra.Command, seconds **uint32) {
 	cli.ParsedFlag(c, seconds, func(text string) (*uint32, error) {
 		const shortest, longest = list.MinInterval * time.Second, list.MaxInterval * time.Second
@@ -165,5 +165,5 @@ func intervalFlag(c *cobra.Command, seconds **uint32) {
 			return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)
 		}
 		return new(uint32(d / time.Second)), nil
-	}, "interval", "", "with coverage log: how old the authority's latest sign of life may be, such as 15m; 0 promises nothing")
+	}, "interval", "", "with coverage log: how old the authority's latest heartbeat may be, such as 15m; 0 requires no heartbeats")
 }

@@ -100,7 +100,7 @@ func reportBadRows(w words.Printer, rows []*enrol.Row) error {
 // printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants and warnings.
 func printPlan(w words.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
 	roles, types, hosts := tally{}, tally{}, tally{}
-	unpromised := 0
+	noInterval := 0
 	for _, r := range plan.Results {
 		if !r.New {
 			continue
@@ -116,7 +116,7 @@ func printPlan(w words.Printer, catalogue national.Catalogue, plan *province.Imp
 			hosts[address.Host]++
 		}
 		if r.Anchor.HasRole(list.RoleIssuer) && r.Anchor.StatusCoverage.Interval == 0 {
-			unpromised++
+			noInterval++
 		}
 	}
 	var t cli.Table
@@ -133,8 +133,8 @@ func printPlan(w words.Printer, catalogue national.Catalogue, plan *province.Imp
 		}
 		printWarnings(w, &r)
 	}
-	if unpromised > 0 {
-		cli.Hanging(w, 0, "warning: new issuers that promise no interval: %d; their licences are valid even if no revocation has arrived", unpromised)
+	if noInterval > 0 {
+		cli.Hanging(w, 0, "warning: new issuers without a heartbeat interval: %d; their licences are valid even if no revocation has arrived", noInterval)
 	}
 }
 

@@ -153,7 +153,7 @@ func printDryRun(w words.Printer, r *dryrun.Report, all bool) {
 		}
 		cli.Hanging(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(r.Untried), strings.Join(ids, " "))
 	}
-	cli.Indented(w, 0, "These are no verdicts: no status, CRL or sign of life was read. A sample that passes may be revoked. Only a node can tell.")
+	cli.Indented(w, 0, "These are no verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may be revoked. Only a node can tell.")
 }
 
 // printAlike prints groups that differ only in their authority and anchor.

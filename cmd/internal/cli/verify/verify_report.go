@@ -161,14 +161,14 @@ func validity(c *verdict.Credential) phrase.Text {
 }
 
 func authorityData(a *verdict.AuthorityData) phrase.Text {
-	promised := phrase.New("promised every %d s", a.IntervalSeconds)
+	interval := phrase.New("heartbeat interval %d s", a.IntervalSeconds)
 	switch {
 	case a.AsOf.IsZero():
-		return phrase.Join(phrase.New("no sign of life"), promised)
+		return phrase.Join(phrase.New("no issuer heartbeat"), interval)
 	case a.AgeSeconds == nil:
-		return phrase.Join(phrase.New("as of %s", a.AsOf), promised)
+		return phrase.Join(phrase.New("as of %s", a.AsOf), interval)
 	}
-	return phrase.Join(phrase.New("as of %s (%d s old)", a.AsOf, *a.AgeSeconds), promised)
+	return phrase.Join(phrase.New("as of %s (%d s old)", a.AsOf, *a.AgeSeconds), interval)
 }
 
 func evidence(v *verdict.Verdict) phrase.Text {

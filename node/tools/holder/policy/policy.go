@@ -22,7 +22,7 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleHead:       {"head", "receipt", "feed", "offline-pack", "province-request", "key-proof-head"},
 	keyholder.RoleOperator:   {"status-batch", "sealed-message"},
 	keyholder.RoleCredential: {"code", "seal", "sealed-file", "issuer-request", "certificate-request"},
-	keyholder.RoleStatus:     {"status-batch", "sign-of-life", "issuer-request"},
+	keyholder.RoleStatus:     {"status-batch", "issuer-heartbeat", "issuer-request"},
 	keyholder.RoleTLCPSign:   {"tlcp-server", "tlcp-client", "certificate-request"},
 	keyholder.RoleLogin:      {"http-request", "certificate"}, // its own certificate is self-signed
 	keyholder.RoleAudit:      {"audit-seal"},

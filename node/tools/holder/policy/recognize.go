@@ -29,7 +29,7 @@ var (
 		"application/vnd.hutong.offline-pack+cbor":     "offline-pack",
 		"application/vnd.hutong.province-request+json": "province-request",
 		"application/vnd.hutong.issuer-request+json":   "issuer-request",
-		"application/vnd.hutong.sign-of-life+json":     "sign-of-life",
+		"application/vnd.hutong.issuer-heartbeat+json": "issuer-heartbeat",
 		"application/vnd.hutong.audit-seal+json":       "audit-seal",
 		"application/vnd.hutong.signed-file+json":      "signed-file",
 		"application/vnd.hutong.bundle+json":           "bundle",

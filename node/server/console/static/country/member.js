@@ -56,10 +56,10 @@ function facts(m, now) {
 const story = (title, items) => items.length > 0 && sheet(title, null, h("ul.story", items.map(([text, note]) => h("li", sign("no"), h("b", text), h("span", note)))));
 
 function authoritySheet({ member, authorities, next }, from) {
-  const heads = [t("名称", "Name"), t("代码", "Code"), t("吊销信息", "Revocations"), t("最近报送", "Last sign of life"), t("证书到期", "Certificate ends")];
-  const life = (a) => [a.silent && h("b", t("停止报送 ", "silent ")), a.asOf ? when(a.asOf) : !a.interval && muted(t("未承诺", "none promised"))];
-  const row = (a) => h(a.silent || a.ending ? "tr.open" : "tr", h("td", a.name), h("td.mono", a.authority),
-    [coverages[a.coverage], life(a), a.ending ? h("b", date(a.until)) : date(a.until)].map((cell, i) => h("td", { "data-h": heads[i + 2] }, cell)));
+  const heads = [t("名称", "Name"), t("代码", "Code"), t("吊销信息", "Revocations"), t("最近心跳", "Last issuer heartbeat"), t("证书到期", "Certificate ends")];
+  const heartbeat = (a) => [a.overdue && h("b", t("心跳超时 ", "overdue ")), a.asOf ? when(a.asOf) : !a.interval && muted(t("未设间隔", "no interval"))];
+  const row = (a) => h(a.overdue || a.ending ? "tr.open" : "tr", h("td", a.name), h("td.mono", a.authority),
+    [coverages[a.coverage], heartbeat(a), a.ending ? h("b", date(a.until)) : date(a.until)].map((cell, i) => h("td", { "data-h": heads[i + 2] }, cell)));
   if (authorities.length === 0) return sheet(t("签发机关", "Authorities"), null, nothing(member.trustList ? t("没有签发机关。", "There are none.") : t("本节点没有它的信任清单。", "This node has no trust list of it.")));
   const range = `${count(from + 1)}–${count(from + authorities.length)} / ${count(member.authorities.total)}`;
   return sheet(t("签发机关", "Authorities"), muted(t("有问题的在上面 · ", "those in trouble first · "), range, next && [" · ", h("a", { href: `#member=${member.province}&from=${next}` }, t("下一页", "Next page"))]),

@@ -48,12 +48,12 @@ function tile(m) {
 
 function memberTable({ members, now }) {
   const heads = [t("成员", "Member"), t("状态", "State"), t("持有的国家清单", "National list held"), t("数据更新于", "Data updated"), t("格式版本", "Format version"),
-    t("签发机关", "Authorities"), t("吊销信息", "Revocations"), t("停止报送", "Silent"), t("证书将到期", "Certificates ending"), t("信任清单到期", "Trust list ends")];
+    t("签发机关", "Authorities"), t("吊销信息", "Revocations"), t("心跳超时", "Overdue"), t("证书将到期", "Certificates ending"), t("信任清单到期", "Trust list ends")];
   const row = (m) => {
     const known = (value) => (m.trustList ? value : t("未知", "unknown"));
     const some = (n) => known(n > 0 ? h("b", count(n)) : muted("0"));
     const cells = [held(m), dataAge(m), m.formatVersion || t("未知", "unknown"), known(count(m.authorities.total)), known(coverage(m.authorities)),
-      some(m.authorities.silent), some(m.authorities.ending), trustListEnd(m, now)];
+      some(m.authorities.overdue), some(m.authorities.ending), trustListEnd(m, now)];
     return h(`tr.${troubled(m) ? signs[m.level] : ""}`, h("td", memberLink(m)), h("td", sign(signs[m.level]), " ", say(m.state)),
       cells.map((cell, i) => h("td", { "data-h": heads[i + 2] }, cell)));
   };

@@ -7,7 +7,7 @@ import { namesIn } from "../lib/types.js";
 import { signedList } from "./data.js";
 import { crumb, entries } from "./parts.js";
 import { standing, suspension } from "./standing.js";
-import { renewalTasks, silentTask } from "./tasks.js";
+import { renewalTasks, overdueTask } from "./tasks.js";
 
 const maxRows = 200;
 const statuses = { admitted: t("已接入", "admitted"), granted: t("已授权", "granted"), suspended: t("已暂停", "suspended"), withdrawn: t("已退出", "withdrawn") };
@@ -30,7 +30,7 @@ function* steps(data, p) {
       t(`本节点连上了 ${peers.length} 个对端中的 ${connected} 个。`, `This node is connected to ${connected} of ${peers.length} peers.`)];
     yield [t("联系该省平台值班", "Call that province's engineer on duty")];
   }
-  if (p.silent) yield [silentTask(p).title, silentTask(p).text];
+  if (p.overdue) yield [overdueTask(p).title, overdueTask(p).text];
   for (const task of renewalTasks(data)) if (task.href === s.href) yield [task.title, [task.text, " ", task.detail]];
 }
 
@@ -54,14 +54,14 @@ function certificateEnd(certificate) {
   return date(digits.padStart(14, digits < "5" ? "20" : "19").replace(/(....)(..)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:$6Z"));
 }
 
-function anchorRow(a, refusal, silent, types) {
+function anchorRow(a, refusal, overdue, types) {
   const cell = (i, text) => h("td", { "data-h": names[i] }, text);
   const end = cell(4, certificateEnd(a.certificate));
   if (refusal) {
     return h("tr.no", h("td", sign("no"), t(" 未被接受", " refused")), h("td", a.name), h("td", { colspan: 2 }, refusal.detail, " ", h("code", refusal.code)), end);
   }
-  const quiet = silent && (silent.asOf ? t(`${when(silent.asOf)} 后没有报送`, `silent since ${when(silent.asOf)}`) : t("尚未载入完毕", "not loaded yet"));
-  return h("tr", h("td", sign(a.status === "granted" && !silent ? "ok" : "open"), " ", statuses[a.status] ?? a.status), h("td", a.name),
+  const quiet = overdue && (overdue.asOf ? t(`${when(overdue.asOf)} 后没有心跳`, `no heartbeat since ${when(overdue.asOf)}`) : t("尚未载入完毕", "not loaded yet"));
+  return h("tr", h("td", sign(a.status === "granted" && !overdue ? "ok" : "open"), " ", statuses[a.status] ?? a.status), h("td", a.name),
     cell(2, a.credentialTypes.map((type) => (type === "*" ? t("所有类型", "all types") : types.get(type) ?? type)).join(", ") || "–"),
     cell(3, a.credentialTypes.length === 0 ? "–" : quiet ?? (a.statusCoverage.kind === "log" ? t("状态日志", "status log") : t("不发布，核验查不到吊销", "none: checks miss revocations"))), end);
 }
@@ -83,11 +83,11 @@ export function provinceScreen(code) {
     if (!list) return fill(title, t("还没有读到信任清单", "The trust list has not been read yet"));
     const refused = new Map(p.refusedAnchors?.map((r) => [r.id, r]));
     fill(title, t(`签发机关 ${list.anchors.length} 个`, `Authorities: ${list.anchors.length}`), refused.size > 0 && t(`，其中 ${refused.size} 个未被接受`, `, ${refused.size} refused`));
-    const silent = new Map(p.silent?.map((s) => [s.authority, s]));
+    const overdue = new Map(p.overdue?.map((s) => [s.authority, s]));
     const types = namesIn(national?.catalogue);
     const found = list.anchors.filter((a) => `${a.name} ${a.id} ${a.authority}`.toLowerCase().includes(search.value.trim().toLowerCase()))
-      .sort((a, b) => refused.has(b.id) - refused.has(a.id) || silent.has(b.authority) - silent.has(a.authority));
-    fill(rows, found.slice(0, maxRows).map((a) => anchorRow(a, refused.get(a.id), silent.get(a.authority), types)),
+      .sort((a, b) => refused.has(b.id) - refused.has(a.id) || overdue.has(b.authority) - overdue.has(a.authority));
+    fill(rows, found.slice(0, maxRows).map((a) => anchorRow(a, refused.get(a.id), overdue.get(a.authority), types)),
       found.length > maxRows && h("tr", h("td", { colspan: 5 }, t(`只显示前 ${maxRows} 个，请用查找。`, `Only the first ${maxRows} are shown. Use Find.`))));
   }
 

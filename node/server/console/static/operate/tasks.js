@@ -63,11 +63,11 @@ function* memberTasks(data) {
   }
 }
 
-/** Returns the task for a province whose authorities owe a sign of life. It names the first ten. */
-export function silentTask({ province, silent }) {
-  const names = silent.slice(0, 10).map((a) => a.name).join(t("、", ", ")) + (silent.length > 10 ? " …" : "");
+/** Returns the task for a province whose issuer heartbeats are overdue. It names the first ten. */
+export function overdueTask({ province, overdue }) {
+  const names = overdue.slice(0, 10).map((a) => a.name).join(t("、", ", ")) + (overdue.length > 10 ? " …" : "");
   return {
-    title: t(`${silent.length} 个签发机关停止报送`, `Silent authorities: ${silent.length}`),
+    title: t(`${overdue.length} 个签发机关心跳超时`, `Authorities with an overdue heartbeat: ${overdue.length}`),
     text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are undecided. Call ${names}`), href: `#province=${province}`,
   };
 }
@@ -81,7 +81,7 @@ function* provinceTasks(data) {
   for (const p of data.provinces.filter((q) => q.status === "admitted")) {
     const s = standing(p);
     if (s.disputed || (s.late && (p.standing !== "stale" || p.ageSeconds >= 900 || p.oldest !== "head"))) yield s;
-    if (p.silent) yield silentTask(p);
+    if (p.overdue) yield overdueTask(p);
     const refused = p.local && p.refusedAnchors?.length;
     if (refused) yield { title: t(`${refused} 个签发机关未被接受`, `Refused authorities: ${refused}`), text: t("请改正后重新签署信任清单。", "Correct and sign the trust list."), href: s.href };
   }

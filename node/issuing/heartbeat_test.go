@@ -29,7 +29,7 @@ func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
 
 func (a *countingAudit) Warnings() []string { return nil }
 
-func TestSignsOfLife(t *testing.T) {
+func TestHeartbeats(t *testing.T) {
 	w, audit := newKeyed(t), new(countingAudit)
 	err := w.Publish(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {
@@ -43,17 +43,17 @@ func TestSignsOfLife(t *testing.T) {
 	post := func(path, token, kind string, body []byte) *httptest.ResponseRecorder {
 		return f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Token: token, Body: string(body)})
 	}
-	sign := func(token string) api.SignOfLife {
+	sign := func(token string) api.IssuerHeartbeat {
 		var p api.AuthorityProfile
 		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
-		return api.SignOfLife{Province: sample.Code, Authority: p.Authority, Epoch: p.Epoch, Time: trust.TimeOf(time.Now()), Batch: p.LastBatch}
+		return api.IssuerHeartbeat{Province: sample.Code, Authority: p.Authority, Generation: p.Generation, Time: trust.TimeOf(time.Now()), Batch: p.LastBatch}
 	}
 	code, _ := w.Own.Issue()
 	judge := func() (v verdict.Verdict) {
 		apitest.Read(t, post("/v1/verify", "", "text/plain", []byte(code)), &v)
 		return v
 	}
-	const path = "/v1/signs-of-life"
+	const path = "/v1/issuer-heartbeats"
 	own, operated := sign(w.OwnToken), sign(w.OperatedToken)
 	plain, signed := trusttest.Must(strictjson.Marshal(own)), trusttest.Must(own.Sign(w.Own.StatusKey))
 	apitest.WantProblem(t, post(path, w.OwnToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
@@ -62,14 +62,14 @@ func TestSignsOfLife(t *testing.T) {
 		apitest.WantProblem(t, post(path, w.OperatedToken, kind, body).Result(), http.StatusForbidden, "forbidden")
 	}
 	var profile api.AuthorityProfile
-	if apitest.Read(t, post(path, w.OperatedToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile); profile.Silent || profile.AsOf != operated.Time {
-		t.Errorf("profile after a sign = %+v", profile)
+	if apitest.Read(t, post(path, w.OperatedToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile); profile.Overdue || profile.AsOf != operated.Time {
+		t.Errorf("profile after a heartbeat = %+v", profile)
 	}
 	var state api.NodeState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &state)
-	want := []api.SilentAuthority{{Authority: w.Own.Code, Name: state.Provinces[0].Silent[0].Name, Interval: 3600}}
-	if v := judge(); !v.Has(verdict.AuthorityNotLoaded) || !slices.Equal(state.Provinces[0].Silent, want) {
-		t.Errorf("before the first sign: %v, and the node names %+v", v.Reasons, state.Provinces[0].Silent)
+	want := []api.OverdueAuthority{{Authority: w.Own.Code, Name: state.Provinces[0].Overdue[0].Name, Interval: 3600}}
+	if v := judge(); !v.Has(verdict.AuthorityNotLoaded) || !slices.Equal(state.Provinces[0].Overdue, want) {
+		t.Errorf("before the first heartbeat: %v, and the node names %+v", v.Reasons, state.Provinces[0].Overdue)
 	}
 
 	before := audit.entries
@@ -80,6 +80,6 @@ func TestSignsOfLife(t *testing.T) {
 		t.Errorf("three signs left %d audit entries, want one for the first", n)
 	}
 	if v := judge(); v.Result != verdict.Valid || v.Evidence.Authority.AsOf != own.Time {
-		t.Errorf("after the first sign: %s %v, %+v", v.Result, v.Reasons, v.Evidence.Authority)
+		t.Errorf("after the first heartbeat: %s %v, %+v", v.Result, v.Reasons, v.Evidence.Authority)
 	}
 }

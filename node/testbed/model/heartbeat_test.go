@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// The operations of authorities that promise signs of life.
+// The operations of authorities that have a heartbeat interval.
 
 // coveredAuthority returns the authority of some licence that the log covers, or nil.
 func (w *world) coveredAuthority() *authority {
@@ -20,50 +20,50 @@ func (w *world) coveredAuthority() *authority {
 	return l.authority()
 }
 
-// togglePromise has the province list or drop the promise of an authority. Only one of its anchors has it.
-func (w *world) togglePromise(a *authority) {
+// toggleInterval has the province list or drop the heartbeat interval of an authority. Only one of its anchors has it.
+func (w *world) toggleInterval(a *authority) {
 	interval, status := uint32(model.Interval), "made"
-	if a.promises = !a.promises; !a.promises {
+	if a.hasInterval = !a.hasInterval; !a.hasInterval {
 		interval, status = 0, "dropped"
 	}
 	a.reporting = true
-	w.notef("%s", describe(w.state(a.home, model.Promise, a.Code, status, now())))
+	w.notef("%s", describe(w.state(a.home, model.HeartbeatInterval, a.Code, status, now())))
 	w.publishList(a.home, func(l *list.List) { entryIn(l, a.ID).StatusCoverage.Interval = interval })
 }
 
-func (w *world) promise() bool {
+func (w *world) changeInterval() bool {
 	a := w.coveredAuthority()
 	if a != nil {
-		w.togglePromise(a)
+		w.toggleInterval(a)
 	}
 	return a != nil
 }
 
-// silence has an authority report, fall silent and report again. All doors must follow each time.
-func (w *world) silence() bool {
+// changeHeartbeats has an authority report, stop its heartbeats and report again. All doors must follow each time.
+func (w *world) changeHeartbeats() bool {
 	a := w.coveredAuthority()
 	if a == nil {
 		return false
 	}
-	if !a.promises {
-		w.togglePromise(a)
+	if !a.hasInterval {
+		w.toggleInterval(a)
 		w.calm = false
 	}
 	w.healAndExpect()
-	w.notef("%s falls silent", a.ID)
+	w.notef("%s stops its heartbeats", a.ID)
 	a.reporting = false
 	time.Sleep((model.Interval + 1) * time.Second)
 	w.expect(w.recent[0])
 	a.reporting = true
 	w.expect(w.recent[0])
-	if w.chance("drops its promise", 50) { // or most of its licences would be unknown from now on
-		w.togglePromise(a)
+	if w.chance("drops its interval", 50) { // or most of its licences would be unknown from now on
+		w.toggleInterval(a)
 	}
 	return true
 }
 
-// signOfLife sends a sign of life under the epoch that the authority's profile shows.
-func (w *world) signOfLife(a *authority) {
+// heartbeat sends an issuer heartbeat under the generation that the authority's profile shows.
+func (w *world) heartbeat(a *authority) {
 	nodes := running(a.home.nodes)
 	if len(nodes) == 0 {
 		return
@@ -73,11 +73,11 @@ func (w *world) signOfLife(a *authority) {
 	if !w.call(n, request{route: "GET /v1/authority", token: a.Token}, &profile).ok() {
 		return
 	}
-	sign := api.SignOfLife{Province: a.home.Code, Authority: a.Code, Epoch: profile.Epoch, Time: now(), Batch: profile.LastBatch}
-	q := request{route: "POST /v1/signs-of-life", token: a.Token, body: sign}
+	sign := api.IssuerHeartbeat{Province: a.home.Code, Authority: a.Code, Generation: profile.Generation, Time: now(), Batch: profile.LastBatch}
+	q := request{route: "POST /v1/issuer-heartbeats", token: a.Token, body: sign}
 	if !a.Operated {
 		q.mediaType, q.body = api.EnvelopeType, must(sign.Sign(a.StatusKey))
 	}
-	w.truth.SignOfLife(a.Code, int64(now()))
+	w.truth.IssuerHeartbeat(a.Code, int64(now()))
 	w.write(n, q, nil)
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Lives records signs of life. Success means that the sign is durable in the cluster.
-type Lives interface {
-	RecordLife(ctx context.Context, s statuslog.SignOfLife) error
-	RecordSignedLife(ctx context.Context, envelope []byte) error
+// Heartbeats records issuer heartbeats. Success means that the heartbeat is durable in the cluster.
+type Heartbeats interface {
+	RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) error
+	RecordSignedHeartbeat(ctx context.Context, envelope []byte) error
 }
 
-func (h *Handler) signOfLife(c *route.Call) error {
+func (h *Handler) heartbeat(c *route.Call) error {
 	before := h.profileOf(h.Source.View(), c.Principal.Authority)
-	if err := h.recordLife(c); err != nil {
+	if err := h.recordHeartbeat(c); err != nil {
 		return err
 	}
 	after := h.profileOf(h.Source.View(), c.Principal.Authority)
-	if before.Silent == after.Silent {
+	if before.Overdue == after.Overdue {
 		c.Trail.Routine()
 	}
 	return c.WritePrivateJSON(after)
 }
 
-func (h *Handler) recordLife(c *route.Call) error {
-	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxLifeBytes)
+func (h *Handler) recordHeartbeat(c *route.Call) error {
+	body, err := c.ReadBody(h.TokenBodies, statuslog.MaxHeartbeatBytes)
 	if err != nil {
 		return err
 	}
@@ -36,23 +36,23 @@ func (h *Handler) recordLife(c *route.Call) error {
 	defer cancel()
 	switch c.MediaType() {
 	case api.EnvelopeType:
-		s, err := statuslog.ReadLife(body)
+		s, err := statuslog.ReadHeartbeat(body)
 		if err != nil {
 			return err
 		}
 		if s.Authority != c.Principal.Authority {
 			return route.ErrOtherAuthority
 		}
-		return h.cfg.Lives.RecordSignedLife(ctx, body)
+		return h.cfg.Heartbeats.RecordSignedHeartbeat(ctx, body)
 	case route.JSONType:
-		var s api.SignOfLife
+		var s api.IssuerHeartbeat
 		if err := strictjson.Unmarshal(body, &s); err != nil {
 			return route.Malformed("", err)
 		}
 		if s.Authority != c.Principal.Authority {
 			return route.ErrOtherAuthority
 		}
-		return h.cfg.Lives.RecordLife(ctx, s)
+		return h.cfg.Heartbeats.RecordHeartbeat(ctx, s)
 	}
 	return errMediaType
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/review"
 )
 
-// setPromise gives a and the other covered anchors of its authority an interval in seconds, because the shortest of them would count.
+// setInterval gives a and the other covered anchors of its authority an interval in seconds, because the shortest of them would count.
 // It returns the changes of the others.
-func setPromise(anchors []list.Anchor, a *list.Anchor, interval uint32) (changes []phrase.Text) {
+func setInterval(anchors []list.Anchor, a *list.Anchor, interval uint32) (changes []phrase.Text) {
 	a.StatusCoverage.Interval = interval
 	for i := range anchors {
 		if other := &anchors[i]; other.Authority == a.Authority && other.StatusCoverage.Kind == list.CoverageLog {
@@ -23,27 +23,27 @@ func setPromise(anchors []list.Anchor, a *list.Anchor, interval uint32) (changes
 	return changes
 }
 
-// DefaultInterval is the promise of a new issuer's signs of life, in seconds. Its licences are then not valid before its revocations
+// DefaultInterval is the heartbeat interval of a new issuer, in seconds. Its licences are then not valid before its revocations
 // have arrived.
 const DefaultInterval = 15 * 60
 
-// SetDefaults fills the empty status terms of a new anchor of an authority. An issuer is covered by the log and promises
+// SetDefaults fills the empty status terms of a new anchor of an authority. An issuer is covered by the log and has a heartbeat interval of
 // DefaultInterval, unless interval is set. It signs its batches if it brings a status key; otherwise the operator does. An authority that
-// already reports keeps its terms. Bare files need no promise, because they are valid only once they are affirmed.
+// already reports keeps its terms. Bare files need no heartbeats, because they are valid only once they are affirmed.
 func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
-	signer, coverage, promise := list.SignerSelf, list.CoverageNone, uint32(DefaultInterval)
+	signer, coverage, seconds := list.SignerSelf, list.CoverageNone, uint32(DefaultInterval)
 	if slices.Contains(rolesOrIssuer(g.Roles), list.RoleIssuer) {
 		coverage = list.CoverageLog
 	}
 	if g.OnlyBareFiles() {
-		promise = 0
+		seconds = 0
 	}
 	if g.Coverage = cmp.Or(g.Coverage, coverage); g.Coverage == list.CoverageLog && !hasStatusKey {
 		signer = list.SignerOperator
 	}
 	for _, a := range l.Draft.Anchors {
 		if a.Authority == authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
-			if promise = a.StatusCoverage.Interval; g.Coverage == list.CoverageLog && !hasStatusKey {
+			if seconds = a.StatusCoverage.Interval; g.Coverage == list.CoverageLog && !hasStatusKey {
 				signer = a.StatusSigner
 			}
 		}
@@ -51,6 +51,6 @@ func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey b
 	if g.Signer = cmp.Or(g.Signer, signer); interval != nil {
 		g.Interval = *interval
 	} else if g.Coverage == list.CoverageLog {
-		g.Interval = promise
+		g.Interval = seconds
 	}
 }

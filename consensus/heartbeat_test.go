@@ -11,14 +11,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The promise is shorter than the head interval. Only the first sign, the silence and its end cause a head.
-func TestHeadsFollowSilence(t *testing.T) {
+// The heartbeat interval is shorter than the head interval. Only the first heartbeat, one that becomes overdue and the one after it cause a head.
+func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const interval = 5
 		c := startCluster(t, 3, nil)
 		c.begin()
 		o, province := office{t, c.follower().Registry}, c.world.Provinces[own]
-		o.want("publishing the promise", o.PublishList(t.Context(), province.NextList(func(l *list.List) {
+		o.want("publishing the interval", o.PublishList(t.Context(), province.NextList(func(l *list.List) {
 			for i := range l.Anchors {
 				if l.Anchors[i].Authority == consensustest.Police {
 					l.Anchors[i].StatusCoverage.Interval = interval
@@ -27,16 +27,16 @@ func TestHeadsFollowSilence(t *testing.T) {
 		}).Raw), "")
 		c.settle()
 		sign := func() {
-			s := statuslog.SignOfLife{Province: own, Authority: consensustest.Police, Epoch: o.View().Provinces[own].OwnSigns[0].Epoch, Time: trust.TimeOf(time.Now())}
-			o.want("a sign of life", o.RecordSignedLife(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))), "")
+			s := statuslog.Heartbeat{Province: own, Authority: consensustest.Police, Generation: o.View().Provinces[own].OwnHeartbeats[0].Generation, Time: trust.TimeOf(time.Now())}
+			o.want("an issuer heartbeat", o.RecordSignedHeartbeat(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))), "")
 		}
 		start := o.View().Provinces[own].Head.Sequence
-		wantAfter := func(wait time.Duration, heads uint64, silent bool) {
+		wantAfter := func(wait time.Duration, heads uint64, overdue bool) {
 			t.Helper()
 			time.Sleep(wait)
 			h := o.View().Provinces[own].Head
-			if got := h.Signs[0].Late(interval, h.Issued); got != silent || h.Sequence != start+heads {
-				t.Fatalf("%d heads, silent %t; want %d, silent %t", h.Sequence-start, got, heads, silent)
+			if got := h.HeartbeatTimes[0].OverdueAt(interval, h.Issued); got != overdue || h.Sequence != start+heads {
+				t.Fatalf("%d heads, overdue %t; want %d, overdue %t", h.Sequence-start, got, heads, overdue)
 			}
 		}
 		for range 6 {

@@ -1,0 +1,229 @@
+package state
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+const (
+	police = consensustest.Police
+	labour = consensustest.Labour
+)
+
+// withIntervals returns two replicas on which the police have two batches, and both authorities have a heartbeat interval of a minute.
+func withIntervals(t *testing.T) *replicas {
+	r := newReplicas(t, 2, 1)
+	r.setInterval(60)
+	return r
+}
+
+func (r *replicas) setInterval(interval uint32) {
+	r.publish(func(l *list.List) {
+		for i := range l.Anchors {
+			l.Anchors[i].StatusCoverage.Interval = interval
+		}
+	}, max(later, r.all[0].newest))
+}
+
+func (r *replicas) own() *registry.Province { return r.all[0].View().Provinces[consensustest.Own] }
+
+func (r *replicas) heartbeat(authority string) registry.HeartbeatState {
+	return r.all[0].View().Heartbeat(r.own(), authority)
+}
+
+// heartbeatCommand returns a good issuer heartbeat.
+func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHeartbeat {
+	c := &RecordHeartbeat{Now: at, Heartbeat: statuslog.Heartbeat{Province: consensustest.Own, Authority: authority, Time: at, Batch: r.own().LastBatches[authority]}}
+	if i, hasInterval := r.own().List.HeartbeatIndex(authority); hasInterval {
+		c.Heartbeat.Generation = r.own().OwnHeartbeats[i].Generation
+	}
+	if authority == police {
+		c.Key = r.world.Provinces[consensustest.Own].Authorities[0].StatusKey.Public().ID()
+	}
+	return c
+}
+
+// checkReload checks that a restart changes nothing.
+func (r *replicas) checkReload() {
+	r.t.Helper()
+	r.checkEqual("after issuer heartbeats")
+	if got, want := r.all[1].View().Provinces[consensustest.Own].OwnHeartbeats, r.own().OwnHeartbeats; !reflect.DeepEqual(got, want) {
+		r.t.Errorf("signs after a restart = %+v, want %+v", got, want)
+	}
+}
+
+func TestRefusedHeartbeats(t *testing.T) {
+	r := withIntervals(t)
+	for name, c := range map[string]struct {
+		change func(*RecordHeartbeat)
+		want   trust.RefusalCode
+	}{
+		"a token alone":      {func(c *RecordHeartbeat) { c.Key = trust.KeyID{} }, trust.UnknownKey},
+		"an unlisted key":    {func(c *RecordHeartbeat) { c.Key[0]++ }, trust.UnknownKey},
+		"another's name":     {func(c *RecordHeartbeat) { c.Heartbeat.Authority = labour }, trust.UnknownKey},
+		"another province":   {func(c *RecordHeartbeat) { c.Heartbeat.Province = consensustest.Foreign }, trust.ForeignProvince},
+		"from the future":    {func(c *RecordHeartbeat) { c.Heartbeat.Time += 61 }, trust.FromFuture},
+		"an unlogged batch":  {func(c *RecordHeartbeat) { c.Heartbeat.Batch++ }, Conflict},
+		"another generation": {func(c *RecordHeartbeat) { c.Heartbeat.Generation-- }, Conflict},
+	} {
+		sign := r.heartbeatCommand(police, later)
+		c.change(sign)
+		if reply := r.try(sign); reply.Code != c.want || len(r.all[0].View().Overdue(r.own())) != 2 {
+			t.Errorf("%s: reply %+v, want %s and no effect", name, reply, c.want)
+		}
+	}
+}
+
+func TestHeartbeatsReachTheHead(t *testing.T) {
+	r := withIntervals(t)
+	ahead, older := r.heartbeatCommand(police, later+10), r.heartbeatCommand(police, later+5)
+	ahead.Heartbeat.Time, older.Now = later+70, later+20
+	r.apply(ahead)
+	r.apply(older)
+	r.checkReload()
+	for _, at := range []trust.Time{later + 70, later + 71} {
+		r.cutHead(at)
+		abroad := *r.own()
+		abroad.OwnHeartbeats = nil
+		got := r.all[0].View().Heartbeat(&abroad, police)
+		if got != r.heartbeat(police) || got.First != later+10 || got.Latest != later+10 || got.Overdue != (at == later+71) {
+			t.Errorf("by the head of %s: %+v, and at home %+v; want the leader's time of the first heartbeat", at, got, r.heartbeat(police))
+		}
+	}
+}
+
+func TestHeartbeatsTakeNoRoom(t *testing.T) {
+	r := withIntervals(t)
+	size := func() (bytes int) {
+		v, _ := r.read()
+		for table := range byte(255) {
+			if table == 'a' { // the ring of digests, which every entry writes to
+				continue
+			}
+			if err := v.Scan([]byte{table}, []byte{table + 1}, func(key, value []byte) error { bytes += len(key) + len(value); return nil }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return bytes
+	}
+	r.apply(r.heartbeatCommand(police, later))
+	r.cutHead(later)
+	before, log := size(), r.own().Log
+	for i := range trust.Time(500) {
+		r.apply(r.heartbeatCommand(police, later+1+i))
+	}
+	if after := size(); after != before || r.own().Log != log || r.heartbeat(police).Latest != later+500 {
+		t.Errorf("after 500 heartbeats: %d bytes of state, log %+v, %+v; want %d bytes, %+v and the last heartbeat", after, r.own().Log, r.heartbeat(police), before, log)
+	}
+}
+
+func TestLostChangesEndTheGeneration(t *testing.T) {
+	closeKey := func(until uint64) func(*replicas) {
+		return func(r *replicas) {
+			r.publish(func(l *list.List) {
+				for i := range l.Anchors {
+					if a := &l.Anchors[i]; a.Authority == police {
+						a.StatusKeys = []list.StatusKey{{Key: a.StatusKeys[0].Key, Until: &until}}
+					}
+				}
+			}, later+1)
+		}
+	}
+	for name, c := range map[string]struct {
+		happen         func(*replicas)
+		police, labour bool // whether its heartbeats stop counting
+	}{
+		"another list":                   {func(r *replicas) { r.setInterval(90) }, false, false},
+		"a key closed after its batches": {closeKey(2), false, false},
+		"a key closed between them":      {closeKey(1), true, false},
+		"an interval made again":         {func(r *replicas) { r.setInterval(0); r.cutHead(later + 1); r.setInterval(60) }, true, true},
+		"a restore": {func(r *replicas) {
+			for _, m := range r.all {
+				b := m.store.NewBatch()
+				consensustest.Must(0, MarkRecovering(b, &registry.View{}, later, "restored", true))
+				consensustest.Must(0, b.Commit())
+				m.reload()
+			}
+			r.apply(&FinishRecovery{Now: later + 1, Basis: r.basis()})
+		}, true, true},
+		"a new session": {func(r *replicas) {
+			next := r.world.NextNational(func(l *national.List) {
+				l.Provinces[0].Session, l.Provinces[0].LogState = 2, new(r.own().Head.Log)
+			})
+			r.apply(&AdoptNational{Now: later + 1, Before: r.basis().National, Raws: [][]byte{next.Raw}})
+		}, true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := withIntervals(t)
+			replay := r.heartbeatCommand(labour, later)
+			r.apply(replay)
+			r.apply(r.heartbeatCommand(police, later))
+			c.happen(r)
+			r.checkReload()
+			if reply := r.try(replay); (reply.Code == Conflict) != c.labour || r.heartbeat(labour).Overdue != c.labour || r.heartbeat(police).Overdue != c.police {
+				t.Errorf("replay: %+v; police %+v, want overdue %t; labour %+v, want overdue %t", reply, r.heartbeat(police), c.police, r.heartbeat(labour), c.labour)
+			}
+			if r.apply(r.heartbeatCommand(labour, later+2)); r.heartbeat(labour).Overdue {
+				t.Errorf("after a heartbeat in the current generation: %+v", r.heartbeat(labour))
+			}
+		})
+	}
+}
+
+func TestClosedKeySignsNoHeartbeat(t *testing.T) {
+	r := withIntervals(t)
+	r.publish(func(l *list.List) {
+		for i := range l.Anchors {
+			if a := &l.Anchors[i]; a.Authority == police {
+				a.StatusKeys = []list.StatusKey{{Key: a.StatusKeys[0].Key, Until: new(uint64(1))}}
+			}
+		}
+	}, later)
+	if reply := r.try(r.heartbeatCommand(police, later)); reply.Code != trust.UnknownKey {
+		t.Errorf("reply %+v, want %s", reply, trust.UnknownKey)
+	}
+}
+
+func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
+	r := withIntervals(t)
+	propose := func(by Officer, at trust.Time) (reject func()) {
+		c := &OpenProposal{Now: at, Authority: labour, Officer: by, Events: []statuslog.Event{consensustest.Revoked(by.Name)}}
+		r.apply(c)
+		return func() {
+			r.apply(&DecideProposal{Now: at, Authority: labour, Officer: by, ID: c.ID(), Stage: StageRejected})
+		}
+	}
+	signAt := func(at, want trust.Time) {
+		t.Helper()
+		if r.apply(r.heartbeatCommand(labour, at)); r.heartbeat(labour).Latest != want {
+			t.Errorf("after a heartbeat of %s, the latest is %s, want %s", at, r.heartbeat(labour).Latest, want)
+		}
+	}
+	reject := propose(Officer{Name: "first load", Machine: true}, later)
+	signAt(later+1, 0)
+	reject()
+	propose(Officer{Name: "a person"}, later+1)
+	signAt(later+2, later+2)
+	reject = propose(Officer{Name: "connector", Machine: true}, later+3)
+	signAt(later+4, later+3)
+	reject()
+	signAt(later+5, later+5)
+}
+
+func TestResetTimeForgetsFutureSigns(t *testing.T) {
+	r := withIntervals(t)
+	r.apply(r.heartbeatCommand(labour, later))
+	r.apply(r.heartbeatCommand(labour, later+dayLong))
+	r.apply(&ResetTime{Now: later + 1})
+	r.checkReload()
+	if got := r.heartbeat(labour); !got.Overdue || got.First != later {
+		t.Errorf("after the reset: %+v, want overdue, with the first heartbeat kept", got)
+	}
+}

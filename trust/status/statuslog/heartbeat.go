@@ -1,0 +1,91 @@
+package statuslog
+
+import (
+	"fmt"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/list"
+)
+
+// HeartbeatType is the envelope's payload type of an issuer heartbeat.
+const HeartbeatType = "application/vnd.hutong.issuer-heartbeat+json"
+
+// MaxHeartbeatBytes bounds an enveloped issuer heartbeat.
+const MaxHeartbeatBytes = 4 << 10
+
+var heartbeatFormat = dsse.Format{Name: "issuer heartbeat", PayloadType: HeartbeatType, MaxBytes: MaxHeartbeatBytes}
+
+// A Heartbeat is an authority's statement that the log has every change that its source had at Time (docs/formats/issuer-heartbeat.md). It
+// is never appended to the log.
+type Heartbeat struct {
+	Province  trust.Province `json:"province"`
+	Authority string         `json:"authority"`
+	// Generation is the one that the authority's profile showed before the authority last compared its whole source with the log.
+	Generation uint64     `json:"generation"`
+	Time       trust.Time `json:"time"`  // when the read of the source began
+	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt; 0: none
+}
+
+// Check validates s. Refusal: Malformed.
+func (s *Heartbeat) Check() error {
+	switch {
+	case !s.Province.Valid():
+		return trust.BadField("province", "%.20q is not a province code", string(s.Province))
+	case s.Time <= 0 || s.Time > maxTime:
+		return trust.BadField("time", "want a time in the years 1970 to 9999")
+	}
+	return checkAuthority(s.Authority)
+}
+
+// Sign returns s in an envelope, signed by a status key of the authority.
+func (s *Heartbeat) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
+	payload, err := dsse.Payload(heartbeatFormat, s, readHeartbeatPayload)
+	if err != nil {
+		return nil, fmt.Errorf("signing an issuer heartbeat: %w", err)
+	}
+	return heartbeatFormat.Sign(payload, key)
+}
+
+// A SignedHeartbeat is a parsed issuer heartbeat: well-formed but not verified.
+type SignedHeartbeat struct {
+	Heartbeat
+	envelope *dsse.Envelope
+}
+
+// ReadHeartbeat parses an enveloped issuer heartbeat. Refusals: TooLarge, Malformed.
+func ReadHeartbeat(raw []byte) (*SignedHeartbeat, error) {
+	s, envelope, err := dsse.Read(heartbeatFormat, raw, readHeartbeatPayload)
+	if err != nil {
+		return nil, err
+	}
+	return &SignedHeartbeat{*s, envelope}, nil
+}
+
+func readHeartbeatPayload(payload []byte) (*Heartbeat, error) {
+	s := new(Heartbeat)
+	if err := strictjson.Unmarshal(payload, s); err != nil {
+		return nil, trust.Refuse(trust.Malformed, "issuer heartbeat: %v", err)
+	}
+	return s, s.Check()
+}
+
+// VerifyUnder returns the status key of the authority that signed s. It ignores the key's span; a Counter checks that. Refusal:
+// BadSignature.
+func (s *SignedHeartbeat) VerifyUnder(l *list.List) (trust.KeyID, error) {
+	var keys []*sm2sig.PublicKey
+	for i := range l.Anchors {
+		if a := &l.Anchors[i]; a.Authority == s.Authority {
+			for _, k := range a.StatusKeys {
+				keys = append(keys, k.Key)
+			}
+		}
+	}
+	signers, err := s.envelope.Verify(HeartbeatType, keys, 1)
+	if err != nil {
+		return trust.KeyID{}, trust.Refuse(trust.BadSignature, "no status key of the authority %.40q signed the issuer heartbeat", s.Authority)
+	}
+	return signers[0], nil
+}
