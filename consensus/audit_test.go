@@ -66,14 +66,14 @@ func TestAuditOfASoundState(t *testing.T) {
 	})
 }
 
-// Signatures from before a new session or a key rotation still verify.
-func TestAuditAcrossSessions(t *testing.T) {
+// Signatures from before a new epoch or a key rotation still verify.
+func TestAuditAcrossEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
 		m, p := c.nodes[0], c.world.Provinces[own]
 		log := m.View().Provinces[own].Log
-		c.newSession(own, national.LogState{Size: log.Size, Root: log.Root})
-		next := p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		c.newEpoch(own, national.LogState{Size: log.Size, Root: log.Root})
+		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		if err := m.PublishList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}

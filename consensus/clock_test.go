@@ -119,8 +119,8 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 	})
 }
 
-// After all clocks were ahead, a new session keeps every batch and dates leaves and heads in the present again.
-func TestNewSessionDropsFutureTimes(t *testing.T) {
+// After all clocks were ahead, a new epoch keeps every batch and dates leaves and heads in the present again.
+func TestNewEpochDropsFutureTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clock := new(jumpingClock)
 		c := startCluster(t, 3, clock.set)
@@ -131,12 +131,12 @@ func TestNewSessionDropsFutureTimes(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		clock.jump(-8 * time.Hour)
 		time.Sleep(2 * time.Minute)
-		c.newSession(own, accepted)
+		c.newEpoch(own, accepted)
 		c.publishIn(2)
 		c.push(2, "afterwards")
 		time.Sleep(5 * time.Second)
-		if h := c.leader().View().Provinces[own].Head; h.Session != 2 || h.Log.Size != 2 || h.Issued > now() {
-			t.Errorf("head = %+v, want session 2 with 2 leaves, issued by %s", h.Head, now())
+		if h := c.leader().View().Provinces[own].Head; h.Epoch != 2 || h.Log.Size != 2 || h.Issued > now() {
+			t.Errorf("head = %+v, want epoch 2 with 2 leaves, issued by %s", h.Head, now())
 		}
 	})
 }

@@ -37,16 +37,16 @@ func (c *cluster) compromised(last *head.Document) *national.Document {
 	})
 }
 
-// afterCompromise signs the national list that begins session 2 under new keys, and a first trust list with the anchors of pinned.
+// afterCompromise signs the national list that begins epoch 2 under new keys, and a first trust list with the anchors of pinned.
 func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *list.Document) {
 	n := c.nextEntry(pinned.Province, func(e *national.Province) {
 		setStatus(e, national.Admitted)
-		e.Session, e.LogState = 2, &e.Compromised.Log
+		e.Epoch, e.LogState = 2, &e.Compromised.Log
 		e.ListKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new list"), national.RoleList, e.Code))}
 		e.HeadKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new head"), national.RoleHead, e.Code))}
 	})
 	l := pinned.List
-	l.Session = 2
+	l.Epoch = 2
 	return n, consensustest.Must(list.Read(consensustest.Must(l.Sign(consensustest.Key("new list")))))
 }
 
@@ -127,10 +127,10 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				n, first := c.afterCompromise(pinned)
 				c.mustAdopt(n)
 				h := last.Head
-				h.Session, h.TrustList.Digest = 2, first.Digest
+				h.Epoch, h.TrustList.Digest = 2, first.Digest
 				adopt(registry.Update{Province: foreign, Head: consensustest.Must(h.Sign(consensustest.Key("new head"))), List: first.Raw, From: 1}, true)
 				if held := c.leader().View().Provinces[foreign]; !held.Counts() || held.Shrunk != "" {
-					t.Errorf("the list of session 2 counts: %v, shrunk: %q, want true and nothing", held.Counts(), held.Shrunk)
+					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing", held.Counts(), held.Shrunk)
 				}
 				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
 				if seen.thief { // the suspension may be honest, and the lift the thief's
@@ -141,7 +141,7 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	}
 }
 
-// The thief used the province's own cluster. Its next session must neither append those leaves again nor demand those anchors.
+// The thief used the province's own cluster. Its next epoch must neither append those leaves again nor demand those anchors.
 func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 	for name, atOnce := range map[string]bool{"one list at a time": false, "both lists at once": true} {
 		t.Run(name, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				if !atOnce {
 					c.mustAdopt(marked)
 					_, err := m.AppendBatch(t.Context(), p.Batch(2, lifted("a")))
-					wantCode(t, "a batch in the compromised session", err, trust.NotReady)
+					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
 					wantCode(t, "the thief's list again", m.PublishList(t.Context(), p.Lists[1].Raw), trust.NotReady)
 					time.Sleep(time.Minute)
 					checkPinned(t, m, last)

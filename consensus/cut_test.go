@@ -47,7 +47,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	}
 }
 
-// The events that a new session cuts stay in doubt until the province logs them again or the authority settles them. That survives a
+// The events that a new epoch cuts stay in doubt until the province logs them again or the authority settles them. That survives a
 // restart.
 func TestCutRevocationsStayInDoubt(t *testing.T) {
 	for name, forked := range map[string]bool{"a shorter log": false, "another log": true} {
@@ -76,7 +76,7 @@ func TestCutRevocationsStayInDoubt(t *testing.T) {
 					ago++
 				}
 				p.Append(ago, kept)
-				c.newSession(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
+				c.newEpoch(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
 				if got := c.leader().View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 					t.Errorf("under the old head the cut log is %s, want unavailable", got.Freshness)
 				}
@@ -84,7 +84,7 @@ func TestCutRevocationsStayInDoubt(t *testing.T) {
 				p.Append(ago+1, again)
 				p.Append(ago+1, p.Batch(3, lifted("disowned")))
 				p.Append(ago+1, p.Batch(4, consensustest.Revoked("last")))
-				adopt(p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }))
+				adopt(p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }))
 				checkDoubts(t, c.leader(), "lost", "overruled")
 
 				c.stop(c.nodes[0])

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog/statuslogtest"
 )
 
-// The proof of a fork is stored on every node and survives a restart and a new session. A third party can verify the export with the
+// The proof of a fork is stored on every node and survives a restart and a new epoch. A third party can verify the export with the
 // national list alone.
 func TestForkIsKeptAndExported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -60,16 +60,16 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		}
 		list1 := c.world.National()
 		state := national.LogState{Size: 1, Root: statuslogtest.Side(t, mine).Log.Root}
-		c.newSession(foreign, state)
+		c.newEpoch(foreign, state)
 		c.settle()
 		d := m.Reading()
 		defer d.Close()
 		if d.View.Provinces[foreign].Equivocation != nil {
-			t.Error("the province counts as contradicting itself in its new session")
+			t.Error("the province counts as contradicting itself in its new epoch")
 		}
 		f, err := d.Evidence()
 		if err != nil || len(f.Proofs) != 1 || f.Proofs[0].Kind != evidence.Leaves {
-			t.Fatalf("Evidence() = %+v, %v, want the proof of the old session", f, err)
+			t.Fatalf("Evidence() = %+v, %v, want the proof of the old epoch", f, err)
 		}
 		read, err := evidence.Read(consensustest.Must(f.Marshal()))
 		if err != nil {
@@ -81,8 +81,8 @@ func TestForkIsKeptAndExported(t *testing.T) {
 	})
 }
 
-// A proof from another cluster is accepted whichever head of the session is stored, and stops further heads. It is rejected if it
-// concerns the own province or another session, or if no head is stored.
+// A proof from another cluster is accepted whichever head of the epoch is stored, and stops further heads. It is rejected if it
+// concerns the own province or another epoch, or if no head is stored.
 func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -109,9 +109,9 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			t.Fatalf("held is head %s, want the third", got.Short())
 		}
 		stranger := consensustest.Must(double.Sign(c.world.Provinces[own].HeadKey()))
-		otherSession := func(change func(*head.Head)) []byte {
+		otherEpoch := func(change func(*head.Head)) []byte {
 			h := double
-			h.Session++
+			h.Epoch++
 			change(&h)
 			return consensustest.Must(h.Sign(p.HeadKey()))
 		}
@@ -121,8 +121,8 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		}{
 			"a stranger's head": {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: stranger}, trust.UnknownKey},
 			"no contradiction":  {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: third.Raw}, trust.Malformed},
-			"another session": {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: otherSession(func(*head.Head) {}),
-				B: otherSession(func(h *head.Head) { h.Issued++ })}, trust.WrongSession},
+			"another epoch": {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: otherEpoch(func(*head.Head) {}),
+				B: otherEpoch(func(h *head.Head) { h.Issued++ })}, trust.WrongEpoch},
 			"the own province": {evidence.Proof{Kind: evidence.Heads, Province: own, A: first.Raw, B: second}, trust.ForeignProvince},
 			"national lists":   {evidence.Proof{Kind: evidence.NationalLists, A: first.Raw, B: second}, trust.UnknownProvince},
 		} {

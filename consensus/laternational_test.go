@@ -64,15 +64,15 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 	})
 }
 
-// The peers remove the leaves that a new session cuts. A restored cluster would call their credentials valid without a word.
-func TestRecoveryNamesLeavesThatASessionCut(t *testing.T) {
+// The peers remove the leaves that a new epoch cuts. A restored cluster would call their credentials valid without a word.
+func TestRecoveryNamesLeavesThatAnEpochCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		v := *c.leader().View()
 		p := *v.Provinces[own]
 		entry := *p.Entry
-		entry.Session, entry.LogState = entry.Session+1, &national.LogState{Size: 1}
+		entry.Epoch, entry.LogState = entry.Epoch+1, &national.LogState{Size: 1}
 		p.Entry, v.Provinces = &entry, maps.Clone(v.Provinces)
 		v.Provinces[own] = &p
 		for _, row := range []struct {

@@ -14,15 +14,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A cluster whose published leaves are lost everywhere signs nothing and asks for a new session. That session never reuses their
+// A cluster whose published leaves are lost everywhere signs nothing and asks for a new epoch. That epoch never reuses their
 // positions.
 func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 	for _, test := range []struct {
-		name     string
-		sessions uint64 // started after the backup; each skips positions
+		name   string
+		epochs uint64 // started after the backup; each skips positions
 	}{
-		{name: "nothing is left of the lost leaves", sessions: 1},
-		{name: "a session began after the backup", sessions: 2},
+		{name: "nothing is left of the lost leaves", epochs: 1},
+		{name: "an epoch began after the backup", epochs: 2},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -32,8 +32,8 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				var stands national.LogState // the coordinator will name it, so the cluster must have it
 				growOwn(c, func(m *node) { saved, stands = backupOf(t, m), logOf(m, own) })
 				c.push(6, "lost")
-				if test.sessions > 1 {
-					c.newSession(own, firstLeaves(c.published(), 5))
+				if test.epochs > 1 {
+					c.newEpoch(own, firstLeaves(c.published(), 5))
 					c.publishIn(2)
 				}
 				given := c.push(7, "lost, too").Position
@@ -49,7 +49,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				}
 				d.eventually("that it says what helps", func() bool {
 					u := m.View().Recovering
-					return u != nil && strings.Contains(u.Trouble, "new session")
+					return u != nil && strings.Contains(u.Trouble, "new epoch")
 				})
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
@@ -58,7 +58,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					}
 				}
 
-				d.newSession(own, stands)
+				d.newEpoch(own, stands)
 				d.eventually("that it names the loss", func() bool {
 					u := m.View().Recovering
 					return u != nil && strings.Contains(u.Trouble, "has cut published leaves")
@@ -67,7 +67,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 					t.Fatal(err)
 				}
 				d.awaitRecovery()
-				d.publishIn(test.sessions + 1)
+				d.publishIn(test.epochs + 1)
 				if receipt := d.push(5, "afterwards"); receipt.Position <= given {
 					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above", given, receipt.Position)
 				}
@@ -87,25 +87,25 @@ func firstLeaves(m *node, size uint64) national.LogState {
 	return national.LogState{Size: size, Root: tree.Root()}
 }
 
-// publishIn publishes the first trust list of a session.
-func (c *cluster) publishIn(session uint64) {
+// publishIn publishes the first trust list of an epoch.
+func (c *cluster) publishIn(epoch uint64) {
 	c.t.Helper()
-	l := c.world.Provinces[own].NextList(func(l *list.List) { l.Session, l.Number, l.Previous = session, 1, trust.Digest{} })
+	l := c.world.Provinces[own].NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = epoch, 1, trust.Digest{} })
 	if err := c.leader().PublishList(c.t.Context(), l.Raw); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// A cluster that was restored from before the last session fetches that session's log, even if its own is shorter.
-func TestRestoredFromBeforeASession(t *testing.T) {
+// A cluster that was restored from before the last epoch fetches that epoch's log, even if its own is shorter.
+func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		var before, between []byte
 		growOwn(c, func(m *node) { before = backupOf(t, m) })
 		between = backupOf(t, c.published())
-		c.push(6, "in the first session")
-		c.newSession(own, logOf(c.published(), own))
+		c.push(6, "in the first epoch")
+		c.newEpoch(own, logOf(c.published(), own))
 		c.publishIn(2)
 		c.push(7, "in the second")
 		world := &others{}

@@ -60,7 +60,7 @@ var metrics = []struct{ name, label, help string }{
 	{"national_list_lag", "province", "National lists by which the head of an admitted province trails the one in force here."},
 	{"suspended_timestamp_seconds", "status reason", "Since when the own province is suspended or withdrawn; absent while it is admitted."},
 	{"head_age_seconds", "province", "Age of the province's head."},
-	{"head_sequence", "province", "Number of the province's head in its session."},
+	{"head_sequence", "province", "Number of the province's head in its epoch."},
 	{"list_number", "province", "Number of the province's trust list."},
 	{"anchors", "province", "Accepted anchors of the province's trust list."},
 	{"anchors_refused", "province", "Anchors of the own province that are rejected or below a revoked CA, and not withdrawn."},
@@ -70,7 +70,7 @@ var metrics = []struct{ name, label, help string }{
 	{"log_not_counting", "province", "Leaves of the province's status log that have no effect."},
 	{"authorities_heartbeat_overdue", "province", "Authorities of the province whose heartbeat is overdue."},
 	{"authority_heartbeat_overdue", "authority", "1 while the heartbeat of an authority of the own province is overdue."},
-	{"equivocation", "province", "1 while the province has contradicted itself in its session."},
+	{"equivocation", "province", "1 while the province has contradicted itself in its epoch."},
 }
 
 type collector struct {

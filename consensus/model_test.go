@@ -94,7 +94,7 @@ func newModel(t *testing.T) *model {
 	update("head 3 with the log before", sign(second.Head, func(h *head.Head) { h.Sequence, h.Log = 3, first.Log; h.Issued++ }), two, 1, false)
 	update("a head far ahead", sign(second.Head, func(h *head.Head) { h.Sequence = 1 << 40 }), two, 2, false)
 	update("a head of the next year", sign(second.Head, func(h *head.Head) { h.Sequence, h.Issued = 3, h.Issued+31_536_000 }), two, 2, false)
-	update("a head of a session to come", sign(second.Head, func(h *head.Head) { h.Session = 3 }), two, 2, false)
+	update("a head of an epoch to come", sign(second.Head, func(h *head.Head) { h.Epoch = 3 }), two, 2, false)
 	update("head 3 with a list of its own", sign(second.Head, func(h *head.Head) { h.Sequence = 3; h.TrustList = forged(p, two) }), two, 2, false)
 	update("head 2 with another list", second.Raw, one, 2, false)
 	update("head 2 without its last leaf", second.Raw, two, 1, false)
@@ -115,7 +115,7 @@ func newModel(t *testing.T) *model {
 	w.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == foreign {
-				l.Provinces[i].Session, l.Provinces[i].LogState = 2, &stands
+				l.Provinces[i].Epoch, l.Provinces[i].LogState = 2, &stands
 			}
 		}
 	})
@@ -129,7 +129,7 @@ func newModel(t *testing.T) *model {
 	lists("a rival of national 2", false, rival)
 	lists("national 2 under one key", false, poor)
 
-	// Session 2 continues after the first leaf. The second leaf is appended again.
+	// Epoch 2 continues after the first leaf. The second leaf is appended again.
 	again := p.Batch(2, consensustest.Revoked("b"))
 	p.Leaves = append(p.Leaves[:1:1], statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, Signed: again}.Marshal())
 	p.Tree = statuslog.NewTree()
@@ -137,9 +137,9 @@ func newModel(t *testing.T) *model {
 		p.Tree.Append(leaf)
 	}
 	m.roots[p.Tree.Root()] = true
-	three := publish(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+	three := publish(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 	third := p.NextHead(consensustest.Start+40, nil)
-	update("head 1 of session 2", third.Raw, three, 2, true)
+	update("head 1 of epoch 2", third.Raw, three, 2, true)
 	return m
 }
 
@@ -261,10 +261,10 @@ func summary(v *registry.View) string {
 	text := fmt.Sprintf("national %d %s contested %v", v.National.Sequence, v.National.Digest.Short(), v.Contested)
 	p := v.Provinces[foreign]
 	if p.Head != nil {
-		text += fmt.Sprintf(" head %d.%d %s", p.Head.Session, p.Head.Sequence, p.Head.Digest.Short())
+		text += fmt.Sprintf(" head %d.%d %s", p.Head.Epoch, p.Head.Sequence, p.Head.Digest.Short())
 	}
 	if p.List != nil {
-		text += fmt.Sprintf(" list %d.%d %s", p.List.Session, p.List.Number, p.List.Digest.Short())
+		text += fmt.Sprintf(" list %d.%d %s", p.List.Epoch, p.List.Number, p.List.Digest.Short())
 	}
 	text += fmt.Sprintf(" log %d %s to %d shrunk %q", p.Log.Size, p.Log.Root.Short(), p.Log.End, p.Shrunk)
 	if e := p.Equivocation; e != nil {
@@ -288,14 +288,14 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 			fail("the national list fell, or was replaced under its number")
 		}
 		was, is := a.Provinces[foreign], b.Provinces[foreign]
-		if was.Head != nil && (is.Head == nil || is.Head.Session < was.Head.Session || is.Head.Session == was.Head.Session && is.Head.Sequence < was.Head.Sequence) {
+		if was.Head != nil && (is.Head == nil || is.Head.Epoch < was.Head.Epoch || is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence) {
 			fail("the floor of heads fell")
 		}
-		same := is.Entry.Session == was.Entry.Session
+		same := is.Entry.Epoch == was.Entry.Epoch
 		if same && (is.Log.Size < was.Log.Size || is.Log.End < was.Log.End) {
-			fail("the log shrank within a session")
+			fail("the log shrank within an epoch")
 		}
-		if same && was.List != nil && is.List.Session == was.List.Session && is.List.Number < was.List.Number {
+		if same && was.List != nil && is.List.Epoch == was.List.Epoch && is.List.Number < was.List.Number {
 			fail("the floor of lists fell")
 		}
 		if was.Equivocation != nil && same && (is.Equivocation == nil || is.Head.Digest != was.Head.Digest) {
@@ -318,7 +318,7 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 	if !m.roots[p.Log.Root] {
 		fail("a log that was never published")
 	}
-	if p.Head.Session == p.Entry.Session && p.Log.Root != p.Head.Log.Root {
+	if p.Head.Epoch == p.Entry.Epoch && p.Log.Root != p.Head.Log.Root {
 		fail("another log than the head pins")
 	}
 }
@@ -341,7 +341,7 @@ func TestModelOfAcceptance(t *testing.T) {
 		return
 	}
 	for _, want := range []trust.RefusalCode{
-		trust.NotReady, trust.Rollback, trust.FastForward, trust.FromFuture, trust.WrongSession, trust.Equivocation, trust.UnknownKey,
+		trust.NotReady, trust.Rollback, trust.FastForward, trust.FromFuture, trust.WrongEpoch, trust.Equivocation, trust.UnknownKey,
 		trust.ThresholdMissed, trust.DigestMismatch, trust.RootMismatch, trust.Incomplete, trust.NotPinned,
 	} {
 		if refused[want] == 0 {

@@ -78,8 +78,8 @@ func assemble(cfg Config) (*Registry, error) {
 // progress returns the part of the own log that the other provinces have confirmed.
 func (r *Registry) progress() (p backlog.Progress) {
 	if own := r.View().Provinces[r.cfg.Own]; own != nil && r.cfg.PeerProgress != nil {
-		p.Session = own.Entry.Session
-		p.Size, p.Provinces = r.cfg.PeerProgress(p.Session)
+		p.Epoch = own.Entry.Epoch
+		p.Size, p.Provinces = r.cfg.PeerProgress(p.Epoch)
 	}
 	return p
 }

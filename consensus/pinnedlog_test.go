@@ -18,7 +18,7 @@ import (
 // without a head, and only then signs again.
 func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	for name, test := range map[string]struct{ stolen, ended bool }{
-		"a new session": {}, "stolen keys": {stolen: true}, "a new session after the recovery has ended": {ended: true},
+		"a new epoch": {}, "stolen keys": {stolen: true}, "a new epoch after the recovery has ended": {ended: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -55,8 +55,8 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 					d.mustAdopt(n)
 					first = l
 				} else {
-					d.newSession(own, last.Log)
-					first = p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+					d.newEpoch(own, last.Log)
+					first = p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 				}
 				if err := m.Cluster().GiveUp(t.Context(), foreign); err != nil {
 					t.Fatal(err)
@@ -83,8 +83,8 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				if err := m.PublishList(t.Context(), first.Raw); err != nil {
 					t.Fatal(err)
 				}
-				if h := d.published().View().Provinces[own].Head; h.Session != 2 || h.Log != last.Log {
-					t.Errorf("the next head is of session %d with the log %+v, want 2 and %+v", h.Session, h.Log, last.Log)
+				if h := d.published().View().Provinces[own].Head; h.Epoch != 2 || h.Log != last.Log {
+					t.Errorf("the next head is of epoch %d with the log %+v, want 2 and %+v", h.Epoch, h.Log, last.Log)
 				}
 				checkStatus(t, m, own, "third", statuslog.StatusRevoked)
 				d.push(4, "afterwards")
@@ -99,8 +99,8 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	}
 }
 
-// A recovery has set a leaf aside when the coordinator starts a session with that leaf. The cluster needs no other copy.
-func TestSessionKeepsLeavesThatWereSetAside(t *testing.T) {
+// A recovery has set a leaf aside when the coordinator starts an epoch with that leaf. The cluster needs no other copy.
+func TestEpochKeepsLeavesThatWereSetAside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -109,9 +109,9 @@ func TestSessionKeepsLeavesThatWereSetAside(t *testing.T) {
 		whole := c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head.Log
 		d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = &others{silent: true} })
 		d.eventually("a leaf set aside", func() bool { return logOf(d.leader(), own).Size == 0 })
-		d.newSession(own, whole)
+		d.newEpoch(own, whole)
 		if p := d.leader().View().Provinces[own]; logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.Diverged {
-			t.Errorf("state in the new session = %+v, want the pinned log %+v", p, whole)
+			t.Errorf("state in the new epoch = %+v, want the pinned log %+v", p, whole)
 		}
 	})
 }

@@ -30,11 +30,11 @@ func (d *driver) adoptNational(t *rapid.T) {
 		d.propose(c, applied)
 		return
 	}
-	switch rapid.SampledFrom([]string{"next", "next", "next", "session", "again", "rival", "gap"}).Draw(t, "national") {
+	switch rapid.SampledFrom([]string{"next", "next", "next", "epoch", "again", "rival", "gap"}).Draw(t, "national") {
 	case "next":
 		d.world.NextNational(func(*national.List) {})
-	case "session":
-		d.nextSession(t)
+	case "epoch":
+		d.nextEpoch(t)
 	case "rival":
 		if len(d.world.Chain) < 2 || d.view().National.Digest != d.world.National().Digest {
 			return
@@ -60,8 +60,8 @@ func (d *driver) adoptNational(t *rapid.T) {
 	}
 }
 
-// nextSession gives a province a new session over a log state that it has, or over an empty one.
-func (d *driver) nextSession(t *rapid.T) {
+// nextEpoch gives a province a new epoch over a log state that it has, or over an empty one.
+func (d *driver) nextEpoch(t *rapid.T) {
 	code := rapid.SampledFrom([]trust.Province{own, own, foreign}).Draw(t, "province")
 	leaves := d.now_.leaves[code]
 	if code == foreign {
@@ -76,7 +76,7 @@ func (d *driver) nextSession(t *rapid.T) {
 	d.world.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == code {
-				l.Provinces[i].Session++
+				l.Provinces[i].Epoch++
 				l.Provinces[i].LogState = &at
 			}
 		}
@@ -88,8 +88,8 @@ func (d *driver) nextList(t *rapid.T, p *consensustest.Province, size uint64) *l
 	entry, _ := d.world.National().Province(p.Code)
 	change := rapid.SampledFrom([]string{"nothing", "nothing", "close", "second key"}).Draw(t, "keys")
 	return p.NextList(func(l *list.List) {
-		if l.Session != entry.Session {
-			l.Session, l.Number, l.Previous = entry.Session, 1, trust.Digest{}
+		if l.Epoch != entry.Epoch {
+			l.Epoch, l.Number, l.Previous = entry.Epoch, 1, trust.Digest{}
 		}
 		police := &l.Anchors[1]
 		police.StatusKeys = slices.Clone(police.StatusKeys)
@@ -123,7 +123,7 @@ func (d *driver) publishList(t *rapid.T) {
 		l, want = d.nextList(t, d.world.Provinces[foreign], 0), refused
 	default:
 		l = d.nextList(t, p, q.Log.Size)
-		if entry, _ := d.view().National.Province(p.Code); l.Session != entry.Session || d.view().Recovering != nil {
+		if entry, _ := d.view().National.Province(p.Code); l.Epoch != entry.Epoch || d.view().Recovering != nil {
 			want = refused
 		}
 	}
@@ -250,7 +250,7 @@ func (d *driver) cutHead(t *rapid.T) {
 	if v := d.view(); v.National != nil && v.Recovering == nil {
 		q := v.Provinces[own]
 		entry, _ := v.National.Province(own)
-		if q.List != nil && q.List.Session == entry.Session && d.pending(own) == nil && !d.diverged() {
+		if q.List != nil && q.List.Epoch == entry.Epoch && d.pending(own) == nil && !d.diverged() {
 			want = applied
 		}
 	}

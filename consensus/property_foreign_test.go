@@ -23,7 +23,7 @@ func (d *driver) foreignGrows(t *rapid.T) {
 	}
 	p := d.world.Provinces[foreign]
 	entry, _ := d.world.National().Province(foreign)
-	if n := len(p.Lists); n == 0 || p.Lists[n-1].Session != entry.Session || rapid.IntRange(0, 3).Draw(t, "list") == 0 {
+	if n := len(p.Lists); n == 0 || p.Lists[n-1].Epoch != entry.Epoch || rapid.IntRange(0, 3).Draw(t, "list") == 0 {
 		d.nextList(t, p, p.Tree.Size())
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "leaves") {
@@ -68,7 +68,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 	c := &state.AdoptUpdate{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, Head: h.Raw, List: l.Raw, From: rapid.Uint64Range(0, min(q.Log.Size, h.Log.Size)).Draw(t, "from")}
 	want := applied
 	entry, _ := d.view().National.Province(foreign)
-	if q.Equivocation != nil || h.Session != entry.Session {
+	if q.Equivocation != nil || h.Epoch != entry.Epoch {
 		want = refused
 	}
 	kind := rapid.SampledFrom([]string{"whole", "whole", "whole", "old", "fewer leaves", "gap", "basis", "another list", "fork"}).Draw(t, "update")
@@ -97,7 +97,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 			want = either // already known
 		}
 	case "fork":
-		if rapid.IntRange(0, 3).Draw(t, "really") != 0 || q.Head == nil || q.Head.Session != entry.Session {
+		if rapid.IntRange(0, 3).Draw(t, "really") != 0 || q.Head == nil || q.Head.Epoch != entry.Epoch {
 			return
 		}
 		other := q.Head.Head
@@ -187,7 +187,7 @@ func (d *driver) recordEquivocation(t *rapid.T) {
 		other := a.Head
 		other.TrustList.Number++
 		c.B = consensustest.Must(other.Sign(p.HeadKey()))
-		if a.Session == entry.Session {
+		if a.Epoch == entry.Epoch {
 			want = applied
 		}
 	}
@@ -205,7 +205,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	}
 	p, q := d.world.Provinces[own], v.Provinces[own]
 	entry, _ := v.National.Province(own)
-	if v.Recovering != nil || q.List == nil || q.List.Session != entry.Session || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
+	if v.Recovering != nil || q.List == nil || q.List.Epoch != entry.Epoch || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
 		trouble := fmt.Sprint("trouble ", rapid.IntRange(0, 2).Draw(t, "trouble"))
 		d.propose(&state.StartRecovery{Now: d.tick(t, 0), Trouble: trouble, Stuck: rapid.IntRange(0, 9).Draw(t, "stuck") == 0}, applied)
 		return
@@ -214,10 +214,10 @@ func (d *driver) unsettle(t *rapid.T) {
 	if entry.LogState != nil {
 		published = *entry.LogState
 	}
-	h := head.Head{Version: 1, Province: own, Session: entry.Session, TrustList: head.ListRef{Number: q.List.Number, Digest: q.List.Digest}, NationalList: head.NationalRef{Sequence: v.National.Sequence, Digest: v.National.Digest}}
+	h := head.Head{Version: 1, Province: own, Epoch: entry.Epoch, TrustList: head.ListRef{Number: q.List.Number, Digest: q.List.Digest}, NationalList: head.NationalRef{Sequence: v.National.Sequence, Digest: v.National.Digest}}
 	if q.Head != nil {
 		h.Issued = q.Head.Issued
-		if q.Head.Session == entry.Session {
+		if q.Head.Epoch == entry.Epoch {
 			published, h.Sequence = q.Head.Log, q.Head.Sequence
 		}
 	}
@@ -247,7 +247,7 @@ func (d *driver) takeBack(t *rapid.T) {
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Trouble: "asking"}, applied)
 	l := consensustest.Must(list.Read(d.lostList))
 	want := applied
-	if d.lost.Session != entry.Session || q.Head != nil && q.Head.Session == d.lost.Session && q.Head.Sequence > d.lost.Sequence {
+	if d.lost.Epoch != entry.Epoch || q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence {
 		want = refused
 	}
 	d.propose(&state.AdoptUpdate{
@@ -271,7 +271,7 @@ func (d *driver) settleCluster(t *rapid.T) {
 		entry, _ := v.National.Province(own)
 		if d.lost != nil {
 			c.Floors = append(c.Floors, d.lost.Raw)
-			if d.lost.Session == entry.Session && (q.Head == nil || q.Head.Session != d.lost.Session || q.Head.Sequence < d.lost.Sequence) {
+			if d.lost.Epoch == entry.Epoch && (q.Head == nil || q.Head.Epoch != d.lost.Epoch || q.Head.Sequence < d.lost.Sequence) {
 				want = refused
 			}
 		}

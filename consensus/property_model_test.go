@@ -55,9 +55,9 @@ func checkStep(t *rapid.T, before, after belief) {
 			t.Fatalf("%s vanished", code)
 		}
 		checkFloors(t, p, q)
-		fresh := p.Entry.Session != q.Entry.Session
+		fresh := p.Entry.Epoch != q.Entry.Epoch
 		if !fresh && p.Equivocation != nil && q.Equivocation == nil {
-			t.Fatalf("the proof against %s vanished within session %d", code, q.Entry.Session)
+			t.Fatalf("the proof against %s vanished within epoch %d", code, q.Entry.Epoch)
 		}
 		if fresh {
 			continue // the coordinator chose the log
@@ -65,7 +65,7 @@ func checkStep(t *rapid.T, before, after belief) {
 		kept := p.Log.Size
 		if p.Local && b.Recovering != nil { // unpublished leaves may be set aside
 			kept = 0
-			if p.Head != nil && p.Head.Session == p.Entry.Session {
+			if p.Head != nil && p.Head.Epoch == p.Entry.Epoch {
 				kept = p.Head.Log.Size
 			} else if p.Entry.LogState != nil {
 				kept = p.Entry.LogState.Size
@@ -86,14 +86,14 @@ func checkStep(t *rapid.T, before, after belief) {
 func checkFloors(t *rapid.T, p, q *registry.Province) {
 	if l := p.List; l != nil {
 		m := q.List
-		if m == nil || m.Session < l.Session || m.Session == l.Session && (m.Number < l.Number || m.Number == l.Number && m.Digest != l.Digest) {
-			t.Fatalf("the trust list of %s fell from (%d, %d)", p.Code, l.Session, l.Number)
+		if m == nil || m.Epoch < l.Epoch || m.Epoch == l.Epoch && (m.Number < l.Number || m.Number == l.Number && m.Digest != l.Digest) {
+			t.Fatalf("the trust list of %s fell from (%d, %d)", p.Code, l.Epoch, l.Number)
 		}
 	}
 	if h := p.Head; h != nil {
 		g := q.Head
-		if g == nil || g.Session < h.Session || g.Session == h.Session && (g.Sequence < h.Sequence || g.Sequence == h.Sequence && g.Digest != h.Digest) {
-			t.Fatalf("the head of %s fell from (%d, %d)", p.Code, h.Session, h.Sequence)
+		if g == nil || g.Epoch < h.Epoch || g.Epoch == h.Epoch && (g.Sequence < h.Sequence || g.Sequence == h.Sequence && g.Digest != h.Digest) {
+			t.Fatalf("the head of %s fell from (%d, %d)", p.Code, h.Epoch, h.Sequence)
 		}
 	}
 }
@@ -185,7 +185,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 			t.Fatalf("leaf %d of %s was recorded %s, before its predecessor (%s)", i, p.Code, leaf.Recorded, recorded)
 		}
 		recorded = leaf.Recorded
-		if h := p.Head; h != nil && h.Session == p.Entry.Session {
+		if h := p.Head; h != nil && h.Epoch == p.Entry.Epoch {
 			if pinned := uint64(i) < h.Log.Size; pinned && recorded > h.Issued || !pinned && recorded < h.Issued {
 				t.Fatalf("leaf %d of %s was recorded %s, its head %d over %d leaves issued %s", i, p.Code, recorded, h.Sequence, h.Log.Size, h.Issued)
 			}
@@ -194,7 +194,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 	if got := rootOf(leaves); got != p.Log.Root {
 		t.Fatalf("the leaves of %s have the root %s, the log says %s", p.Code, got.Short(), p.Log.Root.Short())
 	}
-	if h := p.Head; h != nil && h.Session == p.Entry.Session && h.Log.Size <= uint64(len(leaves)) && rootOf(leaves[:h.Log.Size]) != h.Log.Root {
+	if h := p.Head; h != nil && h.Epoch == p.Entry.Epoch && h.Log.Size <= uint64(len(leaves)) && rootOf(leaves[:h.Log.Size]) != h.Log.Root {
 		t.Fatalf("head %d of %s does not pin the log that is held", h.Sequence, p.Code)
 	}
 	var l *list.List
@@ -252,7 +252,7 @@ func rootOf(leaves [][]byte) trust.Digest {
 // agree fails if two signed heads of the own province conflict.
 func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 	for _, g := range heads {
-		if g.Session != h.Session || g.Digest == h.Digest {
+		if g.Epoch != h.Epoch || g.Digest == h.Digest {
 			continue
 		}
 		a, b := g, h

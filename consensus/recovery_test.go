@@ -121,7 +121,7 @@ func (o *others) QueryHeads(context.Context, bool) []Testimony {
 
 // later reports whether a is newer than b, or a different head with the same number.
 func later(a, b *head.Document) bool {
-	return a.Digest != b.Digest && (a.Session > b.Session || a.Session == b.Session && a.Sequence >= b.Sequence)
+	return a.Digest != b.Digest && (a.Epoch > b.Epoch || a.Epoch == b.Epoch && a.Sequence >= b.Sequence)
 }
 
 // bring gives a leader the missing part of its log.
@@ -158,7 +158,7 @@ func (c *cluster) published() *node {
 	m := c.leader()
 	c.eventually("a head over the whole log", func() bool {
 		p := m.View().Provinces[consensustest.Own]
-		return p.Head != nil && p.Head.Session == p.Entry.Session && p.Head.Log == logOf(m, consensustest.Own)
+		return p.Head != nil && p.Head.Epoch == p.Entry.Epoch && p.Head.Log == logOf(m, consensustest.Own)
 	})
 	return m
 }
@@ -311,7 +311,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 }
 
 // A running cluster learns from a peer that it lost published data, and fetches it. If it has signed conflicting heads meanwhile, it
-// asks for a new session.
+// asks for a new epoch.
 func TestPeerShowsALostHead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -361,8 +361,8 @@ func flipped(raw []byte) []byte {
 	return bad
 }
 
-// Only a new session resolves two contradictory own heads.
-func TestConflictNeedsASession(t *testing.T) {
+// Only a new epoch resolves two contradictory own heads.
+func TestConflictNeedsAnEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -387,26 +387,26 @@ func TestConflictNeedsASession(t *testing.T) {
 		world.serve(d)
 		m := d.leader()
 		d.eventually("that it is stuck", func() bool { u := m.View().Recovering; return u != nil && u.Stuck })
-		if u := m.View().Recovering; !strings.Contains(u.Trouble, "new session") {
-			t.Errorf("trouble = %q, want it to say that a new session helps", u.Trouble)
+		if u := m.View().Recovering; !strings.Contains(u.Trouble, "new epoch") {
+			t.Errorf("trouble = %q, want it to say that a new epoch helps", u.Trouble)
 		}
 		time.Sleep(time.Minute)
 		if m.View().Recovering == nil {
 			t.Fatal("after a minute the conflict is settled, want it to stay")
 		}
-		d.newSession(consensustest.Own, firstLog)
+		d.newEpoch(consensustest.Own, firstLog)
 		d.awaitRecovery()
 		own := c.world.Provinces[consensustest.Own]
-		if err := m.PublishList(t.Context(), own.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
+		if err := m.PublishList(t.Context(), own.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
 		}
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither can have used.
 		if got := d.push(3, "third"); got.Position < uint64(now()) || got.Leaf != 2 {
-			t.Errorf("batch 3 in the new session = position %d of leaf %d, want one far above those of both branches, of leaf 2", got.Position, got.Leaf)
+			t.Errorf("batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2", got.Position, got.Leaf)
 		}
-		d.eventually("a head of session 2", func() bool {
+		d.eventually("a head of epoch 2", func() bool {
 			h := m.View().Provinces[consensustest.Own].Head
-			return h.Session == 2 && h.Log.Size == 3
+			return h.Epoch == 2 && h.Log.Size == 3
 		})
 	})
 }

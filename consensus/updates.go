@@ -35,9 +35,9 @@ func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
 	return nil
 }
 
-// AdoptProof stores a proof that another province equivocated in its current session. No further head of that session is adopted. Only
-// the first proof of a session is stored; later ones are ignored. Refusals: those of evidence.Proof.Check, Malformed (not about a
-// province), ForeignProvince (this cluster signs its heads), WrongSession, Incomplete (no head of the province is stored).
+// AdoptProof stores a proof that another province equivocated in its current epoch. No further head of that epoch is adopted. Only
+// the first proof of an epoch is stored; later ones are ignored. Refusals: those of evidence.Proof.Check, Malformed (not about a
+// province), ForeignProvince (this cluster signs its heads), WrongEpoch, Incomplete (no head of the province is stored).
 func (r *Registry) AdoptProof(ctx context.Context, proof evidence.Proof) error {
 	if _, err := r.submit(ctx, proof); err != nil {
 		return fmt.Errorf("adopting a proof against %s: %w", proof.Province, err)

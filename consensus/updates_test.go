@@ -132,9 +132,9 @@ func TestAdoptUpdateRefuses(t *testing.T) {
 			u.Head = resign(h, p.HeadKey())
 			return u
 		}},
-		{"head in another session", trust.WrongSession, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+		{"head in another epoch", trust.WrongEpoch, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
 			h := p.Heads[1].Head
-			h.Session = 2
+			h.Epoch = 2
 			u.Head = resign(h, p.HeadKey())
 			return u
 		}},
@@ -262,11 +262,11 @@ func TestEquivocationIsKept(t *testing.T) {
 				t.Errorf("evidence on %s = %v, want both heads and the first in force", m.id, v.Equivocation)
 			}
 		}
-		// A new session ends it.
+		// A new epoch ends it.
 		c.world.NextNational(func(l *national.List) {
 			for i := range l.Provinces {
 				if l.Provinces[i].Code == foreign {
-					l.Provinces[i].Session = 2
+					l.Provinces[i].Epoch = 2
 					l.Provinces[i].LogState = &national.LogState{Root: statuslog.EmptyRoot()}
 				}
 			}
@@ -274,13 +274,13 @@ func TestEquivocationIsKept(t *testing.T) {
 		if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
-		next := p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		p.NextHead(now(), nil)
 		if err := m.AdoptUpdate(t.Context(), update(p, next, 0)); err != nil {
 			t.Fatal(err)
 		}
-		if v := m.View().Provinces[foreign]; v.Equivocation != nil || v.Head.Session != 2 {
-			t.Errorf("after a new session: evidence %v, head of session %d; want none and 2", v.Equivocation, v.Head.Session)
+		if v := m.View().Provinces[foreign]; v.Equivocation != nil || v.Head.Epoch != 2 {
+			t.Errorf("after a new epoch: evidence %v, head of epoch %d; want none and 2", v.Equivocation, v.Head.Epoch)
 		}
 		c.checkEqual()
 	})

@@ -33,7 +33,7 @@ func TestAdmission(t *testing.T) {
 		t.Fatal(err)
 	}
 	doc := must(list.Read(must((&list.List{
-		Version: 1, Province: zj, Session: 1, Number: 1, Issued: 1, NextUpdate: 2,
+		Version: 1, Province: zj, Epoch: 1, Number: 1, Issued: 1, NextUpdate: 2,
 		Peers: []national.Peer{{ID: day.String()}, {ID: ids[gd].String()}, {ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}}},
 	}).Sign(key(string(zj) + " list")))))
 	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Held() })
@@ -103,12 +103,12 @@ func TestHeadsBeyond(t *testing.T) {
 	reg.cut()
 	second := reg.View().Provinces[sh].Head
 	line := func(d *head.Document) wire.Summary {
-		return wire.Summary{Provinces: []wire.ProvinceSummary{{Province: sh, Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}}}
+		return wire.Summary{Provinces: []wire.ProvinceSummary{{Province: sh, Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}}}
 	}
 	fork := line(second)
 	fork.Provinces[0].Digest = first.Digest
 	newer := line(second)
-	newer.Provinces[0].Session = 2
+	newer.Provinces[0].Epoch = 2
 	check := func(what string, theirs wire.Summary, want ...[]byte) {
 		t.Helper()
 		if got := headsBeyond(reg.View(), &theirs); !slices.EqualFunc(got, want, bytes.Equal) {
@@ -122,7 +122,7 @@ func TestHeadsBeyond(t *testing.T) {
 	check("an older head", line(first), second.Compact())
 	check("the same head", line(second))
 	check("another head under the number", fork, second.Compact())
-	check("a newer session", newer)
+	check("a newer epoch", newer)
 	reg.change(sh, func(p *registry.Province) { p.Equivocation = &registry.Evidence{A: second, B: first} })
 	check("the same head, without the proof", line(second), second.Compact(), first.Compact())
 }

@@ -13,8 +13,8 @@ const maxMarks = 1024
 
 // A mark is the time at which a target first confirmed a size of the own log.
 type mark struct {
-	session, size uint64
-	at            time.Time
+	epoch, size uint64
+	at          time.Time
 }
 
 // mark records that the target has adopted doc. The caller holds pusher.mu.
@@ -22,22 +22,22 @@ func (t *target) mark(doc *head.Document) {
 	t.owing = time.Time{}
 	marks := t.marks
 	if n := len(marks); n > 0 {
-		if last := marks[n-1]; last.session != doc.Session {
+		if last := marks[n-1]; last.epoch != doc.Epoch {
 			marks = nil
 		} else if last.size >= doc.Log.Size {
 			return
 		}
 	}
-	marks = append(marks, mark{doc.Session, doc.Log.Size, time.Now()})
+	marks = append(marks, mark{doc.Epoch, doc.Log.Size, time.Now()})
 	t.marks = marks[max(0, len(marks)-maxMarks):]
 }
 
 // Confirmations returns the provinces that have confirmed a head that pins at least size leaves of the own log, each with a time
 // by which it had done so. Only the leader hears from all provinces. A new leader learns their state with its first push.
-func (n *Node) Confirmations(session, size uint64) map[trust.Province]time.Time {
+func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
-	pins := func(m mark) bool { return m.session == session && m.size >= size }
+	pins := func(m mark) bool { return m.epoch == epoch && m.size >= size }
 	confirmed := map[trust.Province]time.Time{}
 	for to, t := range n.pusher.targets {
 		if i := slices.IndexFunc(t.marks, pins); i >= 0 {
@@ -61,9 +61,9 @@ func (p *pusher) stillWorking(t *target) {
 }
 
 // confirmedSize returns the number of leaves of the own log that the target has confirmed. The caller holds pusher.mu.
-func (t *target) confirmedSize(session uint64) uint64 {
+func (t *target) confirmedSize(epoch uint64) uint64 {
 	if n := len(t.marks); n > 0 {
-		if last := t.marks[n-1]; last.session == session {
+		if last := t.marks[n-1]; last.epoch == epoch {
 			return last.size
 		}
 	}
@@ -73,7 +73,7 @@ func (t *target) confirmedSize(session uint64) uint64 {
 // Progress returns how many leaves of the own log the other provinces have confirmed, and how many provinces take part. A province takes
 // part while it is connected and confirms or fetches heads. The slowest third of them, and at least one of two, is ignored: a minority
 // can neither hold the result back nor raise it. On a follower no province takes part.
-func (n *Node) Progress(session uint64) (size uint64, provinces int) {
+func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 	if !n.cfg.Registry.Leading() {
 		return 0, 0
 	}
@@ -84,7 +84,7 @@ func (n *Node) Progress(session uint64) (size uint64, provinces int) {
 	for _, code := range admitted.Targets {
 		t := n.pusher.target(code)
 		if (t.owing.IsZero() || time.Since(t.owing) < patience) && slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
-			sizes = append(sizes, t.confirmedSize(session))
+			sizes = append(sizes, t.confirmedSize(epoch))
 		}
 	}
 	if len(sizes) == 0 {
@@ -104,7 +104,7 @@ func (n *Node) unconfirmed() map[trust.Province]uint64 {
 	defer n.pusher.mu.Unlock()
 	leaves, log := map[trust.Province]uint64{}, own.Head.Log
 	for _, code := range n.net.Admitted().Targets {
-		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(own.Head.Session))
+		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(own.Head.Epoch))
 	}
 	return leaves
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// fetchProofs fetches the proofs that a peer announces by sending two heads of one session. A proof can show more than the heads do:
+// fetchProofs fetches the proofs that a peer announces by sending two heads of one epoch. A proof can show more than the heads do:
 // two leaves at one index, or a contradiction between heads older than the held one.
 func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.Document) {
 	first := make(map[trust.Province]*head.Document)
@@ -25,7 +25,7 @@ func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.
 			first[doc.Province] = doc
 			continue
 		}
-		if other.Session != doc.Session || other.Digest == doc.Digest || !f.wantsProof(doc) {
+		if other.Epoch != doc.Epoch || other.Digest == doc.Digest || !f.wantsProof(doc) {
 			continue
 		}
 		if err := f.fetchProof(ctx, source, doc); err != nil {
@@ -34,17 +34,17 @@ func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.
 	}
 }
 
-// wantsProof reports whether a proof about doc's session is needed. A head of that session must be held first, because none is adopted
+// wantsProof reports whether a proof about doc's epoch is needed. A head of that epoch must be held first, because none is adopted
 // after the proof.
 func (f *fetcher) wantsProof(doc *head.Document) bool {
 	entry, held := lookup(f.registry, doc.Province)
 	return entry != nil && held != nil && !held.Local && held.Equivocation == nil && held.Head != nil &&
-		held.Head.Session == doc.Session && entry.Session == doc.Session
+		held.Head.Epoch == doc.Epoch && entry.Epoch == doc.Epoch
 }
 
 func (f *fetcher) fetchProof(ctx context.Context, source peer.ID, doc *head.Document) error {
 	var reply wire.EvidenceResponse
-	if err := f.net.Request(ctx, source, wire.EvidenceProtocol, &wire.EvidenceRequest{Province: doc.Province, Session: doc.Session}, &reply); err != nil {
+	if err := f.net.Request(ctx, source, wire.EvidenceProtocol, &wire.EvidenceRequest{Province: doc.Province, Epoch: doc.Epoch}, &reply); err != nil {
 		return err
 	}
 	if len(reply.File) == 0 {
@@ -77,7 +77,7 @@ func oneProof(raw []byte, code trust.Province) (evidence.Proof, error) {
 }
 
 // adoptProof passes a proof to the registry, which verifies it. On success it records and returns the Equivocation refusal that applies
-// to all further heads of the session.
+// to all further heads of the epoch.
 func (f *fetcher) adoptProof(ctx context.Context, proof evidence.Proof) error {
 	if err := f.registry.AdoptProof(ctx, proof); err != nil {
 		return err
@@ -98,7 +98,7 @@ func rootDiffers(err error) bool {
 // their paths. If it finds one, it returns the result of adoptProof. It returns nil if one log is a prefix of the other.
 func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 	entry, held := lookup(f.registry, c.doc.Province)
-	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Session != c.doc.Session {
+	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Epoch != c.doc.Epoch {
 		return errors.New("there is no held log to compare with")
 	}
 	var last error

@@ -61,7 +61,7 @@ func summarize(view *registry.View) wire.Summary {
 			continue
 		}
 		s.Provinces = append(s.Provinces, wire.ProvinceSummary{
-			Province: code, Session: doc.Session, Sequence: doc.Sequence, Digest: doc.Digest,
+			Province: code, Epoch: doc.Epoch, Sequence: doc.Sequence, Digest: doc.Digest,
 			Size: doc.Log.Size,
 		})
 	}
@@ -104,8 +104,8 @@ func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 
 // above reports whether doc has a higher number than line, or the same number and another digest.
 func above(doc *head.Document, line wire.ProvinceSummary) bool {
-	if doc.Session != line.Session {
-		return doc.Session > line.Session
+	if doc.Epoch != line.Epoch {
+		return doc.Epoch > line.Epoch
 	}
 	if doc.Sequence != line.Sequence {
 		return doc.Sequence > line.Sequence
@@ -221,10 +221,10 @@ func (x *exchanger) process(ctx context.Context, source peer.ID, theirs *wire.Su
 	}
 }
 
-// disputed reports whether doc belongs to a session with a proven equivocation. Exchanges ignore such heads.
+// disputed reports whether doc belongs to an epoch with a proven equivocation. Exchanges ignore such heads.
 func (x *exchanger) disputed(doc *head.Document) bool {
 	_, held := lookup(x.registry, doc.Province)
-	return held != nil && held.Equivocation != nil && held.Head != nil && held.Head.Session == doc.Session
+	return held != nil && held.Equivocation != nil && held.Head != nil && held.Head.Epoch == doc.Epoch
 }
 
 // exchangeRandomly exchanges with one peer each of a few random provinces. It does nothing while the previous call is running.

@@ -420,7 +420,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	defer r.mu.Unlock()
 	now := trust.TimeOf(time.Now())
 	held := r.view.Provinces[r.own]
-	l := list.List{Version: 1, Province: r.own, Session: held.Entry.Session, Number: 1}
+	l := list.List{Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Number: 1}
 	if held.List != nil {
 		l = held.List.Evaluated().List
 		l.Number, l.Previous = l.Number+1, held.List.Digest
@@ -468,7 +468,7 @@ func (r *fakeRegistry) nextHead() head.Head {
 	held := r.view.Provinces[r.own]
 	tree := r.trees[r.own]
 	h := head.Head{
-		Version: 1, Province: r.own, Session: held.Entry.Session, Sequence: 1, Issued: trust.TimeOf(time.Now()),
+		Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Sequence: 1, Issued: trust.TimeOf(time.Now()),
 		TrustList:    head.ListRef{Number: held.List.Number, Digest: held.List.Digest},
 		Log:          national.LogState{Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: r.view.National.Sequence, Digest: r.view.National.Digest},

@@ -90,14 +90,14 @@ func (f *fetcher) adopt(ctx context.Context, update registry.Update) error {
 	return nil
 }
 
-// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid within a session. A new
-// session starts from the log state in the national list.
+// firstMissing returns the index of the first leaf to fetch for doc. Held leaves remain valid within an epoch. A new
+// epoch starts from the log state in the national list.
 func firstMissing(doc *head.Document, entry *national.Province, held *registry.Province) uint64 {
 	if held == nil {
 		return 0
 	}
 	from := held.Log.Size
-	if held.Head != nil && held.Head.Session != doc.Session && entry.LogState != nil {
+	if held.Head != nil && held.Head.Epoch != doc.Epoch && entry.LogState != nil {
 		from = min(from, entry.LogState.Size)
 	}
 	return min(from, doc.Log.Size)

@@ -72,11 +72,11 @@ func TestPushedHeadIsRefused(t *testing.T) {
 			h.Issued = h.Issued.Add(10 * time.Minute)
 			return issueHead(h, sh)
 		}, sh, trust.FromFuture},
-		"another session": {func(w *world) []byte {
+		"another epoch": {func(w *world) []byte {
 			h := good(w.at[sh].reg)
-			h.Session = 2
+			h.Epoch = 2
 			return issueHead(h, sh)
-		}, sh, trust.WrongSession},
+		}, sh, trust.WrongEpoch},
 		"a leap": {func(w *world) []byte {
 			h := good(w.at[sh].reg)
 			h.Sequence = 1 << 52

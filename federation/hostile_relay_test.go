@@ -101,7 +101,7 @@ func relayRows() []hostileRow {
 		{name: "a summary that claims the highest numbers of everyone", silent: true, does: func(x *hostile) {
 			mine := wire.Summary{}
 			for _, code := range []trust.Province{sh, zj, gd} {
-				mine.Provinces = append(mine.Provinces, wire.ProvinceSummary{Province: code, Session: 9, Sequence: 1 << 50, Size: 1 << 50})
+				mine.Provinces = append(mine.Provinces, wire.ProvinceSummary{Province: code, Epoch: 9, Sequence: 1 << 50, Size: 1 << 50})
 			}
 			x.tell(mine)
 		}},

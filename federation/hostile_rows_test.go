@@ -51,9 +51,9 @@ func rollbackRows() []hostileRow {
 		row("a leap told by exchange [new_timestamp_fast_forward_recovery]", func(x *hostile) {
 			x.tell(wire.Summary{}, x.forged(func(h *head.Head) { h.Sequence += 1000 }))
 		})(refusedWith(trust.FastForward)),
-		row("a session that nobody named", func(x *hostile) {
-			x.pushHead(x.forged(func(h *head.Head) { h.Session = 9 }))
-		})(refusedWith(trust.WrongSession)),
+		row("an epoch that nobody named", func(x *hostile) {
+			x.pushHead(x.forged(func(h *head.Head) { h.Epoch = 9 }))
+		})(refusedWith(trust.WrongEpoch)),
 		row("issued an hour ahead [faketime]", func(x *hostile) {
 			x.pushHead(x.forged(func(h *head.Head) { h.Issued = h.Issued.Add(time.Hour) }))
 		})(refusedWith(trust.FromFuture)),

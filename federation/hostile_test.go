@@ -96,7 +96,7 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 		requests := []wire.Message{
 			&wire.Push{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw}, &wire.Summary{}, &wire.NationalRequest{From: 1},
 			&wire.ListRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest}, &wire.LogRequest{Province: sh, Size: 1},
-			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &wire.EvidenceRequest{Province: sh, Session: 1},
+			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &wire.EvidenceRequest{Province: sh, Epoch: 1},
 			&wire.UseRequest{Uses: []wire.Use{sampleUse}}, &wire.Offer{Sequence: 9},
 		}
 		for i, proto := range protocols {

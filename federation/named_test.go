@@ -17,7 +17,7 @@ import (
 
 // names gives the cluster at a trust list of c that names these peers.
 func (w *world) names(at, c trust.Province, ids ...peer.ID) {
-	l := list.List{Version: 1, Province: c, Session: 1, Number: 1, Issued: 1, NextUpdate: 2}
+	l := list.List{Version: 1, Province: c, Epoch: 1, Number: 1, Issued: 1, NextUpdate: 2}
 	for _, id := range ids {
 		l.Peers = append(l.Peers, national.Peer{ID: id.String()})
 	}

@@ -46,7 +46,7 @@ func TestProgress(t *testing.T) {
 			leaves++
 			later(time.Second)
 			h := home.reg.View().Provinces[sh].Head
-			if size, n := home.node.Progress(h.Session); size != step.size || n != step.provinces {
+			if size, n := home.node.Progress(h.Epoch); size != step.size || n != step.provinces {
 				t.Errorf("%s: Progress = %d, %d, want %d, %d", step.name, size, n, step.size, step.provinces)
 			}
 			if got := home.node.unconfirmed()[zj]; step.provinces > 0 && got != leaves-1 {
@@ -67,7 +67,7 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 		home.reg.mu.Lock()
 		home.reg.confirmed = func() {
 			h := home.reg.View().Provinces[sh].Head
-			size, _ := home.node.Progress(h.Session)
+			size, _ := home.node.Progress(h.Epoch)
 			heard.Store(size)
 		}
 		home.reg.mu.Unlock()
@@ -138,7 +138,7 @@ func TestSlowFetchTakesPart(t *testing.T) {
 			home.reg.cut(leaf(i, 100))
 			later(patience / 2)
 			h := home.reg.View().Provinces[sh].Head
-			if size, n := home.node.Progress(h.Session); size != 0 || n != 1 {
+			if size, n := home.node.Progress(h.Epoch); size != 0 || n != 1 {
 				t.Errorf("after %d heads: Progress = %d, %d, want 0, 1", i+1, size, n)
 			}
 		}

@@ -152,7 +152,7 @@ func (r *receiver) pull(ctx context.Context, c *candidate) result {
 	r.queues.with(code, func(q *queue) { q.backOff(res.err) })
 	r.report.received(c, res)
 	if res.err != nil {
-		r.log.Info("head not adopted", "province", code, "session", c.doc.Session, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
+		r.log.Info("head not adopted", "province", code, "epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
 	}
 	if rootDiffers(res.err) {
 		err := r.fetcher.proveFork(ctx, c)
@@ -173,7 +173,7 @@ func (r *receiver) screen(c *candidate) (res result, done bool) {
 	return result{outcome: wire.Have}, !isNew
 }
 
-// check verifies the signature under the national list in force, and compares session, sequence and times with the held head.
+// check verifies the signature under the national list in force, and compares epoch, sequence and times with the held head.
 func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	code := c.doc.Province
 	entry, held := lookup(r.registry, code)
@@ -190,7 +190,7 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	if err := c.verify(entry); err != nil {
 		return false, err
 	}
-	if entry.InCompromisedSession() { // its other heads prove neither a contradiction nor a loss
+	if entry.InCompromisedEpoch() { // its other heads prove neither a contradiction nor a loss
 		err := c.follow(nil, entry, trust.TimeOf(r.clock()), r.registry.View().National.Policy)
 		return held == nil || !held.Local, err
 	}
@@ -198,7 +198,7 @@ func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	if held != nil && held.Local {
 		return r.checkLocal(c, prev)
 	}
-	if prev != nil && prev.Session == c.doc.Session && c.doc.Session == entry.Session {
+	if prev != nil && prev.Epoch == c.doc.Epoch && c.doc.Epoch == entry.Epoch {
 		if why, yes := head.Contradicts(prev, c.doc); yes {
 			if held.Equivocation != nil {
 				return false, trust.Refuse(trust.Equivocation, "%s", why)
@@ -231,15 +231,15 @@ func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, er
 		}
 	}
 	r.log.Warn("a peer holds one of this cluster's heads that the cluster lacks", "province", c.doc.Province,
-		"session", c.doc.Session, "sequence", c.doc.Sequence, "peer", c.source)
+		"epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source)
 	c.evidence = true
 	return true, nil
 }
 
-// older reports whether a precedes b by session and sequence.
+// older reports whether a precedes b by epoch and sequence.
 func older(a, b *head.Document) bool {
-	if a.Session != b.Session {
-		return a.Session < b.Session
+	if a.Epoch != b.Epoch {
+		return a.Epoch < b.Epoch
 	}
 	return a.Sequence < b.Sequence
 }

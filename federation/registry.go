@@ -52,7 +52,7 @@ type Adopter interface {
 	// effect until a head that pins them is adopted. The View reports their extent. Leaves of the own MissingLog come without a
 	// head, and join the log when they reach its root.
 	StageLeaves(ctx context.Context, update registry.Update) error
-	// AdoptProof stores a proof that another province equivocated in its current session. Further proofs for the session are ignored. A
+	// AdoptProof stores a proof that another province equivocated in its current epoch. Further proofs for the epoch are ignored. A
 	// head of the province must be held.
 	AdoptProof(ctx context.Context, proof evidence.Proof) error
 }

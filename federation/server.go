@@ -52,7 +52,7 @@ func (s *server) log(_ context.Context, from transport.Caller, q *wire.LogReques
 
 func (s *server) evidence(_ context.Context, from transport.Caller, q *wire.EvidenceRequest) (wire.Message, error) {
 	held := s.registry.View().Provinces[q.Province]
-	if held == nil || held.Equivocation == nil || held.Equivocation.A.Session != q.Session {
+	if held == nil || held.Equivocation == nil || held.Equivocation.A.Epoch != q.Epoch {
 		return &wire.EvidenceResponse{}, nil
 	}
 	file := evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{held.Equivocation.Proof()}}

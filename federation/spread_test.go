@@ -345,14 +345,14 @@ func TestAwaitPublished(t *testing.T) {
 		w.holds(zj, sh)
 
 		w.publishNational(func(l *national.List) {
-			l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Root: statuslog.NewTree().Root()}
+			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Root: statuslog.NewTree().Root()}
 		})
 		if err := w.at[sh].reg.AdoptNational(t.Context(), w.Raws()[1:]); err != nil {
 			t.Fatal(err)
 		}
 		later(3 * time.Second)
 		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("AwaitPublished after a new session = %v, want a deadline", err)
+			t.Errorf("AwaitPublished after a new epoch = %v, want a deadline", err)
 		}
 	})
 }

@@ -16,11 +16,11 @@ import (
 
 // A ProvinceStatus describes the synchronization with one province of the national list.
 type ProvinceStatus struct {
-	Province          trust.Province
-	Local             bool // signed by this cluster
-	Session, Sequence uint64
-	Age               time.Duration // of the held head; negative if there is none
-	// Lag is the distance from the held head to the highest validly signed head seen. For a newer session it is that head's sequence.
+	Province        trust.Province
+	Local           bool // signed by this cluster
+	Epoch, Sequence uint64
+	Age             time.Duration // of the held head; negative if there is none
+	// Lag is the distance from the held head to the highest validly signed head seen. For a newer epoch it is that head's sequence.
 	Lag     uint64
 	LogLag  uint64   // likewise, in leaves of the status log
 	Source  peer.ID  // sender of the last head that this node fetched; may be empty
@@ -74,11 +74,11 @@ func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceS
 	held = cmp.Or(held, new(registry.Province))
 	s.Province, s.Local, s.Age = code, held.Local, -1
 	if held.Head != nil {
-		s.Session, s.Sequence, s.Age = held.Head.Session, held.Head.Sequence, held.Head.Age(trust.TimeOf(n.cfg.Clock()))
+		s.Epoch, s.Sequence, s.Age = held.Head.Epoch, held.Head.Sequence, held.Head.Age(trust.TimeOf(n.cfg.Clock()))
 	}
 	if seen != nil && (held.Head == nil || older(held.Head, seen)) {
 		s.Lag, s.LogLag = seen.Sequence, seen.Log.Size-min(seen.Log.Size, held.Log.Size)
-		if seen.Session == s.Session {
+		if seen.Epoch == s.Epoch {
 			s.Lag -= s.Sequence
 		}
 	}

@@ -25,13 +25,13 @@ import (
 )
 
 // A revocation is in no backup, and the only other province never answers. A memory stick gives it back to the restored cluster, also
-// after the coordinator has ended the session of the stick's head.
+// after the coordinator has ended the epoch of the stick's head.
 func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
-	t.Run("the same session", func(t *testing.T) { recoverFromADirectory(t, false) })
-	t.Run("a new session", func(t *testing.T) { recoverFromADirectory(t, true) })
+	t.Run("the same epoch", func(t *testing.T) { recoverFromADirectory(t, false) })
+	t.Run("a new epoch", func(t *testing.T) { recoverFromADirectory(t, true) })
 }
 
-func recoverFromADirectory(t *testing.T, renumber bool) {
+func recoverFromADirectory(t *testing.T, newEpoch bool) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		check := func(errs ...error) {
@@ -69,9 +69,9 @@ func recoverFromADirectory(t *testing.T, renumber bool) {
 		trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, here.Logger))
 		check(here.Start())
 		here.Client.Close()
-		if renumber {
+		if newEpoch {
 			n := f.NextNational(func(l *national.List) {
-				l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
+				l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
 			})
 			check(f.Clusters[0].PublishNational(ctx, n.Raw))
 		}
@@ -85,9 +85,9 @@ func recoverFromADirectory(t *testing.T, renumber bool) {
 			state, err := here.Client.Node(ctx)
 			return state.Recovering == "", err
 		}))
-		if renumber {
+		if newEpoch {
 			first := f.Provinces[home].DraftList()
-			first.Session, first.Number, first.Previous = 2, 1, trust.Digest{}
+			first.Epoch, first.Number, first.Previous = 2, 1, trust.Digest{}
 			check(f.Publish(ctx, first))
 		}
 		check(nodetest.WaitReady(ctx, here))

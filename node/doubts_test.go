@@ -26,7 +26,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A published revocation that a trust list or a new session takes back is in doubt at every door of another province, and alarms it.
+// A published revocation that a trust list or a new epoch takes back is in doubt at every door of another province, and alarms it.
 func TestRevocationThatStopsCounting(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -90,15 +90,15 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		state(1, statuslog.StatusValid, verdict.Valid)
 		alarm(false)
 
-		// The province loses its log, and its next session starts with an empty one.
+		// The province loses its log, and its next epoch starts with an empty one.
 		state(2, statuslog.StatusRevoked, verdict.Invalid)
 		check(here.Stop())
 		f.NextNational(func(l *national.List) {
-			l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Root: p.Tree.Root()}
+			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Root: p.Tree.Root()}
 		})
 		check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
 		wants(t, "under the old head", judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate, verdict.EvidenceUnavailable)
-		next := p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		check(filestest.NewBase(filestest.Province{National: f.National(), Head: p.NextHead(trust.TimeOf(time.Now()), nil), List: next.Raw}).Write(inbox))
 		inDoubt()
 	})

@@ -100,9 +100,9 @@ func (w *witnesses) peerClock() (behind time.Duration, known bool) {
 }
 
 // peerProgress implements consensus.Config.PeerProgress.
-func (w *witnesses) peerProgress(session uint64) (size uint64, provinces int) {
+func (w *witnesses) peerProgress(epoch uint64) (size uint64, provinces int) {
 	if f := w.Load(); f != nil {
-		return f.Progress(session)
+		return f.Progress(epoch)
 	}
 	return 0, 0
 }

@@ -122,7 +122,7 @@ func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
 	})
 }
 
-// The coordinator starts a session from the log that it knows, and a mirror has one more revocation. The report must name that mirror.
+// The coordinator starts an epoch from the log that it knows, and a mirror has one more revocation. The report must name that mirror.
 func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
@@ -132,7 +132,7 @@ func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
 		w.must(w.city.Stop()) // until the cluster has the national list
 		w.NextNational(func(l *national.List) {
-			l.Provinces[0].Session, l.Provinces[0].LogState = 2, &national.LogState{Size: pinned.Size, Root: pinned.Root}
+			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Size: pinned.Size, Root: pinned.Root}
 		})
 		if missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start); !slices.Equal(missed, []string{"city"}) {
 			t.Errorf("the report names the mirrors %v, want city", missed)

@@ -217,7 +217,7 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		{"another list before it", publish(p.here, key, func(l *list.List) { l.Previous = trust.Digest{1} }), 409, "wrong-succession"},
 		{"an earlier time", publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(-time.Hour) }), 409, "rollback"},
 		{"an hour in the future", publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(time.Hour) }), 422, "from-future"},
-		{"another session", publish(p.here, key, func(l *list.List) { l.Session = 2 }), 409, "wrong-session"},
+		{"another epoch", publish(p.here, key, func(l *list.List) { l.Epoch = 2 }), 409, "wrong-epoch"},
 		{"without an anchor that it had", publish(p.here, key, func(l *list.List) { l.Anchors = l.Anchors[1:] }), 409, "wrong-succession"},
 		{"signed by a stranger", publish(p.here, newKey(t), nil), 403, "threshold-missed"},
 		{"signed by another province", publish(p.here, p.Provinces[elsewhere].ListKey(), nil), 403, "threshold-missed"},

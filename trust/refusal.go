@@ -20,7 +20,7 @@ const (
 	UnknownAuthority RefusalCode = "unknown-authority" // no anchor of the list has this authority
 	Rollback         RefusalCode = "rollback"          // a number, size or time below the one already accepted
 	FastForward      RefusalCode = "fast-forward"      // a number further ahead than time allows
-	WrongSession     RefusalCode = "wrong-session"     // not the session that the national list names
+	WrongEpoch       RefusalCode = "wrong-epoch"       // not the epoch that the national list names
 	WrongNumber      RefusalCode = "wrong-number"      // a batch's number is not the one expected
 	WrongSuccession  RefusalCode = "wrong-succession"  // does not continue the previous document
 	Equivocation     RefusalCode = "equivocation"      // contradicts a document signed before

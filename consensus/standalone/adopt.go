@@ -42,7 +42,7 @@ func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
 	return nil
 }
 
-// AdoptProof stores a proof that a province equivocated in its current session.
+// AdoptProof stores a proof that a province equivocated in its current epoch.
 func (r *Registry) AdoptProof(ctx context.Context, proof evidence.Proof) error {
 	if _, err := r.adopter.AdoptProof(ctx, proof); err != nil {
 		return fmt.Errorf("adopting a proof against %s: %w", proof.Province, err)

@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// asideLeaf is a leaf that was temporarily removed from this cluster's own log, by recovery or a new session.
+// asideLeaf is a leaf that was temporarily removed from this cluster's own log, by recovery or a new epoch.
 type asideLeaf struct {
 	_        struct{} `cbor:",toarray"`
 	Raw      []byte

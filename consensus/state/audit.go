@@ -12,7 +12,7 @@ import (
 
 // A Log describes the extent of a province's log in the database.
 type Log struct {
-	Session    uint64 // another session may have other leaves at the same indexes
+	Epoch      uint64 // another epoch may have other leaves at the same indexes
 	Tree       *statuslog.Tree
 	Staged     *statuslog.Tree // Tree plus the staged leaves; nil: none are staged
 	StagedList trust.Digest    // the trust list under which they were verified; zero: several
@@ -26,7 +26,7 @@ func LogOf(v store.Reader, p trust.Province) (l Log, ok bool, err error) {
 	if found, err := loadOptional(v, store.ProvinceKey(p), &r); err != nil || !found {
 		return Log{Tree: statuslog.NewTree()}, false, fault(err)
 	}
-	l = Log{Session: r.Session, StagedList: r.StagedList, db: logStore{p}}
+	l = Log{Epoch: r.Epoch, StagedList: r.StagedList, db: logStore{p}}
 	l.Tree, l.Staged, err = r.trees()
 	return l, err == nil, fault(err)
 }
@@ -80,7 +80,7 @@ func CheckStoredNode(v store.Reader, p trust.Province, want statuslog.Node) erro
 	return err
 }
 
-// Proof returns the heads in a province's stored proofs of equivocation, from all sessions.
+// Proof returns the heads in a province's stored proofs of equivocation, from all epochs.
 func Proof(v store.Reader, p trust.Province) ([]*head.Document, error) {
 	proofs, err := proofsOf(v, p)
 	if err != nil {

@@ -38,7 +38,7 @@ func (m *Machine) appendable() (*province, error) {
 		return nil, err
 	}
 	if p.log.diverged {
-		return nil, trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for session %d", m.own, p.session)
+		return nil, trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for epoch %d", m.own, p.epoch)
 	}
 	if p.list == nil {
 		return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", m.own)

@@ -124,7 +124,7 @@ type MarkLeaves struct {
 // writes.
 const MaxMarks = 4096
 
-// RecordEquivocation stores two validly signed heads of one session that contradict each other.
+// RecordEquivocation stores two validly signed heads of one epoch that contradict each other.
 type RecordEquivocation struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
@@ -133,7 +133,7 @@ type RecordEquivocation struct {
 	A, B     []byte
 }
 
-// RecordProof stores a proof against another province: two heads of one session that contradict each other or pin forked logs.
+// RecordProof stores a proof against another province: two heads of one epoch that contradict each other or pin forked logs.
 type RecordProof struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
@@ -156,11 +156,11 @@ type StartRecovery struct {
 	Basis   Basis
 	Head    []byte // validly signed; nil: none
 	Trouble string // why recovery has not finished
-	Stuck   bool   // recovery needs a new session
+	Stuck   bool   // recovery needs a new epoch
 }
 
 // GiveUp ends a recovery's wait for a province. An operator has accepted the loss of the data that only this province has.
-// The own province stands for its leaves that a new session has cut.
+// The own province stands for its leaves that a new epoch has cut.
 type GiveUp struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province

@@ -22,17 +22,17 @@ const secondsPerHour = 3600
 // one that changed the log. Call it before d replaces p.head.
 func rememberHead(b *store.Batch, p *province, d *head.Document) {
 	switch {
-	case p.entry.InCompromisedSession(): // the pinned head must not replace an earlier one
+	case p.entry.InCompromisedEpoch(): // the pinned head must not replace an earlier one
 	case p.head == nil || p.head.TrustList != d.TrustList:
-		b.Set(store.PastHeadKey(p.code, d.Session, d.TrustList.Number, 0), d.Raw)
+		b.Set(store.PastHeadKey(p.code, d.Epoch, d.TrustList.Number, 0), d.Raw)
 	case p.head.Log != d.Log:
-		b.Set(store.PastHeadKey(p.code, d.Session, d.TrustList.Number, uint64(d.Issued/secondsPerHour)), d.Raw)
+		b.Set(store.PastHeadKey(p.code, d.Epoch, d.TrustList.Number, uint64(d.Issued/secondsPerHour)), d.Raw)
 	}
 }
 
-// PastHeads returns the envelopes of the remembered heads of a session, oldest first. It omits the first skip and returns at most limit.
-func PastHeads(r store.Reader, code trust.Province, session uint64, skip, limit int) (heads [][]byte, err error) {
-	err = r.Scan(store.PastHeadKey(code, session, 0, 0), store.PastHeadKey(code, session+1, 0, 0), func(_, raw []byte) error {
+// PastHeads returns the envelopes of the remembered heads of an epoch, oldest first. It omits the first skip and returns at most limit.
+func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit int) (heads [][]byte, err error) {
+	err = r.Scan(store.PastHeadKey(code, epoch, 0, 0), store.PastHeadKey(code, epoch+1, 0, 0), func(_, raw []byte) error {
 		if len(heads) == limit {
 			return errEnough
 		}
@@ -48,11 +48,11 @@ func PastHeads(r store.Reader, code trust.Province, session uint64, skip, limit 
 }
 
 // NextListHead returns the first head with the trust list that this cluster had after the given one, or nil. before is the last head that
-// it remembers with the given list, or nil. Session 0 precedes all lists.
-func NextListHead(r store.Reader, code trust.Province, session, number uint64) (before, next *head.Document, err error) {
+// it remembers with the given list, or nil. Epoch 0 precedes all lists.
+func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (before, next *head.Document, err error) {
 	var last []byte
-	later := store.PastHeadKey(code, session, number, math.MaxUint64)
-	err = r.Scan(store.PastHeadKey(code, session, number, 0), store.PastHeadKey(code, math.MaxUint64, 0, 0), func(key, raw []byte) (err error) {
+	later := store.PastHeadKey(code, epoch, number, math.MaxUint64)
+	err = r.Scan(store.PastHeadKey(code, epoch, number, 0), store.PastHeadKey(code, math.MaxUint64, 0, 0), func(key, raw []byte) (err error) {
 		if bytes.Compare(key, later) < 0 {
 			last = append(last[:0], raw...)
 			return nil
@@ -72,7 +72,7 @@ func NextListHead(r store.Reader, code trust.Province, session, number uint64) (
 func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) error {
 	for _, p := range m.order {
 		entry, listed := n.Province(p.code)
-		if !listed || !entry.InCompromisedSession() {
+		if !listed || !entry.InCompromisedEpoch() {
 			continue
 		}
 		if old, _ := m.national.list.Province(p.code); old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised {
@@ -109,7 +109,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	return p.log.recount(b)
 }
 
-// cutLog is rewind for a log whose later leaves may be a thief's. The own log loses them like any other, so that the next session does
+// cutLog is rewind for a log whose later leaves may be a thief's. The own log loses them like any other, so that the next epoch does
 // not append them again.
 func cutLog(b *store.Batch, p *province, want national.LogState, own bool) error {
 	l := &p.log
@@ -156,7 +156,7 @@ func pinnedList(r store.Reader, entry *national.Province) (*storedList, error) {
 
 // restorePinned counts the log under the pinned list after a rollback, and restores the pinned head if the cluster remembers it.
 func restorePinned(b *store.Batch, p *province) error {
-	if p.entry == nil || !p.entry.InCompromisedSession() || p.list == nil {
+	if p.entry == nil || !p.entry.InCompromisedEpoch() || p.list == nil {
 		return nil
 	}
 	if !p.log.tally.under(p.list.Digest) {
@@ -168,7 +168,7 @@ func restorePinned(b *store.Batch, p *province) error {
 	if p.head != nil || p.log.state() != p.entry.Compromised.Log {
 		return nil
 	}
-	heads, err := PastHeads(b, p.code, p.session, 0, math.MaxInt)
+	heads, err := PastHeads(b, p.code, p.epoch, 0, math.MaxInt)
 	for _, raw := range heads {
 		d, err := head.Read(raw)
 		if err != nil {

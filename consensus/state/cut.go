@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A new session may remove leaves from another province's log. Their adverse events stay in a table of their own, and readers get them
+// A new epoch may remove leaves from another province's log. Their adverse events stay in a table of their own, and readers get them
 // as void entries (docs/decisions/0059). A cluster never deletes rows, so the feed can page through them by number.
 
 // cutEvent is a row of that table.
@@ -170,8 +170,8 @@ func cutSubjects(r store.Reader, p *registry.Province, kind statuslog.Kind) (sub
 	return slices.Compact(subjects), err
 }
 
-// EachCut calls f with the p.Cut events that new sessions removed from p's log, except the first skip, until f returns an error. Their
-// order is fixed within a session. Many may be settled; InDoubt tells.
+// EachCut calls f with the p.Cut events that new epochs removed from p's log, except the first skip, until f returns an error. Their
+// order is fixed within an epoch. Many may be settled; InDoubt tells.
 func EachCut(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
 	if skip >= p.Cut {
 		return nil

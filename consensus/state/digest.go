@@ -57,7 +57,7 @@ const (
 // first test of a new command reveals missing coverage.
 var covered = [256]covering{
 	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary, 'h': bySummary, 'w': bySummary, 'q': bySummary,
-	'f': bySummary, 'g': bySummary, // 'g': each proof is in the summary during its session
+	'f': bySummary, 'g': bySummary, // 'g': each proof is in the summary during its epoch
 	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary, // the root of the log, and which leaves do not count
 	'H': bySummary, // each earlier head was in the summary
 	'a': bySummary, // each digest includes the previous one
@@ -67,7 +67,7 @@ var covered = [256]covering{
 	'S': byCommand,                 // province settings
 	'j': byCommand,                 // pieces of a command that has no effect yet
 	'u': byCommand,                 // leaves that are set aside
-	'C': byCommand,                 // events that a new session removed
+	'C': byCommand,                 // events that a new epoch removed
 	'A': byCommand, 'E': byCommand, // proposals
 	'e': byDecision, 'k': byDecision, 'o': byDecision,
 }
@@ -157,7 +157,7 @@ func (p *province) summary(c canon) canon {
 	} else if p.anchors.of != p.list {
 		p.anchors.of, p.anchors.sum = p.list, canon(nil).anchors(p.list).sum()
 	}
-	c = c.text(string(p.code)).flag(p.entry != nil).number(p.session).number(p.log.given).flag(p.log.diverged)
+	c = c.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.given).flag(p.log.diverged)
 	c = c.log(p.log.tree, p.log.end).digest(p.log.tally.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
 	c = c.digest(p.anchors.sum).flag(p.shrunk != "").flag(p.keyDropped).digest(p.keeper).digest(sha256.Sum256(p.pending))
 	var documents [5]trust.Digest // zero: there is none

@@ -26,7 +26,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 	changes := map[string]func(p *province){
 		"code":       func(p *province) { p.code = "330000" },
 		"entry":      func(p *province) { p.entry = &national.Province{} },
-		"session":    func(p *province) { p.session++ },
+		"epoch":      func(p *province) { p.epoch++ },
 		"tree":       func(p *province) { p.log.tree = longer() },
 		"end":        func(p *province) { p.log.end.Recorded++ },
 		"staged":     func(p *province) { p.log.staged.Append([]byte{2}) },

@@ -62,7 +62,7 @@ func contradicts(a, b *head.Document) (why string, yes bool) {
 	return head.Contradicts(a, b)
 }
 
-// recordEquivocation stores two contradicting heads. Until a new session, no further head is adopted and verdicts use the last adopted
+// recordEquivocation stores two contradicting heads. Until a new epoch, no further head is adopted and verdicts use the last adopted
 // one.
 func (p *province) recordEquivocation(b *store.Batch, c *RecordEquivocation) error {
 	return p.record(b, &proof{A: c.A, B: c.B})
@@ -84,14 +84,14 @@ func (p *province) record(b *store.Batch, proven *proof) error {
 		return err
 	case e.A.Province != p.code:
 		return trust.Refuse(trust.Malformed, "two heads that do not prove that %s contradicted itself", p.code)
-	case e.A.Session != p.entry.Session:
-		return trust.Refuse(trust.WrongSession, "heads of session %d of %s, which is in %d", e.A.Session, p.code, p.entry.Session)
+	case e.A.Epoch != p.entry.Epoch:
+		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d", e.A.Epoch, p.code, p.entry.Epoch)
 	}
 	p.setEvidence(b, e)
 	return nil
 }
 
-// setEvidence stores the first proof of a session twice: as the current evidence, and permanently under the session's key.
+// setEvidence stores the first proof of an epoch twice: as the current evidence, and permanently under the epoch's key.
 func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 	if p.evidence != nil {
 		return
@@ -99,10 +99,10 @@ func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 	p.evidence, p.dirty = e, true
 	stored := encode(proof{A: e.A.Raw, B: e.B.Raw, Fork: forkOf(e.Fork)})
 	b.Set(store.EvidenceKey(p.code), stored)
-	b.Set(store.PastEvidenceKey(p.code, e.A.Session), stored)
+	b.Set(store.PastEvidenceKey(p.code, e.A.Epoch), stored)
 }
 
-// proofsOf returns a province's proofs of equivocation, at most one per session, oldest first.
+// proofsOf returns a province's proofs of equivocation, at most one per epoch, oldest first.
 func proofsOf(v store.Reader, code trust.Province) ([]*registry.Evidence, error) {
 	var all []*registry.Evidence
 	lower, upper := store.PastEvidence(code)

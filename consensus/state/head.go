@@ -21,14 +21,14 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 	h := head.Head{
 		Version:      head.FormatVersion,
 		Province:     m.own,
-		Session:      p.entry.Session,
+		Epoch:        p.entry.Epoch,
 		Sequence:     1,
 		Issued:       max(c.Now, p.log.end.Recorded, p.publishedUntil()),
 		TrustList:    head.ListRef{Number: p.list.Number, Digest: p.list.Digest},
 		Log:          p.log.state(),
 		NationalList: head.NationalRef{Sequence: m.national.list.Sequence, Digest: m.national.list.Digest},
 	}
-	if p.head != nil && p.head.Session == p.entry.Session {
+	if p.head != nil && p.head.Epoch == p.entry.Epoch {
 		h.Sequence = p.head.Sequence + 1
 	}
 	h.Heartbeats = p.encodeHeartbeats(h.Issued)
@@ -47,14 +47,14 @@ func (p *province) mayCut() error {
 	switch {
 	case p.entry.Status == national.Withdrawn:
 		return trust.Refuse(trust.NotReady, "%s is withdrawn", p.code)
-	case p.entry.InCompromisedSession():
+	case p.entry.InCompromisedEpoch():
 		return p.checkWritable()
 	case p.list == nil:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list", p.code)
-	case p.list.Session != p.entry.Session:
-		return trust.Refuse(trust.NotReady, "%s has not published a trust list in session %d", p.code, p.entry.Session)
+	case p.list.Epoch != p.entry.Epoch:
+		return trust.Refuse(trust.NotReady, "%s has not published a trust list in epoch %d", p.code, p.entry.Epoch)
 	case p.log.diverged:
-		return trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for session %d", p.code, p.session)
+		return trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for epoch %d", p.code, p.epoch)
 	case p.pending != nil:
 		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
 	}
@@ -94,13 +94,13 @@ func (p *province) setHead(b *store.Batch, d *head.Document) {
 // Pending returns the payload of a province's agreed but unsigned head, or nil.
 func Pending(v store.Reader, p trust.Province) ([]byte, error) { return v.Load(store.PendingKey(p)) }
 
-// headSize returns the number of leaves that the last head pins or that the session started with. If fewer are stored, it returns
+// headSize returns the number of leaves that the last head pins or that the epoch started with. If fewer are stored, it returns
 // those.
 func (p *province) headSize() uint64 {
 	switch {
-	case p.entry != nil && p.entry.InCompromisedSession(): // the log ends at the pinned head, which may not be stored
+	case p.entry != nil && p.entry.InCompromisedEpoch(): // the log ends at the pinned head, which may not be stored
 		return p.log.tree.Size()
-	case p.head != nil && p.head.Session == p.session:
+	case p.head != nil && p.head.Epoch == p.epoch:
 		return p.head.Log.Size
 	case p.entry != nil && p.entry.LogState != nil:
 		return min(p.entry.LogState.Size, p.log.tree.Size())
@@ -110,10 +110,10 @@ func (p *province) headSize() uint64 {
 	return 0
 }
 
-// publishedUntil returns the time of the session's last signed head. It ignores a pending head and heads of earlier sessions, because
-// those already pin the leaves that are appended again. A head of an earlier session may also be dated in the future.
+// publishedUntil returns the time of the epoch's last signed head. It ignores a pending head and heads of earlier epochs, because
+// those already pin the leaves that are appended again. A head of an earlier epoch may also be dated in the future.
 func (p *province) publishedUntil() (issued trust.Time) {
-	if p.head != nil && p.head.Session == p.session {
+	if p.head != nil && p.head.Epoch == p.epoch {
 		issued = p.head.Issued
 	}
 	return issued
@@ -128,14 +128,14 @@ func (p *province) dropPending(b *store.Batch, h *head.Document) error {
 	if err != nil {
 		return fault(err)
 	}
-	if agreed.Session == h.Session && agreed.Sequence <= h.Sequence {
+	if agreed.Epoch == h.Epoch && agreed.Sequence <= h.Sequence {
 		p.pending = nil
 		b.Delete(store.PendingKey(p.code))
 	}
 	return nil
 }
 
-// lastIssued returns the time of the session's last signed or pending head. A new leaf must not predate it.
+// lastIssued returns the time of the epoch's last signed or pending head. A new leaf must not predate it.
 func (p *province) lastIssued() trust.Time {
 	t := p.publishedUntil()
 	if p.pending != nil {

@@ -153,9 +153,9 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			}
 			r.apply(&FinishRecovery{Now: later + 1, Basis: r.basis()})
 		}, true, true},
-		"a new session": {func(r *replicas) {
+		"a new epoch": {func(r *replicas) {
 			next := r.world.NextNational(func(l *national.List) {
-				l.Provinces[0].Session, l.Provinces[0].LogState = 2, new(r.own().Head.Log)
+				l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, new(r.own().Head.Log)
 			})
 			r.apply(&AdoptNational{Now: later + 1, Before: r.basis().National, Raws: [][]byte{next.Raw}})
 		}, true, true},

@@ -15,8 +15,8 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	if err != nil {
 		return err
 	}
-	if d.Session != p.entry.Session {
-		return trust.Refuse(trust.WrongSession, "trust list of %s in session %d, want %d", d.Province, d.Session, p.entry.Session)
+	if d.Epoch != p.entry.Epoch {
+		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d", d.Province, d.Epoch, p.entry.Epoch)
 	}
 	if p.list != nil && p.list.Digest == d.Digest {
 		p.replaceEnvelope(b, c.Raw, c.New, m.national.list.Roots)

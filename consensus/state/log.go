@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A statusLog is the in-memory state of one province's log. It knows nothing of heads, sessions or the national list.
+// A statusLog is the in-memory state of one province's log. It knows nothing of heads, epochs or the national list.
 type statusLog struct {
 	code     trust.Province
 	tree     *statuslog.Tree

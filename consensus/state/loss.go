@@ -48,7 +48,7 @@ func extentOf(p *registry.Province) (e registry.Extent) {
 		return e
 	}
 	if h := p.Head; h != nil {
-		e.Session, e.Head, e.Issued, e.Leaves, e.TrustList, e.ListDigest = h.Session, h.Sequence, h.Issued, h.Log.Size, h.TrustList.Number, h.TrustList.Digest
+		e.Epoch, e.Head, e.Issued, e.Leaves, e.TrustList, e.ListDigest = h.Epoch, h.Sequence, h.Issued, h.Log.Size, h.TrustList.Number, h.TrustList.Digest
 	}
 	for _, authority := range slices.Sorted(maps.Keys(p.LastBatches)) {
 		e.Batches = append(e.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatches[authority]})

@@ -104,7 +104,7 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 	}
 	for _, p := range m.order {
 		p.setEntry(last)
-		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedSession()) { // else a rollback dropped it
+		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedEpoch()) { // else a rollback dropped it
 			p.list = l
 			l.putFacts(b)
 		}
@@ -136,7 +136,7 @@ func listsUnder(r store.Reader, provinces []*province, n *national.Document, fou
 		if !listed {
 			continue
 		}
-		if entry.InCompromisedSession() && (held == nil || held.Digest != entry.Compromised.TrustList) {
+		if entry.InCompromisedEpoch() && (held == nil || held.Digest != entry.Compromised.TrustList) {
 			var err error
 			if held, err = pinnedList(r, entry); err != nil {
 				return nil, err
@@ -157,7 +157,7 @@ func listsUnder(r store.Reader, provinces []*province, n *national.Document, fou
 	return changed, nil
 }
 
-// follow adds the provinces and starts the sessions that are new in the national list.
+// follow adds the provinces and starts the epochs that are new in the national list.
 func (m *Machine) follow(b *store.Batch) error {
 	for i := range m.national.list.Provinces {
 		entry := &m.national.list.Provinces[i]
@@ -165,11 +165,11 @@ func (m *Machine) follow(b *store.Batch) error {
 		if p == nil {
 			p = m.addProvince(entry.Code)
 		}
-		if entry.Session == p.session {
+		if entry.Epoch == p.epoch {
 			continue
 		}
-		if err := m.startSession(b, p, entry); err != nil {
-			return fmt.Errorf("starting session %d of %s: %w", entry.Session, entry.Code, err)
+		if err := m.startEpoch(b, p, entry); err != nil {
+			return fmt.Errorf("starting epoch %d of %s: %w", entry.Epoch, entry.Code, err)
 		}
 	}
 	return nil
@@ -181,10 +181,10 @@ func (p *province) setEntry(n *national.Document) {
 	p.dirty = true
 }
 
-// startSession drops the old session's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
+// startEpoch drops the old epoch's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
 // removed from this province's own log are appended again.
-func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Province) error {
-	p.session, p.heartbeats.lost = entry.Session, true
+func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Province) error {
+	p.epoch, p.heartbeats.lost = entry.Epoch, true
 	if u := m.recovery.status; u != nil && p.local && u.Stuck {
 		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, From: u.From})
 	}
@@ -204,7 +204,7 @@ func (m *Machine) startSession(b *store.Batch, p *province, entry *national.Prov
 			return err
 		}
 		if p.local && !m.recovery.active() && !p.log.diverged { // otherwise finishRecovery appends them
-			// A leaf that kept a future time from a wrong clock would date the new session's heads in the future too.
+			// A leaf that kept a future time from a wrong clock would date the new epoch's heads in the future too.
 			if err := p.log.appendAside(b, p.publishedUntil(), m.newest); err != nil {
 				return err
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// The national list pins a province's log by size and root, at the start of a session and after a compromise. A restored cluster may have
-// only the beginning of that log. No head can bring it the rest, because the session of the last one has ended and its key may be stolen.
+// The national list pins a province's log by size and root, at the start of an epoch and after a compromise. A restored cluster may have
+// only the beginning of that log. No head can bring it the rest, because the epoch of the last one has ended and its key may be stolen.
 // So the cluster recovers: it stages leaves without a head, and they join the log when they reach the root that the coordinator signed.
 
 // missingLog returns the pinned state of the own log if the log is shorter, or else nil.
@@ -20,7 +20,7 @@ func (p *province) missingLog() *national.LogState {
 		return nil
 	}
 	want := p.entry.LogState
-	if p.entry.InCompromisedSession() {
+	if p.entry.InCompromisedEpoch() {
 		want = &p.entry.Compromised.Log
 	}
 	if want == nil || want.Size <= p.log.tree.Size() {
@@ -29,7 +29,7 @@ func (p *province) missingLog() *national.LogState {
 	return want
 }
 
-// approach prepares the own log for a session that starts at want. Leaves after the last head may or may not be the pinned ones, whether
+// approach prepares the own log for an epoch that starts at want. Leaves after the last head may or may not be the pinned ones, whether
 // they are in the log or were set aside. They stay in the log only if they lead to want.
 func (p *province) approach(b *store.Batch, want national.LogState) error {
 	l, published := &p.log, p.log.tree.Size()

@@ -14,7 +14,7 @@ import (
 // record is the stored form of a province, without documents and leaves. See province and statusLog for the fields.
 type record struct {
 	_          struct{} `cbor:",toarray"`
-	Session    uint64
+	Epoch      uint64
 	List       trust.Digest
 	Tree       []byte // all leaves of the own province; the pinned leaves of a foreign one
 	End        logEnd
@@ -41,7 +41,7 @@ type province struct {
 	code       trust.Province
 	entry      *national.Province // nil: no longer in the national list
 	local      bool               // it is the own province
-	session    uint64
+	epoch      uint64
 	log        statusLog
 	heartbeats heartbeats // used only in the own province
 
@@ -73,8 +73,8 @@ func (p *province) checkWritable() error {
 	if p.entry.Status == national.Withdrawn {
 		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province", p.code)
 	}
-	if p.entry.InCompromisedSession() {
-		return trust.Refuse(trust.NotReady, "session %d of %s is compromised; changes count again in its next session", p.session, p.code)
+	if p.entry.InCompromisedEpoch() {
+		return trust.Refuse(trust.NotReady, "epoch %d of %s is compromised; changes count again in its next epoch", p.epoch, p.code)
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (p *province) checkWritable() error {
 func (p *province) save(b *store.Batch) {
 	l := &p.log
 	r := record{
-		Session: p.session, Shrunk: p.shrunk, Keeper: p.keeper, KeyDropped: p.keyDropped,
+		Epoch: p.epoch, Shrunk: p.shrunk, Keeper: p.keeper, KeyDropped: p.keyDropped,
 		End: l.end, StagedEnd: l.stagedEnd, StagedList: l.stagedList, Diverged: l.diverged, Given: l.given,
 	}
 	r.Tree, _ = l.tree.MarshalBinary() // never fails
@@ -97,7 +97,7 @@ func (p *province) save(b *store.Batch) {
 
 // load fills a new province from its record and the database. n is the national list in force.
 func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
-	p.session, p.shrunk, p.keeper, p.keyDropped = r.Session, r.Shrunk, r.Keeper, r.KeyDropped
+	p.epoch, p.shrunk, p.keeper, p.keyDropped = r.Epoch, r.Shrunk, r.Keeper, r.KeyDropped
 	p.log = statusLog{
 		code: p.code, end: r.End, stagedEnd: r.StagedEnd, stagedList: r.StagedList, diverged: r.Diverged, given: r.Given,
 	}

@@ -159,7 +159,7 @@ func (closedStore) Load([]byte) ([]byte, error)                             { re
 func (closedStore) Peek([]byte, func([]byte) error) error                   { return ErrClosed }
 func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return ErrClosed }
 
-// Evidence returns all stored proofs of equivocation: the first one per province and session, and the forks of the national list.
+// Evidence returns all stored proofs of equivocation: the first one per province and epoch, and the forks of the national list.
 func (d *Reading) Evidence() (*evidence.File, error) {
 	f := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
 	v, err := d.Database()

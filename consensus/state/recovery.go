@@ -95,7 +95,7 @@ func (m *Machine) adoptable(code trust.Province) (*province, error) {
 
 // checkFloor rejects a head that contradicts, or is below, the highest head seen during recovery.
 func (p *province) checkFloor(h *head.Document) error {
-	if p.floor == nil || p.floor.Session != h.Session || p.floor.Digest == h.Digest {
+	if p.floor == nil || p.floor.Epoch != h.Epoch || p.floor.Digest == h.Digest {
 		return nil
 	}
 	if why, yes := head.Contradicts(p.floor, h); yes {
@@ -141,10 +141,10 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 	if err != nil {
 		return err
 	}
-	if h.Session != p.entry.Session {
-		return trust.Refuse(trust.WrongSession, "head of %s in session %d, want %d", h.Province, h.Session, p.entry.Session)
+	if h.Epoch != p.entry.Epoch {
+		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", h.Province, h.Epoch, p.entry.Epoch)
 	}
-	if p.head != nil && p.head.Session == h.Session && p.head.Sequence >= h.Sequence {
+	if p.head != nil && p.head.Epoch == h.Epoch && p.head.Sequence >= h.Sequence {
 		if _, conflict := head.Contradicts(p.head, h); !conflict {
 			return nil // stored meanwhile, or superseded
 		}
@@ -215,17 +215,17 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 
 // raiseFloor makes a foreign head the floor. An own head must already be adopted, or recovery cannot finish.
 func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
-	if h.Session != p.entry.Session || p.entry.InCompromisedSession() {
+	if h.Epoch != p.entry.Epoch || p.entry.InCompromisedEpoch() {
 		return nil
 	}
-	held := p.head != nil && p.head.Session == h.Session && p.head.Sequence >= h.Sequence
+	held := p.head != nil && p.head.Epoch == h.Epoch && p.head.Sequence >= h.Sequence
 	if p.local {
 		if _, conflict := contradicts(p.head, h); !held || conflict {
 			return trust.Refuse(trust.NotReady, "head %d of %s has not been recovered", h.Sequence, h.Province)
 		}
 		return nil
 	}
-	if held || p.floor != nil && p.floor.Session == h.Session && p.floor.Sequence >= h.Sequence {
+	if held || p.floor != nil && p.floor.Epoch == h.Epoch && p.floor.Sequence >= h.Sequence {
 		return nil
 	}
 	p.floor, p.dirty = h, true

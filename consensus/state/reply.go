@@ -29,7 +29,7 @@ type Reply struct {
 	Receipts []Receipt
 }
 
-// A Receipt locates a batch in the log. Position and time are stable, unless a new session or recovery appends the batch again.
+// A Receipt locates a batch in the log. Position and time are stable, unless a new epoch or recovery appends the batch again.
 type Receipt struct {
 	_         struct{} `cbor:",toarray"`
 	Authority string
@@ -38,7 +38,7 @@ type Receipt struct {
 	Recorded  trust.Time
 	Index     uint64 // Raft index of the command; a node that has applied it has the batch
 	Digest    trust.Digest
-	Leaf      uint64 // index of the leaf, which a head with a larger size pins; a new session may change it
+	Leaf      uint64 // index of the leaf, which a head with a larger size pins; a new epoch may change it
 	First     uint32 // index in the batch of the request's first event
 	Count     uint32 // number of the request's events; for a signed batch, all of them
 }

@@ -109,7 +109,7 @@ func NewSurvey(p *registry.Province) *Survey {
 }
 
 // Continue calls f with the counting and void events of each remaining credential, in log order. Before each step it calls pay with the
-// number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same session
+// number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same epoch
 // and trust list.
 func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
 	if s.cut == nil {

@@ -29,7 +29,7 @@ func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 		return err
 	}
 	if p.evidence != nil {
-		return trust.Refuse(trust.Equivocation, "%s contradicted itself in session %d; a new session is needed: %s", p.code, p.session, p.evidence.Why)
+		return trust.Refuse(trust.Equivocation, "%s contradicted itself in epoch %d; a new epoch is needed: %s", p.code, p.epoch, p.evidence.Why)
 	}
 	if p.head != nil && p.head.Digest == h.Digest {
 		return nil
@@ -98,8 +98,8 @@ func (p *province) pinnedList(attached *list.Summary, h *head.Document) (*list.S
 	switch {
 	case d == nil:
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored", p.code, h.TrustList.Number)
-	case attached != nil && (d.Province != p.code || d.Session != h.Session):
-		return nil, trust.Refuse(trust.WrongSession, "trust list of %s in session %d, want of %s in %d", d.Province, d.Session, p.code, h.Session)
+	case attached != nil && (d.Province != p.code || d.Epoch != h.Epoch):
+		return nil, trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want of %s in %d", d.Province, d.Epoch, p.code, h.Epoch)
 	case attached == nil && d.Digest != h.TrustList.Digest:
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), the stored one is %d", p.code, h.TrustList.Number, h.TrustList.Digest.Short(), d.Number)
 	case d.Digest != h.TrustList.Digest:

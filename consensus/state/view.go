@@ -55,6 +55,6 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	q.Equivocation, q.NotCounting, q.Cut = p.evidence, p.log.tally.notCounting, p.log.cut
 	q.MissingLog = p.missingLog()
 	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged && q.MissingLog == nil, p.shrunk, p.keyDropped, p.headEntry
-	q.BelowFloor = p.floor != nil && p.floor.Session == p.session && (p.head == nil || p.head.Session != p.session || p.head.Sequence < p.floor.Sequence)
+	q.BelowFloor = p.floor != nil && p.floor.Epoch == p.epoch && (p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.floor.Sequence)
 	return &q
 }

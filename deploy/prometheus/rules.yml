@@ -96,7 +96,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "The national list has forked. Call the coordinator.", summary_zh: "国家清单出现分叉，请联系国家协调方。"}
 
-      # A new session leaves statuses in doubt until the province has published its leaves again.
+      # A new epoch leaves statuses in doubt until the province has published its leaves again.
       - alert: HutongStatusInDoubt
         expr: hutong_statuses_in_doubt > 0 unless on (job, province) hutong_province_admitted == 0
         for: 5m

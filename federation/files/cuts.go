@@ -43,8 +43,8 @@ func (j *job) adoptCut(ctx context.Context, held *registry.Province) error {
 	switch {
 	case !ok || last.heard && slices.Equal(last.digests, report.digests):
 		return nil
-	case len(j.Cut) > 0 && held.Entry.Session == 1 && !held.Entry.InCompromisedSession():
-		return trust.Refuse(trust.Malformed, "cut events in the first session")
+	case len(j.Cut) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
+		return trust.Refuse(trust.Malformed, "cut events in the first epoch")
 	}
 	if j.cuts == nil {
 		stored, err := adopter.CutEvents(j.code)

@@ -97,10 +97,10 @@ func (j *job) adopt(ctx context.Context) error {
 	}
 	j.seen, j.update = held, registry.Update{Province: j.code, Head: h.Raw}
 	isHeld := held.Head != nil && held.Head.Digest == h.Digest
-	if held.MissingLog != nil && h.Session < entry.Session {
+	if held.MissingLog != nil && h.Epoch < entry.Epoch {
 		return j.stagePinned(ctx, held)
 	}
-	if held.Local && view.Recovering == nil || h.Session < entry.Session {
+	if held.Local && view.Recovering == nil || h.Epoch < entry.Epoch {
 		return nil
 	}
 	if !isHeld {
@@ -125,7 +125,7 @@ func (j *job) adopt(ctx context.Context) error {
 			j.resetPatience()
 		}
 	}
-	if now := j.held().Head; proof != nil && now != nil && now.Session == h.Session { // no head is adopted after the proof
+	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is adopted after the proof
 		err = cmp.Or(j.cfg.Registry.AdoptProof(ctx, *proof), err)
 	}
 	return err
@@ -133,7 +133,7 @@ func (j *job) adopt(ctx context.Context) error {
 
 // precedes reports whether h is an earlier head than held, which may be nil, and does not contradict it.
 func precedes(h, held *head.Document) bool {
-	if held == nil || h.Session != held.Session || h.Sequence >= held.Sequence {
+	if held == nil || h.Epoch != held.Epoch || h.Sequence >= held.Sequence {
 		return false
 	}
 	_, contradicts := head.Contradicts(h, held)

@@ -36,7 +36,7 @@ func (j *job) adoptLog(ctx context.Context) error {
 		}
 	}
 	err := j.extend(ctx, remote, held.Log)
-	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.Local && held.Head.Session == j.head.Session {
+	if refusalCode(err) == trust.RootMismatch && held.Head != nil && !held.Local && held.Head.Epoch == j.head.Epoch {
 		return errors.Join(j.proveFork(ctx, remote, held), err)
 	}
 	return err
@@ -93,7 +93,7 @@ func (j *job) stage(ctx context.Context, run *registry.Update) error {
 }
 
 // stagePinned completes the own log that the national list pins, if the log of the step's head begins with it. That head is of an earlier
-// session and is not verified: it only says where the leaves are.
+// epoch and is not verified: it only says where the leaves are.
 func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
 	remote, want := j.remote(), *held.MissingLog
 	if j.head.Log.Size < want.Size {

@@ -63,7 +63,7 @@ type offer struct {
 func (o *offer) add(s *step) {
 	if n := len(o.steps); n > 0 && s.inline() {
 		if last := o.steps[n-1]; last.inline() && last.head.Log.Size == s.From &&
-			last.head.Session == s.head.Session && last.Leaves.Bytes()+s.Leaves.Bytes() <= maxStepBytes {
+			last.head.Epoch == s.head.Epoch && last.Leaves.Bytes()+s.Leaves.Bytes() <= maxStepBytes {
 			joined := *s
 			joined.From, joined.Leaves = last.From, slices.Concat(last.Leaves, s.Leaves)
 			s, o.steps = &joined, o.steps[:n-1]

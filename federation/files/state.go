@@ -75,9 +75,9 @@ func describe(s Store, before *state, now trust.Time) (*state, error) {
 	return next, nil
 }
 
-// pinned reports whether p has a head of its session.
+// pinned reports whether p has a head of its epoch.
 func pinned(p *registry.Province) bool {
-	return p.Head != nil && p.List != nil && p.Head.Session == p.Entry.Session
+	return p.Head != nil && p.List != nil && p.Head.Epoch == p.Entry.Epoch
 }
 
 func (s *state) entry(code trust.Province) *entry {
@@ -229,7 +229,7 @@ func (s *state) since(before *state) (n news) {
 	for _, e := range s.provinces {
 		switch old := before.entry(e.Code); {
 		case old == e:
-		case old == nil || old.head.Log != e.head.Log || old.head.Session != e.head.Session || !slices.Equal(old.Documents(), e.Documents()):
+		case old == nil || old.head.Log != e.head.Log || old.head.Epoch != e.head.Epoch || !slices.Equal(old.Documents(), e.Documents()):
 			return urgent
 		default:
 			n = headsOnly
@@ -249,7 +249,7 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 		if old == e {
 			continue
 		}
-		if old != nil && old.head.Session == e.head.Session {
+		if old != nil && old.head.Epoch == e.head.Epoch {
 			p.From = min(old.head.Log.Size, log.Size)
 		}
 		if count := log.Size - p.From; count > 0 && count <= delta.MaxElements {

@@ -108,17 +108,17 @@ func (m *LogResponse) check() error {
 // maxEvidence bounds a file with one proof: two leaves of the largest size, two heads and two paths, in base64.
 const maxEvidence = 3 << 20
 
-// An EvidenceRequest asks for the proof that a province contradicted itself in a session.
+// An EvidenceRequest asks for the proof that a province contradicted itself in an epoch.
 type EvidenceRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
-	Session  uint64
+	Epoch    uint64
 }
 
 func (*EvidenceRequest) limit() int { return 64 }
 
 func (m *EvidenceRequest) check() error {
-	return cmp.Or(checkIntegers(m.Session), checkProvince(m.Province))
+	return cmp.Or(checkIntegers(m.Epoch), checkProvince(m.Province))
 }
 
 // An EvidenceResponse contains an evidence file with that proof. File is empty if the peer has none.

@@ -71,7 +71,7 @@ func (m *PushResponse) check() error {
 type ProvinceSummary struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
-	Session  uint64
+	Epoch    uint64
 	Sequence uint64
 	Digest   trust.Digest // of the head's payload
 	Size     uint64
@@ -107,7 +107,7 @@ func (m *Summary) check() error {
 		if i > 0 && m.Provinces[i-1].Province >= p.Province {
 			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
 		}
-		if err := checkIntegers(p.Session, p.Sequence, p.Size); err != nil {
+		if err := checkIntegers(p.Epoch, p.Sequence, p.Size); err != nil {
 			return err
 		}
 	}

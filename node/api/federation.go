@@ -23,7 +23,7 @@ type FederationProvince struct {
 	Status     string            `json:"status"` // status in the national list
 	Standing   registry.Standing `json:"standing"`
 	Oldest     string            `json:"oldest,omitzero"` // the part of its data that is no longer fresh
-	Session    uint64            `json:"session"`
+	Epoch      uint64            `json:"epoch"`
 	Sequence   uint64            `json:"sequence"` // sequence of the adopted head; 0 if none
 	AgeSeconds int64             `json:"ageSeconds"`
 	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly signed head it has seen.

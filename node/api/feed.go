@@ -55,7 +55,7 @@ type Reset string
 // The causes of a reset.
 const (
 	ResetStart      Reset = "start"           // the request had no cursor
-	ResetSession    Reset = "new-session"     // a session may start from a shorter log
+	ResetEpoch      Reset = "new-epoch"       // an epoch may start from a shorter log
 	ResetSubjectKey Reset = "new-subject-key" // further events may have subjects that the reader cannot derive yet
 	ResetRewritten  Reset = "rewritten"       // the last batch read is gone, or other batches count now
 )

@@ -38,14 +38,14 @@ type ChangeWarning struct {
 	Text     Sentence       `json:"text"`            // without the member's name
 	More     int            `json:"more,omitzero"`   // further warnings of this kind that are only counted
 	Recent   bool           `json:"recent,omitzero"` // it is less than seven days old
-	Before   *CutPoint      `json:"before,omitzero"` // absent for revocations, and for the first list of a numbering session
+	Before   *CutPoint      `json:"before,omitzero"` // absent for revocations, and for the first list of an epoch
 }
 
 // A HistoryEntry is one trust list of a member, compared with the one that this cluster had before.
 type HistoryEntry struct {
 	Province trust.Province `json:"province"`
 	Name     Sentence       `json:"name"` // of the member
-	Session  uint64         `json:"session"`
+	Epoch    uint64         `json:"epoch"`
 	List     uint64         `json:"list"` // its version
 	Digest   trust.Digest   `json:"digest"`
 	Time     trust.Time     `json:"time"`              // of the first head with it that this cluster had
@@ -59,7 +59,7 @@ type HistoryEntry struct {
 // A CutPoint is the last head before a change. `hutong national compromised --head DIGEST` drops everything after it.
 type CutPoint struct {
 	Digest   trust.Digest `json:"digest"`
-	Session  uint64       `json:"session"`
+	Epoch    uint64       `json:"epoch"`
 	Sequence uint64       `json:"sequence"`
 	Issued   trust.Time   `json:"issued"`
 	Leaves   uint64       `json:"leaves"`

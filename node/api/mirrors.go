@@ -30,7 +30,7 @@ type MirrorReport struct {
 // A HeldHead names the newest head that a mirror holds of a province.
 type HeldHead struct {
 	Province trust.Province `json:"province"`
-	Session  uint64         `json:"session"`
+	Epoch    uint64         `json:"epoch"`
 	Sequence uint64         `json:"sequence"`
 	Issued   trust.Time     `json:"issued"`
 	Leaves   uint64         `json:"leaves"` // size of the log that it pins

@@ -112,7 +112,7 @@ type ProvinceState struct {
 	Local      bool               `json:"local"`  // this cluster signs its heads
 	Freshness  string             `json:"freshness"`
 	Oldest     string             `json:"oldest,omitzero"` // the part of its data that is no longer fresh
-	Session    uint64             `json:"session"`
+	Epoch      uint64             `json:"epoch"`
 	Sequence   uint64             `json:"sequence"` // sequence of the adopted head; 0 if none
 	Issued     trust.Time         `json:"issued,omitzero"`
 	AgeSeconds int64              `json:"ageSeconds"`
@@ -135,7 +135,7 @@ type ProvinceState struct {
 
 	StatusSince  trust.Time `json:"statusSince,omitzero"`  // absent while it is admitted, like the next two
 	StatusReason string     `json:"statusReason,omitzero"` // in the coordinator's words
-	Compromised  bool       `json:"compromised,omitzero"`  // the keys of its numbering session were stolen
+	Compromised  bool       `json:"compromised,omitzero"`  // the keys of its epoch were stolen
 }
 
 // An OverdueAuthority has not sent its heartbeat in time, so none of its credentials is valid.

@@ -6,8 +6,8 @@ import "github.com/hutong-project/hutong/trust"
 type Recovered struct {
 	Province     trust.Province `json:"province"`
 	NationalList uint64         `json:"nationalList"`       // number of the list in force; 0 without one
-	Session      uint64         `json:"session"`            // in that list; 0 if no head can be taken, as after a compromise
-	Head         uint64         `json:"head"`               // sequence of the last head of that session; 0 without one
+	Epoch        uint64         `json:"epoch"`              // in that list; 0 if no head can be taken, as after a compromise
+	Head         uint64         `json:"head"`               // sequence of the last head of that epoch; 0 without one
 	TrustList    trust.Digest   `json:"trustList,omitzero"` // of the stored list
 	Leaves       uint64         `json:"leaves"`             // index of the next leaf that the cluster needs
 	Pinned       uint64         `json:"pinned,omitzero"`    // size of the log that the national list pins, while the cluster has less
@@ -15,7 +15,7 @@ type Recovered struct {
 
 // Lacks reports whether the cluster would take a head of its province.
 func (r *Recovered) Lacks(h HeldHead) bool {
-	return h.Province == r.Province && h.Session == r.Session && h.Sequence > r.Head
+	return h.Province == r.Province && h.Epoch == r.Epoch && h.Sequence > r.Head
 }
 
 // A MirrorCopy is the next piece of what a recovering cluster lacks: a national list, or else a head or leaves or both. All of it is signed

@@ -63,7 +63,7 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	e.Reason, e.SourceCode = in.Reason, in.SourceCode
 	e.Expires, e.Licence = in.Expires, in.Licence
 	if in.Effective != nil {
-		// Databases export a null date as the epoch. From here on zero means "now", which would reorder the event.
+		// Databases export a null date as 1970-01-01. From here on zero means "now", which would reorder the event.
 		if e.Effective = *in.Effective; e.Effective.IsZero() {
 			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
 		}

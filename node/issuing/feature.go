@@ -27,7 +27,7 @@ type Federation interface {
 	// AwaitPublished returns nil once another province has confirmed a head that pins size leaves.
 	AwaitPublished(ctx context.Context, size uint64) error
 	// Confirmations returns the provinces that have confirmed a prefix of the own log, each with a time by which it had.
-	Confirmations(session, size uint64) map[trust.Province]time.Time
+	Confirmations(epoch, size uint64) map[trust.Province]time.Time
 }
 
 // FeatureConfig names the other features that issuing uses. A mirror has none of them.
@@ -117,7 +117,7 @@ func (p *publication) Confirmed(ctx context.Context, q LogPrefix) (map[trust.Pro
 
 func (p *publication) serveConfirmations(_ context.Context, q LogPrefix) (map[trust.Province]int64, error) {
 	confirmed := map[trust.Province]int64{}
-	for code, at := range p.federation.Confirmations(q.Session, q.Size) {
+	for code, at := range p.federation.Confirmations(q.Epoch, q.Size) {
 		confirmed[code] = at.UnixMilli()
 	}
 	return confirmed, nil

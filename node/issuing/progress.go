@@ -14,8 +14,8 @@ import (
 
 // A LogPrefix names the first Size leaves of the own status log.
 type LogPrefix struct {
-	_             struct{} `cbor:",toarray"`
-	Session, Size uint64
+	_           struct{} `cbor:",toarray"`
+	Epoch, Size uint64
 }
 
 // Confirmations reports how far the own status log has spread.
@@ -56,7 +56,7 @@ func (h *Handler) progress(c *route.Call) error {
 	} else if leaf == nil {
 		return missing
 	}
-	prefix := LogPrefix{Session: own.Head.Session, Size: index + 1}
+	prefix := LogPrefix{Epoch: own.Head.Epoch, Size: index + 1}
 	confirmed, err := h.cfg.Confirmations.Confirmed(c.R.Context(), prefix)
 	if err != nil {
 		return err

@@ -179,7 +179,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 	})
 }
 
-func TestANewSessionWhileAway(t *testing.T) {
+func TestANewEpochWhileAway(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		away := w.site()
 		w.check(away.once(w.origin.publisher))
@@ -187,8 +187,8 @@ func TestANewSessionWhileAway(t *testing.T) {
 		w.skipped.Add(29 * day)
 		w.a.Restart()
 		w.a.position = 0
-		w.nextEntry(w.a, func(e *national.Province) { e.Session, e.LogState = 2, &national.LogState{Root: w.a.Tree.Root()} })
-		w.a.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		w.nextEntry(w.a, func(e *national.Province) { e.Epoch, e.LogState = 2, &national.LogState{Root: w.a.Tree.Root()} })
+		w.a.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		w.revoke(w.a, "again")
 
 		withoutCut := new(tap).set(w.origin.publisher, func(_ context.Context, _ string, raw []byte) ([]byte, error) {

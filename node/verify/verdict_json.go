@@ -239,7 +239,7 @@ func (w *writer) evidence(e *verdict.Evidence) {
 	}
 	if l := e.TrustList; l != nil {
 		part()
-		w.number(`"trustList":{"session":`, l.Session)
+		w.number(`"trustList":{"epoch":`, l.Epoch)
 		w.number(`,"version":`, l.Version)
 		w.raw(`}`)
 	}

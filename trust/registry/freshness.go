@@ -50,7 +50,7 @@ const (
 	PartCatchingUp               // the cluster's state, which this node has not reached since its start
 	PartRecovering               // data that the cluster may have lost
 	PartDiverged                 // the log, which is not the one that the national list names
-	PartSession                  // the head, which belongs to an earlier session
+	PartEpoch                    // the head, which belongs to an earlier epoch
 )
 
 // String returns the part's name.
@@ -68,8 +68,8 @@ func (p Part) String() string {
 		return "trust list"
 	case PartHead:
 		return "head"
-	case PartSession:
-		return "head of an earlier session"
+	case PartEpoch:
+		return "head of an earlier epoch"
 	case PartEquivocation:
 		return "equivocation"
 	case PartFormat:
@@ -125,7 +125,7 @@ func (v *View) NationalAge(now trust.Time) Age {
 //   - An equivocating province is at best stale and ages by its last undisputed head.
 //   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
 //   - Data that this node may have incompletely is unavailable: see CheckLog.
-//   - A head of an earlier session is unavailable. The new session may have cut leaves that the province has yet to publish again.
+//   - A head of an earlier epoch is unavailable. The new epoch may have cut leaves that the province has yet to publish again.
 func (v *View) Age(code trust.Province, now trust.Time) Age {
 	age := v.NationalAge(now)
 	p := v.Provinces[code]
@@ -154,8 +154,8 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	if !p.Counts() {
 		return Age{Freshness: Unavailable, Part: PartListKeys}
 	}
-	if p.Head.Session != p.Entry.Session {
-		return Age{Freshness: Unavailable, Part: PartSession}
+	if p.Head.Epoch != p.Entry.Epoch {
+		return Age{Freshness: Unavailable, Part: PartEpoch}
 	}
 	if p.lacksLeaves() {
 		return Age{Freshness: Unavailable, Part: PartHead}
@@ -183,7 +183,7 @@ func (p *Province) Counts() bool {
 // atLastHead reports whether p is withdrawn and its head is the last one that counts.
 func (p *Province) atLastHead() bool {
 	last := p.Entry.LastHead
-	if p.Entry.InCompromisedSession() {
+	if p.Entry.InCompromisedEpoch() {
 		last = &p.Entry.Compromised.Head
 	}
 	return p.Entry.Status == national.Withdrawn && last != nil && last.Digest == p.Head.Digest
@@ -194,7 +194,7 @@ func (p *Province) atLastHead() bool {
 // pinned.
 func (p *Province) passedLastHead() bool {
 	last := p.Entry.LastHead
-	return p.Entry.Status == national.Withdrawn && last != nil && p.Head.Session == last.Session && p.Head.Sequence > last.Sequence
+	return p.Entry.Status == national.Withdrawn && last != nil && p.Head.Epoch == last.Epoch && p.Head.Sequence > last.Sequence
 }
 
 // aged returns the age of data that is fresh up to and including until.

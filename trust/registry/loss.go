@@ -23,7 +23,7 @@ type Loss struct {
 // An Extent is how far the data of the own province reaches. Without a head, only Batches may be set.
 type Extent struct {
 	_          struct{}     `cbor:",toarray"`
-	Session    uint64       `json:"session"`
+	Epoch      uint64       `json:"epoch"`
 	Head       uint64       `json:"head"`
 	Issued     trust.Time   `json:"issued,omitzero"` // of that head, which pins the next three
 	Leaves     uint64       `json:"leaves"`

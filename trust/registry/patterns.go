@@ -6,7 +6,7 @@ import (
 )
 
 // Patterns returns what the lists in force say about the members' own codes. v may be nil. A member serves its codes only while it is
-// admitted, has not contradicted itself, and has a trust list of its present session that counts.
+// admitted, has not contradicted itself, and has a trust list of its present epoch that counts.
 func (v *View) Patterns() pattern.Set {
 	if v == nil || v.National == nil {
 		return pattern.Set{}
@@ -18,7 +18,7 @@ func (v *View) Patterns() pattern.Set {
 			continue
 		}
 		m := pattern.Member{Province: entry.Code, Grants: entry.CodeStarts}
-		if p := v.Provinces[entry.Code]; p.Counts() && p.List.Session == entry.Session && p.Equivocation == nil {
+		if p := v.Provinces[entry.Code]; p.Counts() && p.List.Epoch == entry.Epoch && p.Equivocation == nil {
 			m.Patterns = p.List.Rest().Codes
 			m.Serves = entry.Status == national.Admitted && v.Split == ""
 		}

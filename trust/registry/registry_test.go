@@ -77,7 +77,7 @@ func TestAge(t *testing.T) {
 	}{
 		{"fresh", func(*registry.View, *registry.Province) {}, registry.Fresh, registry.PartNone},
 		{"head at maxHeadAge", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 }, registry.Fresh, registry.PartNone},
-		{"head of an earlier session", func(_ *registry.View, p *registry.Province) { p.Entry.Session++ }, registry.Unavailable, registry.PartSession},
+		{"head of an earlier epoch", func(_ *registry.View, p *registry.Province) { p.Entry.Epoch++ }, registry.Unavailable, registry.PartEpoch},
 		{"fewer leaves than the head pins", func(_ *registry.View, p *registry.Province) { p.Head.Log.Size, p.Log.Size = 2, 1 }, registry.Unavailable, registry.PartHead},
 		{"head older", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 }, registry.Stale, registry.PartHead},
 		{"head of a clock ahead", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now + 30 }, registry.Fresh, registry.PartNone},
@@ -134,8 +134,8 @@ func TestAge(t *testing.T) {
 			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
 			p.Head.Sequence, p.Head.Issued, p.List.NextUpdate = 2, now-100*day, now-90*day
 		}, registry.Fresh, registry.PartNone},
-		{"withdrawn, a later head of another session", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Session: 2, Sequence: 1, Digest: trust.Digest{8}}
+		{"withdrawn, a later head of another epoch", func(_ *registry.View, p *registry.Province) {
+			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Epoch: 2, Sequence: 1, Digest: trust.Digest{8}}
 			p.Head.Sequence, p.Head.Issued = 2, now-100*day
 		}, registry.Expired, registry.PartHead},
 		{"withdrawn, a later head, two tongues", func(_ *registry.View, p *registry.Province) {
@@ -315,7 +315,7 @@ func TestReadHead(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := head.Head{
-		Version: 1, Province: they, Session: 1, Sequence: 1, Issued: now, Log: national.LogState{Root: statuslog.EmptyRoot()},
+		Version: 1, Province: they, Epoch: 1, Sequence: 1, Issued: now, Log: national.LogState{Root: statuslog.EmptyRoot()},
 		TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}}, NationalList: head.NationalRef{Sequence: 1, Digest: trust.Digest{1}},
 	}
 	var u registry.Update

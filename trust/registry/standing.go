@@ -12,7 +12,7 @@ type Standing string
 const (
 	StandingWithdrawn    Standing = "withdrawn"
 	StandingSuspended    Standing = "suspended"
-	StandingEquivocating Standing = "equivocating" // it contradicted itself in this session
+	StandingEquivocating Standing = "equivocating" // it contradicted itself in this epoch
 	StandingDiverged     Standing = "diverged"     // the local log differs from the one that the national list names
 	StandingUnavailable  Standing = "unavailable"  // there is no list, or no head
 	StandingExpired      Standing = "expired"      // past grace

@@ -77,17 +77,17 @@ type Province struct {
 	Log       LogInfo
 	// Staged is the log including leaves that arrived before their head and do not count yet. Its Size is 0 if there are none.
 	Staged LogInfo
-	// Equivocation proves that the province contradicted itself in this session; nil: nothing known.
+	// Equivocation proves that the province contradicted itself in this epoch; nil: nothing known.
 	Equivocation *Evidence
 	// NotCounting lists the leaves that do not count. They remain in the log and are reported.
 	NotCounting Uncounted
-	// Cut is the number of adverse events that this cluster has kept from leaves that new sessions removed. It never falls.
+	// Cut is the number of adverse events that this cluster has kept from leaves that new epochs removed. It never falls.
 	Cut uint64
 	// MissingLog is the state of the own log that the national list pins, while the log is shorter; otherwise nil. The cluster is then
 	// recovering, and fetches the rest.
 	MissingLog *national.LogState
-	// Diverged is true if the local log differs from the state that the national list names for this session. The cluster accepts no batches and
-	// signs no heads until a new session names a state that it has.
+	// Diverged is true if the local log differs from the state that the national list names for this epoch. The cluster accepts no batches and
+	// signs no heads until a new epoch names a state that it has.
 	Diverged bool
 	// BelowFloor is true after a recovery until Head has reached the highest head that the peers presented.
 	BelowFloor bool
@@ -108,7 +108,7 @@ type Province struct {
 type LogInfo struct {
 	Size uint64
 	Root trust.Digest
-	// End is the lowest position of the next leaf. It exceeds Size if a new session removed leaves.
+	// End is the lowest position of the next leaf. It exceeds Size if a new epoch removed leaves.
 	End uint64
 	// HistoryFrom is the earliest time that the status data covers. Only an offline pack sets it; zero means the whole past.
 	HistoryFrom trust.Time
@@ -143,11 +143,11 @@ type Recovering struct {
 	NoOtherProvince bool             // an operator stated that no other province has its data
 	Without         []trust.Province // an operator gave up waiting for these provinces
 	Trouble         string           // the obstacle, if one is known
-	Stuck           bool             // only a new session helps
+	Stuck           bool             // only a new epoch helps
 	From            Extent           // when it began
 }
 
-// Evidence is two heads of one session, both signed by the province, that cannot both be true.
+// Evidence is two heads of one epoch, both signed by the province, that cannot both be true.
 type Evidence struct {
 	A, B *head.Document
 	Fork *statuslog.Fork // differing leaves of the pinned logs; nil if the heads alone conflict

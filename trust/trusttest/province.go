@@ -55,7 +55,7 @@ func (p *Province) Batch(number uint64, events ...statuslog.Event) []byte {
 
 // DraftList returns the next trust list, unsigned: the latest list with NewAnchors and the next number.
 func (p *Province) DraftList() *list.List {
-	l := list.List{Version: list.FormatVersion, Province: p.Code, Session: 1, OperatorStatusKeys: []list.StatusKey{{Key: p.OperatorKey().Public()}}}
+	l := list.List{Version: list.FormatVersion, Province: p.Code, Epoch: 1, OperatorStatusKeys: []list.StatusKey{{Key: p.OperatorKey().Public()}}}
 	if n := len(p.Lists); n > 0 {
 		l = p.Lists[n-1].List
 		l.Previous = p.Lists[n-1].Digest
@@ -97,12 +97,12 @@ func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Do
 	l, n := p.Lists[len(p.Lists)-1], p.world.National()
 	entry, _ := n.Province(p.Code)
 	h := head.Head{
-		Version: head.FormatVersion, Province: p.Code, Session: entry.Session, Sequence: 1, Issued: issued,
+		Version: head.FormatVersion, Province: p.Code, Epoch: entry.Epoch, Sequence: 1, Issued: issued,
 		TrustList:    head.ListRef{Number: l.Number, Digest: l.Digest},
 		Log:          national.LogState{Size: p.Tree.Size(), Root: p.Tree.Root()},
 		NationalList: head.NationalRef{Sequence: n.Sequence, Digest: n.Digest},
 	}
-	if n := len(p.Heads); n > 0 && p.Heads[n-1].Session == h.Session {
+	if n := len(p.Heads); n > 0 && p.Heads[n-1].Epoch == h.Epoch {
 		h.Sequence = p.Heads[n-1].Sequence + 1
 	}
 	if change != nil {

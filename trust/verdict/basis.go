@@ -101,7 +101,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *ask.Question, a *
 		code.ProvinceZH, code.ProvinceEN = p.Entry.NameZH, p.Entry.NameEN
 		v.Evidence.NationalList = view.National.Sequence
 		if p.List != nil {
-			v.Evidence.TrustList = &ListVersion{Session: p.List.Session, Version: p.List.Number}
+			v.Evidence.TrustList = &ListVersion{Epoch: p.List.Epoch, Version: p.List.Number}
 		}
 	}
 	v.pass(StepStructure)

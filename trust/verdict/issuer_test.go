@@ -342,7 +342,7 @@ func preferGoodStanding(p *national.Province, s national.Status, t trust.Time) {
 	p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since})
 	p.Status, p.Since = s, t
 	if s == national.Withdrawn {
-		p.LastHead = &national.HeadRef{Session: 1, Sequence: 5, Digest: trust.Digest{1, 0}}
+		p.LastHead = &national.HeadRef{Epoch: 1, Sequence: 5, Digest: trust.Digest{1, 0}}
 	}
 }
 

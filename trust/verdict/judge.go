@@ -172,7 +172,7 @@ func listedProvince(view *registry.View, code trust.Province) *registry.Province
 func (j *judgement) cite(v *Verdict, p *registry.Province) {
 	v.Evidence.NationalList = j.view.National.Sequence
 	if p.List != nil {
-		v.Evidence.TrustList = &ListVersion{Session: p.List.Session, Version: p.List.Number}
+		v.Evidence.TrustList = &ListVersion{Epoch: p.List.Epoch, Version: p.List.Number}
 	}
 	if p.Head != nil {
 		v.Evidence.Head = &HeadVersion{Sequence: p.Head.Sequence, AgeSeconds: max(0, int64(j.in.Now-p.Head.Issued))}

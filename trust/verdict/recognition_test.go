@@ -155,7 +155,7 @@ var scanRows = map[string]struct {
 	"suspended":                {appCode, func(w *world) { endShanghai(w, national.Suspended) }, verdict.CodeNotServed, "", 1},
 	"withdrawn": {appCode, func(w *world) {
 		endShanghai(w, national.Withdrawn)
-		w.province(shanghai).LastHead = &national.HeadRef{Session: 1, Sequence: 5, Digest: trust.Digest{1}}
+		w.province(shanghai).LastHead = &national.HeadRef{Epoch: 1, Sequence: 5, Digest: trust.Digest{1}}
 	}, verdict.CodeNotServed, "", 1},
 	"equivocating": {appCode, func(w *world) { w.equivocating[shanghai] = true }, verdict.CodeNotServed, "", 1},
 	"signed by stolen keys": {appCode, func(w *world) {

@@ -240,7 +240,7 @@ type Evidence struct {
 
 // A ListVersion names a trust list of the issuer's province.
 type ListVersion struct {
-	Session uint64 `json:"session"`
+	Epoch   uint64 `json:"epoch"`
 	Version uint64 `json:"version"`
 }
 

@@ -48,7 +48,7 @@ func TestJSON(t *testing.T) {
 		`"defects":[{"code":"odd-order","detail":"Keys are out of order."}],"intact":true},` +
 		`"issuer":{"province":"310000","provinceZh":"省","provinceEn":"province","anchor":"police","name":"签发机构 police","authority":"` + police + `","status":"granted"},` +
 		`"statusSince":"2026-05-31T00:00:00Z","evaluatedAt":"2026-06-01T00:00:00Z","validAt":"2026-06-01T00:00:00Z",` +
-		`"evidence":{"nationalList":1,"trustList":{"session":1,"version":1},"head":{"sequence":5,"ageSeconds":301},"log":{"size":9,"position":0}}}`
+		`"evidence":{"nationalList":1,"trustList":{"epoch":1,"version":1},"head":{"sequence":5,"ageSeconds":301},"log":{"size":9,"position":0}}}`
 	if string(data) != want {
 		t.Errorf("verdict as JSON = %s\nwant %s", data, want)
 	}

@@ -145,15 +145,15 @@ func newWorld(t testing.TB) *world {
 			ListKeys:      []national.Key{must(national.NewKey(k.listKey[i], national.RoleList, code))},
 			ListThreshold: 1,
 			HeadKeys:      []national.Key{must(national.NewKey(k.headKey[i], national.RoleHead, code))},
-			Session:       1, Peers: []national.Peer{}, Algorithms: []string{"SM2"}, Types: []string{"*"},
+			Epoch:         1, Peers: []national.Peer{}, Algorithms: []string{"SM2"}, Types: []string{"*"},
 		}
 		w.national.Provinces = append(w.national.Provinces, p)
 		w.lists[code] = &list.List{
-			Version: list.FormatVersion, Province: code, Session: 1, Number: 1, Issued: now - day, NextUpdate: now + 7*day,
+			Version: list.FormatVersion, Province: code, Epoch: 1, Number: 1, Issued: now - day, NextUpdate: now + 7*day,
 			OperatorStatusKeys: []list.StatusKey{}, SupplyPoints: []string{}, Peers: []national.Peer{},
 		}
 		w.heads[code] = &head.Head{
-			Version: head.FormatVersion, Province: code, Session: 1, Sequence: 5, Issued: now - 10,
+			Version: head.FormatVersion, Province: code, Epoch: 1, Sequence: 5, Issued: now - 10,
 			NationalList: national1(), Log: national.LogState{Size: 9},
 		}
 	}

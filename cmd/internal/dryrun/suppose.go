@@ -49,7 +49,7 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 		}
 		provinces[entry.Code] = &registry.Province{
 			Code: entry.Code, Entry: entry, List: evaluated.Held(),
-			Head: &head.Document{Head: head.Head{Province: entry.Code, Session: entry.Session, Issued: now}},
+			Head: &head.Document{Head: head.Head{Province: entry.Code, Epoch: entry.Epoch, Issued: now}},
 		}
 	}
 	s.view = registry.New(registry.View{National: &fresh, Provinces: provinces})

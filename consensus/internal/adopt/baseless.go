@@ -54,10 +54,10 @@ func (b *baselessQuota) charge(code trust.Province, bytes int64, now trust.Time)
 	return nil
 }
 
-// checkQuota charges the baseless ones among the leaves that h pins. It applies only after a head of the same session: earlier sessions
+// checkQuota charges the baseless ones among the leaves that h pins. It applies only after a head of the same epoch: earlier epochs
 // may have had other keys, and a joining cluster must accept the log as the others have it.
 func (a *Adopter) checkQuota(d *state.Reading, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
-	if p.Local || p.Head == nil || p.Head.Session != h.Session || len(leaves) == 0 {
+	if p.Local || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
 		return nil
 	}
 	bytes, err := baselessBytes(d.Store(), p.Code, leaves)

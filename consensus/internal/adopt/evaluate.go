@@ -108,7 +108,7 @@ func (a *Adopter) newFindings(ctx context.Context, d *state.Reading, n *national
 		entry, listed := n.Province(code)
 		switch {
 		case !listed:
-		case entry.InCompromisedSession():
+		case entry.InCompromisedEpoch():
 			if doc, err = state.PinnedList(d.Store(), entry); err != nil {
 				return nil, err
 			}

@@ -39,8 +39,8 @@ func checkProof(n *national.Document, entry *national.Province, p *registry.Prov
 	if err != nil {
 		return err
 	}
-	if first.Session != entry.Session {
-		return trust.Refuse(trust.WrongSession, "heads of session %d of %s, which is in %d", first.Session, entry.Code, entry.Session)
+	if first.Epoch != entry.Epoch {
+		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d", first.Epoch, entry.Code, entry.Epoch)
 	}
 	return nil
 }

@@ -116,7 +116,7 @@ func (a *Adopter) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, le
 }
 
 // verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It returns the trust list under which to
-// verify them. Without a head that is the stored one, if any; the first list of the session then verifies the leaves that fail.
+// verify them. Without a head that is the stored one, if any; the first list of the epoch then verifies the leaves that fail.
 func (a *Adopter) verifyPin(d *state.Reading, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
 	if u.head == nil {
 		_, p, err := d.View.Member(u.Province)

@@ -142,7 +142,7 @@ func (a *Adopter) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Provi
 	if err == nil {
 		return p, nil, nil
 	}
-	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Session == entry.Session {
+	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Epoch == entry.Epoch {
 		if _, yes := head.Contradicts(p.Head, h); yes {
 			return p, &state.RecordEquivocation{
 				Now: now, Basis: state.BasisOf(d.View), Province: u.Province, A: p.Head.Raw, B: u.Head,

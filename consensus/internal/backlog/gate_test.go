@@ -67,8 +67,8 @@ func TestOrder(t *testing.T) {
 			go f.write(w)
 			synctest.Wait()
 		}
-		for range writes { // a new session empties the window without widening it
-			f.locked(func() { f.p.Session++ })
+		for range writes { // a new epoch empties the window without widening it
+			f.locked(func() { f.p.Epoch++ })
 			time.Sleep(2 * pollInterval)
 			synctest.Wait()
 		}
@@ -82,7 +82,7 @@ func TestFullWindowOpens(t *testing.T) {
 	for name, open := range map[string]func(*fixture){
 		"confirmed":    func(f *fixture) { f.locked(func() { f.p.Size = uint64(len(f.log)) }) },
 		"disconnected": func(f *fixture) { f.locked(func() { f.p.Provinces = 0 }) },
-		"new session":  func(f *fixture) { f.locked(func() { f.p.Session++ }) },
+		"new epoch":    func(f *fixture) { f.locked(func() { f.p.Epoch++ }) },
 		"expired":      func(*fixture) { time.Sleep(expiry) },
 	} {
 		run(t, func(t *testing.T, f *fixture) {
@@ -266,7 +266,7 @@ func TestGreedyAuthority(t *testing.T) {
 					go f.write(c.greedy)
 				}
 				time.Sleep(time.Second)
-				f.locked(func() { f.p.Session++ })
+				f.locked(func() { f.p.Epoch++ })
 			}
 			if err := <-done; err != nil {
 				t.Errorf("%s: the other authority got %v, want nil", c.name, err)

@@ -19,7 +19,7 @@ const (
 
 // Progress is the part of the own log that the other provinces have confirmed.
 type Progress struct {
-	Session   uint64
+	Epoch     uint64
 	Size      uint64 // leaves
 	Provinces int    // that take part; 0: confirmations limit nothing
 }
@@ -100,9 +100,9 @@ func (n *window) await(f flight) bool {
 	return true
 }
 
-// advance removes the writes that are confirmed or expired. A new session renumbers the leaves and removes all.
+// advance removes the writes that are confirmed or expired. A new epoch renumbers the leaves and removes all.
 func (n *window) advance(p Progress, now time.Time) {
-	reset := p.Provinces == 0 || p.Session != n.progress.Session
+	reset := p.Provinces == 0 || p.Epoch != n.progress.Epoch
 	n.progress = p
 	d := delivery{at: now}
 	n.flights = slices.DeleteFunc(n.flights, func(f flight) bool {

@@ -172,12 +172,12 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 	switch {
 	case p.Entry.Status == national.Withdrawn:
 		return "it is withdrawn"
-	case p.Entry.InCompromisedSession():
-		return "its session is compromised"
+	case p.Entry.InCompromisedEpoch():
+		return "its epoch is compromised"
 	case key == nil:
 		return "no head key of this node is in its national entry"
-	case p.List == nil || p.List.Session != p.Entry.Session:
-		return "it has no trust list in the current session"
+	case p.List == nil || p.List.Epoch != p.Entry.Epoch:
+		return "it has no trust list in the current epoch"
 	}
 	return ""
 }
@@ -185,7 +185,7 @@ func obstacle(p *registry.Province, key *sm2sig.PrivateKey) string {
 // behind reports whether the state has changed since the last head.
 func behind(v *registry.View, p *registry.Province) bool {
 	h := p.Head
-	return h == nil || h.Session != p.Entry.Session || h.TrustList.Digest != p.List.Digest ||
+	return h == nil || h.Epoch != p.Entry.Epoch || h.TrustList.Digest != p.List.Digest ||
 		h.Log.Size != p.Log.Size || h.NationalList.Digest != v.National.Digest
 }
 

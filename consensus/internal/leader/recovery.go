@@ -74,7 +74,7 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", h.Sequence, h.Province, err)
 	}
 	s.cfg.Logger.Error("this cluster is recovering: a peer has a head that it signed and lacks", "province", h.Province,
-		"session", h.Session, "sequence", h.Sequence)
+		"epoch", h.Epoch, "sequence", h.Sequence)
 	return nil
 }
 
@@ -82,7 +82,7 @@ func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
 // coordinator has made the cluster drop its heads, so their absence proves no loss.
 func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.Local || h.Session != entry.Session || entry.InCompromisedSession() || h.CheckSigned(entry) != nil {
+	if err != nil || !p.Local || h.Epoch != entry.Epoch || entry.InCompromisedEpoch() || h.CheckSigned(entry) != nil {
 		return false
 	}
 	if p.Head == nil {
@@ -132,13 +132,13 @@ func (s *Recoverer) step(ctx context.Context, d *state.Reading) time.Duration {
 	return roundInterval
 }
 
-// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the session, must still be set aside.
+// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the epoch, must still be set aside.
 func hasUnpublishedLeaves(v *registry.View) bool {
 	p := v.Provinces[v.Own]
 	switch {
-	case p == nil || p.Entry == nil || p.Entry.InCompromisedSession():
+	case p == nil || p.Entry == nil || p.Entry.InCompromisedEpoch():
 		return false
-	case p.Head != nil && p.Head.Session == p.Entry.Session:
+	case p.Head != nil && p.Head.Epoch == p.Entry.Epoch:
 		return p.Log.Size > p.Head.Log.Size
 	}
 	s := p.Entry.LogState
@@ -155,7 +155,7 @@ type Findings struct {
 // Evaluate examines the peers' responses. A mere claim delays the cluster no more than its sender's silence would.
 func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f Findings) {
 	if number := LaterNational(v, responses); number > 0 {
-		f.Trouble = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new session; if no peer has it, an operator must publish it",
+		f.Trouble = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
 			number, v.National.Sequence)
 		return f
 	}
@@ -170,15 +170,15 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 				continue
 			}
 			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
-				f.Trouble, f.Stuck = "two own heads conflict, so only a new session of the national list helps: "+why, true
+				f.Trouble, f.Stuck = "two own heads conflict, so only a new epoch of the national list helps: "+why, true
 				return f
 			}
 			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
-				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new session from the log of that province helps",
+				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
 					t.Province, h.Sequence, h.Province)
 			}
 			if pinsCutLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
-				cut = fmt.Sprintf("a new session has cut published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
+				cut = fmt.Sprintf("a new epoch has cut published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
 					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
 			}
 			err = s.follows(v, h)
@@ -198,7 +198,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 		}
 		f.Floors = append(f.Floors, h.Raw)
 		if code == v.Own {
-			f.Trouble = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new session of the national list helps",
+			f.Trouble = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
 				h.Sequence, code, h.Log.Size)
 		}
 	}
@@ -207,36 +207,36 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 	}
 	if own := v.Provinces[v.Own]; f.Trouble == "" && own != nil && own.MissingLog != nil {
 		f.Trouble = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
-			"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start a session from a shorter log", own.MissingLog.Size, own.Log.Size)
+			"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start an epoch from a shorter log", own.MissingLog.Size, own.Log.Size)
 	}
 	return f
 }
 
-// pinnedHere reports whether code is the own province and in a compromised session. It signs no further head in that session, so none needs to be
+// pinnedHere reports whether code is the own province and in a compromised epoch. It signs no further head in that epoch, so none needs to be
 // recovered, and a thief may have signed any.
 func pinnedHere(v *registry.View, code trust.Province) bool {
 	entry, p, err := v.Member(code)
-	return err == nil && p.Local && entry.InCompromisedSession()
+	return err == nil && p.Local && entry.InCompromisedEpoch()
 }
 
 // underDroppedKey reports whether h claims to be a lost own head, and no listed key signed it. The head key may have been replaced since,
 // and finishing would then lose published leaves. The cluster cannot verify the claim, so giving up its sender overrides it.
 func underDroppedKey(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.Local || h.Session != entry.Session {
+	if err != nil || !p.Local || h.Epoch != entry.Epoch {
 		return false
 	}
-	return (p.Head == nil || p.Head.Session != h.Session || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
+	return (p.Head == nil || p.Head.Epoch != h.Epoch || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
 }
 
-// pinsCutLeaves reports whether h is an own head of an earlier session, with leaves that neither the current session nor this cluster has.
+// pinsCutLeaves reports whether h is an own head of an earlier epoch, with leaves that neither the current epoch nor this cluster has.
 // The peers have removed them, so nobody can supply them. Its key may have been replaced, so the claim is not verified.
 func pinsCutLeaves(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || h.Province != v.Own || h.Session >= entry.Session || entry.LogState == nil {
+	if err != nil || h.Province != v.Own || h.Epoch >= entry.Epoch || entry.LogState == nil {
 		return false
 	}
-	return h.Log.Size > entry.LogState.Size && (p.Head == nil || p.Head.Session < entry.Session && h.Log.Size > p.Head.Log.Size)
+	return h.Log.Size > entry.LogState.Size && (p.Head == nil || p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size)
 }
 
 // LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or
@@ -262,7 +262,7 @@ func LaterNational(v *registry.View, responses []replica.Testimony) uint64 {
 	return v.NewerList(signed)
 }
 
-// follows returns nil if h is validly signed, belongs to the session and follows the stored head.
+// follows returns nil if h is validly signed, belongs to the epoch and follows the stored head.
 func (s *Recoverer) follows(v *registry.View, h *head.Document) error {
 	entry, p, err := v.Member(h.Province)
 	if err != nil {
@@ -282,7 +282,7 @@ var errHeld = errors.New("the head is already stored")
 // conflicting reports whether an own head contradicts the stored one or other.
 func (s *Recoverer) conflicting(v *registry.View, h, other *head.Document) (string, bool) {
 	entry, p, err := v.Member(h.Province)
-	if err != nil || !p.Local || h.Session != entry.Session || h.CheckSigned(entry) != nil {
+	if err != nil || !p.Local || h.Epoch != entry.Epoch || h.CheckSigned(entry) != nil {
 		return "", false
 	}
 	for _, known := range []*head.Document{p.Head, other} {

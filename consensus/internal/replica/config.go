@@ -81,7 +81,7 @@ type Config struct {
 
 	// PeerProgress returns how many leaves of the own log the other provinces have confirmed, and how many provinces take part. If it is
 	// nil, they do not limit writes. It must be safe for concurrent use and must not block. See also Registry.PeerConfirmed.
-	PeerProgress func(session uint64) (size uint64, provinces int)
+	PeerProgress func(epoch uint64) (size uint64, provinces int)
 
 	// Permit authorizes forwarded requests on the leader. It returns nil if the access token may act for the authority or, if authority
 	// is empty, change the membership. A nil Permit rejects all such requests.

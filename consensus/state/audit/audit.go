@@ -202,7 +202,7 @@ func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
 	return codes, nil
 }
 
-// nationalChain verifies the national lists from the pin on. It returns each province's entries with distinct sessions or keys, newest
+// nationalChain verifies the national lists from the pin on. It returns each province's entries with distinct epochs or keys, newest
 // first, because older documents were signed under older entries. It also returns the list in force, or nil.
 func (a *Auditor) nationalChain(ctx context.Context, v *store.View) (map[trust.Province][]*national.Province, *national.Document, error) {
 	entries := map[trust.Province][]*national.Province{}
@@ -251,6 +251,6 @@ func numberOf(d *national.Document) uint64 {
 
 func sameKeys(a, b *national.Province) bool {
 	same := func(x, y national.Key) bool { return x.Key.Equal(y.Key) }
-	return a.Session == b.Session && a.ListThreshold == b.ListThreshold &&
+	return a.Epoch == b.Epoch && a.ListThreshold == b.ListThreshold &&
 		slices.EqualFunc(a.ListKeys, b.ListKeys, same) && slices.EqualFunc(a.HeadKeys, b.HeadKeys, same)
 }

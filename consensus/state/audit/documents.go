@@ -80,7 +80,7 @@ func (a *Auditor) heads(ctx context.Context, v *store.View, code trust.Province,
 	}
 	for _, d := range docs {
 		if err := underAny(entries, d.CheckSigned); err != nil {
-			return faulty(err, "head %d of %s in session %d", d.Sequence, code, d.Session)
+			return faulty(err, "head %d of %s in epoch %d", d.Sequence, code, d.Epoch)
 		}
 		if err := a.verified(ctx, 1); err != nil {
 			return err

@@ -98,7 +98,7 @@ func (a *Auditor) leaf(v *store.View, code trust.Province, index uint64, keys *m
 	return a.grow(v, code, raw)
 }
 
-// grow appends a leaf to the tree and compares the completed subtrees with their stored roots. A new session may have replaced leaves
+// grow appends a leaf to the tree and compares the completed subtrees with their stored roots. A new epoch may have replaced leaves
 // during the pass, so grow rereads them before it reports a fault.
 func (a *Auditor) grow(v *store.View, code trust.Province, raw []byte) error {
 	var completed []statuslog.Node
@@ -132,7 +132,7 @@ func treeOver(v *store.View, code trust.Province, from, to uint64) (*statuslog.T
 	return tree, err
 }
 
-// checkRoot compares the computed root with the tree that heads are made from. A new session may have replaced leaves during the pass,
+// checkRoot compares the computed root with the tree that heads are made from. A new epoch may have replaced leaves during the pass,
 // so checkRoot rereads all leaves from one view before it reports a fault.
 func (a *Auditor) checkRoot(v *store.View, code trust.Province, log state.Log) error {
 	if a.at.tree.Root() == log.Tree.Root() {

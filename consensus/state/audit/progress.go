@@ -21,7 +21,7 @@ const (
 // progress is the position of a pass: the tree of the verified leaves of Province. All earlier provinces are done.
 type progress struct {
 	Province trust.Province `json:"province,omitzero"` // empty at the start of a pass
-	Session  uint64         `json:"session"`
+	Epoch    uint64         `json:"epoch"`
 	Tree     []byte         `json:"tree"`
 
 	tree *statuslog.Tree
@@ -34,8 +34,8 @@ func (p *progress) follow(log state.Log) {
 			p.tree = tree
 		}
 	}
-	if p.tree == nil || p.Session != log.Session || p.tree.Size() > log.Tree.Size() {
-		p.Session, p.tree = log.Session, statuslog.NewTree()
+	if p.tree == nil || p.Epoch != log.Epoch || p.tree.Size() > log.Tree.Size() {
+		p.Epoch, p.tree = log.Epoch, statuslog.NewTree()
 	}
 }
 

@@ -16,17 +16,17 @@ const (
 	tableList         = 'l' // province, digest → trust list
 	tableProvince     = 'p' // province → state of its log and list
 	tableHead         = 'h' // province → last signed or adopted head
-	tablePastHead     = 'H' // province, session, list number, hour → earlier head
+	tablePastHead     = 'H' // province, epoch, list number, hour → earlier head
 	tablePending      = 'w' // province → payload that waits for its signature
-	tableEvidence     = 'q' // province → two heads of its session that contradict each other
-	tablePast         = 'g' // province, session → the same, kept forever
+	tableEvidence     = 'q' // province → two heads of its epoch that contradict each other
+	tablePast         = 'g' // province, epoch → the same, kept forever
 	tableLeaf         = 'b' // province, position, part → part of a leaf
 	tableMark         = 'i' // province, index → position of a leaf, and metadata for counting it
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
 	tableFloor        = 'f' // province → lowest head that may be adopted
 	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
 	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
-	tableCut          = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new session removed
+	tableCut          = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
 	tableMember       = 'c' // id → node that joined or was removed
 	tableToken        = 't' // digest → join token
 	tableRegistration = 'y' // id → the node's data directory and intended voting role
@@ -107,9 +107,9 @@ func ProvinceKey(p trust.Province) []byte { return provinceKey(tableProvince, p)
 // HeadKey returns the key of a province's last head.
 func HeadKey(p trust.Province) []byte { return provinceKey(tableHead, p) }
 
-// PastHeadKey returns the key of an earlier head of a province. The keys of a session ascend with the heads.
-func PastHeadKey(p trust.Province, session, list, hour uint64) []byte {
-	k := binary.BigEndian.AppendUint64(provinceKey(tablePastHead, p), session)
+// PastHeadKey returns the key of an earlier head of a province. The keys of an epoch ascend with the heads.
+func PastHeadKey(p trust.Province, epoch, list, hour uint64) []byte {
+	k := binary.BigEndian.AppendUint64(provinceKey(tablePastHead, p), epoch)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(k, list), hour)
 }
 
@@ -119,12 +119,12 @@ func PendingKey(p trust.Province) []byte { return provinceKey(tablePending, p) }
 // EvidenceKey returns the key of a province's equivocation.
 func EvidenceKey(p trust.Province) []byte { return provinceKey(tableEvidence, p) }
 
-// PastEvidenceKey returns the key of a province's equivocation in a session.
-func PastEvidenceKey(p trust.Province, session uint64) []byte {
-	return binary.BigEndian.AppendUint64(provinceKey(tablePast, p), session)
+// PastEvidenceKey returns the key of a province's equivocation in an epoch.
+func PastEvidenceKey(p trust.Province, epoch uint64) []byte {
+	return binary.BigEndian.AppendUint64(provinceKey(tablePast, p), epoch)
 }
 
-// PastEvidence returns the key range of a province's equivocations, ordered by session.
+// PastEvidence returns the key range of a province's equivocations, ordered by epoch.
 func PastEvidence(p trust.Province) (lower, upper []byte) {
 	return PastEvidenceKey(p, 0), append(PastEvidenceKey(p, 1<<64-1), 0)
 }
@@ -167,7 +167,7 @@ func AsideKeys(p trust.Province) (lower, upper []byte) {
 	return AsideKey(p, 0), append(AsideKey(p, 1<<64-1), 0)
 }
 
-// CutKeys returns the key range of an authority's events about a subject that new sessions removed. An empty authority selects all.
+// CutKeys returns the key range of an authority's events about a subject that new epochs removed. An empty authority selects all.
 func CutKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
 	lower = append(append(provinceKey(tableCut, p), kind), s[:]...)
 	if authority != "" {
@@ -177,7 +177,7 @@ func CutKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (l
 	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, sha256.Size+1)...)
 }
 
-// CutKey returns the key of one such event, given the lower bound of its authority's CutKeys. A later session may use its position
+// CutKey returns the key of one such event, given the lower bound of its authority's CutKeys. A later epoch may use its position
 // again, but not with its time.
 func CutKey(lower []byte, position uint64, index uint32, recorded trust.Time) []byte {
 	k := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(lower, position), index)

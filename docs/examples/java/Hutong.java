@@ -173,8 +173,8 @@ final class Hutong {
             Map<?, ?> head = signedHead.value();
             Map<?, ?> trusted = signedList.value();
             for (Map<?, ?> statement : List.of(head, trusted)) {
-                if (!code.equals(statement.get("province")) || !province.get("session").equals(statement.get("session"))) {
-                    throw new IllegalStateException(code + ": a statement of another province or session");
+                if (!code.equals(statement.get("province")) || !province.get("epoch").equals(statement.get("epoch"))) {
+                    throw new IllegalStateException(code + ": a statement of another province or epoch");
                 }
             }
             if (!signedList.digest().equals(((Map<?, ?>) head.get("trustList")).get("digest"))) {

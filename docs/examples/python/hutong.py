@@ -232,7 +232,7 @@ def check(node, pinned):
         trusted, digest = payload_of(envelope)
         verify(envelope, MEDIA + "trust-list+json", [k["key"] for k in province["listKeys"]], province["listThreshold"])
         if digest != head["trustList"]["digest"] or {head["province"], trusted["province"]} != {province["code"]} or \
-                {head["session"], trusted["session"]} != {province["session"]}:
+                {head["epoch"], trusted["epoch"]} != {province["epoch"]}:
             raise ValueError(f"{province['code']}: head and trust list do not belong together")
         in_time(province["code"], trusted["nextUpdate"])
         print(f"{province['code']}: trust list {trusted['version']} with {len(trusted['anchors'])} anchors, "

@@ -46,7 +46,7 @@ func (r *record) behind(p *registry.Province) bool { return r.lacksList(p) || r.
 
 func (r *record) lacksList(p *registry.Province) bool {
 	h := p.Head
-	return h != nil && (h.Session > r.Session || h.Session == r.Session && h.TrustList.Number > r.List)
+	return h != nil && (h.Epoch > r.Epoch || h.Epoch == r.Epoch && h.TrustList.Number > r.List)
 }
 
 // nextList examines the trust list that followed the last examined one, even if others have replaced it since.
@@ -54,7 +54,7 @@ func (x *examination) nextList(ctx context.Context) error {
 	if !x.lacksList(x.member) {
 		return nil
 	}
-	before, h, err := state.NextListHead(x.d.Store(), x.member.Code, x.Session, x.List)
+	before, h, err := state.NextListHead(x.d.Store(), x.member.Code, x.Epoch, x.List)
 	if err != nil {
 		return err
 	}
@@ -69,11 +69,11 @@ func (x *examination) nextList(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e := api.HistoryEntry{Province: h.Province, Session: h.Session, List: h.TrustList.Number, Digest: h.TrustList.Digest, Time: h.Issued}
-	if e.Skipped = e.List - 1; h.Session == x.Session {
+	e := api.HistoryEntry{Province: h.Province, Epoch: h.Epoch, List: h.TrustList.Number, Digest: h.TrustList.Digest, Time: h.Issued}
+	if e.Skipped = e.List - 1; h.Epoch == x.Epoch {
 		e.Skipped -= x.List
 		if before != nil {
-			e.Before = &api.CutPoint{Digest: before.Digest, Session: before.Session, Sequence: before.Sequence, Issued: before.Issued, Leaves: before.Log.Size}
+			e.Before = &api.CutPoint{Digest: before.Digest, Epoch: before.Epoch, Sequence: before.Sequence, Issued: before.Issued, Leaves: before.Log.Size}
 		}
 	}
 	found, err := x.inspect(ctx, old, next, h.Issued)
@@ -83,13 +83,13 @@ func (x *examination) nextList(ctx context.Context) error {
 	e.Title, e.Warnings, e.Lines = oneLine(title(e, old)), len(found), x.describe(old, next)
 	x.raiseAll(found, e)
 	x.add(e)
-	x.Session, x.List, x.Digest, x.news = e.Session, e.List, e.Digest, true
+	x.Epoch, x.List, x.Digest, x.news = e.Epoch, e.List, e.Digest, true
 	return nil
 }
 
 // predecessor returns the digest of the list that the list of h replaces. After a theft that is the pinned list, not the thief's last.
 func (x *examination) predecessor(h *head.Document) trust.Digest {
-	if c := x.member.Entry.Compromised; c != nil && c.Head.Session == x.Session && h.Session > x.Session {
+	if c := x.member.Entry.Compromised; c != nil && c.Head.Epoch == x.Epoch && h.Epoch > x.Epoch {
 		return c.TrustList
 	}
 	return x.Digest
@@ -153,8 +153,8 @@ func title(e api.HistoryEntry, old *list.List) phrase.Text {
 		return phrase.New("trust list %d, the first that this cluster had", e.List)
 	case old.Number == 0:
 		return phrase.New("trust list %d, the first", e.List)
-	case old.Session != e.Session:
-		return phrase.New("trust list %d of the new session %d, compared with list %d of session %d", e.List, e.Session, old.Number, old.Session)
+	case old.Epoch != e.Epoch:
+		return phrase.New("trust list %d of the new epoch %d, compared with list %d of epoch %d", e.List, e.Epoch, old.Number, old.Epoch)
 	case e.Skipped > 0:
 		return phrase.New("trust list %d, compared with list %d; this cluster never had those between", e.List, old.Number)
 	}

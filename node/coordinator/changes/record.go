@@ -22,10 +22,10 @@ var kinds = []api.WarningKind{api.WarnForeignName, api.WarnBackdated, api.WarnCl
 
 // A record is what the node has found out about one member, and how far it has read. One file holds both, so a crash only repeats work.
 type record struct {
-	Session uint64       `json:"session"` // with List and Digest, the last trust list that was examined; 0: none
-	List    uint64       `json:"list"`
-	Digest  trust.Digest `json:"digest,omitzero"`
-	Log     logCount     `json:"log"`
+	Epoch  uint64       `json:"epoch"` // with List and Digest, the last trust list that was examined; 0: none
+	List   uint64       `json:"list"`
+	Digest trust.Digest `json:"digest,omitzero"`
+	Log    logCount     `json:"log"`
 
 	History  []api.HistoryEntry  `json:"history"` // oldest first
 	Dropped  uint64              `json:"dropped"`

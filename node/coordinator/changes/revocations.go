@@ -23,8 +23,8 @@ const (
 
 // A logCount has the revocations of a member's last days, and says which leaves they cover.
 type logCount struct {
-	Session uint64 `json:"session"`
-	Index   uint64 `json:"index"` // of the next leaf to read
+	Epoch uint64 `json:"epoch"`
+	Index uint64 `json:"index"` // of the next leaf to read
 
 	Began trust.Time `json:"began,omitzero"` // when the node first read the log; what was no longer recent then raises nothing
 	Today int64      `json:"today"`          // the day of the last counted leaf, in days since 1970
@@ -34,19 +34,19 @@ type logCount struct {
 }
 
 func (c *logCount) lacksLeaves(p *registry.Province) bool {
-	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Session != p.Entry.Session)
+	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Epoch != p.Entry.Epoch)
 }
 
-// follow moves to the member's current log. A new session may cut leaves and use their indexes again.
+// follow moves to the member's current log. A new epoch may cut leaves and use their indexes again.
 func (c *logCount) follow(p *registry.Province) {
-	if c.Session != p.Entry.Session {
+	if c.Epoch != p.Entry.Epoch {
 		kept := uint64(0)
 		if s := p.Entry.LogState; s != nil {
 			kept = s.Size
 		}
 		c.Index = min(c.Index, kept)
 	}
-	c.Session = p.Entry.Session
+	c.Epoch = p.Entry.Epoch
 }
 
 // add counts n revocations. It reports whether they make their day unusual, which happens once a day at most.

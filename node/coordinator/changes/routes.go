@@ -105,7 +105,7 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 // settled reports whether the coordinator has withdrawn the member, or has pinned a head before the change.
 func settled(w api.ChangeWarning, e *national.Province) bool {
 	pin, before := e.Compromised, w.Before
-	return e.Status == national.Withdrawn || pin != nil && before != nil && pin.Head.Session == before.Session && pin.Head.Sequence <= before.Sequence
+	return e.Status == national.Withdrawn || pin != nil && before != nil && pin.Head.Epoch == before.Epoch && pin.Head.Sequence <= before.Sequence
 }
 
 func members(v *registry.View, only trust.Province) (all []*registry.Province) {

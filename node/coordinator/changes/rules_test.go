@@ -161,11 +161,11 @@ func TestUnusualDays(t *testing.T) {
 }
 
 func TestCountFollowsTheLog(t *testing.T) {
-	entry := &national.Province{Session: 2, LogState: &national.LogState{Size: 4}}
-	p, count := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}, logCount{Session: 1, Index: 9}
+	entry := &national.Province{Epoch: 2, LogState: &national.LogState{Size: 4}}
+	p, count := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}, logCount{Epoch: 1, Index: 9}
 	lacks := count.lacksLeaves(p)
 	if count.follow(p); !lacks || count.Index != 4 {
-		t.Errorf("after a session that cuts leaves: %+v, want index 4", count)
+		t.Errorf("after an epoch that cuts leaves: %+v, want index 4", count)
 	}
 }
 

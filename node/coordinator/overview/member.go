@@ -136,7 +136,7 @@ func exclusion(e *national.Province) api.MemberEvidence {
 	switch {
 	case e.Status == national.Withdrawn:
 		out.Text = words.Sentence("It is withdrawn for good.")
-	case e.InCompromisedSession():
+	case e.InCompromisedEpoch():
 		out.Kind = compromised.kind
 		out.Text = words.Sentence("Its keys were stolen, and nothing after its head %d counts.", e.Compromised.Head.Sequence)
 	}

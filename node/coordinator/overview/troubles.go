@@ -29,7 +29,7 @@ var proven = map[string]*trouble{
 const (
 	showMember  = "hutong national status CODE --node URL"
 	saveProof   = "hutong status evidence --node URL --out FILE"
-	newSession  = "hutong national renumber CODE"
+	newEpoch    = "hutong national new-epoch CODE"
 	runDoctor   = "hutong doctor --config FILE"
 	signOwnList = "hutong province publish"
 )
@@ -37,7 +37,7 @@ const (
 var equivocation = &trouble{
 	kind: "equivocation", level: api.LevelUrgent, who: coordinator, command: saveProof,
 	word: phrase.New("conflict"), title: phrase.New("contradictory heads were signed"),
-	text: phrase.New("Its credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new numbering session."),
+	text: phrase.New("Its credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch."),
 }
 
 var rivalList = &trouble{
@@ -47,15 +47,15 @@ var rivalList = &trouble{
 }
 
 var diverged = &trouble{
-	kind: "diverged", level: api.LevelUrgent, who: coordinator, command: newSession,
+	kind: "diverged", level: api.LevelUrgent, who: coordinator, command: newEpoch,
 	word: ambiguous(api.Sentence{ZH: "日志分叉", EN: "diverged"}), title: phrase.New("the status log is not the one that the national list names"),
-	text: phrase.New("Its credentials are indeterminate here. Start a numbering session from a log that the member has."),
+	text: phrase.New("Its credentials are indeterminate here. Start an epoch from a log that the member has."),
 }
 
 var compromised = &trouble{
 	kind: "compromised", level: api.LevelWarning, who: coordinator, command: "hutong national admit --dir DIR --replace-keys REQUEST.json",
 	word: phrase.New("compromised"), title: phrase.New("suspended because keys were stolen"),
-	text: phrase.New("None of its credentials is valid. Admit its new keys, start a new numbering session and readmit it."),
+	text: phrase.New("None of its credentials is valid. Admit its new keys, start a new epoch and readmit it."),
 }
 
 var suspended = &trouble{

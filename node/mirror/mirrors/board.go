@@ -112,7 +112,7 @@ func Heads(v *registry.View) []api.HeldHead {
 
 // HeadOf names a head.
 func HeadOf(h *head.Document) api.HeldHead {
-	return api.HeldHead{Province: h.Province, Session: h.Session, Sequence: h.Sequence, Issued: h.Issued, Leaves: h.Log.Size}
+	return api.HeldHead{Province: h.Province, Epoch: h.Epoch, Sequence: h.Sequence, Issued: h.Issued, Leaves: h.Log.Size}
 }
 
 // lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags since that was issued. The node keeps no
@@ -126,8 +126,8 @@ func lag(ours, theirs []api.HeldHead, now trust.Time) (seconds int64, lacking in
 		switch got, ok := held[want.Province]; {
 		case !ok:
 			lacking++
-		case got.Session > want.Session, got.Session == want.Session && got.Sequence >= want.Sequence:
-		case got.Session == want.Session && got.Sequence+1 == want.Sequence:
+		case got.Epoch > want.Epoch, got.Epoch == want.Epoch && got.Sequence >= want.Sequence:
+		case got.Epoch == want.Epoch && got.Sequence+1 == want.Sequence:
 			seconds = max(seconds, int64(now-want.Issued))
 		default:
 			seconds = max(seconds, int64(now-got.Issued))

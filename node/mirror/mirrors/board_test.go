@@ -24,21 +24,21 @@ import (
 
 func TestLag(t *testing.T) {
 	const now = 1000
-	head := func(session, sequence uint64, issued trust.Time) []api.HeldHead {
-		return []api.HeldHead{{Province: "310000", Session: session, Sequence: sequence, Issued: issued}}
+	head := func(epoch, sequence uint64, issued trust.Time) []api.HeldHead {
+		return []api.HeldHead{{Province: "310000", Epoch: epoch, Sequence: sequence, Issued: issued}}
 	}
 	for name, c := range map[string]struct {
 		theirs  []api.HeldHead
 		seconds int64
 		lacking int
 	}{
-		"the same":           {head(2, 9, 998), 0, 0},
-		"ahead":              {head(2, 10, 999), 0, 0},
-		"a later session":    {head(3, 1, 999), 0, 0},
-		"lacks the newest":   {head(2, 8, 938), 2, 0},
-		"lacks two":          {head(2, 7, 878), 122, 0},
-		"an earlier session": {head(1, 50, 500), 500, 0},
-		"nothing":            {nil, 0, 1},
+		"the same":         {head(2, 9, 998), 0, 0},
+		"ahead":            {head(2, 10, 999), 0, 0},
+		"a later epoch":    {head(3, 1, 999), 0, 0},
+		"lacks the newest": {head(2, 8, 938), 2, 0},
+		"lacks two":        {head(2, 7, 878), 122, 0},
+		"an earlier epoch": {head(1, 50, 500), 500, 0},
+		"nothing":          {nil, 0, 1},
 	} {
 		if seconds, lacking := lag(head(2, 9, 998), c.theirs, now); seconds != c.seconds || lacking != c.lacking {
 			t.Errorf("%s: lag = %d s, %d lacking, want %d, %d", name, seconds, lacking, c.seconds, c.lacking)

@@ -39,10 +39,10 @@ func recovered(v *registry.View) *api.Recovered {
 	if err != nil {
 		return r
 	}
-	if r.Leaves = storedLog(own).Size; !entry.InCompromisedSession() {
-		r.Session = entry.Session
+	if r.Leaves = storedLog(own).Size; !entry.InCompromisedEpoch() {
+		r.Epoch = entry.Epoch
 	}
-	if own.Head != nil && own.Head.Session == r.Session {
+	if own.Head != nil && own.Head.Epoch == r.Epoch {
 		r.Head = own.Head.Sequence
 	}
 	if own.List != nil {
@@ -62,7 +62,7 @@ func storedLog(p *registry.Province) registry.LogInfo {
 	return p.Log
 }
 
-// Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new session pins. The cluster cannot take
+// Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new epoch pins. The cluster cannot take
 // those, so that mirror stays awaited, and the report names it.
 func (b *Board) Awaited(v *registry.View) (names []string) {
 	has, admitted := recovered(v), b.cfg.Admitted()

@@ -14,7 +14,7 @@ import (
 
 // A cursor names the last leaf that a reader has seen, and the history that led to it.
 type cursor struct {
-	session     uint64 // session is 0 only in the empty cursor
+	epoch       uint64 // epoch is 0 only in the empty cursor
 	subjectKeys int
 	position    uint64 // before the first leaf: the number of cut events that the reader has passed
 	events      int    // of the leaf that the reader has, or wholeLeaf
@@ -28,7 +28,7 @@ const (
 )
 
 func (c cursor) String() string {
-	text := fmt.Sprintf(cursorFormat, c.session, c.subjectKeys, c.position, c.events, c.check)
+	text := fmt.Sprintf(cursorFormat, c.epoch, c.subjectKeys, c.position, c.events, c.check)
 	if c.reported != 0 {
 		text += fmt.Sprintf("-%x", c.reported)
 	}
@@ -41,8 +41,8 @@ func parseCursor(text string) (c cursor, err error) {
 	}
 	place, reported, _ := strings.Cut(text, "-")
 	c.reported, _ = strconv.ParseUint(reported, 16, 64) // a bad one gives another spelling
-	_, err = fmt.Sscanf(place, cursorFormat, &c.session, &c.subjectKeys, &c.position, &c.events, &c.check)
-	if err != nil || c.String() != text || c.session == 0 || c.events < 0 || c.events > wholeLeaf || c.check == 0 && c.events != 0 {
+	_, err = fmt.Sscanf(place, cursorFormat, &c.epoch, &c.subjectKeys, &c.position, &c.events, &c.check)
+	if err != nil || c.String() != text || c.epoch == 0 || c.events < 0 || c.events > wholeLeaf || c.check == 0 && c.events != 0 {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
 	}
 	return c, nil
@@ -50,7 +50,7 @@ func parseCursor(text string) (c cursor, err error) {
 
 // cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf and the uncounted positions up to it.
 func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
-	c := cursor{session: l.province.Entry.Session, subjectKeys: l.subjectKeys, reported: l.reported}
+	c := cursor{epoch: l.province.Entry.Epoch, subjectKeys: l.subjectKeys, reported: l.reported}
 	if leaf == nil {
 		return c
 	}
@@ -68,10 +68,10 @@ func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
 // resume returns the index of the cursor's leaf, or the reason why the reader must start again.
 func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 	switch {
-	case c.session == 0:
+	case c.epoch == 0:
 		return 0, api.ResetStart, nil
-	case c.session != l.province.Entry.Session:
-		return 0, api.ResetSession, nil
+	case c.epoch != l.province.Entry.Epoch:
+		return 0, api.ResetEpoch, nil
 	case c.subjectKeys != l.subjectKeys:
 		return 0, api.ResetSubjectKey, nil
 	case c.reported != l.reported:

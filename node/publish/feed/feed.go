@@ -83,7 +83,7 @@ func (w *walk) full() bool { return len(w.changes) >= w.limit || w.work >= maxWo
 
 var errFull = errors.New("the page is full")
 
-// readCut adds the doubts from events that new sessions removed, except the first skip. They precede all leaves and have position 0.
+// readCut adds the doubts from events that new epochs removed, except the first skip. They precede all leaves and have position 0.
 // It returns the number of events that the reader has passed.
 func (w *walk) readCut(skip uint64) (passed uint64, err error) {
 	passed = skip
@@ -144,7 +144,7 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 	})
 }
 
-// stateAfter folds the events about e's subject up to last, and all void ones, because those that a session cut have no place in the
+// stateAfter folds the events about e's subject up to last, and all void ones, because those that an epoch cut have no place in the
 // log. It ignores the clock, because no further change would announce an event that takes effect a few seconds from now. An event that a
 // statuslog.Overflow omits has the zero state.
 func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ statuslog.State, err error) {

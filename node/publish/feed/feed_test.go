@@ -81,7 +81,7 @@ func (m *memory) page(after string, limit int) *api.Page {
 }
 
 func newMemory(leaves byte) *memory {
-	m := &memory{Province: registry.Province{Code: "310000", Entry: &national.Province{Session: 1}}}
+	m := &memory{Province: registry.Province{Code: "310000", Entry: &national.Province{Epoch: 1}}}
 	for i := range leaves {
 		m.add(statuslog.StatusRevoked, i+1)
 	}
@@ -183,7 +183,7 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		changes int
 	}{
 		{"nothing", func(*memory) {}, "", 2},
-		{"a new session", func(m *memory) { m.Entry.Session++ }, api.ResetSession, 5},
+		{"a new epoch", func(m *memory) { m.Entry.Epoch++ }, api.ResetEpoch, 5},
 		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
 		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
 		{"an upstream reports other cut events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},

@@ -17,7 +17,7 @@ type Log struct {
 	standing    registry.Standing
 	overdue     []string
 	subjectKeys int // how many the trust list names; it never removes one
-	// reported is a digest of the cut events that a mirror has from its upstream, or 0. They may change within a session.
+	// reported is a digest of the cut events that a mirror has from its upstream, or 0. They may change within an epoch.
 	reported uint64
 	leaves   leaves
 }

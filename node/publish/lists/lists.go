@@ -107,7 +107,7 @@ func (h *Handler) history(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	heads, err := state.PastHeads(reading.Store(), code, entry.Session, int(skip), historyPage)
+	heads, err := state.PastHeads(reading.Store(), code, entry.Epoch, int(skip), historyPage)
 	if err != nil {
 		return err
 	}

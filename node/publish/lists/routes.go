@@ -56,7 +56,7 @@ func (h *Handler) Routes() []route.Route {
 		{
 			Pattern: "GET /v1/trust-lists/{province}/history", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor,
 			Handle: h.history,
-			ZH:     "某省本会话的历史声明", EN: "Earlier heads of a province's session", Query: "skip", Out: api.ListHistory{},
+			ZH:     "某省本纪元的历史声明", EN: "Earlier heads of a province's epoch", Query: "skip", Out: api.ListHistory{},
 		},
 	})
 }

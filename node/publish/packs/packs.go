@@ -135,7 +135,7 @@ func (m *Maker) signingKey(v *registry.View) (*sm2sig.PrivateKey, error) {
 	if part := v.NationalAge(m.now(v)).Part; part == registry.PartNationalHead {
 		return nil, trust.Refuse(trust.NotReady, "this node cannot vouch for its registry: %s", part)
 	}
-	if entry.InCompromisedSession() {
+	if entry.InCompromisedEpoch() {
 		return nil, trust.Refuse(trust.NotReady, "the head keys of %s are compromised", entry.Code)
 	}
 	for _, key := range m.cfg.HeadKeys {

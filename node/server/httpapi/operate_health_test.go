@@ -61,7 +61,7 @@ func TestWarnings(t *testing.T) {
 			want string
 		}{
 			{now + 60, ""},
-			{now + 8*3600, "hutong national renumber"},
+			{now + 8*3600, "hutong national new-epoch"},
 		} {
 			v := healthyView(now)
 			issued(test.head, "310000")(&v)
@@ -70,7 +70,7 @@ func TestWarnings(t *testing.T) {
 			})
 			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
 				got := f.Send(apitest.Request{Path: path})
-				for _, text := range []string{"hutong national renumber"} {
+				for _, text := range []string{"hutong national new-epoch"} {
 					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
 						t.Errorf("GET %s = %d %s, want 200 with only the warning %q", path, got.Code, got.Body, test.want)
 					}

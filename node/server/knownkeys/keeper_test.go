@@ -74,7 +74,7 @@ func view(lists map[trust.Province]*list.Held) *registry.View {
 
 // held is a stored list with an anchor for each key.
 func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Held {
-	l := list.List{Version: list.FormatVersion, Province: code, Session: 1, Number: 1, Issued: now, NextUpdate: now + 1000}
+	l := list.List{Version: list.FormatVersion, Province: code, Epoch: 1, Number: 1, Issued: now, NextUpdate: now + 1000}
 	var roots []*certs.Certificate // each anchor is a single signer
 	for i, key := range keys {
 		name := fmt.Sprintf("a%d", i)

@@ -50,7 +50,7 @@ func federationProvince(v *registry.View, p *registry.Province, sync ProvinceSyn
 	known := provinceState(v, p, now)
 	f := api.FederationProvince{
 		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
-		Oldest: known.Oldest, Session: known.Session, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
+		Oldest: known.Oldest, Epoch: known.Epoch, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
 		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
 		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: formatVersion(v, p, sync.Peers),
 		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Marked(list.Uncovered).Count(0),

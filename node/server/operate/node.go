@@ -171,11 +171,11 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 	age := v.Age(p.Code, now)
 	state := api.ProvinceState{
 		Province: p.Code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Status: string(p.Entry.Status),
-		Local: p.Local, Freshness: age.Freshness.String(), Session: p.Entry.Session,
+		Local: p.Local, Freshness: age.Freshness.String(), Epoch: p.Entry.Epoch,
 		Log: route.LogState(p),
 	}
 	if !state.Admitted() {
-		state.StatusSince, state.StatusReason, state.Compromised = p.Entry.Since, p.Entry.Reason, p.Entry.InCompromisedSession()
+		state.StatusSince, state.StatusReason, state.Compromised = p.Entry.Since, p.Entry.Reason, p.Entry.InCompromisedEpoch()
 	}
 	if age.Freshness != registry.Fresh {
 		state.Oldest = age.Part.String()

@@ -49,7 +49,7 @@ var refusalStatus = map[trust.RefusalCode]int{
 	trust.UnknownAuthority: http.StatusForbidden,
 	trust.Rollback:         http.StatusConflict,
 	trust.FastForward:      http.StatusConflict,
-	trust.WrongSession:     http.StatusConflict,
+	trust.WrongEpoch:       http.StatusConflict,
 	trust.WrongNumber:      http.StatusConflict,
 	trust.WrongSuccession:  http.StatusConflict,
 	trust.Equivocation:     http.StatusConflict,

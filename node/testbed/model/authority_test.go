@@ -227,7 +227,7 @@ func (w *world) logged(n *member, d *draft, f *model.Fact, at api.Position, publ
 		w.truth.Publish(f)
 	}
 	w.acknowledge(n, func(other *model.Fact) bool { return other == f })
-	if n.home.oldSession {
+	if n.home.oldEpoch {
 		w.truth.Cut(f)
 	}
 }
@@ -373,7 +373,7 @@ func (w *world) crl() bool {
 	n := pick(w, "node", running(p.nodes))
 	r := w.write(n, request{route: "POST /v1/crls", token: p.authorities[0].Token, mediaType: api.CRLType, body: p.CA.CRL(published)}, nil)
 	for _, f := range w.truth.Facts() {
-		if r.ok() && !delta && f.Kind == model.CRL && f.Province == p.name() && !p.oldSession {
+		if r.ok() && !delta && f.Kind == model.CRL && f.Province == p.name() && !p.oldEpoch {
 			w.truth.Settle(f, true, int64(now())) // this CRL repeats or replaces what was lost
 		}
 	}

@@ -155,7 +155,7 @@ func (w *world) sendNational(n *member) {
 			return
 		}
 	}
-	n.home.oldSession = false
+	n.home.oldEpoch = false
 	w.acknowledge(n, func(f *model.Fact) bool { return f.Kind.Record() == model.NationalList })
 }
 

@@ -141,7 +141,7 @@ func (w *world) lastHead(p *province) *head.Document {
 }
 
 func refOf(h *head.Document) *national.HeadRef {
-	return &national.HeadRef{Session: h.Session, Sequence: h.Sequence, Digest: h.Digest}
+	return &national.HeadRef{Epoch: h.Epoch, Sequence: h.Sequence, Digest: h.Digest}
 }
 
 func (w *world) withdrawal() bool {
@@ -151,7 +151,7 @@ func (w *world) withdrawal() bool {
 	}
 	w.heal()
 	h := w.lastHead(p)
-	if h == nil || h.Session != w.entry(p).Session {
+	if h == nil || h.Epoch != w.entry(p).Epoch {
 		return false
 	}
 	w.touchProvince(p)
@@ -159,8 +159,8 @@ func (w *world) withdrawal() bool {
 	return true
 }
 
-// newSession restarts a province's numbering from a log on which all once agreed. Its later events are cut.
-func (w *world) newSession() bool {
+// newEpoch starts a new epoch of a province from a log on which all once agreed. Its later events are cut.
+func (w *world) newEpoch() bool {
 	p := w.someProvince()
 	if !w.admitted(p) {
 		return false
@@ -170,7 +170,7 @@ func (w *world) newSession() bool {
 	} else {
 		w.meanwhile(p)
 	}
-	w.beginSession(p, p.checkpoints[max(0, len(p.checkpoints)-1-w.number("checkpoints back", 3)/2)])
+	w.beginEpoch(p, p.checkpoints[max(0, len(p.checkpoints)-1-w.number("checkpoints back", 3)/2)])
 	w.announce()
 	if nodes := running(p.nodes); len(nodes) > 0 && w.chance("list at once", 50) {
 		w.sendList(nodes[0])
@@ -179,29 +179,29 @@ func (w *world) newSession() bool {
 	return true
 }
 
-// beginSession starts a session from a checkpoint, which cuts the later facts.
-func (w *world) beginSession(p *province, from checkpoint) {
+// beginEpoch starts an epoch from a checkpoint, which cuts the later facts.
+func (w *world) beginEpoch(p *province, from checkpoint) {
 	p.checkpoints = []checkpoint{from}
 	for _, f := range w.truth.Facts() {
 		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !from.facts[f] {
 			w.notef("cut: %s", describe(f))
 			if w.truth.Cut(f); w.restored == p {
-				w.truth.Lose(f) // `hutong national renumber` asks the coordinator to accept that
+				w.truth.Lose(f) // `hutong national new-epoch` asks the coordinator to accept that
 			}
 		}
 	}
-	w.signSession(p, from.log)
+	w.signEpoch(p, from.log)
 }
 
-// signSession signs the lists of a new session.
-func (w *world) signSession(p *province, from national.LogState) {
-	p.oldSession, p.inCeremony = true, true
-	w.signNational(p, func(e *national.Province) { e.Session, e.LogState = e.Session+1, &from })
-	w.notef("%s begins session %d from %d leaves", p.Code, w.entry(p).Session, from.Size)
+// signEpoch signs the lists of a new epoch.
+func (w *world) signEpoch(p *province, from national.LogState) {
+	p.oldEpoch, p.inCeremony = true, true
+	w.signNational(p, func(e *national.Province) { e.Epoch, e.LogState = e.Epoch+1, &from })
+	w.notef("%s begins epoch %d from %d leaves", p.Code, w.entry(p).Epoch, from.Size)
 	w.signFirstList(p)
 }
 
-// signFirstList signs the first trust list of the province's new session.
+// signFirstList signs the first trust list of the province's new epoch.
 func (w *world) signFirstList(p *province) {
-	p.signList(func(l *list.List) { l.Session, l.Number, l.Previous = w.entry(p).Session, 1, trust.Digest{} })
+	p.signList(func(l *list.List) { l.Epoch, l.Number, l.Previous = w.entry(p).Epoch, 1, trust.Digest{} })
 }

@@ -16,9 +16,9 @@ import (
 // A revocation is in no backup, and its cluster is lost. Whoever else has it, it must end as invalid at every node and mirror.
 func TestRecoveryUsesEveryCopy(t *testing.T) {
 	for name, history := range map[string]func(w *world, p *province, revoke func()){
-		"a new session": func(w *world, p *province, revoke func()) {
+		"a new epoch": func(w *world, p *province, revoke func()) {
 			revoke()
-			w.renumberAndRestore(p, p.backups[0])
+			w.newEpochAndRestore(p, p.backups[0])
 		},
 		"only the mirrors have it": func(w *world, p *province, revoke func()) { w.restoreBehindMirror(p.backups[0], revoke) },
 		"stolen keys": func(w *world, p *province, revoke func()) {

@@ -204,7 +204,7 @@ func (w *world) restore() bool {
 	return true
 }
 
-func (w *world) restoreAfterRenumbering() bool {
+func (w *world) restoreAfterNewEpoch() bool {
 	p := w.someProvince()
 	if !w.admitted(p) || len(p.backups) == 0 {
 		return false
@@ -213,16 +213,16 @@ func (w *world) restoreAfterRenumbering() bool {
 	w.calm = false
 	w.heal() // it may replace the backups
 	if len(p.backups) > 0 {
-		w.renumberAndRestore(p, pick(w, "backup", p.backups))
+		w.newEpochAndRestore(p, pick(w, "backup", p.backups))
 	}
 	return true
 }
 
-// renumberAndRestore loses the cluster of p. The coordinator starts a session from its whole log, and it is restored from an older backup.
-func (w *world) renumberAndRestore(p *province, b backup) {
+// newEpochAndRestore loses the cluster of p. The coordinator starts an epoch from its whole log, and it is restored from an older backup.
+func (w *world) newEpochAndRestore(p *province, b backup) {
 	w.heal()
 	w.lose(p)
-	w.beginSession(p, p.checkpoints[len(p.checkpoints)-1])
+	w.beginEpoch(p, p.checkpoints[len(p.checkpoints)-1])
 	w.announce()
 	w.notef("%s is restored", p.Code)
 	w.restored, w.calm = p, false

@@ -50,7 +50,7 @@ func (w *world) heal() {
 	start := time.Now()
 	w.await(func() string {
 		if p := w.restored; p != nil && p.inCeremony && time.Since(start) > time.Minute {
-			w.renumberAfterKeyChange(p)
+			w.newEpochAfterKeyChange(p)
 			start = time.Now()
 		}
 		return w.disagreement(admitted, logs)
@@ -74,10 +74,10 @@ func (w *world) heal() {
 	w.calm, w.restored, w.expelled = true, nil, false
 }
 
-// renumberAfterKeyChange has the coordinator pin the longest log that another province has, if the restored cluster of p asks for a new
-// session. It cannot verify its last head if the head key or the list keys have been replaced since. No fact is lost by that.
-func (w *world) renumberAfterKeyChange(p *province) {
-	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new session") {
+// newEpochAfterKeyChange has the coordinator pin the longest log that another province has, if the restored cluster of p asks for a new
+// epoch. It cannot verify its last head if the head key or the list keys have been replaced since. No fact is lost by that.
+func (w *world) newEpochAfterKeyChange(p *province) {
+	if s, _ := w.stateOf(p.nodes[0]); !strings.Contains(s.Recovering, "only a new epoch") {
 		return
 	}
 	var longest api.LogState
@@ -87,19 +87,19 @@ func (w *world) renumberAfterKeyChange(p *province) {
 			longest = log
 		}
 	}
-	w.tally.add("operations", "new session after a restore and a change of keys", "run")
-	w.signSession(p, national.LogState{Size: longest.Size, Root: longest.Root})
+	w.tally.add("operations", "new epoch after a restore and a change of keys", "run")
+	w.signEpoch(p, national.LogState{Size: longest.Size, Root: longest.Root})
 	p.checkpoints = nil
 }
 
-// giveUpCutLeaves accepts the loss of what a new session has cut. The cluster was restored before it could append that again.
+// giveUpCutLeaves accepts the loss of what a new epoch has cut. The cluster was restored before it could append that again.
 func (w *world) giveUpCutLeaves(n *member) {
 	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool {
 		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open()
 	}) {
 		w.truth.Lose(f)
 	}
-	w.tally.add("operations", "give up the leaves that a session cut", "run")
+	w.tally.add("operations", "give up the leaves that an epoch cut", "run")
 	w.write(n, request{route: "POST /v1/cluster/give-up", token: n.home.operatorToken, body: object{"province": n.home.Code}}, nil)
 }
 
@@ -117,7 +117,7 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 			case s.National == nil || s.National.Digest != w.National().Digest:
 				w.sendNational(n)
 				why = n.name + " lacks the national list"
-			case own.ListDigest != p.list().Digest && (s.Recovering == "" || own.List == 0 || own.Session != p.list().Session):
+			case own.ListDigest != p.list().Digest && (s.Recovering == "" || own.List == 0 || own.Epoch != p.list().Epoch):
 				w.sendList(n)
 				why = n.name + " lacks its trust list"
 			case s.Recovering != "":
@@ -132,7 +132,7 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 				why = fmt.Sprintf("%s serves no linearizable read: %+v", n.name, own)
 			default:
 				s, _ = w.stateOf(n)
-				states[n], logs[p], p.oldSession = s, provinceIn(s, p).Log, false
+				states[n], logs[p], p.oldEpoch = s, provinceIn(s, p).Log, false
 			}
 		}
 	}

@@ -13,7 +13,7 @@ type fate struct {
 	order        int              // in which the facts were last stated
 	acknowledged map[string]int64 // when the cluster of a province first confirmed it
 	published    bool             // other provinces confirmed it too, so it survives the loss of its cluster
-	cut          bool             // a new session started from a log without it
+	cut          bool             // a new epoch started from a log without it
 }
 
 // Open reports whether the fact's province may lack it.
@@ -126,7 +126,7 @@ func (w *World) Restore(province string, backup Knowledge) {
 	}
 }
 
-// Cut records that a new session starts from a log without f. A door that had to know an adverse f must not say valid.
+// Cut records that a new epoch starts from a log without f. A door that had to know an adverse f must not say valid.
 func (w *World) Cut(f *Fact) {
 	if f.cut = true; !f.published {
 		clear(f.acknowledged)

@@ -69,7 +69,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 			s.Restore(home, Knowledge{})
 			return s.own, says(Valid)
 		}},
-		{"a new session keeps what is published", "says valid", func(s scene) (*Node, Statement) {
+		{"a new epoch keeps what is published", "says valid", func(s scene) (*Node, Statement) {
 			s.Agree([]string{home, "440000"}, now)
 			s.Cut(s.revocation)
 			return s.foreign, says(Valid)

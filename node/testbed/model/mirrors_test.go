@@ -88,7 +88,7 @@ func (w *world) restartMirror() bool {
 	return true
 }
 
-// mirrorAway stops a mirror for some heals, so that it misses new sessions and other ceremonies.
+// mirrorAway stops a mirror for some heals, so that it misses new epochs and other ceremonies.
 func (w *world) mirrorAway() bool {
 	n := pick(w, "mirror", w.mirrors)
 	n.mirror.away = 1 + w.number("heals", 6)

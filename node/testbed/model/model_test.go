@@ -79,7 +79,7 @@ var operations = []operation{
 	{"withdrawal", 3, (*world).withdrawal},
 	{"province-theft", 3, (*world).provinceTheft},
 	{"compromised", 4, (*world).compromised},
-	{"new-session", 10, (*world).newSession},
+	{"new-epoch", 10, (*world).newEpoch},
 
 	{"replace-token", 10, (*world).replaceToken},
 	{"rotate-status-key", 3, (*world).rotateStatusKey},
@@ -97,7 +97,7 @@ var operations = []operation{
 	{"reconnect", 15, (*world).reconnect},
 	{"backup", 8, (*world).backup},
 	{"restore", 14, (*world).restore},
-	{"renumber-and-restore", 5, (*world).restoreAfterRenumbering},
+	{"new-epoch-and-restore", 5, (*world).restoreAfterNewEpoch},
 	{"recover", 3, (*world).recoverNode},
 	{"restart-mirror", 12, (*world).restartMirror},
 	{"mirror-away", 10, (*world).mirrorAway},
@@ -270,7 +270,7 @@ func (w *world) chance(name string, percent int) bool { return w.number(name, 10
 
 func pick[T any](w *world, name string, from []T) T { return from[w.number(name, len(from))] }
 
-// someProvince returns a province that is not in a compromised session.
+// someProvince returns a province that is not in a compromised epoch.
 func (w *world) someProvince() *province {
 	if w.chance("favourite", 70) && w.favourite.pinned == 0 {
 		return w.favourite

@@ -129,11 +129,11 @@ func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 	})
 }
 
-// replaceStolenKeys brings a compromised province back: with new keys, in a session that continues the pinned list and log.
+// replaceStolenKeys brings a compromised province back: with new keys, in an epoch that continues the pinned list and log.
 func (w *world) replaceStolenKeys(p *province) {
 	headKeys := w.newHeadKey(p)
 	w.setMembership(p, national.Admitted, func(e *national.Province) {
-		e.Session, e.LogState, e.ListKeys, e.HeadKeys = e.Session+1, &e.Compromised.Log, p.newListKey(), headKeys
+		e.Epoch, e.LogState, e.ListKeys, e.HeadKeys = e.Epoch+1, &e.Compromised.Log, p.newListKey(), headKeys
 	})
 	p.Lists, p.pinned, p.checkpoints = p.Lists[:p.pinned], 0, nil
 	w.signFirstList(p)

@@ -90,9 +90,9 @@ type province struct {
 	checkpoints []checkpoint
 	proposed    []*proposal // decided or not
 	loss        *loss       // may be nil
-	pinned      int         // in a compromised session, the number of its trust lists that count; otherwise 0
-	inCeremony  bool        // it has a new session or new keys since the last heal
-	oldSession  bool        // the cluster may not know yet that a new session has begun
+	pinned      int         // in a compromised epoch, the number of its trust lists that count; otherwise 0
+	inCeremony  bool        // it has a new epoch or new keys since the last heal
+	oldEpoch    bool        // the cluster may not know yet that a new epoch has begun
 }
 
 func (p *province) name() string { return string(p.Code) }

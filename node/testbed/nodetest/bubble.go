@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 )
 
-// Epoch is the time at which every Bubble starts: 16:00 on a Monday in Beijing.
-var Epoch = time.Date(2026, 11, 2, 8, 0, 0, 0, time.UTC)
+// BubbleStart is the time at which every Bubble starts: 16:00 on a Monday in Beijing.
+var BubbleStart = time.Date(2026, 11, 2, 8, 0, 0, 0, time.UTC)
 
 // startMeter starts a goroutine that libp2p never ends, so it must be outside of any bubble.
 var startMeter = sync.OnceFunc(func() { metrics.NewBandwidthCounter().LogSentMessage(1) })
@@ -31,7 +31,7 @@ func Bubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 	t.Helper()
 	startMeter()
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(Epoch))
+		time.Sleep(time.Until(BubbleStart))
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // for the last timeouts, after all other cleanups
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()

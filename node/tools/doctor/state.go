@@ -19,7 +19,7 @@ var (
 	publishNational = advice{coordinator, "Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`."}
 	publishList     = advice{listSigners, "Run `hutong province publish`."}
 	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a head key that the national list names. Read the leader's log."}
-	newSession      = advice{coordinator, "Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national renumber`, sign and publish."}
+	newEpoch        = advice{coordinator, "Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national new-epoch`, sign and publish."}
 	checkMirror     = advice{operator, "Run `hutong doctor` on the mirror, and check that it has its newest bundle. A mirror behind a one-way gate never reports."}
 	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national member CODE readmit`, sign and publish."}
 	upgrade         = advice{operator, "Install the version of hutong that the other provinces run, one node at a time."}
@@ -121,9 +121,9 @@ func (r *Report) province(p *api.ProvinceState) {
 		}
 		return
 	case p.Evidence != "":
-		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence), newSession)
+		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence), newEpoch)
 	case p.Diverged:
-		r.add(Problem, "diverged", fmt.Sprintf("the log of %s differs from the one that the national list names", p.Province), newSession)
+		r.add(Problem, "diverged", fmt.Sprintf("the log of %s differs from the one that the national list names", p.Province), newEpoch)
 	case p.List == 0 && p.Local:
 		r.add(Problem, "trust-list", fmt.Sprintf("%s has published no trust list", p.Province), publishList)
 	case p.Freshness != registry.Fresh.String():

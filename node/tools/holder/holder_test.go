@@ -47,13 +47,13 @@ func TestMarks(t *testing.T) {
 	want(t, "other payload", signHead(key, "310000", 2, 5, 1), refused)
 	want(t, "other payload, next key", signHead(rotated, "310000", 2, 5, 1), refused)
 	want(t, "lower number", signHead(key, "310000", 2, 4, 0), keyholder.ErrMarked)
-	want(t, "lower session", signHead(key, "310000", 1, 9, 0), refused)
+	want(t, "lower epoch", signHead(key, "310000", 1, 9, 0), refused)
 	want(t, "another province", signHead(key, "440000", 1, 1, 0), nil)
 
 	leader := must(h.Sibling(t, keyholder.NodeRoles).Client.Open(file))
 	want(t, "pending head at the next leader", signHead(leader, "310000", 2, 5, 0), nil)
 	want(t, "leading again", signHead(key, "310000", 2, 90, 0), nil)
-	want(t, "new session", signHead(key, "310000", 3, 1, 0), nil)
+	want(t, "new epoch", signHead(key, "310000", 3, 1, 0), nil)
 
 	want(t, "poison", signHead(key, "310000", 1<<53-1, 1<<53-1, 0), nil)
 	want(t, "after poison", signHead(key, "310000", 3, 2, 0), refused)

@@ -119,7 +119,7 @@ type cutEvent struct {
 	Index               uint32
 }
 
-// MarshalCut returns the documents that list the events which new sessions removed from a log.
+// MarshalCut returns the documents that list the events which new epochs removed from a log.
 func MarshalCut(events []statuslog.Entry) (documents [][]byte) {
 	for run := range slices.Chunk(events, MaxElements) {
 		all := make([]cutEvent, len(run))

@@ -82,7 +82,7 @@ type index struct {
 // indexName covers all that an index depends on. A node cannot plant an index: the only part with this digest is the input of this hash.
 func indexName(part Ref, entry *national.Province, n *national.Document) trust.Digest {
 	grounds := list.Grounds(entry, n.Roots)
-	return sm3.Sum([]byte("index"), []byte{list.FindingsVersion}, part.Digest[:], grounds[:], binary.BigEndian.AppendUint64(nil, entry.Session))
+	return sm3.Sum([]byte("index"), []byte{list.FindingsVersion}, part.Digest[:], grounds[:], binary.BigEndian.AppendUint64(nil, entry.Epoch))
 }
 
 // indexOf returns the index of a list part. If the store has none, or a damaged one, it verifies the list and stores a new one.

@@ -67,7 +67,7 @@ func open(signed []byte, store Store, readNational func([]byte) (*national.Docum
 	if !listed || !slices.ContainsFunc(signer.HeadKeys, func(k national.Key) bool { return k.Key.Verify(message, e.Signature) }) {
 		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", m.Signer)
 	}
-	if signer.InCompromisedSession() {
+	if signer.InCompromisedEpoch() {
 		return nil, trust.Refuse(trust.BadSignature, "offline pack: the head keys of %s are compromised", m.Signer)
 	}
 	for i, p := range m.Provinces {
@@ -136,7 +136,7 @@ func (v *Verified) newView() *registry.View {
 	return registry.New(registry.View{National: n, Contested: v.manifest.Contested, Provinces: provinces, Newest: issued})
 }
 
-// CheckHead checks that a pack of the given time may carry h. A head that a node adopted earlier fails if its key or session has ended.
+// CheckHead checks that a pack of the given time may carry h. A head that a node adopted earlier fails if its key or epoch has ended.
 func CheckHead(h *head.Document, entry *national.Province, policy national.Policy, issued trust.Time) error {
 	return cmp.Or(h.CheckSigned(entry), h.CheckFollows(nil, entry, issued, policy))
 }
@@ -167,10 +167,10 @@ func (v *Verified) CheckFollows(prev *Verified) error {
 		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", now.Issued, before.Issued)
 	}
 	for code, p := range v.held {
-		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedSession() { // Verify accepts only the pinned head
+		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedEpoch() { // Verify accepts only the pinned head
 			continue
 		}
-		if h, old := p.head, prev.held[code].head; h.Session == old.Session && h.Sequence < old.Sequence {
+		if h, old := p.head, prev.held[code].head; h.Epoch == old.Epoch && h.Sequence < old.Sequence {
 			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d", h.Sequence, code, old.Sequence)
 		}
 	}

@@ -29,8 +29,8 @@ type Kind string
 
 // The kinds of proof.
 const (
-	Heads         Kind = "heads"         // two heads of one session: see head.Contradicts
-	Leaves        Kind = "leaves"        // two heads of one session whose logs hold different leaves at one index
+	Heads         Kind = "heads"         // two heads of one epoch: see head.Contradicts
+	Leaves        Kind = "leaves"        // two heads of one epoch whose logs hold different leaves at one index
 	NationalLists Kind = "nationalLists" // two national lists of different chains: see national.Document.Contradicts
 )
 
@@ -128,12 +128,12 @@ func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err e
 		if why, yes := head.Contradicts(a, b); yes {
 			return why, nil
 		}
-		return "", trust.Refuse(trust.Malformed, "heads %d of session %d and %d of session %d do not contradict each other",
-			a.Sequence, a.Session, b.Sequence, b.Session)
+		return "", trust.Refuse(trust.Malformed, "heads %d of epoch %d and %d of epoch %d do not contradict each other",
+			a.Sequence, a.Epoch, b.Sequence, b.Epoch)
 	}
-	if a.Province != b.Province || a.Session != b.Session {
-		return "", trust.Refuse(trust.Malformed, "heads of session %d of %s and of session %d of %s prove nothing against each other",
-			a.Session, a.Province, b.Session, b.Province)
+	if a.Province != b.Province || a.Epoch != b.Epoch {
+		return "", trust.Refuse(trust.Malformed, "heads of epoch %d of %s and of epoch %d of %s prove nothing against each other",
+			a.Epoch, a.Province, b.Epoch, b.Province)
 	}
 	if err := fork.Check(a.Log, b.Log); err != nil {
 		return "", err

@@ -36,7 +36,7 @@ func newWorld() *world {
 		Keys:  []national.Key{must(national.NewKey(w.coordinator, national.RoleNational, ""))},
 		Roots: [][]byte{must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "root", CA: true, NotBefore: start, NotAfter: start + 1000}, w.coordinator))},
 		Provinces: []national.Province{{
-			Code: "310000", NameZH: "x", NameEN: "x", Status: national.Admitted, Since: start, History: []national.Period{}, Session: 1,
+			Code: "310000", NameZH: "x", NameEN: "x", Status: national.Admitted, Since: start, History: []national.Period{}, Epoch: 1,
 			ListKeys: []national.Key{must(national.NewKey(w.listKey, national.RoleList, "310000"))}, ListThreshold: 1,
 			HeadKeys:   []national.Key{must(national.NewKey(w.headKey, national.RoleHead, "310000"))},
 			Algorithms: []string{"SM2"}, Types: []string{"x"}, Peers: []national.Peer{},
@@ -56,7 +56,7 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 		tree.Append(leaf)
 	}
 	h := head.Head{
-		Version: 1, Province: "310000", Session: 1, Sequence: sequence, Issued: start + trust.Time(sequence),
+		Version: 1, Province: "310000", Epoch: 1, Sequence: sequence, Issued: start + trust.Time(sequence),
 		TrustList: head.ListRef{Number: 2, Digest: trust.Digest{1}}, Log: national.LogState{Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: 1, Digest: w.doc.Digest},
 	}
@@ -116,7 +116,7 @@ func TestProofs(t *testing.T) {
 
 		{"no contradiction", proof(w.head(2, a, nil, w.headKey)), trust.Malformed},
 		{"same head", proof(first), trust.Malformed},
-		{"another session", proof(w.head(1, a, func(h *head.Head) { h.Session = 2 }, w.headKey)), trust.Malformed},
+		{"another epoch", proof(w.head(1, a, func(h *head.Head) { h.Epoch = 2 }, w.headKey)), trust.Malformed},
 		{"a stranger's head", proof(w.head(1, nil, nil, stranger)), trust.UnknownKey},
 		{"a list key's head", proof(w.head(1, nil, nil, w.listKey)), trust.UnknownKey},
 		{"no head", proof([]byte("{}")), trust.Malformed},

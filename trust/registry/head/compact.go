@@ -16,7 +16,7 @@ type compact struct {
 	_                struct{} `cbor:",toarray"`
 	Version          int
 	Province         trust.Province
-	Session          uint64
+	Epoch            uint64
 	Sequence         uint64
 	Issued           int64 // seconds since 1970
 	ListNumber       uint64
@@ -55,7 +55,7 @@ var (
 // envelope is formatted differently from this package's output, Compact returns Raw.
 func (d *Document) Compact() []byte {
 	c := compact{
-		Version: d.Version, Province: d.Province, Session: d.Session, Sequence: d.Sequence, Issued: int64(d.Issued),
+		Version: d.Version, Province: d.Province, Epoch: d.Epoch, Sequence: d.Sequence, Issued: int64(d.Issued),
 		ListNumber: d.TrustList.Number, ListDigest: d.TrustList.Digest,
 		Size: d.Log.Size, Root: d.Log.Root,
 		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest, Heartbeats: d.Heartbeats,
@@ -105,7 +105,7 @@ func ReadCompact(carried []byte) (*Document, error) {
 // envelope returns the head's envelope as Sign would have written it.
 func (c *compact) envelope() ([]byte, error) {
 	h := Head{
-		Version: c.Version, Province: c.Province, Session: c.Session, Sequence: c.Sequence, Issued: trust.Time(c.Issued),
+		Version: c.Version, Province: c.Province, Epoch: c.Epoch, Sequence: c.Sequence, Issued: trust.Time(c.Issued),
 		TrustList:    ListRef{Number: c.ListNumber, Digest: c.ListDigest},
 		Log:          national.LogState{Size: c.Size, Root: c.Root},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},

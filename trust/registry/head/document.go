@@ -74,8 +74,8 @@ func (h *Head) check() error {
 		return trust.BadField("formatVersion", "%d, want %d", h.Version, FormatVersion)
 	case !h.Province.Valid():
 		return trust.BadField("province", "%.20q has no known form", h.Province)
-	case h.Session < 1:
-		return trust.BadField("session", "0, want at least 1")
+	case h.Epoch < 1:
+		return trust.BadField("epoch", "0, want at least 1")
 	case h.Sequence < 1:
 		return trust.BadField("sequence", "0, want at least 1")
 	case h.Issued <= 0:

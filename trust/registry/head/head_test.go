@@ -38,7 +38,7 @@ var keys = sync.OnceValue(func() (keys [4]*sm2sig.PrivateKey) {
 
 func entry() *national.Province {
 	return &national.Province{
-		Code: "310000", Status: national.Admitted, Since: start - 1000, Session: 1,
+		Code: "310000", Status: national.Admitted, Since: start - 1000, Epoch: 1,
 		HeadKeys: []national.Key{must(national.NewKey(keys()[0], national.RoleHead, "310000")),
 			must(national.NewKey(keys()[1], national.RoleHead, "310000"))},
 	}
@@ -46,7 +46,7 @@ func entry() *national.Province {
 
 func first() *head.Head {
 	return &head.Head{
-		Version: 1, Province: "310000", Session: 1, Sequence: 100, Issued: start,
+		Version: 1, Province: "310000", Epoch: 1, Sequence: 100, Issued: start,
 		TrustList:    head.ListRef{Number: 3, Digest: trust.Digest{3}},
 		Log:          national.LogState{Size: 50, Root: trust.Digest{50}},
 		NationalList: head.NationalRef{Sequence: 2, Digest: trust.Digest{2}},
@@ -84,7 +84,7 @@ func TestHeadsThatAreRefused(t *testing.T) {
 		{"empty log", "", "", func(h *head.Head) { h.Log = national.LogState{Root: sm3.Sum()} }},
 		{"unknown version", trust.Malformed, "formatVersion", func(h *head.Head) { h.Version = 2 }},
 		{"no province", trust.Malformed, "province", func(h *head.Head) { h.Province = "" }},
-		{"session 0", trust.Malformed, "session", func(h *head.Head) { h.Session = 0 }},
+		{"epoch 0", trust.Malformed, "epoch", func(h *head.Head) { h.Epoch = 0 }},
 		{"sequence 0", trust.Malformed, "sequence", func(h *head.Head) { h.Sequence = 0 }},
 		{"sequence above 2^53-1", trust.Malformed, "sequence", func(h *head.Head) { h.Sequence = 1 << 53 }},
 		{"no issue time", trust.Malformed, "issued", func(h *head.Head) { h.Issued = 0 }},
@@ -259,8 +259,8 @@ func TestVerifyAgain(t *testing.T) {
 		t.Errorf("Follow() of a later head = %v, want %q", err, trust.Rollback)
 	}
 	next := entry()
-	next.Session++
-	if _, err := v.Follow(nil, next, start, policy); codeOf(err) != trust.WrongSession {
-		t.Errorf("Follow() in the next session = %v, want %q", err, trust.WrongSession)
+	next.Epoch++
+	if _, err := v.Follow(nil, next, start, policy); codeOf(err) != trust.WrongEpoch {
+		t.Errorf("Follow() in the next epoch = %v, want %q", err, trust.WrongEpoch)
 	}
 }

@@ -15,18 +15,18 @@ const RisePerSecond = 10
 // has expired. A head follows itself. The caller must have verified the signature.
 //
 // The sequence may rise by RisePerSecond for each started second between the two issue times. If prev is nil or from an earlier
-// session, the time counts from when the province joined the federation.
+// epoch, the time counts from when the province joined the federation.
 //
-// Refusals: ForeignProvince, WrongSession, FromFuture, Rollback (a number or time below prev's, or a log below the session's start),
-// Equivocation (see Contradicts), FastForward, RootMismatch (wrong root at the session's start), WrongSuccession and DigestMismatch
-// (the heads of a withdrawn province end with lastHead; a compromised session has only its pinned head).
+// Refusals: ForeignProvince, WrongEpoch, FromFuture, Rollback (a number or time below prev's, or a log below the epoch's start),
+// Equivocation (see Contradicts), FastForward, RootMismatch (wrong root at the epoch's start), WrongSuccession and DigestMismatch
+// (the heads of a withdrawn province end with lastHead; a compromised epoch has only its pinned head).
 func (d *Document) CheckFollows(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) error {
 	probe.Note(probe.Succession, d.envelope.Payload)
 	switch {
 	case d.Province != entry.Code:
 		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
-	case d.Session != entry.Session:
-		return trust.Refuse(trust.WrongSession, "head of %s in session %d, want %d", d.Province, d.Session, entry.Session)
+	case d.Epoch != entry.Epoch:
+		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", d.Province, d.Epoch, entry.Epoch)
 	case d.Issued > now+trust.Time(policy.Skew):
 		return trust.Refuse(trust.FromFuture, "head %d of %s issued %s, more than %d s after %s", d.Sequence, d.Province, d.Issued, policy.Skew, now)
 	}
@@ -36,10 +36,10 @@ func (d *Document) CheckFollows(prev *Document, entry *national.Province, now tr
 	if prev != nil && prev.Province != d.Province {
 		return trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, prev.Province)
 	}
-	if prev != nil && prev.Session > d.Session {
-		return trust.Refuse(trust.Rollback, "head of %s in session %d, below %d", d.Province, d.Session, prev.Session)
+	if prev != nil && prev.Epoch > d.Epoch {
+		return trust.Refuse(trust.Rollback, "head of %s in epoch %d, below %d", d.Province, d.Epoch, prev.Epoch)
 	}
-	if prev != nil && prev.Session == d.Session {
+	if prev != nil && prev.Epoch == d.Epoch {
 		return d.checkAbove(prev)
 	}
 	if err := d.checkLogState(entry.LogState); err != nil {
@@ -48,7 +48,7 @@ func (d *Document) CheckFollows(prev *Document, entry *national.Province, now tr
 	return d.checkRise(0, entry.Joined())
 }
 
-// checkAbove compares with a head of the same session.
+// checkAbove compares with a head of the same epoch.
 func (d *Document) checkAbove(prev *Document) error {
 	if d.Digest == prev.Digest {
 		return nil
@@ -76,30 +76,30 @@ func (d *Document) checkRise(floor uint64, since trust.Time) error {
 	return nil
 }
 
-// checkLogState checks that a session's log continues the state in the national list.
+// checkLogState checks that an epoch's log continues the state in the national list.
 func (d *Document) checkLogState(start *national.LogState) error {
 	switch {
 	case start == nil:
 		return nil
 	case d.Log.Size < start.Size:
-		return trust.Refuse(trust.Rollback, "log of %s: size %d, below %d, with which session %d started", d.Province, d.Log.Size, start.Size, d.Session)
+		return trust.Refuse(trust.Rollback, "log of %s: size %d, below %d, with which epoch %d started", d.Province, d.Log.Size, start.Size, d.Epoch)
 	case d.Log.Size == start.Size && d.Log.Root != start.Root:
-		return trust.Refuse(trust.RootMismatch, "log of %s: root %s at the start of session %d, want %s", d.Province, d.Log.Root.Short(), d.Session, start.Root.Short())
+		return trust.Refuse(trust.RootMismatch, "log of %s: root %s at the start of epoch %d, want %s", d.Province, d.Log.Root.Short(), d.Epoch, start.Root.Short())
 	}
 	return nil
 }
 
 // Compromise returns the entry of the national list that makes d the last head that counts.
 func (d *Document) Compromise() national.Compromise {
-	return national.Compromise{Head: national.HeadRef{Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}, TrustList: d.TrustList.Digest, Log: d.Log}
+	return national.Compromise{Head: national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}, TrustList: d.TrustList.Digest, Log: d.Log}
 }
 
 func (d *Document) checkLastHead(entry *national.Province) error {
 	last := entry.LastHead
 	switch c := entry.Compromised; {
-	case entry.InCompromisedSession() && d.Compromise() != *c:
+	case entry.InCompromisedEpoch() && d.Compromise() != *c:
 		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is compromised: only head %d (%s) counts", d.Sequence, d.Province, c.Head.Sequence, c.Head.Digest.Short())
-	case entry.InCompromisedSession():
+	case entry.InCompromisedEpoch():
 		return nil
 	case last == nil || d.Sequence < last.Sequence:
 		return nil
@@ -111,11 +111,11 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 	return nil
 }
 
-// Contradicts reports whether two heads of one province and session contradict each other, and why. They do if they have the same
+// Contradicts reports whether two heads of one province and epoch contradict each other, and why. They do if they have the same
 // sequence and different payloads, if the later one has a lower list version or log size, or if they pin different contents
 // under the same numbers. The order of a and b does not matter. The caller verifies the signatures.
 func Contradicts(a, b *Document) (why string, yes bool) {
-	if a.Province != b.Province || a.Session != b.Session || a.Digest == b.Digest {
+	if a.Province != b.Province || a.Epoch != b.Epoch || a.Digest == b.Digest {
 		return "", false
 	}
 	if a.Sequence > b.Sequence {

@@ -11,8 +11,8 @@ import (
 // next makes a head the one after the first, a second later.
 func next(h *head.Head) { h.Sequence++; h.Issued++ }
 
-func to(session, sequence uint64, issued trust.Time) func(*head.Head) {
-	return func(h *head.Head) { h.Session, h.Sequence, h.Issued = session, sequence, issued }
+func to(epoch, sequence uint64, issued trust.Time) func(*head.Head) {
+	return func(h *head.Head) { h.Epoch, h.Sequence, h.Issued = epoch, sequence, issued }
 }
 
 func pins(number uint64) func(*head.Head) {
@@ -51,7 +51,7 @@ func TestCheckFollows(t *testing.T) {
 		{"twenty a second later", changed(to(1, 120, start+1)), prev, ""},
 		{"twenty-one a second later", changed(to(1, 121, start+1)), prev, trust.FastForward},
 		{"largest number", changed(to(1, 1<<53-1, start)), prev, trust.FastForward},
-		{"after the largest number, the same session", changed(next), changed(to(1, 1<<53-1, start)), trust.Rollback},
+		{"after the largest number, the same epoch", changed(next), changed(to(1, 1<<53-1, start)), trust.Rollback},
 		{"a new list and log", changed(next, pins(4), logs(51)), prev, ""},
 		{"other content under one number", changed(pins(4)), prev, trust.Equivocation},
 		{"lower list", changed(next, pins(2)), prev, trust.Equivocation},
@@ -62,7 +62,7 @@ func TestCheckFollows(t *testing.T) {
 		{"lower national list", changed(next, names(1)), prev, trust.Rollback},
 		{"after a year of silence, which is still the floor", changed(to(1, 101, start)), changed(to(1, 100, start-365*86400)), ""},
 		{"before a year of silence", changed(to(1, 99, start)), changed(to(1, 100, start-365*86400)), trust.Rollback},
-		{"another session", changed(to(2, 1, start)), prev, trust.WrongSession},
+		{"another epoch", changed(to(2, 1, start)), prev, trust.WrongEpoch},
 		{"issued in the future", changed(to(1, 101, start+61)), prev, trust.FromFuture},
 		{"issued within the skew", changed(to(1, 101, start+60)), prev, ""},
 		{"joiner", changed(), nil, ""},
@@ -75,10 +75,10 @@ func TestCheckFollows(t *testing.T) {
 	}
 }
 
-// A new session recovers from a stolen key that jumped to the largest sequence.
-func TestNewSession(t *testing.T) {
+// A new epoch recovers from a stolen key that jumped to the largest sequence.
+func TestNewEpoch(t *testing.T) {
 	e := entry()
-	e.Session, e.LogState = 2, &national.LogState{Size: 40, Root: trust.Digest{40}}
+	e.Epoch, e.LogState = 2, &national.LogState{Size: 40, Root: trust.Digest{40}}
 	jumped := changed(to(1, 1<<53-1, start), pins(9), logs(99))
 	for _, test := range []struct {
 		name string
@@ -89,7 +89,7 @@ func TestNewSession(t *testing.T) {
 		{"above the state that stands", changed(to(2, 1, start), pins(1), logs(41)), ""},
 		{"below the state that stands", changed(to(2, 1, start), logs(39)), trust.Rollback},
 		{"another root than the one that stands", changed(to(2, 1, start), logs(40), otherRoot), trust.RootMismatch},
-		{"the old session goes on", changed(to(1, 101, start)), trust.WrongSession},
+		{"the old epoch goes on", changed(to(1, 101, start)), trust.WrongEpoch},
 	} {
 		for _, prev := range []*head.Document{jumped, nil} {
 			if err := test.d.CheckFollows(prev, e, start, national.DefaultPolicy()); codeOf(err) != test.want {
@@ -97,10 +97,10 @@ func TestNewSession(t *testing.T) {
 			}
 		}
 	}
-	e.Session = 1
+	e.Epoch = 1
 	held := changed(to(2, 5, start))
 	if err := changed().CheckFollows(held, e, start, national.DefaultPolicy()); codeOf(err) != trust.Rollback {
-		t.Errorf("a session below the held one: CheckFollows() = %v, want %s", err, trust.Rollback)
+		t.Errorf("an epoch below the held one: CheckFollows() = %v, want %s", err, trust.Rollback)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestJoinerCountsFromTheFirstStatus(t *testing.T) {
 func TestWithdrawnProvinceEndsWithItsLastHead(t *testing.T) {
 	last := changed()
 	e := entry()
-	e.Status, e.LastHead = national.Withdrawn, &national.HeadRef{Session: 1, Sequence: 100, Digest: last.Digest}
+	e.Status, e.LastHead = national.Withdrawn, &national.HeadRef{Epoch: 1, Sequence: 100, Digest: last.Digest}
 	for _, test := range []struct {
 		name string
 		d    *head.Document
@@ -152,7 +152,7 @@ func TestContradicts(t *testing.T) {
 		{"higher sequence, smaller log", changed(next, logs(49)), true},
 		{"one size, another root", changed(next, otherRoot), true},
 		{"higher sequence, larger log", changed(next, logs(51)), false},
-		{"another session", changed(to(2, 100, start), pins(1)), false},
+		{"another epoch", changed(to(2, 100, start), pins(1)), false},
 		{"another province", changed(func(h *head.Head) { h.Province = "330000"; h.TrustList.Number = 9 }), false},
 	} {
 		for _, pair := range [][2]*head.Document{{a, test.b}, {test.b, a}} {

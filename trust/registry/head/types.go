@@ -18,8 +18,8 @@ const MaxBytes = 48 << 10
 type Head struct {
 	Version      int               `json:"formatVersion"` // FormatVersion
 	Province     trust.Province    `json:"province"`
-	Session      uint64            `json:"session"`
-	Sequence     uint64            `json:"sequence"` // from 1 in each session
+	Epoch        uint64            `json:"epoch"`
+	Sequence     uint64            `json:"sequence"` // from 1 in each epoch
 	Issued       trust.Time        `json:"issued"`
 	TrustList    ListRef           `json:"trustList"`
 	Log          national.LogState `json:"log"`
@@ -27,7 +27,7 @@ type Head struct {
 	Heartbeats   []byte            `json:"heartbeats,omitzero"` // see EncodeHeartbeats
 }
 
-// A ListRef pins one trust list of the head's province and session.
+// A ListRef pins one trust list of the head's province and epoch.
 type ListRef struct {
 	Number uint64       `json:"version"`
 	Digest trust.Digest `json:"digest"`

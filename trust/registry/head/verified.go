@@ -28,7 +28,7 @@ type Verified struct {
 // Document returns the head.
 func (v *Verified) Document() *Document { return v.doc }
 
-// Verify checks that one of the head keys in entry signed d. It ignores the session, so it also works for heads kept as evidence.
+// Verify checks that one of the head keys in entry signed d. It ignores the epoch, so it also works for heads kept as evidence.
 // earlier is a previous result or nil. If it belongs to d and its key is still listed, the signature is not verified again.
 //
 // Refusals: ForeignProvince, UnknownKey (no signature names a listed key), BadSignature.

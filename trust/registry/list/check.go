@@ -73,12 +73,12 @@ func (l *List) checkHead() error {
 		return trust.BadField("formatVersion", "%d, want %d", l.Version, FormatVersion)
 	case !l.Province.Valid():
 		return trust.BadField("province", "%.20q has no known form", l.Province)
-	case l.Session < 1:
-		return trust.BadField("session", "0, want at least 1")
+	case l.Epoch < 1:
+		return trust.BadField("epoch", "0, want at least 1")
 	case l.Number < 1 || l.Number > strictjson.MaxInteger:
 		return trust.BadField("version", "%d, want 1 to %d", l.Number, uint64(strictjson.MaxInteger))
 	case l.Number == 1 && !l.Previous.IsZero():
-		return trust.Inconsistent("previous", "is set in list 1, the first of its session")
+		return trust.Inconsistent("previous", "is set in list 1, the first of its epoch")
 	case l.Number > 1 && l.Previous.IsZero():
 		return trust.Inconsistent("previous", "is missing in list %d", l.Number)
 	case l.Issued <= 0:

@@ -53,7 +53,7 @@ func TestListsThatAreRefused(t *testing.T) {
 	}{
 		{"unknown version", malformed, "formatVersion", func(l *list.List) { l.Version = 2 }},
 		{"no province", malformed, "province", func(l *list.List) { l.Province = "" }},
-		{"session 0", malformed, "session", func(l *list.List) { l.Session = 0 }},
+		{"epoch 0", malformed, "epoch", func(l *list.List) { l.Epoch = 0 }},
 		{"version 0", malformed, "version", func(l *list.List) { l.Number = 0 }},
 		{"version above 2^53-1", malformed, "version", func(l *list.List) { l.Number, l.Previous = 1<<53, trust.Digest{1} }},
 		{"first list with a previous", contradiction, "previous", func(l *list.List) { l.Previous = trust.Digest{1} }},
@@ -181,14 +181,14 @@ func TestReadIsStrict(t *testing.T) {
 		{"too large", make([]byte, list.MaxBytes+1), trust.TooLarge},
 		{"another payload type", enveloped(national.PayloadType, payload), trust.Malformed},
 		{"text after the payload", enveloped(list.PayloadType, payload+"{}"), trust.Malformed},
-		{"unknown field", replace(`"session"`, `"custom":1,"session"`), trust.Malformed},
+		{"unknown field", replace(`"epoch"`, `"custom":1,"epoch"`), trust.Malformed},
 		{"unknown field of an anchor", replace(`"authority"`, `"custom":1,"authority"`), trust.Malformed},
-		{"missing member", replace(`"session":1,`, ``), trust.Malformed},
+		{"missing member", replace(`"epoch":1,`, ``), trust.Malformed},
 		{"missing member of an anchor", replace(`"statusSigner":"self",`, ``), trust.Malformed},
-		{"member twice", replace(`"session":1`, `"session":1,"session":1`), trust.Malformed},
-		{"other letter case", replace(`"session"`, `"Session"`), trust.Malformed},
+		{"member twice", replace(`"epoch":1`, `"epoch":1,"epoch":1`), trust.Malformed},
+		{"other letter case", replace(`"epoch"`, `"Epoch"`), trust.Malformed},
 		{"null", replace(`"history":[]`, `"history":null`), trust.Malformed},
-		{"negative", replace(`"session":1`, `"session":-1`), trust.Malformed},
+		{"negative", replace(`"epoch":1`, `"epoch":-1`), trust.Malformed},
 		{"certificate in PEM", replace(`"certificate":"`, `"certificate":"-----BEGIN`), trust.Malformed},
 	} {
 		if _, err := list.Read(test.raw); codeOf(err) != test.want {

@@ -74,7 +74,7 @@ func TestGrounds(t *testing.T) {
 		t.Error("Grounds() is the same with other roots")
 	}
 	e := entry()
-	e.NameEN, e.Peers, e.Status, e.Session, e.HeadKeys = "x", nil, national.Suspended, 9, nil
+	e.NameEN, e.Peers, e.Status, e.Epoch, e.HeadKeys = "x", nil, national.Suspended, 9, nil
 	if list.Grounds(e, roots) != before {
 		t.Error("Grounds() changed with what no finding rests on")
 	}

@@ -67,7 +67,7 @@ func entry() *national.Province {
 		Code: "310000", NameZH: "上海市", NameEN: "Shanghai", Status: national.Admitted, Since: start - 100*day,
 		ListKeys: []national.Key{must(national.NewKey(key(0), national.RoleList, "310000")),
 			must(national.NewKey(key(1), national.RoleList, "310000"))},
-		ListThreshold: 2, Session: 1, Algorithms: []string{"SM2"}, Types: []string{"111*", "seal"},
+		ListThreshold: 2, Epoch: 1, Algorithms: []string{"SM2"}, Types: []string{"111*", "seal"},
 	}
 }
 
@@ -84,7 +84,7 @@ func anchor(id string, certificate []byte) list.Anchor {
 func list1() *list.List {
 	x := pkiOnce()
 	l := &list.List{
-		Version: 1, Province: "310000", Session: 1, Number: 1, Issued: start, NextUpdate: start + 7*day,
+		Version: 1, Province: "310000", Epoch: 1, Number: 1, Issued: start, NextUpdate: start + 7*day,
 		Anchors:            []list.Anchor{anchor("ca", x.ca), anchor("ca.sub", x.sub), anchor("leaf", x.leaf)},
 		OperatorStatusKeys: []list.StatusKey{{Key: key(20).Public()}},
 		SupplyPoints:       []string{"https://trust.example/310000"},

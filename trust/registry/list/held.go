@@ -83,7 +83,7 @@ func (e *Evaluated) Held() *Held {
 // Rest returns the list, possibly without its anchors. The caller must not modify it.
 func (h *Held) Rest() *List {
 	h.resting.Do(func() {
-		l := &List{Province: h.Province, Session: h.Session, Number: h.Number}
+		l := &List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}
 		if t := h.table(); t != nil {
 			h.note(strictjson.Unmarshal(t.rest, l))
 		}
@@ -133,7 +133,7 @@ func (h *Held) Evaluated() *Evaluated {
 		h.whole = weak.Make(e)
 	}
 	if h.Damage() != nil {
-		return &Evaluated{Document: &Document{List: List{Province: h.Province, Session: h.Session, Number: h.Number}, Digest: h.Digest}}
+		return &Evaluated{Document: &Document{List: List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}, Digest: h.Digest}}
 	}
 	return e
 }

@@ -8,28 +8,28 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// CheckSigned verifies that a threshold of the province's list keys signed d in the current session. Refusals: ForeignProvince,
-// WrongSession, ThresholdMissed.
+// CheckSigned verifies that a threshold of the province's list keys signed d in the current epoch. Refusals: ForeignProvince,
+// WrongEpoch, ThresholdMissed.
 func (d *Document) CheckSigned(entry *national.Province) error {
 	if d.Province != entry.Code {
 		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", d.Province, entry.Code)
 	}
-	if d.Session != entry.Session {
-		return trust.Refuse(trust.WrongSession, "trust list of %s in session %d, want %d", d.Province, d.Session, entry.Session)
+	if d.Epoch != entry.Epoch {
+		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d", d.Province, d.Epoch, entry.Epoch)
 	}
 	return d.CheckKeys(entry)
 }
 
-// CheckKeys returns a ThresholdMissed refusal if too few signers of an adopted list are still listed. It ignores the session, because
-// the previous session's list applies until a new one arrives.
+// CheckKeys returns a ThresholdMissed refusal if too few signers of an adopted list are still listed. It ignores the epoch, because
+// the previous epoch's list applies until a new one arrives.
 func (d *Document) CheckKeys(entry *national.Province) error {
 	return national.CheckThreshold(d.envelope, PayloadType, entry.ListKeys, entry.ListThreshold, "the list keys of "+string(entry.Code))
 }
 
-// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. A higher session follows
+// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. A higher epoch follows
 // any lower one and resets all numbers. An expired prev still prevents rollback.
 //
-// Refusals: ForeignProvince, Rollback (a lower session, version or time), Equivocation (a different list with prev's version),
+// Refusals: ForeignProvince, Rollback (a lower epoch, version or time), Equivocation (a different list with prev's version),
 // WrongSuccession (the next version names a different predecessor).
 func (d *Document) CheckFollows(prev *Document) error {
 	if prev == nil {

@@ -33,7 +33,7 @@ func TestCheckSigned(t *testing.T) {
 		{"one key under two names", twice(), trust.ThresholdMissed, nil},
 		{"keys of nobody", signed(t, list1(), 5, 6), trust.ThresholdMissed, nil},
 		{"another province's entry", signed(t, list1(), 0, 1), trust.ForeignProvince, func(e *national.Province) { e.Code = "330000" }},
-		{"a new session", signed(t, list1(), 0, 1), trust.WrongSession, func(e *national.Province) { e.Session = 2 }},
+		{"a new epoch", signed(t, list1(), 0, 1), trust.WrongEpoch, func(e *national.Province) { e.Epoch = 2 }},
 		{"keys rotated since", signed(t, list1(), 0, 1), trust.ThresholdMissed, func(e *national.Province) {
 			e.ListKeys, e.ListThreshold = []national.Key{must(national.NewKey(key(7), national.RoleList, "310000"))}, 1
 		}},
@@ -71,8 +71,8 @@ func TestCheckFollows(t *testing.T) {
 		{"another list under the number", change(one, func(l *list.List) { l.Anchors = nil }), two, trust.Equivocation},
 		{"issued before", change(one, func(l *list.List) { l.Issued = start - 1 }), one, trust.Rollback},
 		{"issued in the same second", change(one, func(l *list.List) { l.Issued = start }), one, ""},
-		{"a new session starts over", change(two, func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }), two, ""},
-		{"a session below", two, change(one, func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }), trust.Rollback},
+		{"a new epoch starts over", change(two, func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }), two, ""},
+		{"an epoch below", two, change(one, func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }), trust.Rollback},
 		{"after the largest number", two, change(one, func(l *list.List) { l.Number = 1<<53 - 1 }), trust.Rollback},
 		{"another province's", change(two, func(l *list.List) { l.Province = "330000" }), two, trust.ForeignProvince},
 		{"after an expired list, which is still the floor", one, change(one, func(l *list.List) { l.NextUpdate = l.Issued + 1 }), trust.Rollback},

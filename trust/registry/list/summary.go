@@ -11,7 +11,7 @@ import (
 type Summary struct {
 	_                  struct{} `cbor:",toarray"`
 	Province           trust.Province
-	Session            uint64
+	Epoch              uint64
 	Number             uint64
 	Issued             trust.Time
 	NextUpdate         trust.Time
@@ -27,7 +27,7 @@ type Summary struct {
 // Summary returns the summary of d. It shares slices with d.
 func (d *Document) Summary() *Summary {
 	return &Summary{
-		Province: d.Province, Session: d.Session, Number: d.Number, Issued: d.Issued, NextUpdate: d.NextUpdate, Previous: d.Previous,
+		Province: d.Province, Epoch: d.Epoch, Number: d.Number, Issued: d.Issued, NextUpdate: d.NextUpdate, Previous: d.Previous,
 		Digest: d.Digest, SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, Peers: d.Peers,
 		ApprovalAbove: d.ApprovalAbove, HeartbeatIntervals: d.HeartbeatIntervals(),
 	}
@@ -54,9 +54,9 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 		return nil
 	case s.Province != prev.Province:
 		return trust.Refuse(trust.ForeignProvince, "trust list of %s, want of %s", s.Province, prev.Province)
-	case s.Session < prev.Session:
-		return trust.Refuse(trust.Rollback, "trust list of %s in session %d, below %d", s.Province, s.Session, prev.Session)
-	case s.Session > prev.Session:
+	case s.Epoch < prev.Epoch:
+		return trust.Refuse(trust.Rollback, "trust list of %s in epoch %d, below %d", s.Province, s.Epoch, prev.Epoch)
+	case s.Epoch > prev.Epoch:
 		return nil
 	case s.Number < prev.Number:
 		return trust.Refuse(trust.Rollback, "trust list %d of %s, below %d", s.Number, s.Province, prev.Number)

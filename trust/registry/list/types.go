@@ -20,11 +20,11 @@ const MaxBytes = 16 << 20
 type List struct {
 	Version            int            `json:"formatVersion"` // FormatVersion
 	Province           trust.Province `json:"province"`
-	Session            uint64         `json:"session"` // of the province's national entry
-	Number             uint64         `json:"version"` // from 1 in each session, +1 or more each time
+	Epoch              uint64         `json:"epoch"`   // of the province's national entry
+	Number             uint64         `json:"version"` // from 1 in each epoch, +1 or more each time
 	Issued             trust.Time     `json:"issued"`
 	NextUpdate         trust.Time     `json:"nextUpdate"`
-	Previous           trust.Digest   `json:"previous,omitzero"` // digest of the list before; absent in the first of a session
+	Previous           trust.Digest   `json:"previous,omitzero"` // digest of the list before; absent in the first of an epoch
 	Anchors            []Anchor       `json:"anchors"`           // in ascending order of ID
 	OperatorStatusKeys []StatusKey    `json:"operatorStatusKeys"`
 	SubjectKeyDigest   trust.Digest   `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key

@@ -25,7 +25,7 @@ func p(l *national.List, code trust.Province) *national.Province {
 func withdraw(e *national.Province, since trust.Time) {
 	e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since, Reason: e.Reason})
 	e.Status, e.Since, e.Reason = national.Withdrawn, since, "merged"
-	e.LastHead = &national.HeadRef{Session: e.Session, Sequence: 7, Digest: trust.Digest{1}}
+	e.LastHead = &national.HeadRef{Epoch: e.Epoch, Sequence: 7, Digest: trust.Digest{1}}
 }
 
 // api returns a change that gives a province an HTTP API.
@@ -46,13 +46,13 @@ func TestListsThatArePermitted(t *testing.T) {
 			e.Status, e.Since, e.Reason = national.Suspended, start, "audit under way"
 		}},
 		{"withdrawn", func(l *national.List) { withdraw(p(l, "330000"), start) }},
-		{"a later session", func(l *national.List) {
+		{"a later epoch", func(l *national.List) {
 			e := p(l, "310000")
-			e.Session, e.LogState = 2, &national.LogState{Size: 9, Root: trust.Digest{9}}
+			e.Epoch, e.LogState = 2, &national.LogState{Size: 9, Root: trust.Digest{9}}
 		}},
-		{"a later session of an empty log", func(l *national.List) {
+		{"a later epoch of an empty log", func(l *national.List) {
 			e := p(l, "310000")
-			e.Session, e.LogState = 2, &national.LogState{Root: sm3.Sum()}
+			e.Epoch, e.LogState = 2, &national.LogState{Root: sm3.Sum()}
 		}},
 		{"an API", api([][]byte{make([]byte, 4096)}, "https://10.31.0.1:8100", "http://[::1]:8100")},
 		{"a CA certificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4096) }},
@@ -173,11 +173,11 @@ func TestListsThatAreRefused(t *testing.T) {
 			p(l, "330000").LastHead = nil
 		}},
 		{"lastHead while admitted", contradiction, "lastHead", func(l *national.List) {
-			p(l, "330000").LastHead = &national.HeadRef{Session: 1, Sequence: 1, Digest: trust.Digest{1}}
+			p(l, "330000").LastHead = &national.HeadRef{Epoch: 1, Sequence: 1, Digest: trust.Digest{1}}
 		}},
-		{"lastHead of another session", contradiction, "lastHead", func(l *national.List) {
+		{"lastHead of another epoch", contradiction, "lastHead", func(l *national.List) {
 			withdraw(p(l, "330000"), start)
-			p(l, "330000").LastHead.Session = 2
+			p(l, "330000").LastHead.Epoch = 2
 		}},
 		{"lastHead that names no head", malformed, "lastHead", func(l *national.List) {
 			withdraw(p(l, "330000"), start)
@@ -185,8 +185,8 @@ func TestListsThatAreRefused(t *testing.T) {
 		}},
 		{"withdrawn in the future", contradiction, "withdrawn since", func(l *national.List) { withdraw(p(l, "330000"), start+1) }},
 
-		{"session 0", malformed, "session", func(l *national.List) { p(l, "310000").Session = 0 }},
-		{"later session without logState", contradiction, "logState", func(l *national.List) { p(l, "310000").Session = 2 }},
+		{"epoch 0", malformed, "epoch", func(l *national.List) { p(l, "310000").Epoch = 0 }},
+		{"later epoch without logState", contradiction, "logState", func(l *national.List) { p(l, "310000").Epoch = 2 }},
 		{"root of an empty log that is not the SM3 of nothing", contradiction, "logState", func(l *national.List) {
 			p(l, "310000").LogState = &national.LogState{Root: trust.Digest{1}}
 		}},

@@ -136,7 +136,7 @@ func (c *changes) entry(old, new *Province) {
 	c.keys("head key", old.HeadKeys, new.HeadKeys)
 	c.keys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
 	c.value("CA certificate", fingerprint(old.CACertificate), fingerprint(new.CACertificate))
-	c.value("session", old.Session, new.Session)
+	c.value("epoch", old.Epoch, new.Epoch)
 	c.value("log state", logLine(old.LogState), logLine(new.LogState))
 	c.peers(old.Peers, new.Peers)
 	c.add(phrase.SetChanges("HTTP API", old.API.lines(), new.API.lines())...)
@@ -184,14 +184,14 @@ func headLine(h *HeadRef) phrase.Text {
 	if h == nil {
 		return phrase.Text{}
 	}
-	return phrase.New("%d of session %d, %s", h.Sequence, h.Session, h.Digest)
+	return phrase.New("%d of epoch %d, %s", h.Sequence, h.Epoch, h.Digest)
 }
 
 func compromiseLine(c *Compromise) phrase.Text {
 	if c == nil {
 		return phrase.Text{}
 	}
-	return phrase.New("head %d of session %d (%s), trust list %s, %d leaves", c.Head.Sequence, c.Head.Session, c.Head.Digest, c.TrustList, c.Log.Size)
+	return phrase.New("head %d of epoch %d (%s), trust list %s, %d leaves", c.Head.Sequence, c.Head.Epoch, c.Head.Digest, c.TrustList, c.Log.Size)
 }
 
 func logLine(s *LogState) phrase.Text {

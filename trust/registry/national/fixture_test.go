@@ -57,7 +57,7 @@ func province(code trust.Province, n int) national.Province {
 		ListKeys:      []national.Key{proved(n, national.RoleList, code), proved(n+1, national.RoleList, code)},
 		ListThreshold: 2,
 		HeadKeys:      []national.Key{proved(n+2, national.RoleHead, code)},
-		Session:       1, Algorithms: []string{"SM2"}, Types: []string{"*"},
+		Epoch:         1, Algorithms: []string{"SM2"}, Types: []string{"*"},
 		Peers: []national.Peer{{ID: "12D3KooW" + string(code), Addrs: []string{"/dns4/node.example/tcp/4001"}}},
 	}
 }

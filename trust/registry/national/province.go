@@ -22,7 +22,7 @@ func (p *Province) check(l *List) error {
 		CheckText(p.at()+".nameZh", p.NameZH),
 		CheckText(p.at()+".nameEn", p.NameEN),
 		p.checkStatus(l.Issued),
-		p.checkSession(),
+		p.checkEpoch(),
 		p.checkCompromise(),
 		p.checkCA(),
 		p.API.Check(p.at()+".api"),
@@ -82,21 +82,21 @@ func (p *Province) checkStatus(issued trust.Time) error {
 	return nil
 }
 
-func (p *Province) checkSession() error {
-	if p.Session < 1 {
-		return trust.BadField(p.at()+".session", "0, want at least 1")
+func (p *Province) checkEpoch() error {
+	if p.Epoch < 1 {
+		return trust.BadField(p.at()+".epoch", "0, want at least 1")
 	}
 	if h := p.LastHead; h != nil {
-		if h.Session != p.Session {
-			return trust.Inconsistent(p.at()+".lastHead", "session %d, want the entry's %d", h.Session, p.Session)
+		if h.Epoch != p.Epoch {
+			return trust.Inconsistent(p.at()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
 		}
 		if h.Sequence < 1 || h.Digest.IsZero() {
 			return trust.BadField(p.at()+".lastHead", "sequence %d with digest %s names no head", h.Sequence, h.Digest.Short())
 		}
 	}
 	if p.LogState == nil {
-		if p.Session > 1 {
-			return trust.Inconsistent(p.at(), "session %d lacks logState, the state of the log at its start", p.Session)
+		if p.Epoch > 1 {
+			return trust.Inconsistent(p.at(), "epoch %d lacks logState, the state of the log at its start", p.Epoch)
 		}
 		return nil
 	}

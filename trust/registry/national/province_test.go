@@ -98,13 +98,13 @@ func TestDiff(t *testing.T) {
 		"330000 status: admitted since 2026-08-14T08:00:00Z → withdrawn since 2026-11-22T08:00:00Z (merged)",
 		"330000 + ended status admitted from 2026-08-14T08:00:00Z to 2026-11-22T08:00:00Z",
 		"440000 joins",
-		"440000 session: 1",
+		"440000 epoch: 1",
 	} {
 		if !slices.Contains(got, want) {
 			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
-	if lines := trusttest.English(national.Diff(nil, &first.List)); !slices.Contains(lines, "330000 session: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
+	if lines := trusttest.English(national.Diff(nil, &first.List)); !slices.Contains(lines, "330000 epoch: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
 	if lines := trusttest.English(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "820000 is removed, which no node will accept") {

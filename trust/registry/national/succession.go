@@ -21,7 +21,7 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 // digest, and be signed by a threshold of both prev's keys and its own. All provinces must remain, with their history. An expired prev
 // still prevents rollback.
 //
-// Refusals: Rollback (prev itself, or a lower number, time, session or format version), Incomplete (a gap), WrongSuccession,
+// Refusals: Rollback (prev itself, or a lower number, time, epoch or format version), Incomplete (a gap), WrongSuccession,
 // ThresholdMissed, Equivocation (a different, fully signed list with prev's number). To detect a fork at any number, use Contradicts and
 // CheckSignedAfter.
 func (d *Document) CheckFollows(prev *Document) error {
@@ -101,10 +101,10 @@ func (p *Province) checkFollows(old *Province) error {
 		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent", p.at(), p.Status)
 	case len(now) < len(was) || !slices.Equal(now[:len(was)], was):
 		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s", p.at(), old.Status, old.Since)
-	case p.Session < old.Session:
-		return trust.Refuse(trust.Rollback, "%s: session %d, below %d", p.at(), p.Session, old.Session)
-	case p.Session == old.Session && !equal(p.LogState, old.LogState):
-		return trust.Refuse(trust.WrongSuccession, "%s: logState changed within session %d", p.at(), p.Session)
+	case p.Epoch < old.Epoch:
+		return trust.Refuse(trust.Rollback, "%s: epoch %d, below %d", p.at(), p.Epoch, old.Epoch)
+	case p.Epoch == old.Epoch && !equal(p.LogState, old.LogState):
+		return trust.Refuse(trust.WrongSuccession, "%s: logState changed within epoch %d", p.at(), p.Epoch)
 	case old.LastHead != nil && !equal(p.LastHead, old.LastHead):
 		return trust.Refuse(trust.WrongSuccession, "%s: lastHead changed after the withdrawal", p.at())
 	}

@@ -37,7 +37,7 @@ func TestSuccession(t *testing.T) {
 	l := list1()
 	withdraw(p(l, "330000"), start-day)
 	e := p(l, "310000")
-	e.Session, e.LogState = 2, &national.LogState{Size: 5, Root: trust.Digest{5}}
+	e.Epoch, e.LogState = 2, &national.LogState{Size: 5, Root: trust.Digest{5}}
 	first := signed(t, l, 0, 1)
 	rotate := func(l *national.List) {
 		l.Keys = []national.Key{proved(5, national.RoleNational, ""), proved(6, national.RoleNational, "")}
@@ -95,14 +95,14 @@ func TestSuccession(t *testing.T) {
 			*e = province("330000", 20)
 		}},
 		{"last head rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "330000").LastHead = &national.HeadRef{Session: 1, Sequence: 8, Digest: trust.Digest{8}}
+			p(l, "330000").LastHead = &national.HeadRef{Epoch: 1, Sequence: 8, Digest: trust.Digest{8}}
 		}},
-		{"session raised", "", []int{0, 1}, func(l *national.List) {
+		{"epoch raised", "", []int{0, 1}, func(l *national.List) {
 			e := p(l, "310000")
-			e.Session, e.LogState = 3, &national.LogState{Size: 4, Root: trust.Digest{4}}
+			e.Epoch, e.LogState = 3, &national.LogState{Size: 4, Root: trust.Digest{4}}
 		}},
-		{"session falls", trust.Rollback, []int{0, 1}, func(l *national.List) { p(l, "310000").Session, p(l, "310000").LogState = 1, nil }},
-		{"log state changes within a session", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
+		{"epoch falls", trust.Rollback, []int{0, 1}, func(l *national.List) { p(l, "310000").Epoch, p(l, "310000").LogState = 1, nil }},
+		{"log state changes within an epoch", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
 			p(l, "310000").LogState = &national.LogState{Size: 4, Root: trust.Digest{4}}
 		}},
 		{"keys of a province rotated", "", []int{0, 1}, func(l *national.List) {
@@ -221,7 +221,7 @@ func TestCheckTime(t *testing.T) {
 func TestCompromise(t *testing.T) {
 	pin := func(sequence uint64) *national.Compromise {
 		return &national.Compromise{
-			Head: national.HeadRef{Session: 1, Sequence: sequence, Digest: trust.Digest{1}}, TrustList: trust.Digest{2},
+			Head: national.HeadRef{Epoch: 1, Sequence: sequence, Digest: trust.Digest{1}}, TrustList: trust.Digest{2},
 			Log: national.LogState{Size: sequence, Root: trust.Digest{3}},
 		}
 	}
@@ -229,9 +229,9 @@ func TestCompromise(t *testing.T) {
 		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
 		e.Status, e.Since = s, e.Since+1
 	}
-	nextSession := func(e *national.Province) {
+	nextEpoch := func(e *national.Province) {
 		status(e, national.Admitted)
-		e.Session, e.LogState = 2, &pin(5).Log
+		e.Epoch, e.LogState = 2, &pin(5).Log
 		e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
 		e.ListKeys, e.ListThreshold = []national.Key{proved(71, national.RoleList, "310000")}, 1
 	}
@@ -244,16 +244,16 @@ func TestCompromise(t *testing.T) {
 		want   trust.RefusalCode
 		change func(*national.Province)
 	}{
-		"unchanged":                   {"", func(*national.Province) {}},
-		"an earlier head":             {"", func(e *national.Province) { e.Compromised = pin(4) }},
-		"a later head":                {trust.WrongSuccession, func(e *national.Province) { e.Compromised = pin(6) }},
-		"removed":                     {trust.WrongSuccession, func(e *national.Province) { e.Compromised = nil }},
-		"readmitted in that session":  {trust.Contradiction, func(e *national.Province) { status(e, national.Admitted) }},
-		"next session":                {"", nextSession},
-		"next session, a longer log":  {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.LogState = &pin(6).Log }},
-		"next session, old head keys": {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.HeadKeys = stolen.HeadKeys }},
-		"next session, old list keys": {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.ListKeys = stolen.ListKeys }},
-		"next session, another pin":   {trust.WrongSuccession, func(e *national.Province) { nextSession(e); e.Compromised = pin(4) }},
+		"unchanged":                 {"", func(*national.Province) {}},
+		"an earlier head":           {"", func(e *national.Province) { e.Compromised = pin(4) }},
+		"a later head":              {trust.WrongSuccession, func(e *national.Province) { e.Compromised = pin(6) }},
+		"removed":                   {trust.WrongSuccession, func(e *national.Province) { e.Compromised = nil }},
+		"readmitted in that epoch":  {trust.Contradiction, func(e *national.Province) { status(e, national.Admitted) }},
+		"next epoch":                {"", nextEpoch},
+		"next epoch, a longer log":  {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.LogState = &pin(6).Log }},
+		"next epoch, old head keys": {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.HeadKeys = stolen.HeadKeys }},
+		"next epoch, old list keys": {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.ListKeys = stolen.ListKeys }},
+		"next epoch, another pin":   {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.Compromised = pin(4) }},
 	} {
 		n := next(first)
 		test.change(p(n, "310000"))

@@ -79,12 +79,12 @@ type Province struct {
 	Reason        string         `json:"reason,omitzero"`
 	History       []Period       `json:"history"`              // past statuses, oldest first
 	LastHead      *HeadRef       `json:"lastHead,omitzero"`    // present exactly when withdrawn
-	Compromised   *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later sessions
+	Compromised   *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later epochs
 	ListKeys      []Key          `json:"listKeys"`             // role RoleList
 	ListThreshold int            `json:"listThreshold"`
 	HeadKeys      []Key          `json:"headKeys"`             // role RoleHead
-	Session       uint64         `json:"session"`              // only increases; a new session resets all numbers of the province
-	LogState      *LogState      `json:"logState,omitzero"`    // at the start of the session
+	Epoch         uint64         `json:"epoch"`                // only increases; a new epoch resets all numbers of the province
+	LogState      *LogState      `json:"logState,omitzero"`    // at the start of the epoch
 	Peers         []Peer         `json:"peers"`                // entry peers
 	Algorithms    []string       `json:"algorithms"`           // SM2; RS256 for sealed documents
 	Types         []string       `json:"types"`                // patterns of credential types: exact, or a prefix ending in *
@@ -101,7 +101,7 @@ type Province struct {
 
 // A HeadRef names one head of a province.
 type HeadRef struct {
-	Session  uint64       `json:"session"`
+	Epoch    uint64       `json:"epoch"`
 	Sequence uint64       `json:"sequence"`
 	Digest   trust.Digest `json:"digest"`
 }

@@ -101,7 +101,7 @@ func summaryText(d *Difference) (text string) {
 
 // A new field of a list fails this test until the signer sees it, in a listed anchor and in a new one.
 func TestNoFieldChangesUnseen(t *testing.T) {
-	header := []string{".Version", ".Province", ".Session", ".Number", ".Issued", ".NextUpdate", ".Previous"} // the operator does not choose them
+	header := []string{".Version", ".Province", ".Epoch", ".Number", ".Issued", ".NextUpdate", ".Previous"} // the operator does not choose them
 	var paths []string
 	leaves(t, reflect.ValueOf(fullList()).Elem(), "", func(path string, _ func()) { paths = append(paths, path) })
 	if len(paths) < 50 || len(Compare(fullList(), fullList()).Lines()) > 0 {

@@ -72,7 +72,7 @@ func (w *world) projects() []project {
 		{at(5), "upgrade of one node in three", func(ctx context.Context) error { return w.upgrade(ctx, 0) }},
 		{at(5) + 7, "upgrade of the other nodes", func(ctx context.Context) error { return w.upgrade(ctx, 1, 2) }},
 		{at(20), "new format version", w.raiseFormat},
-		{at(40), "new session of a province", w.newSession},
+		{at(40), "new epoch of a province", w.newEpoch},
 		{at(50), "loss of a cluster with its disks", w.lose},
 		{0, "restore from the last backup", w.restore}, // lose sets the day
 	}
@@ -123,10 +123,10 @@ func (w *world) raiseFormat(ctx context.Context) error {
 	return w.publishNational(ctx)
 }
 
-func (w *world) newSession(ctx context.Context) error {
+func (w *world) newEpoch(ctx context.Context) error {
 	m := w.members[1]
 	log := m.servers[0].province(m.Code).Log
-	if _, err := w.coordinator.NewSession(m.Code, national.LogState{Size: log.Size, Root: log.Root}, w.now()); err != nil {
+	if _, err := w.coordinator.NewEpoch(m.Code, national.LogState{Size: log.Size, Root: log.Root}, w.now()); err != nil {
 		return err
 	}
 	w.change(func() { m.recovering = true })

@@ -37,7 +37,7 @@ type Admission struct {
 }
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
-// session and history. It issues the CA certificate under the coordinator's own root, unless the province already
+// epoch and history. It issues the CA certificate under the coordinator's own root, unless the province already
 // has a certificate for that key that is not due. It renews that root if it is due. Without such a root, the entry names the CA key instead.
 //
 // Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no key remains and Replacing is not
@@ -94,7 +94,7 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 
 func entryOf(r *province.Request, old *national.Province, t Terms) national.Province {
 	e := national.Province{
-		Status: national.Admitted, Since: t.Since, History: []national.Period{}, Session: 1,
+		Status: national.Admitted, Since: t.Since, History: []national.Period{}, Epoch: 1,
 		Algorithms: []string{string(certs.SM2)}, Types: []string{"*"},
 	}
 	if old != nil {

@@ -42,21 +42,21 @@ func (c Change) applyTo(e national.Province, now trust.Time) national.Province {
 	return e
 }
 
-// NewSession starts the province's next session from the given log state. It resolves equivocation, or a stolen head key that skipped
-// ahead. The province's numbering restarts, and nodes reject all data of older sessions. Its cluster continues once it has published a
-// trust list. A second call before publication changes the state but not the session number.
+// NewEpoch starts the province's next epoch from the given log state. It resolves equivocation, or a stolen head key that skipped
+// ahead. The numbers of the province's lists and heads restart, and nodes reject all data of older epochs. Its cluster continues once it has published a
+// trust list. A second call before publication changes the state but not the epoch number.
 //
 // Refusals: Contradiction or Malformed (an impossible state), WrongSuccession (a withdrawn province).
-func (c *Coordinator) NewSession(code trust.Province, state national.LogState, now trust.Time) (*national.Province, error) {
+func (c *Coordinator) NewEpoch(code trust.Province, state national.LogState, now trust.Time) (*national.Province, error) {
 	old, err := c.changeable(code)
 	if err != nil {
 		return nil, err
 	}
 	e := *old
 	e.LogState = &state
-	e.Session = 2
+	e.Epoch = 2
 	if published := c.published(code); published != nil {
-		e.Session = published.Session + 1
+		e.Epoch = published.Epoch + 1
 	}
 	if e.Compromised != nil {
 		return &e, c.saveSuccessor(c.Draft.with(e), now)

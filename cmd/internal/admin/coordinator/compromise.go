@@ -14,8 +14,8 @@ import (
 // Compromised makes last the province's last head that counts, and returns the entry. It suspends an admitted province for the given
 // reason. A withdrawn province can be marked too.
 //
-// Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head of another session, a later head than the one already
-// pinned, or a new session in the draft).
+// Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head of another epoch, a later head than the one already
+// pinned, or a new epoch in the draft).
 func (c *Coordinator) Compromised(last *head.Document, reason string, now trust.Time) (*national.Province, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err

@@ -204,7 +204,7 @@ func TestChange(t *testing.T) {
 	if err != nil || e.Since != now+1 || len(e.History) != 1 {
 		t.Fatalf("Change(suspended) = %+v, %v, want since one second later and one ended status", e, err)
 	}
-	head := &national.HeadRef{Session: 1, Sequence: 7, Digest: trust.Digest{1}}
+	head := &national.HeadRef{Epoch: 1, Sequence: 7, Digest: trust.Digest{1}}
 	withdrawal := coordinator.Change{Status: national.Withdrawn, Reason: "合并", LastHead: head}
 	if _, err := c.Change("310000", withdrawal, now+1); codeOf(err) != trust.NotReady {
 		t.Errorf("Change(withdrawn before the suspension is published) = %v, want %s", err, trust.NotReady)

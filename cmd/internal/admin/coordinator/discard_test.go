@@ -89,7 +89,7 @@ func TestDiscardDraft(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := c.NewSession("310000", national.LogState{Root: statuslog.EmptyRoot()}, now+1); err != nil {
+		if _, err := c.NewEpoch("310000", national.LogState{Root: statuslog.EmptyRoot()}, now+1); err != nil {
 			t.Fatal(err)
 		}
 		admit(t, c, request(t, "440000"))
@@ -104,7 +104,7 @@ func TestDiscardDraft(t *testing.T) {
 	}
 
 	mistakes()
-	if e, err := c.DiscardChanges("310000", now+2); err != nil || e.Status != national.Admitted || e.Session != 1 || len(e.History) > 0 {
+	if e, err := c.DiscardChanges("310000", now+2); err != nil || e.Status != national.Admitted || e.Epoch != 1 || len(e.History) > 0 {
 		t.Errorf("DiscardChanges(310000) = %+v, %v, want the entry as published", e, err)
 	}
 	if e, err := c.DiscardChanges("440000", now+2); err != nil || e != nil {

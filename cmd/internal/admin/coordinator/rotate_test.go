@@ -61,8 +61,8 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 	}
 }
 
-// Repeated calls before publication start only one session.
-func TestNewSession(t *testing.T) {
+// Repeated calls before publication start only one epoch.
+func TestNewEpoch(t *testing.T) {
 	c, _ := create(t)
 	admit(t, c, request(t, "310000"))
 	sign(t, c, 2, now)
@@ -72,20 +72,20 @@ func TestNewSession(t *testing.T) {
 	empty := national.LogState{Root: statuslog.EmptyRoot()}
 	stands := national.LogState{Size: 7, Root: trust.Digest{7}}
 	for _, state := range []national.LogState{empty, stands} {
-		e, err := c.NewSession("310000", state, now+1)
-		if err != nil || e.Session != 2 || *e.LogState != state {
-			t.Fatalf("NewSession() = %+v, %v, want session 2 with the state named last", e, err)
+		e, err := c.NewEpoch("310000", state, now+1)
+		if err != nil || e.Epoch != 2 || *e.LogState != state {
+			t.Fatalf("NewEpoch() = %+v, %v, want epoch 2 with the state named last", e, err)
 		}
 	}
 	sign(t, c, 2, now+1)
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
-	if e, err := c.NewSession("310000", stands, now+2); err != nil || e.Session != 3 {
-		t.Errorf("NewSession() after publishing = %+v, %v, want session 3", e, err)
+	if e, err := c.NewEpoch("310000", stands, now+2); err != nil || e.Epoch != 3 {
+		t.Errorf("NewEpoch() after publishing = %+v, %v, want epoch 3", e, err)
 	}
-	if _, err := c.NewSession("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2); codeOf(err) != trust.Contradiction {
-		t.Errorf("NewSession(a state that no log has) = %v, want %s", err, trust.Contradiction)
+	if _, err := c.NewEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2); codeOf(err) != trust.Contradiction {
+		t.Errorf("NewEpoch(a state that no log has) = %v, want %s", err, trust.Contradiction)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := head.Head{
-			Version: 1, Province: "310000", Session: 1, Sequence: 1, Issued: now, TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}},
+			Version: 1, Province: "310000", Epoch: 1, Sequence: 1, Issued: now, TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}},
 			Log: national.LogState{Root: statuslog.EmptyRoot()}, NationalList: head.NationalRef{Sequence: 1, Digest: trust.Digest{1}},
 		}
 		raw, err := h.Sign(key)

@@ -6,17 +6,17 @@ import (
 )
 
 // Pinned returns the digest of the trust list that the next one must continue after a compromise. It is zero if there was no
-// compromise, or if the province has published a list since its next session began.
+// compromise, or if the province has published a list since its next epoch began.
 func (l *TrustList) Pinned() trust.Digest {
 	entry := l.enrollment.Entry()
-	if entry == nil || entry.Compromised == nil || l.Last() != nil && l.Last().Session > entry.Compromised.Head.Session {
+	if entry == nil || entry.Compromised == nil || l.Last() != nil && l.Last().Epoch > entry.Compromised.Head.Epoch {
 		return trust.Digest{}
 	}
 	return entry.Compromised.TrustList
 }
 
 // RestoreFrom resets the draft and the published lists to d, a list that the nodes have. After a compromise Pinned must name d, so that
-// no anchor, grant or key of the thief enters the next session; the refusal is DigestMismatch. Otherwise the list keys must have signed
+// no anchor, grant or key of the thief enters the next epoch; the refusal is DigestMismatch. Otherwise the list keys must have signed
 // d, and the directory must be behind it.
 func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
 	switch pinned := l.Pinned(); {

@@ -42,7 +42,7 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *
 		Read: list.Read, Next: l.next, Review: l.review,
 		Quorum: func(*list.Document) (signing.Quorum, error) { return e.quorum() },
 		Header: func(d *list.Document) signing.Header {
-			return signing.Header{Session: d.Session, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
+			return signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 		},
 	})
 	return l, err
@@ -152,16 +152,16 @@ func draftOf(d *list.Document) Draft {
 	}
 }
 
-// content returns the first list of the current session that d yields, without its dates.
+// content returns the first list of the current epoch that d yields, without its dates.
 func (l *TrustList) content(d Draft) *list.List {
 	next := &list.List{
-		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Session: 1, Number: 1,
+		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Epoch: 1, Number: 1,
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
 		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
-		next.Session = entry.Session
+		next.Epoch = entry.Epoch
 	}
 	return next
 }
@@ -176,7 +176,7 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 	}
 	for _, b := range before {
 		next.Issued = max(next.Issued, b.Issued)
-		if b.Session == next.Session && b.Number >= next.Number {
+		if b.Epoch == next.Epoch && b.Number >= next.Number {
 			next.Number, next.Previous = b.Number+1, b.Digest
 		}
 	}
@@ -192,7 +192,7 @@ func unsigned(l *list.List) (*list.Document, error) {
 	return list.Read(raw)
 }
 
-// IsDraft reports whether d, which may be nil, is in the current session and differs from the draft only in its number and dates.
+// IsDraft reports whether d, which may be nil, is in the current epoch and differs from the draft only in its number and dates.
 func (l *TrustList) IsDraft(d *list.Document) bool {
 	if d == nil {
 		return false

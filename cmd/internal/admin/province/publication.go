@@ -118,7 +118,7 @@ func (f *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
 	if err != nil {
 		return nil, err
 	}
-	progress, err := f.Quorum().Count(signing.Header{Session: d.Session, Number: d.Number, Digest: d.Digest, Raw: raw})
+	progress, err := f.Quorum().Count(signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: raw})
 	if err != nil {
 		return nil, err
 	}

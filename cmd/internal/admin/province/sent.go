@@ -18,13 +18,13 @@ type sentLists struct {
 }
 
 type sentList struct {
-	Session uint64       `json:"session"`
-	Number  uint64       `json:"number"`
-	Issued  trust.Time   `json:"issued"`
-	Digest  trust.Digest `json:"digest"`
+	Epoch  uint64       `json:"epoch"`
+	Number uint64       `json:"number"`
+	Issued trust.Time   `json:"issued"`
+	Digest trust.Digest `json:"digest"`
 }
 
-func sentOf(d *list.Document) sentList { return sentList{d.Session, d.Number, d.Issued, d.Digest} }
+func sentOf(d *list.Document) sentList { return sentList{d.Epoch, d.Number, d.Issued, d.Digest} }
 
 func (l *TrustList) loadSent() error {
 	if path := filepath.Join(l.dir, sentFile); keydir.Exists(path) {
@@ -59,14 +59,14 @@ func (l *TrustList) Sending() error {
 
 // Behind reports whether a node's list d shows that another copy of the directory has published since this one.
 func (l *TrustList) Behind(d *list.Document) bool {
-	if d == nil || d.Session < l.enrollment.Entry().Session || l.knows(d) {
+	if d == nil || d.Epoch < l.enrollment.Entry().Epoch || l.knows(d) {
 		return false
 	}
-	if own, err := l.ReadPublished(d.Session, d.Number); err == nil {
+	if own, err := l.ReadPublished(d.Epoch, d.Number); err == nil {
 		return own.Digest != d.Digest
 	}
 	last := l.Last()
-	return last == nil || d.Session > last.Session || d.Session == last.Session && d.Number >= last.Number
+	return last == nil || d.Epoch > last.Epoch || d.Epoch == last.Epoch && d.Number >= last.Number
 }
 
 // knows reports whether this directory began the list d, and d is the last published list or a later one.
@@ -81,13 +81,13 @@ func (l *TrustList) Confirmed(d *list.Document) error {
 		return nil
 	}
 	// A later list that is still being signed was shown against an earlier list than d. It is dropped, and publish shows it anew.
-	if last := l.Last(); last == nil || last.Session < d.Session || last.Number < d.Number {
+	if last := l.Last(); last == nil || last.Epoch < d.Epoch || last.Number < d.Number {
 		if err := l.Restore(d); err != nil {
 			return err
 		}
 	}
 	return l.saveSent(slices.DeleteFunc(slices.Clone(l.sent.Lists), func(s sentList) bool {
-		return s.Session < d.Session || s.Session == d.Session && s.Number <= d.Number
+		return s.Epoch < d.Epoch || s.Epoch == d.Epoch && s.Number <= d.Number
 	}))
 }
 

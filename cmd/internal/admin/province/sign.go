@@ -30,7 +30,7 @@ func (l *TrustList) BeingSigned() (*list.Document, *signing.Progress) {
 	return d, progress
 }
 
-// Newest returns the newest list that nodes would accept by its session and signatures, or nil.
+// Newest returns the newest list that nodes would accept by its epoch and signatures, or nil.
 func (l *TrustList) Newest() *list.Document {
 	pending, _ := l.BeingSigned()
 	for _, d := range []*list.Document{pending, l.Last()} {
@@ -103,7 +103,7 @@ func (l *TrustList) SignWith(d *list.Document, keys []*sm2sig.PrivateKey) (*sign
 		return nil, err
 	}
 	pending, progress := l.BeingSigned()
-	if pending != nil && pending.Digest != d.Digest && progress.Complete && pending.Session == d.Session {
+	if pending != nil && pending.Digest != d.Digest && progress.Complete && pending.Epoch == d.Epoch {
 		return nil, fmt.Errorf("signing trust list %d: %w", d.Number, signing.ErrComplete)
 	}
 	return l.Replace(signed)

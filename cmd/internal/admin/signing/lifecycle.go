@@ -40,10 +40,10 @@ var (
 
 // A Header identifies a list.
 type Header struct {
-	Session uint64 // 0 for a national list
-	Number  uint64
-	Digest  trust.Digest
-	Raw     []byte // the envelope
+	Epoch  uint64 // 0 for a national list
+	Number uint64
+	Digest trust.Digest
+	Raw    []byte // the envelope
 }
 
 // A Preview is what a signer reads before signing.
@@ -87,9 +87,9 @@ type Lifecycle[D any] struct {
 // Load reads the pending list and the last published list from dir.
 func Load[D any](dir string, rules Rules[D]) (*Lifecycle[D], error) {
 	l := &Lifecycle[D]{rules: rules, dir: dir}
-	session, number, err := newestPublished(dir)
+	epoch, number, err := newestPublished(dir)
 	if err == nil && number > 0 {
-		l.last, err = l.ReadPublished(session, number)
+		l.last, err = l.ReadPublished(epoch, number)
 	}
 	if err != nil {
 		return nil, err
@@ -108,24 +108,24 @@ func Load[D any](dir string, rules Rules[D]) (*Lifecycle[D], error) {
 
 var publishedName = regexp.MustCompile(`^(?:([0-9]+)-)?([0-9]+)\.json$`)
 
-func newestPublished(dir string) (session, number uint64, err error) {
+func newestPublished(dir string) (epoch, number uint64, err error) {
 	entries, err := os.ReadDir(filepath.Join(dir, "published"))
 	for _, e := range entries {
 		if m := publishedName.FindStringSubmatch(e.Name()); m != nil {
-			s, _ := strconv.ParseUint(m[1], 10, 64) // 0 if the name has no session
+			s, _ := strconv.ParseUint(m[1], 10, 64) // 0 if the name has no epoch
 			n, _ := strconv.ParseUint(m[2], 10, 64)
-			if s > session || s == session && n > number {
-				session, number = s, n
+			if s > epoch || s == epoch && n > number {
+				epoch, number = s, n
 			}
 		}
 	}
-	return session, number, err
+	return epoch, number, err
 }
 
-func publishedFile(dir string, session, number uint64) string {
+func publishedFile(dir string, epoch, number uint64) string {
 	name := fmt.Sprintf("%06d.json", number)
-	if session > 0 {
-		name = fmt.Sprintf("%d-%s", session, name)
+	if epoch > 0 {
+		name = fmt.Sprintf("%d-%s", epoch, name)
 	}
 	return filepath.Join(dir, "published", name)
 }
@@ -133,8 +133,8 @@ func publishedFile(dir string, session, number uint64) string {
 func (l *Lifecycle[D]) pendingFile() string { return filepath.Join(l.dir, "pending.json") }
 
 // ReadPublished reads a published list.
-func (l *Lifecycle[D]) ReadPublished(session, number uint64) (*D, error) {
-	return keydir.Parse(publishedFile(l.dir, session, number), l.rules.Read)
+func (l *Lifecycle[D]) ReadPublished(epoch, number uint64) (*D, error) {
+	return keydir.Parse(publishedFile(l.dir, epoch, number), l.rules.Read)
 }
 
 // Last returns the last published list, or nil.
@@ -309,7 +309,7 @@ func (l *Lifecycle[D]) Published() error {
 		return nil // the last published list was sent to one more node
 	}
 	h := l.rules.Header(l.pending)
-	if err := keydir.Write(publishedFile(l.dir, h.Session, h.Number), h.Raw); err != nil {
+	if err := keydir.Write(publishedFile(l.dir, h.Epoch, h.Number), h.Raw); err != nil {
 		return err
 	}
 	l.last = l.pending
@@ -339,14 +339,14 @@ func (l *Lifecycle[D]) Restore(d *D) error {
 		return err
 	}
 	for {
-		session, number, err := newestPublished(l.dir)
+		epoch, number, err := newestPublished(l.dir)
 		if err != nil {
 			return err
 		}
-		if session < h.Session || session == h.Session && number <= h.Number {
+		if epoch < h.Epoch || epoch == h.Epoch && number <= h.Number {
 			break
 		}
-		later := publishedFile(l.dir, session, number)
+		later := publishedFile(l.dir, epoch, number)
 		if err := os.Rename(later, later+".void"); err != nil {
 			return err
 		}
@@ -355,7 +355,7 @@ func (l *Lifecycle[D]) Restore(d *D) error {
 	if err := l.export(d); err != nil {
 		return err
 	}
-	return keydir.Write(publishedFile(l.dir, h.Session, h.Number), h.Raw)
+	return keydir.Write(publishedFile(l.dir, h.Epoch, h.Number), h.Raw)
 }
 
 // Describe returns the name of this kind of list and the header of d.

@@ -25,9 +25,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// unsigned returns a minimal list, whose payload is its session and number.
-func unsigned(session, number int) []byte {
-	return must(dsse.New("text/plain", fmt.Appendf(nil, "%d %d", session, number)).Marshal())
+// unsigned returns a minimal list, whose payload is its epoch and number.
+func unsigned(epoch, number int) []byte {
+	return must(dsse.New("text/plain", fmt.Appendf(nil, "%d %d", epoch, number)).Marshal())
 }
 
 func read(raw []byte) (*signing.Header, error) {
@@ -36,7 +36,7 @@ func read(raw []byte) (*signing.Header, error) {
 		return nil, err
 	}
 	h := &signing.Header{Digest: e.Digest(), Raw: raw}
-	_, err = fmt.Sscan(string(e.Payload), &h.Session, &h.Number)
+	_, err = fmt.Sscan(string(e.Payload), &h.Epoch, &h.Number)
 	return h, err
 }
 
@@ -57,7 +57,7 @@ func load(t *testing.T, files map[string][]byte, q signing.Quorum) *signing.Life
 	}))
 }
 
-// Sessions are ordered by number, other files are ignored, and a published list is not pending.
+// Epochs are ordered by number, other files are ignored, and a published list is not pending.
 func TestLoad(t *testing.T) {
 	l := load(t, map[string][]byte{
 		"published/9-000007.json":       unsigned(9, 7),
@@ -66,8 +66,8 @@ func TestLoad(t *testing.T) {
 		"published/11-000001.json.void": []byte("not a list"),
 		"pending.json":                  unsigned(10, 2),
 	}, signing.Quorum{})
-	if got := l.Last(); got.Session != 10 || got.Number != 2 {
-		t.Errorf("Last() = list %d of session %d, want 2 of 10", got.Number, got.Session)
+	if got := l.Last(); got.Epoch != 10 || got.Number != 2 {
+		t.Errorf("Last() = list %d of epoch %d, want 2 of 10", got.Number, got.Epoch)
 	}
 	if err := l.CheckEditable(); err != nil {
 		t.Errorf("CheckEditable() = %v, want nil", err)

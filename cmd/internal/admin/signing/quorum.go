@@ -24,7 +24,7 @@ type Quorum struct {
 
 // Progress counts the distinct keys of a Quorum that have signed a document.
 type Progress struct {
-	Session         uint64       `json:"session,omitzero"`
+	Epoch           uint64       `json:"epoch,omitzero"`
 	Number          uint64       `json:"number"`
 	Digest          trust.Digest `json:"digest"`
 	Signatures      int          `json:"signatures"`
@@ -70,7 +70,7 @@ func (q Quorum) Count(h Header) (*Progress, error) {
 		return len(signers)
 	}
 	p := &Progress{
-		Session: h.Session, Number: h.Number, Digest: h.Digest,
+		Epoch: h.Epoch, Number: h.Number, Digest: h.Digest,
 		Signatures: count(q.Keys), Threshold: q.Threshold, Before: count(q.Before), BeforeThreshold: q.BeforeThreshold,
 	}
 	p.Complete = p.Signatures >= p.Threshold && p.Before >= p.BeforeThreshold

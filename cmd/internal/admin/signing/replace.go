@@ -8,7 +8,7 @@ func (l *Lifecycle[D]) Replace(raw []byte) (*Progress, error) { return l.savePen
 // Unpublish takes back the last published list, which no node may ever have received. It renames its file to *.void.
 func (l *Lifecycle[D]) Unpublish() error {
 	h := l.rules.Header(l.last)
-	file := publishedFile(l.dir, h.Session, h.Number)
+	file := publishedFile(l.dir, h.Epoch, h.Number)
 	if err := os.Rename(file, file+".void"); err != nil {
 		return err
 	}

@@ -38,8 +38,8 @@ type keyDirState struct {
 
 func issuerShow() *cobra.Command {
 	c := cli.Command("show", cobra.NoArgs, "Show the authority, its key directory and its state at the node, or its statuses in doubt")
-	c.Long = `A status is in doubt after a trust list or a new session took back an event against it. Each row repeats that event. Keep the
-genuine rows, change the others to valid, and send the file. After a new session, also ask the nodes of other provinces.`
+	c.Long = `A status is in doubt after a trust list or a new epoch took back an event against it. Each row repeats that event. Keep the
+genuine rows, change the others to valid, and send the file. After a new epoch, also ask the nodes of other provinces.`
 	dir := keyDirFlag(c)
 	address, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, "an access token for that node")
 	doubts := c.Flags().Bool("doubts", false, "print the statuses that are in doubt, as a CSV file for hutong issuer sync")

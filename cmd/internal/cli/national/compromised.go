@@ -111,7 +111,7 @@ func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Do
 		e.Code, last.Sequence, last.TrustList.Number, last.Log.Size)
 }
 
-// pastHeads returns the heads that a node remembers of a province's session, oldest first. It omits heads that do not verify, because a
+// pastHeads returns the heads that a node remembers of a province's epoch, oldest first. It omits heads that do not verify, because a
 // thief's head may name any national list.
 func pastHeads(ctx context.Context, newest *national.Document, lists coordinator.Lists, node string, code trust.Province) (heads []*head.Document, _ error) {
 	for skip := 0; ; {

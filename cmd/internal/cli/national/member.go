@@ -90,10 +90,10 @@ func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, c
 		if err != nil {
 			return nil, err
 		}
-		ref := national.HeadRef{Session: d.Session, Sequence: d.Sequence, Digest: d.Digest}
+		ref := national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}
 		if last != nil && ref != *last {
-			return nil, trust.Refuse(trust.Contradiction, "%s ended with head %d of session %d at %s, and with head %d of session %d at %s; try again when the nodes have synchronized",
-				code, last.Sequence, last.Session, nodes[0], ref.Sequence, ref.Session, node)
+			return nil, trust.Refuse(trust.Contradiction, "%s ended with head %d of epoch %d at %s, and with head %d of epoch %d at %s; try again when the nodes have synchronized",
+				code, last.Sequence, last.Epoch, nodes[0], ref.Sequence, ref.Epoch, node)
 		}
 		last = &ref
 	}

@@ -37,7 +37,7 @@ func TestLastHeadIsAgreed(t *testing.T) {
 	earlier, last := p.NextHead(consensustest.Start, nil), p.NextHead(consensustest.Start+1, nil)
 	f := &coordinator.Coordinator{Draft: coordinator.Draft{Provinces: w.National().Provinces}}
 	got, err := lastHead(t.Context(), f, []string{at(last), at(last)}, p.Code)
-	if want := (national.HeadRef{Session: 1, Sequence: 2, Digest: last.Digest}); err != nil || *got != want {
+	if want := (national.HeadRef{Epoch: 1, Sequence: 2, Digest: last.Digest}); err != nil || *got != want {
 		t.Errorf("lastHead(two that agree) = %v, %v, want %v", got, err, want)
 	}
 	_, err = lastHead(t.Context(), f, []string{at(last), at(earlier)}, p.Code)

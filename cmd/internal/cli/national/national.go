@@ -21,7 +21,7 @@ func Command() *cobra.Command {
 	return cli.Group("national", "For the national coordinator: the member provinces and their keys", slices.Concat(
 		cli.Section("To found the federation:", nationalSigner(), nationalInit(), nationalAdmit()),
 		cli.Section("To change the draft:",
-			nationalMember(), nationalCompromised(), nationalRenumber(), nationalRotate(), nationalRoot(), nationalTypes(), nationalSet()),
+			nationalMember(), nationalCompromised(), nationalNewEpoch(), nationalRotate(), nationalRoot(), nationalTypes(), nationalSet()),
 		cli.Section("To sign and publish:", nationalShow(), nationalSign(), nationalDiscard()),
 		cli.Section("To watch the members:", nationalStatus()),
 	)...)

@@ -73,7 +73,7 @@ func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 		}
 		all, _ := cli.CallNode(r.first(), func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(r.c.Context(), p.Code) })
 		for _, w := range all.Warnings {
-			if pin := p.Compromised.Head; w.Recent && w.Before != nil && w.Before.Session == pin.Session && w.Before.Sequence < pin.Sequence {
+			if pin := p.Compromised.Head; w.Recent && w.Before != nil && w.Before.Epoch == pin.Epoch && w.Before.Sequence < pin.Sequence {
 				doubts = append(doubts, phrase.New("The pinned head keeps trust list %d, in which %s", w.List, say(cli.PreviewWriter(r.c), w.Text)))
 			}
 		}

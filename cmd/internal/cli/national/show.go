@@ -167,9 +167,9 @@ func (o *showOutput) printSummary(w words.Printer) {
 	policyOf(d.Policy, d.Provinces).print(w)
 	w.Printf("\n")
 	var t cli.Table
-	t.Header("member", "status", "session", "may grant")
+	t.Header("member", "status", "epoch", "may grant")
 	for _, p := range d.Provinces {
-		t.Row(string(p.Code)+" "+cli.Cut(w.Pick(p.NameZH, p.NameEN), nameColumns), phrase.Word(p.Status), p.Session, strings.Join(p.Types, " "))
+		t.Row(string(p.Code)+" "+cli.Cut(w.Pick(p.NameZH, p.NameEN), nameColumns), phrase.Word(p.Status), p.Epoch, strings.Join(p.Types, " "))
 	}
 	t.Print(w)
 }

@@ -68,7 +68,7 @@ type inspectOutput struct {
 type inspectedProvince struct {
 	Province trust.Province `json:"province"`
 	Local    bool           `json:"local"`
-	Session  uint64         `json:"session"`  // of the head; 0: none
+	Epoch    uint64         `json:"epoch"`    // of the head; 0: none
 	Sequence uint64         `json:"sequence"` // of the head; 0: none
 	List     uint64         `json:"trustList"`
 	Log      uint64         `json:"log"` // leaves
@@ -103,9 +103,9 @@ func backupInspect() *cobra.Command {
 				w.Printf("it has the records of questions of all nodes\n")
 			}
 			var t cli.Table
-			t.Header("province", "session", "head", "list", "log")
+			t.Header("province", "epoch", "head", "list", "log")
 			for _, p := range out.Provinces {
-				t.Row(p.Province, p.Session, p.Sequence, p.List, p.Log)
+				t.Row(p.Province, p.Epoch, p.Sequence, p.List, p.Log)
 			}
 			t.Print(w)
 		})
@@ -140,7 +140,7 @@ func inspected(v *registry.View) []inspectedProvince {
 		p := v.Provinces[code]
 		line := inspectedProvince{Province: code, Local: p.Local, Log: p.Log.Size}
 		if p.Head != nil {
-			line.Session, line.Sequence = p.Head.Session, p.Head.Sequence
+			line.Epoch, line.Sequence = p.Head.Epoch, p.Head.Sequence
 		}
 		if p.List != nil {
 			line.List = p.List.Number

@@ -19,7 +19,7 @@ func clusterGiveUp() *cobra.Command {
 		}
 		if !*accepted {
 			return trust.Refuse(trust.NotReady, "published revocations that only %s has would be lost, and their credentials would be valid again. "+
-				"If it returns with them, this province needs a new session. Follow a directory from one of its mirrors if there is one, or repeat with --accept-loss", code)
+				"If it returns with them, this province needs a new epoch. Follow a directory from one of its mirrors if there is one, or repeat with --accept-loss", code)
 		}
 		out := api.GiveUp{Province: code}
 		if err := n.ChangeMember(c.Context(), token, "give-up", out); err != nil {

@@ -118,7 +118,7 @@ func printNode(w words.Printer, n nodeStatus) {
 			cli.Hanging(w, 2, "%s: catching up, %d of %d leaves, %d per second from %d peers", p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources))
 		}
 		if p.Diverged {
-			cli.Hanging(w, 2, "%s: its log differs from the one in the national list for session %d; the coordinator must start a session from a log that the province has", p.Province, p.Session)
+			cli.Hanging(w, 2, "%s: its log differs from the one in the national list for epoch %d; the coordinator must start an epoch from a log that the province has", p.Province, p.Epoch)
 		}
 		if p.Shrunk != "" {
 			cli.Hanging(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))

@@ -48,7 +48,7 @@ func printFederation(w words.Printer, s *api.FederationState) {
 	var t cli.Table
 	t.Header("province", "standing", "head", "age", "lag", "leaves", "from")
 	for _, p := range s.Provinces {
-		t.Row(string(p.Province)+" "+cli.Cut(p.NameZH, 12), phrase.Word(p.Standing), headOf(p.Session, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
+		t.Row(string(p.Province)+" "+cli.Cut(p.NameZH, 12), phrase.Word(p.Standing), headOf(p.Epoch, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
 			lagOf(&p), fmt.Sprint(p.Log.Size), sourceOf(p.Local, p.Source))
 	}
 	t.Print(w)
@@ -63,12 +63,12 @@ func printFederation(w words.Printer, s *api.FederationState) {
 	}
 }
 
-// headOf formats a head as session.sequence.
-func headOf(session, sequence uint64) string {
+// headOf formats a head as epoch.sequence.
+func headOf(epoch, sequence uint64) string {
 	if sequence == 0 {
 		return "-"
 	}
-	return fmt.Sprintf("%d.%d", session, sequence)
+	return fmt.Sprintf("%d.%d", epoch, sequence)
 }
 
 func lagOf(p *api.FederationProvince) phrase.Text {
@@ -90,7 +90,7 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 		lines = append(lines, phrase.New("contradicts itself: %s; `hutong status evidence` exports the proof", phrase.Message(p.Equivocation)))
 	}
 	if p.Diverged {
-		lines = append(lines, phrase.New("its log differs from the one in the national list; the coordinator must start a session from a log that the province has"))
+		lines = append(lines, phrase.New("its log differs from the one in the national list; the coordinator must start an epoch from a log that the province has"))
 	}
 	if p.Shrunk != "" {
 		lines = append(lines, phrase.New("its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))

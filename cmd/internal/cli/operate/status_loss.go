@@ -59,7 +59,7 @@ func (q *statusQuery) loss(n *client.Client) error {
 func lostList(p *province.Province, state *api.NodeState) uint64 {
 	last := p.List.Last()
 	held := func(s api.ProvinceState) bool {
-		return s.Province == p.Code && (s.Session > last.Session || s.Session == last.Session && s.List >= last.Number)
+		return s.Province == p.Code && (s.Epoch > last.Epoch || s.Epoch == last.Epoch && s.List >= last.Number)
 	}
 	if last == nil || slices.ContainsFunc(state.Provinces, held) {
 		return 0
@@ -72,7 +72,7 @@ func (o lossOutput) print(w words.Printer) {
 	w.Printf("\n")
 	var t cli.Table
 	t.Header("", "restored", "came back up to")
-	t.Row(phrase.New("head"), headOf(o.From.Session, o.From.Head), headOf(o.To.Session, o.To.Head))
+	t.Row(phrase.New("head"), headOf(o.From.Epoch, o.From.Head), headOf(o.To.Epoch, o.To.Head))
 	t.Row(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
 	for _, b := range o.To.Batches {
 		var before uint64

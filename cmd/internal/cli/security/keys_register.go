@@ -71,7 +71,7 @@ func printKeyReport(w words.Printer, r *keyholder.Report) {
 		}
 	}
 	for _, m := range r.Marks {
-		w.Printf("Mark %s: session %d, number %d, payload %s\n", m.Series, m.Session, m.Number, m.Payload.Short())
+		w.Printf("Mark %s: epoch %d, number %d, payload %s\n", m.Series, m.Epoch, m.Number, m.Payload.Short())
 	}
 	if r.Record.Problem != "" {
 		w.Printf("%s\n", phrase.Message(r.Record.Problem))
@@ -108,7 +108,7 @@ func keysRepair() *cobra.Command {
 Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
 
 First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
-If in doubt, ask the coordinator for a new session.`
+If in doubt, ask the coordinator for a new epoch.`
 	series := c.Flags().String("reset-mark", "", "forget the highest signed number of this series")
 	fresh := c.Flags().Bool("new-record", false, "replace a lost record of key use by an empty one")
 	cli.ExactlyOne(c, "reset-mark", "new-record")
@@ -127,7 +127,7 @@ If in doubt, ask the coordinator for a new session.`
 			if err != nil {
 				return err
 			}
-			return cli.Emitf(c, m, "Forgot the mark %s at session %d, number %d.\n", m.Series, m.Session, m.Number)
+			return cli.Emitf(c, m, "Forgot the mark %s at epoch %d, number %d.\n", m.Series, m.Epoch, m.Number)
 		})
 	})
 }

@@ -35,7 +35,7 @@ type Key struct {
 // A Mark is the highest statement of a series that a holder has signed, with any key.
 type Mark struct {
 	Series  string       `json:"series"` // national, list/PROVINCE, head/PROVINCE or audit/LOG
-	Session uint64       `json:"session"`
+	Epoch   uint64       `json:"epoch"`
 	Number  uint64       `json:"number"`
 	Payload trust.Digest `json:"payload,omitzero"` // SM3
 }

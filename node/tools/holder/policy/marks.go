@@ -19,8 +19,8 @@ var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
 
 // markOf returns nil for a kind without numbers. It uses the verifiers' parser, so both read the same numbers.
 func markOf(kind string, payload []byte) (*keyholder.Mark, error) {
-	mark := func(series string, session, number uint64) *keyholder.Mark {
-		return &keyholder.Mark{Series: series, Session: session, Number: number, Payload: sm3.Sum(payload)}
+	mark := func(series string, epoch, number uint64) *keyholder.Mark {
+		return &keyholder.Mark{Series: series, Epoch: epoch, Number: number, Payload: sm3.Sum(payload)}
 	}
 	switch kind {
 	case "head":
@@ -28,7 +28,7 @@ func markOf(kind string, payload []byte) (*keyholder.Mark, error) {
 		if err != nil {
 			return nil, err
 		}
-		return mark("head/"+string(h.Province), h.Session, h.Sequence), nil
+		return mark("head/"+string(h.Province), h.Epoch, h.Sequence), nil
 	case "trust-list":
 		var l list.List
 		if err := strictjson.Unmarshal(payload, &l); err != nil {
@@ -37,7 +37,7 @@ func markOf(kind string, payload []byte) (*keyholder.Mark, error) {
 		if _, err := trust.ParseProvince(string(l.Province)); err != nil {
 			return nil, err
 		}
-		return mark("list/"+string(l.Province), l.Session, l.Number), nil
+		return mark("list/"+string(l.Province), l.Epoch, l.Number), nil
 	case "national-list":
 		var l national.List
 		if err := strictjson.Unmarshal(payload, &l); err != nil {
@@ -63,11 +63,11 @@ type Conflict struct{ error }
 
 // Follows returns a Conflict unless next is higher than last or is the same statement.
 func Follows(last, next keyholder.Mark) (err error) {
-	switch order := cmp.Or(cmp.Compare(next.Session, last.Session), cmp.Compare(next.Number, last.Number)); {
+	switch order := cmp.Or(cmp.Compare(next.Epoch, last.Epoch), cmp.Compare(next.Number, last.Number)); {
 	case order < 0:
-		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed", next.Series, next.Session, next.Number, last.Session, last.Number)
+		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed", next.Series, next.Epoch, next.Number, last.Epoch, last.Number)
 	case order == 0 && next.Payload != last.Payload:
-		err = fmt.Errorf("%s: it has signed another payload as (%d, %d)", next.Series, next.Session, next.Number)
+		err = fmt.Errorf("%s: it has signed another payload as (%d, %d)", next.Series, next.Epoch, next.Number)
 	default:
 		return nil
 	}

@@ -96,7 +96,7 @@ export function provinceScreen(code) {
     data = next;
     p = data.provinces.find((q) => q.province === code);
     draw();
-    if (p?.trustList && (list?.version !== p.trustList || list.session !== p.session)) list = await signedList(`trust-lists/${code}`).catch(() => null);
+    if (p?.trustList && (list?.version !== p.trustList || list.epoch !== p.epoch)) list = await signedList(`trust-lists/${code}`).catch(() => null);
     if (national?.sequence !== data.node.nationalList?.sequence) national = await signedList("national-list").catch(() => null);
     draw();
   }

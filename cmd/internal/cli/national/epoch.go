@@ -17,29 +17,29 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-type sessionOutput struct {
+type epochOutput struct {
 	Province  trust.Province    `json:"province"`
-	Session   uint64            `json:"session"`
+	Epoch     uint64            `json:"epoch"`
 	Log       national.LogState `json:"log"`
 	Differing []heldLog         `json:"differing,omitzero"` // nodes that have another log
 }
 
-func nationalRenumber() *cobra.Command {
+func nationalNewEpoch() *cobra.Command {
 	var root string
 	var without []string
 	var agreed national.LogState
-	c := cli.Command("renumber CODE [--size N --root DIGEST]", cobra.ExactArgs(1),
-		"Restart a province's numbering from an agreed status log, after equivocation or a stolen head key")
+	c := cli.Command("new-epoch CODE [--size N --root DIGEST]", cobra.ExactArgs(1),
+		"Start a new epoch of a province from an agreed status log, after equivocation or a stolen head key")
 	ws := workspaceFlags(c)
 	c.Flag("node").Usage = "address of a node; repeat it for every other province (default: the first node of each). Without --size, all must have the same log"
 	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are cut")
 	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
-	renumber := func(f *coordinator.Coordinator, code trust.Province) (err error) {
+	newEpoch := func(f *coordinator.Coordinator, code trust.Province) (err error) {
 		nodes := ws.nodesOfOthers(append(slices.Clone(without), string(code)))
 		named := c.Flags().Changed("size") || c.Flags().Changed("root")
 		if !named && len(nodes) == 0 {
-			return errors.New("renumber: specify the agreed log either with --node or with --size and --root")
+			return errors.New("new-epoch: specify the agreed log either with --node or with --size and --root")
 		}
 		if named {
 			if agreed.Root, err = trust.ParseDigest(root); err != nil {
@@ -55,13 +55,13 @@ func nationalRenumber() *cobra.Command {
 				return err
 			}
 		}
-		e, err := f.NewSession(code, agreed, cli.Now())
+		e, err := f.NewEpoch(code, agreed, cli.Now())
 		if err != nil {
 			return err
 		}
-		out := sessionOutput{e.Code, e.Session, *e.LogState, slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed })}
+		out := epochOutput{e.Code, e.Epoch, *e.LogState, slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed })}
 		return cli.Emit(c, out, func(w words.Printer) {
-			w.Printf("%s begins session %d in the draft, with the status log of\n", out.Province, out.Session)
+			w.Printf("%s begins epoch %d in the draft, with the status log of\n", out.Province, out.Epoch)
 			w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
 			for _, h := range out.Differing {
 				w.Printf("%s has another log, with %d leaves. It will cut the leaves that the agreed log lacks.\n", h.Node, h.Log.Size)
@@ -69,14 +69,14 @@ func nationalRenumber() *cobra.Command {
 			if len(out.Differing) > 0 {
 				w.Printf("Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n")
 			}
-			w.Printf("Sign and publish it; then the province signs and publishes a trust list of that session.\n")
+			w.Printf("Sign and publish it; then the province signs and publishes a trust list of that epoch.\n")
 		})
 	}
 	return cli.Does(c, func(args []string) (err error) {
 		if ws.avoid, err = trust.ParseProvince(args[0]); err != nil {
 			return err
 		}
-		return ws.edit(func(f *coordinator.Coordinator) error { return renumber(f, ws.avoid) })
+		return ws.edit(func(f *coordinator.Coordinator) error { return newEpoch(f, ws.avoid) })
 	})
 }
 

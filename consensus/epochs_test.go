@@ -14,13 +14,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// newSession adopts a national list in which a province has the next session and a log state.
-func (c *cluster) newSession(code trust.Province, state national.LogState) {
+// newEpoch adopts a national list in which a province has the next epoch and a log state.
+func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 	c.t.Helper()
 	c.world.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == code {
-				l.Provinces[i].Session++
+				l.Provinces[i].Epoch++
 				l.Provinces[i].LogState = &state
 			}
 		}
@@ -30,9 +30,9 @@ func (c *cluster) newSession(code trust.Province, state national.LogState) {
 	}
 }
 
-// A new session truncates the own log to the state that the coordinator names. Later batches are appended again at their positions,
+// A new epoch truncates the own log to the state that the coordinator names. Later batches are appended again at their positions,
 // which corrections name, and head numbers restart.
-func TestNewSessionCutsTheLog(t *testing.T) {
+func TestNewEpochCutsTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -48,20 +48,20 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 		}
-		c.newSession(own, at[2])
+		c.newEpoch(own, at[2])
 		leaves, err := m.Leaves(own, 0, 10, 1<<20)
 		if err != nil || len(leaves) != 4 {
-			t.Fatalf("log after a new session = %d leaves, %v, want 4", len(leaves), err)
+			t.Fatalf("log after a new epoch = %d leaves, %v, want 4", len(leaves), err)
 		}
 		for i, want := range []uint64{0, 1, 2, 3} {
 			if leaf := consensustest.Must(statuslog.ReadLeaf(leaves[i])); leaf.Position != want {
-				t.Errorf("leaf %d after a new session stands at position %d, want %d", i, leaf.Position, want)
+				t.Errorf("leaf %d after a new epoch stands at position %d, want %d", i, leaf.Position, want)
 			}
 		}
 		checkEvents(t, m, own, consensustest.Revoked("1"), 1)
 		checkEvents(t, m, own, consensustest.Revoked("2"), 1)
 		old := m.View().Provinces[own].Head
-		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
+		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
 		}
 		receipt, err := m.AppendBatch(t.Context(), signed[2])
@@ -72,18 +72,18 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 		if err != nil || receipt.Position != 4 || receipt.Leaf != 4 {
 			t.Errorf("AppendBatch(the next) = %+v, %v, want position 4 of leaf 4", receipt, err)
 		}
-		c.eventually("a head of session 2", func() bool {
+		c.eventually("a head of epoch 2", func() bool {
 			h := m.View().Provinces[own].Head
-			return h.Session == 2 && h.Log.Size == 5
+			return h.Epoch == 2 && h.Log.Size == 5
 		})
 		if h := m.View().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
-			t.Errorf("head of session 2 = %d issued %s, want a low number, not before %s", h.Sequence, h.Issued, old.Issued)
+			t.Errorf("head of epoch 2 = %d issued %s, want a low number, not before %s", h.Sequence, h.Issued, old.Issued)
 		}
-		c.newSession(own, at[0])
+		c.newEpoch(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
 			if log := member.View().Provinces[own].Log; log.Size != 5 || log.End != 5 {
-				t.Errorf("log of %s after a third session = %d leaves up to position %d, want 5 up to 5", member.id, log.Size, log.End)
+				t.Errorf("log of %s after a third epoch = %d leaves up to position %d, want 5 up to 5", member.id, log.Size, log.End)
 			}
 		}
 		checkEvents(t, m, own, consensustest.Revoked("4"), 1)
@@ -96,7 +96,7 @@ func TestNewSessionCutsTheLog(t *testing.T) {
 }
 
 // An unknown log state visibly stops appends and heads, and no data is lost.
-func TestNewSessionWithAnotherLogStops(t *testing.T) {
+func TestNewEpochWithAnotherLogStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -106,16 +106,16 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := logOf(c.published(), own)
-		c.newSession(own, national.LogState{Size: 1, Root: trust.Digest{9}})
-		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
+		c.newEpoch(own, national.LogState{Size: 1, Root: trust.Digest{9}})
+		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b"))); codeOf(err) != trust.NotReady {
 			t.Errorf("AppendBatch() = %v, want %s", err, trust.NotReady)
 		}
 		time.Sleep(time.Minute)
-		if h := m.View().Provinces[own].Head; h.Session != 1 {
-			t.Errorf("a head of session %d was signed, want none", h.Session)
+		if h := m.View().Provinces[own].Head; h.Epoch != 1 {
+			t.Errorf("a head of epoch %d was signed, want none", h.Epoch)
 		}
 		if got := logOf(m, own); got != before {
 			t.Errorf("log = %+v, want it kept as %+v", got, before)
@@ -123,12 +123,12 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 		if !m.View().Provinces[own].Diverged {
 			t.Error("Diverged of the own province = false, want true: operators have to see it")
 		}
-		// Another session that names the actual log resolves it.
-		c.newSession(own, before)
+		// Another epoch that names the actual log resolves it.
+		c.newEpoch(own, before)
 		if m.View().Provinces[own].Diverged {
-			t.Error("Diverged after a session that names the own log = true, want false")
+			t.Error("Diverged after an epoch that names the own log = true, want false")
 		}
-		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 3, 1, trust.Digest{} }).Raw); err != nil {
+		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 3, 1, trust.Digest{} }).Raw); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b"))); err != nil || r.Position != 1 {
@@ -139,7 +139,7 @@ func TestNewSessionWithAnotherLogStops(t *testing.T) {
 }
 
 // A foreign log that differs from the named state is fetched again.
-func TestNewSessionDropsAForeignLog(t *testing.T) {
+func TestNewEpochDropsAForeignLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -154,7 +154,7 @@ func TestNewSessionDropsAForeignLog(t *testing.T) {
 		time.Sleep(time.Second)
 		other := p.Restart()
 		other.Append(now(), other.Batch(1, consensustest.Revoked("b")))
-		c.newSession(foreign, national.LogState{Size: 1, Root: other.Tree.Root()})
+		c.newEpoch(foreign, national.LogState{Size: 1, Root: other.Tree.Root()})
 		c.settle()
 		if got := logOf(m, foreign); got.Size != 0 {
 			t.Errorf("log of a province whose log is another one = %d leaves, want 0", got.Size)
@@ -162,7 +162,7 @@ func TestNewSessionDropsAForeignLog(t *testing.T) {
 		if got := m.View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 			t.Errorf("a province without its log is %s, want unavailable: its revocations are not here", got.Freshness)
 		}
-		l = other.NextList(func(l *list.List) { l.Session, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		l = other.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		other.NextHead(now(), nil)
 		if err := m.AdoptUpdate(t.Context(), update(other, l, 0)); err != nil {
 			t.Fatal(err)
