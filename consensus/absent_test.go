@@ -70,7 +70,7 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 			t.Error("Met() returned only after the node had lost leadership")
 		}
 		time.Sleep(2 * leader.cfg.HeartbeatTimeout)
-		if err := leader.core.Life().Failure(); err != nil {
+		if err := leader.core.Supervisor().Failure(); err != nil {
 			t.Errorf("the node stopped: %v", err)
 		}
 	})

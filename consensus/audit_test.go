@@ -54,7 +54,7 @@ func TestAuditOfASoundState(t *testing.T) {
 		c := audited(t, 3)
 		time.Sleep(5 * time.Minute)
 		for _, m := range c.nodes {
-			if err := m.core.Life().Failure(); err != nil {
+			if err := m.core.Supervisor().Failure(); err != nil {
 				t.Fatalf("%s stopped: %v", m.id, err)
 			}
 			// a national list by two of its keys and of the chain's, four trust lists, three heads, the batches
@@ -79,7 +79,7 @@ func TestAuditAcrossEpochs(t *testing.T) {
 		}
 		passes := m.watcher.auditor.Passes()
 		time.Sleep(5 * time.Minute)
-		if err := m.core.Life().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
+		if err := m.core.Supervisor().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
 			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop", m.watcher.auditor.Passes()-passes, err)
 		}
 	})
@@ -117,10 +117,10 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 				c := audited(t, 1)
 				m := c.nodes[0]
 				flip(t, m, test.key(c, m), test.at)
-				c.eventually("the end of the node", func() bool { return m.core.Life().Failure() != nil })
+				c.eventually("the end of the node", func() bool { return m.core.Supervisor().Failure() != nil })
 				var stop *StopError
 				var fault *audit.Fault
-				err := m.core.Life().Failure()
+				err := m.core.Supervisor().Failure()
 				if !errors.As(err, &stop) || stop.Code != ExitState || !errors.As(err, &fault) {
 					t.Fatalf("the node stopped for %v, want a fault of the audit and exit code %d", err, ExitState)
 				}
@@ -165,9 +165,9 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
-		c.eventually("the end of the node", func() bool { return m.core.Life().Failure() != nil })
+		c.eventually("the end of the node", func() bool { return m.core.Supervisor().Failure() != nil })
 		var fault *audit.Fault
-		if err := m.core.Life().Failure(); !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
+		if err := m.core.Supervisor().Failure(); !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
 		}
 	})

@@ -44,7 +44,7 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 				ahead *= 2
 			}
 		}
-		time.Sleep(2 * leader.ReadingLife)
+		time.Sleep(2 * leader.ReadingLifetime)
 		batch := c.world.Provinces[own].Batch(2, consensustest.Revoked("x"))
 		if _, err := led.AppendBatch(t.Context(), batch); codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)
@@ -88,7 +88,7 @@ func TestTwoWrongClocksInTurn(t *testing.T) {
 			}
 		}
 		all[other.cfg.NodeID].jump(8 * time.Hour)
-		time.Sleep(leader.ReadingLife)
+		time.Sleep(leader.ReadingLifetime)
 		c.push(1, "while a follower is wrong")
 		all[other.cfg.NodeID].jump(-8 * time.Hour)
 		all[m.cfg.NodeID].jump(8 * time.Hour)

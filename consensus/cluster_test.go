@@ -294,7 +294,7 @@ func (c *cluster) watch(m *node) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.core.Life().UntilClosed().Done():
+			case <-r.core.Supervisor().UntilClosed().Done():
 				return
 			}
 		}

@@ -195,8 +195,8 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	time.Sleep(10 * time.Second)
 	switch {
 	case exit.Load() != 0:
-		if exit.Load() != ExitState || !strings.Contains(r.core.Life().Failure().Error(), "state") {
-			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Life().Failure(), ExitState)
+		if exit.Load() != ExitState || !strings.Contains(r.core.Supervisor().Failure().Error(), "state") {
+			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Supervisor().Failure(), ExitState)
 		}
 		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
 	case err != nil:

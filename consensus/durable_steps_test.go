@@ -38,11 +38,11 @@ func follows(kind string, n int) string {
 	return refuses
 }
 
-func lifeWith(t *testing.T, i *injector) (l *diskLife) {
+func runWith(t *testing.T, i *injector) (l *diskRun) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		l = newDiskLife(i)
-		l.live(t.Context(), lifeBatches)
+		l = newDiskRun(i)
+		l.live(t.Context(), runBatches)
 		time.Sleep(time.Minute)
 	})
 	return l
@@ -52,13 +52,13 @@ func lifeWith(t *testing.T, i *injector) (l *diskLife) {
 // write.
 func TestEachStepOfANodeFails(t *testing.T) {
 	whole := &injector{}
-	lifeWith(t, whole)
+	runWith(t, whole)
 	for _, kind := range []string{
 		"store logs", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand", "cut log",
 		"rename data/identity.json", "rename data/audit.json", "sync data/audit.json.new", "sync data/next-canary",
 	} {
 		if whole.steps[kind] == 0 {
-			t.Errorf("a whole life has no step %q: the test shows nothing of it", kind)
+			t.Errorf("a whole run has no step %q: the test shows nothing of it", kind)
 		}
 	}
 	for kind, times := range whole.steps {
@@ -76,7 +76,7 @@ func TestEachStepOfANodeFails(t *testing.T) {
 func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, must bool) {
 	t.Helper()
 	what := fmt.Sprintf("%s, number %d, %s", kind, n, fault)
-	l := lifeWith(t, &injector{kind: kind, at: n, fault: fault})
+	l := runWith(t, &injector{kind: kind, at: n, fault: fault})
 	if l.i.hit == "" {
 		if must {
 			t.Errorf("%s: it was not reached", what)
@@ -89,7 +89,7 @@ func failOneStep(t *testing.T, kind string, n int, fault consensustest.Fault, mu
 		got = fmt.Sprint("the process ends with exit code ", l.code)
 	case !l.opened.Load():
 		got = refuses
-	case l.left.acked != lifeBatches:
+	case l.left.acked != runBatches:
 		got = fmt.Sprint("it stops after batch ", l.left.acked)
 	}
 	if want := follows(kind, n); got != want {

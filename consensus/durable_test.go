@@ -30,8 +30,8 @@ type remains struct {
 	heads []*head.Document
 }
 
-// A diskLife is one run of a node that bootstraps, appends batches, signs heads and truncates its log while one step fails.
-type diskLife struct {
+// A diskRun is one run of a node that bootstraps, appends batches, signs heads and truncates its log while one step fails.
+type diskRun struct {
 	world *consensustest.World
 	i     *injector
 	fs    *vfs.MemFS
@@ -45,11 +45,11 @@ type diskLife struct {
 	opened atomic.Bool
 }
 
-func newDiskLife(i *injector) *diskLife {
-	return &diskLife{world: consensustest.New(), i: i, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
+func newDiskRun(i *injector) *diskRun {
+	return &diskRun{world: consensustest.New(), i: i, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore()}
 }
 
-func (l *diskLife) config() Config {
+func (l *diskRun) config() Config {
 	p := l.world.Provinces[own]
 	c := cluster{world: l.world}
 	_, transport := raft.NewInmemTransport("n1")
@@ -72,7 +72,7 @@ func (l *diskLife) config() Config {
 }
 
 // remains copies the current files. The caller holds the injector's lock.
-func (l *diskLife) remains(percents ...int) *remains {
+func (l *diskRun) remains(percents ...int) *remains {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := &remains{logs: copyLogs(l.logs), acked: l.acked, heads: slices.Clone(l.heads)}
@@ -82,7 +82,7 @@ func (l *diskLife) remains(percents ...int) *remains {
 	return r
 }
 
-func (l *diskLife) end() {
+func (l *diskRun) end() {
 	if l.left == nil {
 		l.left = l.remains(0, 100)
 		l.i.ended = true
@@ -90,7 +90,7 @@ func (l *diskLife) end() {
 }
 
 // live runs the node until it exits or is killed at the end, and returns its remains.
-func (l *diskLife) live(ctx context.Context, batches uint64) *remains {
+func (l *diskRun) live(ctx context.Context, batches uint64) *remains {
 	r, err := Open(l.config())
 	if err == nil {
 		l.opened.Store(true)
@@ -113,7 +113,7 @@ func (l *diskLife) live(ctx context.Context, batches uint64) *remains {
 }
 
 // work writes until it is finished or the node stops. It retries unacknowledged writes.
-func (l *diskLife) work(ctx context.Context, r *Registry, batches uint64) {
+func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 	p := l.world.Provinces[own]
 	list := p.NextList(nil).Raw
 	steps := []func(context.Context) error{
@@ -136,7 +136,7 @@ func (l *diskLife) work(ctx context.Context, r *Registry, batches uint64) {
 			err := step(within)
 			cancel()
 			l.see(r)
-			if r.core.Life().Usable() != nil || tries == 5 {
+			if r.core.Supervisor().Usable() != nil || tries == 5 {
 				return
 			}
 			if err == nil {
@@ -149,7 +149,7 @@ func (l *diskLife) work(ctx context.Context, r *Registry, batches uint64) {
 	l.see(r)
 }
 
-func (l *diskLife) acknowledged(number uint64) {
+func (l *diskRun) acknowledged(number uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.left == nil {
@@ -158,7 +158,7 @@ func (l *diskLife) acknowledged(number uint64) {
 }
 
 // see notes the own head that the node shows.
-func (l *diskLife) see(r *Registry) {
+func (l *diskRun) see(r *Registry) {
 	d := r.Reading()
 	defer d.Close()
 	p := d.View.Provinces[own]
@@ -178,7 +178,7 @@ func (rem *remains) check(t *testing.T, what string, world *consensustest.World)
 		synctest.Test(t, func(t *testing.T) {
 			what := fmt.Sprintf("%s, crash %d", what, i)
 			time.Sleep(10 * time.Minute) // past what the node had written by its clock
-			l := &diskLife{world: world, i: &injector{}, fs: fs, logs: copyLogs(rem.logs)}
+			l := &diskRun{world: world, i: &injector{}, fs: fs, logs: copyLogs(rem.logs)}
 			r, err := Open(l.config())
 			if err != nil {
 				t.Fatalf("%s: Open() = %v", what, err)
@@ -200,11 +200,11 @@ func (rem *remains) check(t *testing.T, what string, world *consensustest.World)
 	}
 }
 
-func (rem *remains) checkOpened(t *testing.T, what string, l *diskLife, r *Registry) {
+func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Registry) {
 	deadline := time.Now().Add(time.Minute)
 	for !r.leader.Proposer.Ready() {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: no leader within a minute: %v", what, r.core.Life().Failure())
+			t.Fatalf("%s: no leader within a minute: %v", what, r.core.Supervisor().Failure())
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -256,8 +256,8 @@ func checkEventsOf(t *testing.T, what string, r *Registry, p trust.Province, bat
 	}
 }
 
-// lifeBatches are enough for two snapshots.
-const lifeBatches = 10
+// runBatches are enough for two snapshots.
+const runBatches = 10
 
 // The power fails at many points of a run, including inside Pebble's own steps.
 func TestCrashAtManyMoments(t *testing.T) {
@@ -269,14 +269,14 @@ func TestCrashAtManyMoments(t *testing.T) {
 	var world *consensustest.World
 	synctest.Test(t, func(t *testing.T) {
 		i := &injector{}
-		l := newDiskLife(i)
+		l := newDiskRun(i)
 		n := 0
 		i.watch = func() {
 			if n++; n%every == 0 {
 				all = append(all, l.remains(0, 100))
 			}
 		}
-		l.live(t.Context(), lifeBatches)
+		l.live(t.Context(), runBatches)
 		world = l.world
 		time.Sleep(time.Minute)
 	})
@@ -286,7 +286,7 @@ func TestCrashAtManyMoments(t *testing.T) {
 		rem.check(t, fmt.Sprintf("moment %d of %d", n+1, len(all)), world)
 	}
 	if len(acked) < 5 {
-		t.Errorf("the moments lay after %v acknowledged batches, want all over the life", acked)
+		t.Errorf("the moments lay after %v acknowledged batches, want all over the run", acked)
 	}
 }
 

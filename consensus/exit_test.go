@@ -19,5 +19,5 @@ func TestClosedNodeEndsNoProcess(t *testing.T) {
 	if err := r.Close(); err != nil {
 		t.Fatal(err)
 	}
-	r.core.Life().DiskFailed(errors.New("the folder is gone"))
+	r.core.Supervisor().DiskFailed(errors.New("the folder is gone"))
 }

@@ -24,7 +24,7 @@ func lifted(handle string) statuslog.Event {
 	return e
 }
 
-// A jumpingClock lets a day pass without a hundred thousand heartbeats.
+// A jumpingClock lets a day pass without a hundred thousand Raft heartbeats.
 type jumpingClock struct{ ahead atomic.Int64 }
 
 func (j *jumpingClock) set(cfg *Config) { cfg.Clock = j.now }

@@ -78,7 +78,7 @@ func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
 			last = err
 		}
 		retry := errors.Is(err, state.ErrNoLeader) || unknown && row.idempotent(q)
-		if !retry || time.Now().After(deadline) || !r.core.Life().Sleep(ctx, pollInterval) {
+		if !retry || time.Now().After(deadline) || !r.core.Supervisor().Sleep(ctx, pollInterval) {
 			return reply, last
 		}
 	}
@@ -106,7 +106,7 @@ func (r *Registry) awaitApplied(ctx context.Context, index uint64) {
 }
 
 func (r *Registry) submitOnce(ctx context.Context, row *request, q any) (state.Reply, error) {
-	if err := r.core.Life().Usable(); err != nil {
+	if err := r.core.Supervisor().Usable(); err != nil {
 		return state.Reply{}, err
 	}
 	id, _, leads := r.core.Leader()
@@ -147,7 +147,7 @@ func (r *Registry) catchUp(ctx context.Context) bool {
 			err = r.WaitApplied(attempt, reply.Index)
 		}
 		cancel()
-		if err == nil || !r.core.Life().Sleep(ctx, pollInterval) {
+		if err == nil || !r.core.Supervisor().Sleep(ctx, pollInterval) {
 			return err == nil
 		}
 	}
@@ -194,7 +194,7 @@ func (r *Registry) serve(ctx context.Context, _ string, e envelope) (response, e
 	if err := row.authorize(r, e.Access, q); err != nil {
 		return response{}, err
 	}
-	if err := r.core.Life().Usable(); err != nil {
+	if err := r.core.Supervisor().Usable(); err != nil {
 		return respond(state.Reply{}, err)
 	}
 	if err := replica.Outdated(r.View()); err != nil { // another node may lead soon

@@ -56,19 +56,19 @@ func startWatcher(r *Registry) *watcher {
 		View: core.Store().View, Pin: cfg.Pin, FS: cfg.Disk(), Dir: cfg.Dir,
 		Rate: max(cfg.AuditRate, 1), Share: cfg.AuditShare, Every: cfg.AuditEvery, Logger: cfg.Logger,
 	})
-	life := core.Life()
-	life.Go(func() error {
-		if err := w.canary.Run(life.UntilClosed()); err != nil {
-			life.DiskFailed(err)
+	supervisor := core.Supervisor()
+	supervisor.Go(func() error {
+		if err := w.canary.Run(supervisor.UntilClosed()); err != nil {
+			supervisor.DiskFailed(err)
 		}
 		return nil
 	})
 	if cfg.FS == nil {
-		life.Go(w.keepReserve)
+		supervisor.Go(w.keepReserve)
 	}
 	if cfg.AuditRate >= 0 {
-		life.Go(func() error {
-			if err := w.auditor.Run(life.UntilClosed()); err != nil {
+		supervisor.Go(func() error {
+			if err := w.auditor.Run(supervisor.UntilClosed()); err != nil {
 				return &StopError{Code: ExitState, Err: fmt.Errorf("the state does not verify: %w", err), Remedy: remedyState}
 			}
 			return nil
@@ -86,7 +86,7 @@ func (w *watcher) keepReserve() error {
 			w.cfg.Logger.Warn("the disk has no space for the reserve", "want", w.cfg.Reserve, "error", err)
 		}
 		logged = size < w.cfg.Reserve
-		if !w.core.Life().Sleep(context.Background(), reserveEvery) {
+		if !w.core.Supervisor().Sleep(context.Background(), reserveEvery) {
 			return nil
 		}
 	}

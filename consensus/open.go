@@ -65,7 +65,7 @@ func assemble(cfg Config) (*Registry, error) {
 
 	stopServing := repair.ServeState(core, cfg.Logger)
 	r.close = sync.OnceValue(func() error {
-		core.Life().Drain(cfg.Timeout())
+		core.Supervisor().Drain(cfg.Timeout())
 		core.StepDown()
 		return core.Close(func() {
 			r.peers.HangUp()
@@ -97,9 +97,9 @@ func start(r *Registry) error {
 		return err
 	}
 	r.watcher = startWatcher(r)
-	life, ctx := r.core.Life(), r.core.Life().Context()
-	life.Go(func() error { return r.peers.Run(ctx) })
-	life.Go(func() error { return r.leader.Clocks.Run(ctx) })
-	life.Go(func() error { return r.core.Agreement().Run(ctx) })
+	supervisor, ctx := r.core.Supervisor(), r.core.Supervisor().Context()
+	supervisor.Go(func() error { return r.peers.Run(ctx) })
+	supervisor.Go(func() error { return r.leader.Clocks.Run(ctx) })
+	supervisor.Go(func() error { return r.core.Agreement().Run(ctx) })
 	return nil
 }

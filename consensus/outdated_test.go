@@ -37,8 +37,8 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		if got := old.View().Applied; got != at {
 			t.Errorf("the outdated node stands at entry %d, want %d: it does not know the rules for more", got, at)
 		}
-		if age := old.View().NationalAge(consensustest.Start); newer.View().UnreadFormat() != 0 || old.core.Life().Failure() != nil {
-			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs", newer.View().UnreadFormat(), age, old.core.Life().Failure())
+		if age := old.View().NationalAge(consensustest.Start); newer.View().UnreadFormat() != 0 || old.core.Supervisor().Failure() != nil {
+			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs", newer.View().UnreadFormat(), age, old.core.Supervisor().Failure())
 		}
 		c.stop(old)
 		reads["n3"] = next

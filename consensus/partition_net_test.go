@@ -175,7 +175,7 @@ func (l *workload) write() {
 func (l *workload) read(m *node) {
 	r, id := m.Registry, m.id
 	l.ended.Go(func() {
-		for l.ctx.Err() == nil && r.core.Life().Usable() == nil {
+		for l.ctx.Err() == nil && r.core.Supervisor().Usable() == nil {
 			low := l.acked.Load()
 			within, done := context.WithTimeout(l.ctx, time.Second)
 			err := r.Linearize(within)

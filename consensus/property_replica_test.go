@@ -70,7 +70,7 @@ func (r *bareReplica) apply(logs []*raft.Log) map[uint64]state.Reply {
 			replies[logs[i].Index] = a
 		case nil: // applied before, or of no concern to the registry
 		default:
-			r.t.Fatalf("applying entry %d = %v; the node stopped for %v", logs[i].Index, a, r.core.Life().Failure())
+			r.t.Fatalf("applying entry %d = %v; the node stopped for %v", logs[i].Index, a, r.core.Supervisor().Failure())
 		}
 	}
 	return replies

@@ -38,8 +38,8 @@ type (
 
 // Limits that the subpackages document.
 const (
-	MaxKeyBytes  = state.MaxKeyBytes
-	MaxTokenLife = members.MaxTokenLife
+	MaxKeyBytes      = state.MaxKeyBytes
+	MaxTokenLifetime = members.MaxTokenLifetime
 )
 
 // The codes of a StopError, with which the process exits. docs/reference/cli.md explains them.
@@ -124,7 +124,7 @@ func (r *Registry) Linearize(ctx context.Context) error {
 
 // WriteBackup writes a backup of the applied state; see backup.Write.
 func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Label, error) {
-	if err := r.core.Life().Usable(); err != nil {
+	if err := r.core.Supervisor().Usable(); err != nil {
 		return backup.Label{}, err
 	}
 	return backup.Write(w, r.core.Store(), backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()}, records, r.cfg.Logger)

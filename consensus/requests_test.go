@@ -94,7 +94,7 @@ var sampleRequests = []struct {
 func closedRegistry(cfg Config) *Registry {
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	core := replica.New(cfg)
-	core.Life().Drain(time.Second)
+	core.Supervisor().Drain(time.Second)
 	r := &Registry{cfg: cfg, core: core, Source: core.Source(), peers: &members.Peers{}}
 	transport.Handle(core.Calls().Table(), callForward, r.serve)
 	return r

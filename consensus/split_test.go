@@ -67,7 +67,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 			d.Close()
 			select {
 			case <-changed:
-			case <-r.core.Life().UntilClosed().Done():
+			case <-r.core.Supervisor().UntilClosed().Done():
 				return
 			}
 		}
@@ -113,7 +113,7 @@ func (s *splitCluster) stopped() (ids []string) {
 			continue
 		}
 		var stop *StopError
-		if err := n.core.Life().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
+		if err := n.core.Supervisor().Failure(); errors.As(err, &stop) && stop.Code == ExitDiverged {
 			ids = append(ids, n.id)
 			if !strings.Contains(err.Error(), "a command PublishList") {
 				s.t.Errorf("%s stopped: %v, want the entry and the command that it decided otherwise", n.id, err)

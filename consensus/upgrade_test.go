@@ -119,8 +119,8 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			}
 			supports = 0
 			c.start(old)
-			c.eventually("the old build to stop", func() bool { return old.core.Life().Failure() != nil })
-			failure := old.core.Life().Failure()
+			c.eventually("the old build to stop", func() bool { return old.core.Supervisor().Failure() != nil })
+			failure := old.core.Supervisor().Failure()
 			wantNewer(t, failure)
 			if strings.Contains(failure.Error(), "restored state") != snapshot {
 				t.Errorf("with snapshot %v it stopped for: %v", snapshot, failure)

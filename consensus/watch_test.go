@@ -108,7 +108,7 @@ func TestHungDisk(t *testing.T) {
 				if _, err := m.AppendBatch(t.Context(), nil); err == nil {
 					t.Error("AppendBatch() on the stopped node succeeded")
 				}
-				if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "dmesg") {
+				if err := m.core.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "dmesg") {
 					t.Errorf("it stopped for %v, want the remedy in it", err)
 				}
 			})
@@ -136,7 +136,7 @@ func TestFullRaftLog(t *testing.T) {
 		if got := a.exit(m.id); got != ExitDiskFull {
 			t.Fatalf("exit code %d, want %d", got, ExitDiskFull)
 		}
-		if err := m.core.Life().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
+		if err := m.core.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)
 		}
 		c.cut(m) // as its process is gone

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// sampleLife is how long a measurement of a peer's clock is used.
-	sampleLife = 10 * time.Minute
+	// sampleLifetime is how long a measurement of a peer's clock is used.
+	sampleLifetime = 10 * time.Minute
 	// minClocks is the number of provinces needed to judge this node's clock. One province alone must not stop a node from signing.
 	minClocks = 2
 )
@@ -36,7 +36,7 @@ func (n *Node) Clocks() []ClockOffset {
 	var all []ClockOffset
 	for id := range a.Peers {
 		state := n.net.State(id)
-		if home, ok := a.Home(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < sampleLife {
+		if home, ok := a.Home(id); ok && !state.ClockAt.IsZero() && time.Since(state.ClockAt) < sampleLifetime {
 			all = append(all, ClockOffset{Peer: id, Province: home, Offset: state.Clock})
 		}
 	}

@@ -42,13 +42,13 @@ func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*regist
 }
 
 func registryConfig(cfg *config.Config, held feature.Keys, w *witnesses, log *slog.Logger) consensus.Config {
-	heartbeat := time.Duration(cfg.Cluster.Heartbeat)
+	raftHeartbeat := time.Duration(cfg.Cluster.RaftHeartbeat)
 	c := consensus.Config{
 		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), Advertise: cfg.Self().Address, Bootstrap: cfg.Cluster.Bootstrap,
 		Reads: cfg.Reads, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.Founded(), HeadKeys: held.Head, OperatorKey: held.Operator,
 		Storage:   held.Storage,
 		Witnesses: w, PeerClock: w.peerClock, PeerProgress: w.peerProgress, Logger: log.With("part", "consensus"),
-		HeartbeatTimeout: heartbeat, ElectionTimeout: heartbeat,
+		HeartbeatTimeout: raftHeartbeat, ElectionTimeout: raftHeartbeat,
 		DiskLimit: time.Duration(cfg.Disk.Limit), Reserve: cfg.Disk.Reserve(), Cache: int64(cfg.Disk.CacheMiB) << 20, AuditShare: cfg.Disk.AuditShare,
 		Autopilot: consensus.Autopilot{
 			Off: cfg.Cluster.Autopilot.Off, LastContact: time.Duration(cfg.Cluster.Autopilot.LastContact),

@@ -69,7 +69,7 @@ func TestWithoutLeader(t *testing.T) {
 	})
 }
 
-// waitLeaderless waits until the node has known no leader for some heartbeats. A node to which leadership was handed by
+// waitLeaderless waits until the node has known no leader for some Raft heartbeats. A node to which leadership was handed by
 // the last one that stopped leads for a moment, until it misses the others.
 func waitLeaderless(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
@@ -82,7 +82,7 @@ func waitLeaderless(t *testing.T, ctx context.Context, n *nodetest.Node) {
 		case since.IsZero():
 			since = time.Now()
 		}
-		return err == nil && !since.IsZero() && time.Since(since) > 3*nodetest.DefaultHeartbeat, err
+		return err == nil && !since.IsZero() && time.Since(since) > 3*nodetest.DefaultRaftHeartbeat, err
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -142,7 +142,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 			return err
 		}
 		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
-		if err := cmp.Or(raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone), core.Life().Failure()); err != nil {
+		if err := cmp.Or(raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone), core.Supervisor().Failure()); err != nil {
 			return err
 		}
 		const unlimited = 1 << 30
@@ -162,7 +162,7 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone raft.Configuration) error {
 	b := core.Store().NewBatch()
 	replica.SetMembers(b, core.Source().View().Applied, raft.EncodeConfiguration(alone))
-	if err := cmp.Or(core.Life().Failure(), state.MarkAlone(b, cfg.NodeID, how.Lost)); err != nil {
+	if err := cmp.Or(core.Supervisor().Failure(), state.MarkAlone(b, cfg.NodeID, how.Lost)); err != nil {
 		b.Drop()
 		return err
 	}
@@ -204,7 +204,7 @@ func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) e
 		if err := core.Start(offline); err != nil {
 			return err
 		}
-		defer core.Life().Drain(cfg.Timeout())
+		defer core.Supervisor().Drain(cfg.Timeout())
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		select {

@@ -50,7 +50,7 @@ func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, err
 		return done, err
 	}
 	err := withReplica(cfg, func(core *replica.Replica, dir *datadir.Dir) error {
-		core.Life().Drain(cfg.Timeout()) // the node must not serve the others
+		core.Supervisor().Drain(cfg.Timeout()) // the node must not serve the others
 		at, err := replica.Describe(core.Store())
 		if err != nil {
 			return err
@@ -160,15 +160,15 @@ func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 
 // ServeState lets a running node send its state to one resyncing member at a time. stop releases an unfinished transfer.
 func ServeState(core *replica.Replica, log *slog.Logger) (stop func()) {
-	s := &stateSender{store: core.Store(), life: core.Life(), log: log}
+	s := &stateSender{store: core.Store(), supervisor: core.Supervisor(), log: log}
 	transport.Handle(core.Calls().Table(), callState, s.serve)
 	return s.release
 }
 
 type stateSender struct {
-	store *store.Store
-	life  *replica.Supervisor
-	log   *slog.Logger
+	store      *store.Store
+	supervisor *replica.Supervisor
+	log        *slog.Logger
 
 	mu      sync.Mutex
 	to      string
@@ -184,7 +184,7 @@ func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (sta
 		s.releaseLocked()
 		c, err := s.store.Checkpoint()
 		if err != nil {
-			return stateResponse{}, s.life.CheckDisk(err)
+			return stateResponse{}, s.supervisor.CheckDisk(err)
 		}
 		s.log.Info("sending the state to a node that diverged", "member", from, "applied", c.Header().Index, "bytes", c.Header().Size)
 		s.to, s.offset, s.archive = from, 0, c.Reader()

@@ -57,7 +57,7 @@ func (r *Registry) Health() Health {
 // registry is closed, and a *consensus.StopError when the registry stops. Readings are empty from then on. Call it at most once.
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer context.AfterFunc(r.life, cancel)()
+	defer context.AfterFunc(r.running, cancel)()
 	var auditing sync.WaitGroup
 	auditing.Go(func() { r.audit(ctx) })
 	for sealed := r.View().Applied; ctx.Err() == nil; {
@@ -72,7 +72,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	}
 	cancel()
 	auditing.Wait()
-	if err := context.Cause(r.life); !errors.Is(err, state.ErrClosed) {
+	if err := context.Cause(r.running); !errors.Is(err, state.ErrClosed) {
 		return err
 	}
 	return nil
@@ -149,7 +149,7 @@ func (r *Registry) stop(err error) error {
 	r.end(stopError(err))
 	r.readings.Show()
 	r.readings.End(state.ErrStopped)
-	return context.Cause(r.life)
+	return context.Cause(r.running)
 }
 
 // diskFailed exits the process, because only a restart shows which writes reached the disk.

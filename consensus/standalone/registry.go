@@ -25,9 +25,9 @@ type Registry struct {
 	readings *state.Publisher
 	adopter  *adopt.Adopter
 
-	life  context.Context // ends with state.ErrClosed, or with the reason why the registry stopped
-	end   context.CancelCauseFunc
-	close func() error
+	running context.Context // ends with state.ErrClosed, or with the reason why the registry stopped
+	end     context.CancelCauseFunc
+	close   func() error
 
 	store atomic.Pointer[store.Store] // replaced only under mu
 	full  atomic.Bool                 // the last write found too little room
@@ -81,7 +81,7 @@ func Read(dir string, cfg Config) (*Registry, error) {
 func assemble(cfg Config) *Registry {
 	cfg.fill()
 	r := &Registry{cfg: cfg}
-	r.life, r.end = context.WithCancelCause(context.Background())
+	r.running, r.end = context.WithCancelCause(context.Background())
 	r.Source, r.readings = state.NewSource("", r.show)
 	r.readings.CaughtUp() // no log has entries that the state lacks
 	r.adopter = adopt.New(adopt.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: proposer{r}})
@@ -197,7 +197,7 @@ func (r *Registry) publish() error {
 
 // show hides the state once the registry has stopped.
 func (r *Registry) show(v *registry.View) (own, published *registry.View) {
-	if r.life.Err() != nil {
+	if r.running.Err() != nil {
 		v = registry.New(registry.View{})
 	}
 	return v, v

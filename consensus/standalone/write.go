@@ -27,7 +27,7 @@ type proposer struct{ r *Registry }
 // Write implements adopt.Proposer. It verifies without a lock, so a large trust list does not delay the heads of other provinces.
 func (p proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
-		if err := cmp.Or(context.Cause(p.r.life), ctx.Err()); err != nil {
+		if err := cmp.Or(context.Cause(p.r.running), ctx.Err()); err != nil {
 			return state.Reply{}, err
 		}
 		d := p.r.Reading()
@@ -84,7 +84,7 @@ func (r *Registry) write(commit func(*store.Batch) error, change func(b *store.B
 
 // prepare returns nil if a write may begin. The caller holds mu.
 func (r *Registry) prepare() error {
-	if err := context.Cause(r.life); err != nil {
+	if err := context.Cause(r.running); err != nil {
 		return err
 	}
 	if r.access == readOnly {

@@ -64,8 +64,8 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 
 	want(&DecideProposal{Now: start + 11, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal.ID(), Stage: StageApproved}, Conflict)
 	for space := SpentCodes; space < noteSpaces; space++ {
-		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 10 + NoteLife}, Value: []byte{1}}, Conflict)
-		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 11 + NoteLife}, Value: []byte{1}}, "")
+		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 10 + NoteLifetime}, Value: []byte{1}}, Conflict)
+		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 11 + NoteLifetime}, Value: []byte{1}}, "")
 	}
 	v := trusttest.Must(p.stores[0].View())
 	defer v.Close()

@@ -11,10 +11,10 @@ import (
 
 // Limits of notes.
 const (
-	MaxNoteBytes = 4096
-	NoteLife     = 600      // seconds from making a code, a link or a request for consent until it expires
-	maxNoteLife  = 2 * 3600 // seconds
-	maxCounters  = 8        // in one command
+	MaxNoteBytes    = 4096
+	NoteLifetime    = 600      // seconds from making a code, a link or a request for consent until it expires
+	maxNoteLifetime = 2 * 3600 // seconds
+	maxCounters     = 8        // in one command
 )
 
 // A NoteSpace separates the kinds of notes.
@@ -44,7 +44,7 @@ func (k NoteKey) bytes() []byte { return store.NoteKey(byte(k.Space), k.Expires,
 
 // MayBeLost reports whether k was made before the end of the recovery that l reports. l may be nil.
 func (k NoteKey) MayBeLost(l *registry.Loss) bool {
-	return l != nil && k.Expires-NoteLife <= l.Finished
+	return l != nil && k.Expires-NoteLifetime <= l.Finished
 }
 
 // ClaimNote stores a note. The first value wins, and repeating it has no effect. An expired key is refused, so a deleted note cannot be
@@ -64,8 +64,8 @@ type CountNotes struct {
 }
 
 func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
-	if c.Key.Space == Counters || c.Key.Space >= noteSpaces || c.Key.Expires > m.newest+maxNoteLife || len(c.Value) == 0 || len(c.Value) > MaxNoteBytes {
-		return trust.Refuse(trust.Malformed, "a note needs a known space, at most %d s of life and 1 to %d bytes", maxNoteLife, MaxNoteBytes)
+	if c.Key.Space == Counters || c.Key.Space >= noteSpaces || c.Key.Expires > m.newest+maxNoteLifetime || len(c.Value) == 0 || len(c.Value) > MaxNoteBytes {
+		return trust.Refuse(trust.Malformed, "a note needs a known space, a lifetime of at most %d s and 1 to %d bytes", maxNoteLifetime, MaxNoteBytes)
 	}
 	held, err := Note(b, c.Key)
 	if err != nil {
@@ -80,8 +80,8 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 
 func countNotes(m *Machine, b *store.Batch, c *CountNotes) error {
 	for i, key := range c.Keys {
-		if i == maxCounters || key.Space != Counters || key.Expires < 0 || key.Expires > m.newest+maxNoteLife {
-			return trust.Refuse(trust.Malformed, "want at most %d counters with at most %d s of life", maxCounters, maxNoteLife)
+		if i == maxCounters || key.Space != Counters || key.Expires < 0 || key.Expires > m.newest+maxNoteLifetime {
+			return trust.Refuse(trust.Malformed, "want at most %d counters with a lifetime of at most %d s", maxCounters, maxNoteLifetime)
 		}
 	}
 	for _, key := range c.Keys {

@@ -13,10 +13,10 @@ import (
 const (
 	// MaxProposals bounds the proposals of one authority. A new one evicts the oldest that is no longer open.
 	MaxProposals = 256
-	// pendingLife is how many seconds a proposal waits for a decision.
-	pendingLife = 7 * 24 * 3600
-	// approvedLife is how many seconds an approved proposal may be appended. Its idempotency key lives longer, so it is appended once.
-	approvedLife = keysKept / 2
+	// pendingLifetime is how many seconds a proposal waits for a decision.
+	pendingLifetime = 7 * 24 * 3600
+	// approvedLifetime is how many seconds an approved proposal may be appended. Its idempotency key lives longer, so it is appended once.
+	approvedLifetime = keysKept / 2
 )
 
 // Refusals of proposals.
@@ -68,7 +68,7 @@ type Proposal struct {
 
 // StageAt returns the stage at a time.
 func (p *Proposal) StageAt(now trust.Time) Stage {
-	if p.Stage == StagePending && now > p.Proposed+pendingLife || p.Stage == StageApproved && now > p.Decided+approvedLife {
+	if p.Stage == StagePending && now > p.Proposed+pendingLifetime || p.Stage == StageApproved && now > p.Decided+approvedLifetime {
 		return StageExpired
 	}
 	return p.Stage

@@ -37,7 +37,7 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	}
 	want("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
 	want("recording without approval", decide(0, StageRecorded, 1), Conflict)
-	want("approving too late", decide(0, StageApproved, 2+pendingLife), Conflict)
+	want("approving too late", decide(0, StageApproved, 2+pendingLifetime), Conflict)
 	want("approving", decide(1, StageApproved, 1), "")
 	want("rejecting after approval", decide(1, StageRejected, 1), Conflict)
 	want("resuming", decide(1, StageApproved, 2), "")

@@ -9,8 +9,8 @@ import (
 
 // The limits of an address list.
 const (
-	AddressListLife  = 24 * time.Hour
-	AddressListBytes = 1 << 20
+	AddressListLifetime = 24 * time.Hour
+	AddressListBytes    = 1 << 20
 )
 
 // PlainURL matches the addresses that a client takes from a list. It leaves no room for two parsers to see different hosts. Its groups

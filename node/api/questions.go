@@ -62,7 +62,7 @@ type HolderCodeRequest struct {
 	Authority  string         `json:"authority"`          // 统一社会信用代码 of the asker
 	Purpose    string         `json:"purpose"`            // the question must have exactly this text
 	Operation  ask.Operation  `json:"operation,omitzero"` // info or copy; default: either
-	CopyDays   int            `json:"copyDays,omitzero"`  // the longest life of a copy: 1 to 90; default 30
+	CopyDays   int            `json:"copyDays,omitzero"`  // the longest lifetime of a copy: 1 to 90; default 30
 }
 
 // A HolderCode authorizes one question.
@@ -91,5 +91,5 @@ type PendingConsent struct {
 // A ConsentDecision is the holder's response to a request.
 type ConsentDecision struct {
 	Granted  bool `json:"granted"`
-	CopyDays int  `json:"copyDays,omitzero"` // the longest life of a copy: 1 to 90; default 30
+	CopyDays int  `json:"copyDays,omitzero"` // the longest lifetime of a copy: 1 to 90; default 30
 }

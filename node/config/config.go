@@ -62,8 +62,8 @@ type Cluster struct {
 	TLS       *TLS     `yaml:"-"`            // this or TLCP is required unless all members are on this machine
 	TLCP      *TLCP    `yaml:"-"`
 	// Listen is the local host:port behind a gateway or in a container. The default is the node's address in Members.
-	Listen    string   `yaml:"listen,omitempty"`
-	Heartbeat Duration `yaml:"-"` // Raft heartbeat and election timeout
+	Listen        string   `yaml:"listen,omitempty"`
+	RaftHeartbeat Duration `yaml:"-"` // Raft heartbeat and election timeout
 
 	Autopilot Autopilot `yaml:"autopilot,omitempty"`
 }

@@ -112,7 +112,7 @@ func TestDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(time.Duration(cfg.Cluster.Heartbeat), " ", cfg.Log.Level, " ", cfg.Federation.Listen, " ", cfg.API.Listen, " ", cfg.API.Allow[2:], cfg.Cluster.Bootstrap)
+	got := fmt.Sprint(time.Duration(cfg.Cluster.RaftHeartbeat), " ", cfg.Log.Level, " ", cfg.Federation.Listen, " ", cfg.API.Listen, " ", cfg.API.Allow[2:], cfg.Cluster.Bootstrap)
 	if want := "1s info 10.31.0.1:7200 10.31.0.1:8100 [10.31.0.1/32 10.31.0.2/32 10.31.0.3/32] true"; got != want {
 		t.Errorf("defaults = %s, want %s", got, want)
 	}
@@ -125,10 +125,10 @@ func TestDefaults(t *testing.T) {
 }
 
 func TestTuning(t *testing.T) {
-	tuned := Config{Cluster: Cluster{Heartbeat: Duration(300 * time.Millisecond)}, Disk: Disk{ReserveMiB: new(0), AuditShare: 0.00001}}
+	tuned := Config{Cluster: Cluster{RaftHeartbeat: Duration(300 * time.Millisecond)}, Disk: Disk{ReserveMiB: new(0), AuditShare: 0.00001}}
 	t.Setenv(TuningVariable, tuned.Tuning())
 	cfg, err := Load("../../configs/single.yaml")
-	if err != nil || cfg.Cluster.Heartbeat != tuned.Cluster.Heartbeat || cfg.Disk.Reserve() != 0 || cfg.Disk.AuditShare != 0.00001 {
+	if err != nil || cfg.Cluster.RaftHeartbeat != tuned.Cluster.RaftHeartbeat || cfg.Disk.Reserve() != 0 || cfg.Disk.AuditShare != 0.00001 {
 		t.Fatalf("Load() with %q = %+v, %v", tuned.Tuning(), cfg, err)
 	}
 	for _, bad := range []string{"pulse=1s", "heartbeat", "heartbeat=1", "heartbeat=-1s"} {

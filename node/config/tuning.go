@@ -14,7 +14,7 @@ import (
 const TuningVariable = "HUTONG_TUNING"
 
 func (c *Config) fillConstants() {
-	setDefault(&c.Cluster.Heartbeat, Duration(time.Second))
+	setDefault(&c.Cluster.RaftHeartbeat, Duration(time.Second))
 	setDefault(&c.Cluster.Autopilot.LastContact, Duration(10*time.Second))
 	setDefault(&c.Cluster.Autopilot.Stabilization, Duration(10*time.Second))
 	setDefault(&c.Cluster.Autopilot.MaxTrailing, 1000)
@@ -32,7 +32,7 @@ func (c *Config) fillConstants() {
 func (c *Config) constants() map[string]any {
 	a := &c.Cluster.Autopilot
 	all := map[string]any{
-		"heartbeat": &c.Cluster.Heartbeat, "exchange": &c.Federation.Exchange, "tablesMiB": &c.Verify.TablesMiB,
+		"heartbeat": &c.Cluster.RaftHeartbeat, "exchange": &c.Federation.Exchange, "tablesMiB": &c.Verify.TablesMiB,
 		"lastContact": &a.LastContact, "stabilization": &a.Stabilization, "maxTrailing": &a.MaxTrailing,
 		"diskLimit": &c.Disk.Limit, "auditShare": &c.Disk.AuditShare, "reserveMiB": &c.Disk.ReserveMiB,
 		"anonymousMiB": &c.Audit.AnonymousMiB, "minFreeMiB": &c.Audit.MinFreeMiB, "reportEvery": new(Duration),

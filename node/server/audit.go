@@ -99,7 +99,7 @@ func (s *Server) ownEntry(action string) auditlog.Entry {
 	return auditlog.Entry{Action: action, Who: s.Config.Node, Role: "node"}
 }
 
-// auditOwn records an event in the node's life. The log reports its own failures.
+// auditOwn records a start, stop or reload of the node. The log reports its own failures.
 func (s *Server) auditOwn(action string, cfg *config.Config) {
 	if s.Audit != nil {
 		e := s.ownEntry(action)

@@ -8,8 +8,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// maxCopyLife is in seconds: the 90 days of a copy and the rest of the last one. It ends the use of a withdrawn key for backdated copies.
-const maxCopyLife trust.Time = 91 * 24 * 3600
+// maxCopyLifetime is in seconds: the 90 days of a copy and the rest of the last one. It ends the use of a withdrawn key for backdated copies.
+const maxCopyLifetime trust.Time = 91 * 24 * 3600
 
 // originalFormat is the only format of which copies are made.
 const originalFormat = "OFD"
@@ -21,7 +21,7 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 	if !a.HasRole(list.RoleCopyMaker) {
 		return a.HasRole(list.RoleIssuer)
 	}
-	return !j.ofOriginal && c.Original != nil && c.Identifier != "" && !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLife
+	return !j.ofOriginal && c.Original != nil && c.Identifier != "" && !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLifetime
 }
 
 // neededFormat returns the format that the signer's anchor must have. A copy needs that of its original, whatever its own form: the

@@ -100,7 +100,7 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	}
 	err := m.InstallNodes(m.cluster.Nodes)
 	for _, n := range m.cluster.Nodes {
-		n.Config.Cluster.Heartbeat, n.Config.Federation.Exchange = config.Duration(heartbeat), config.Duration(exchange)
+		n.Config.Cluster.RaftHeartbeat, n.Config.Federation.Exchange = config.Duration(raftHeartbeat), config.Duration(exchange)
 	}
 	return err
 }

@@ -20,9 +20,9 @@ import (
 
 const (
 	nodesEach = 3
-	// heartbeat is short, so that the viewer does not wait long for a new leader.
-	heartbeat = 400 * time.Millisecond
-	exchange  = 2 * time.Second
+	// raftHeartbeat is short, so that the viewer does not wait long for a new leader.
+	raftHeartbeat = 400 * time.Millisecond
+	exchange      = 2 * time.Second
 )
 
 // cast lists the provinces, each with one authority and its credential type. The authorities' codes are fictitious but have valid check

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// ReadingLife is how long a reading of a member's clock is valid, since the clock may be set at any time.
-	ReadingLife = 10 * time.Second
+	// ReadingLifetime is how long a reading of a member's clock is valid, since the clock may be set at any time.
+	ReadingLifetime = 10 * time.Second
 	// maxJump is how far this node's wall clock may deviate from its monotonic clock before the readings are discarded.
 	maxJump = 5 * time.Second
 )
@@ -53,7 +53,7 @@ func (k *samples) offsets(self string, members []string, now time.Time) map[stri
 		}
 		r, ok := k.readings[id]
 		passed := time.Since(r.at)
-		if moved := now.Round(0).Sub(r.own.Round(0)) - passed; ok && passed < ReadingLife && moved.Abs() < maxJump {
+		if moved := now.Round(0).Sub(r.own.Round(0)) - passed; ok && passed < ReadingLifetime && moved.Abs() < maxJump {
 			ahead[id] = r.theirs.Add(passed).Round(0).Sub(now.Round(0))
 		}
 	}

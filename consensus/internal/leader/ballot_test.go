@@ -50,16 +50,16 @@ func TestOffsets(t *testing.T) {
 		asked := time.Now()
 		time.Sleep(2 * time.Second)
 		k.record("b", asked.Add(time.Second+time.Hour), time.Now(), asked, time.Now()) // an hour ahead of this one
-		time.Sleep(ReadingLife / 2)
+		time.Sleep(ReadingLifetime / 2)
 		if got := k.offsets("a", []string{"a", "b", "c"}, time.Now()); got["b"] != time.Hour || len(got) != 2 {
 			t.Errorf("offsets = %v, want 0 of a and an hour of b", got)
 		}
 		if got := k.offsets("a", []string{"a", "b"}, time.Now().Add(time.Hour)); len(got) != 1 {
 			t.Errorf("offsets after this clock was put forward = %v, want that of a alone", got)
 		}
-		time.Sleep(ReadingLife)
+		time.Sleep(ReadingLifetime)
 		if got := k.offsets("a", []string{"a", "b"}, time.Now()); len(got) != 1 {
-			t.Errorf("offsets after %s more = %v, want that of a alone", ReadingLife, got)
+			t.Errorf("offsets after %s more = %v, want that of a alone", ReadingLifetime, got)
 		}
 	})
 }

@@ -12,7 +12,7 @@ const watchInterval = 500 * time.Millisecond
 func (c *Clocks) Run(ctx context.Context) error {
 	var polled time.Time
 	for {
-		if !c.judge() || time.Since(polled) >= ReadingLife/2 { // a jump invalidates all samples
+		if !c.judge() || time.Since(polled) >= ReadingLifetime/2 { // a jump invalidates all samples
 			polled = time.Now()
 			c.poll(ctx)
 		}

@@ -226,7 +226,7 @@ func (s *signer) cutHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 		}
 	}
 	// The entry with the signature tells the followers that the payload is committed, so their responses add no latency.
-	s.core.Life().Go(func() error {
+	s.core.Supervisor().Go(func() error {
 		s.core.Agreement().Compare(context.WithoutCancel(ctx), made)
 		return nil
 	})

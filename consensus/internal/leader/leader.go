@@ -75,8 +75,8 @@ func (l *loop) run(ctx context.Context) error {
 			}
 		case <-ctx.Done():
 			return nil
-		case <-l.core.Life().Context().Done():
-			return l.core.Life().Failure()
+		case <-l.core.Supervisor().Context().Done():
+			return l.core.Supervisor().Failure()
 		}
 	}
 }
@@ -91,7 +91,7 @@ func (l *loop) lead(ctx context.Context) error {
 	startAutopilot := sync.OnceFunc(func() { wg.Go(func() { l.members.RunAutopilot(ctx) }) })
 	signer := newSigner(l.Leader)
 	defer signer.wait()
-	for l.core.Leads() && ctx.Err() == nil && l.core.Life().Usable() == nil {
+	for l.core.Leads() && ctx.Err() == nil && l.core.Supervisor().Usable() == nil {
 		if err := replica.Outdated(l.core.Source().View()); err != nil {
 			l.cfg.Logger.Error("this node leads its cluster and accepts no writes", "error", err)
 			for l.core.LeadsAfter(ctx, 10*l.cfg.ElectionTimeout) { // not at once: the others may be outdated too
@@ -119,7 +119,7 @@ func (l *loop) lead(ctx context.Context) error {
 			l.Proposer.setReady(false)
 			l.core.Announce()
 		case <-ctx.Done():
-		case <-l.core.Life().Context().Done():
+		case <-l.core.Supervisor().Context().Done():
 		}
 	}
 	return nil

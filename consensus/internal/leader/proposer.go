@@ -42,7 +42,7 @@ type Proposer struct {
 func newProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
 	return &Proposer{
 		core: core, clocks: c, timeout: max(cfg.Timeout(), flushTimeout), large: semaphore.NewWeighted(1),
-		queue: queue{life: core.Life(), limit: cfg.MaxQueued, lanes: map[string]*lane{}},
+		queue: queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, lanes: map[string]*lane{}},
 	}
 }
 
@@ -58,7 +58,7 @@ func (p *Proposer) Ready() bool { return p.ready.Load() }
 func (p *Proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
 	caughtUp := p.Ready()
 	for range maxAttempts {
-		if err := p.core.Life().Usable(); err != nil {
+		if err := p.core.Supervisor().Usable(); err != nil {
 			return state.Reply{}, err
 		}
 		d := p.core.Source().Reading()
@@ -133,7 +133,7 @@ func receiptOf(reply state.Reply, i int) state.Reply {
 
 // proposeMerged proposes for several callers, so none of their contexts may cancel it.
 func (p *Proposer) proposeMerged(body any) (state.Reply, error) {
-	if err := p.core.Life().Usable(); err != nil {
+	if err := p.core.Supervisor().Usable(); err != nil {
 		return state.Reply{}, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), p.timeout)
@@ -169,7 +169,7 @@ func (p *Proposer) Propose(ctx context.Context, body any) (state.Reply, error) {
 	return p.core.Apply(ctx, command)
 }
 
-// proposePieces splits a large command, so that it does not delay other writes and heartbeats on a slow link.
+// proposePieces splits a large command, so that it does not delay other writes and Raft heartbeats on a slow link.
 func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply state.Reply, err error) {
 	if err := p.large.Acquire(ctx, 1); err != nil {
 		return reply, fmt.Errorf("%w: another large write is in progress: %v", state.ErrBusy, err)

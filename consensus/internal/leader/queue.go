@@ -21,8 +21,8 @@ const (
 
 // A queue merges small writes. Writes that arrive while an entry is in flight form the next entry; the first write is not delayed.
 type queue struct {
-	life  *replica.Supervisor
-	limit int // of queued
+	supervisor *replica.Supervisor
+	limit      int // of queued
 
 	mu            sync.Mutex
 	lanes         map[string]*lane
@@ -90,7 +90,7 @@ func (q *queue) add(spec lane, w *write) (*lane, error) {
 	}
 	l := cmp.Or(q.lanes[spec.name], &spec)
 	if l.running < l.width {
-		leave, err := q.life.Enter()
+		leave, err := q.supervisor.Enter()
 		if err != nil {
 			return nil, err
 		}

@@ -63,7 +63,7 @@ func (n *Peers) decide(h hello, since uint64) result {
 	}
 	n.addresses.meet(h.ID, at)
 	switch {
-	case h.Purpose != forRoll && (!n.Participates() || n.core.Life().Usable() != nil):
+	case h.Purpose != forRoll && (!n.Participates() || n.core.Supervisor().Usable() != nil):
 		return resultf(statusLater, "%s does not participate yet", own.Node)
 	case h.Purpose == forCall && n.core.Raft() == nil: // the port opens before Raft starts
 		return resultf(statusLater, "%s is still starting", own.Node)

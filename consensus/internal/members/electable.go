@@ -35,7 +35,7 @@ func (n *Peers) reachesMajority(ctx context.Context) bool {
 // stayConnected keeps the connections for electable open, because a leader that has lost its key holder cannot dial. It returns nil
 // when ctx is done.
 func (n *Peers) stayConnected(ctx context.Context) error {
-	for n.cfg.TLCP != nil && n.core.Life().Sleep(ctx, n.cfg.ElectionTimeout) {
+	for n.cfg.TLCP != nil && n.core.Supervisor().Sleep(ctx, n.cfg.ElectionTimeout) {
 		if n.core.Leads() {
 			transport.Poll(ctx, replica.Without(n.core.Voters(), n.cfg.NodeID), func(ctx context.Context, id string) (bool, error) {
 				return transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, false)

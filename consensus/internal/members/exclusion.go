@@ -73,7 +73,7 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 	}
 	code, apart := tally(n.cfg.NodeID, voters, results)
 	if code == replica.ExitWiped && n.cfg.Data.Identity().Admitted {
-		apart = true // this directory was admitted, so the others must come from another life of the cluster
+		apart = true // this directory was admitted, so the others must come from an earlier cluster with the same identity
 	} else if code != 0 {
 		return excluded(code, "a majority of the %d voters excludes this node: %s", len(voters), text)
 	}

@@ -93,8 +93,8 @@ func (m *Manager) GiveUp(ctx context.Context, q GiveUp) error {
 func (m *Manager) AddToken(ctx context.Context, q AddToken) error {
 	return m.change(ctx, func() error {
 		now := m.cfg.Now()
-		if q.Expires <= now || q.Expires > now.Add(MaxTokenLife) {
-			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now", q.Expires, MaxTokenLife)
+		if q.Expires <= now || q.Expires > now.Add(MaxTokenLifetime) {
+			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now", q.Expires, MaxTokenLifetime)
 		}
 		return m.commit(ctx, &state.AddToken{Now: now, Token: q.Token, Expires: q.Expires})
 	})

@@ -63,7 +63,7 @@ type Monitor struct {
 func NewMonitor(cfg replica.Config, core *replica.Replica, p *Peers) *Monitor {
 	m := &Monitor{cfg: cfg, core: core, peers: p, records: NewRecords(core.Source(), cfg.Logger)}
 	transport.Handle(core.Calls().Table(), callReport, func(context.Context, string, transport.Nothing) (report, error) {
-		return m.ownReport(), core.Life().Usable()
+		return m.ownReport(), core.Supervisor().Usable()
 	})
 	transport.Handle(core.Calls().Table(), callHealth, func(context.Context, string, transport.Nothing) ([]NodeHealth, error) { return m.ownHealth(), nil })
 	transport.Handle(core.Calls().Table(), callVersion, func(context.Context, string, transport.Nothing) (uint64, error) { return cfg.NewestVersion(), nil })

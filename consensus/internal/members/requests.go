@@ -7,8 +7,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// MaxTokenLife bounds the validity of a join token.
-const MaxTokenLife = 24 * time.Hour
+// MaxTokenLifetime bounds the validity of a join token.
+const MaxTokenLifetime = 24 * time.Hour
 
 // A NewMember is a node that wants to join.
 type NewMember struct {

@@ -31,8 +31,8 @@ func (n *Peers) Run(ctx context.Context) error {
 		n.cfg.Logger.Warn("the configuration names nodes that were removed from the cluster; they are ignored", "members", strings.Join(stale, ", "),
 			"remedy", "`hutong province pack` writes a bundle with the current members; install it")
 	}
-	n.core.Life().Go(func() error { return n.logUnreachable(ctx) })
-	n.core.Life().Go(func() error { return n.stayConnected(ctx) })
+	n.core.Supervisor().Go(func() error { return n.logUnreachable(ctx) })
+	n.core.Supervisor().Go(func() error { return n.stayConnected(ctx) })
 	pauses := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: rollTimeout, Multiplier: 2}
 	for logged := ""; ; {
 		unmet, err := n.rollCall(ctx)
@@ -80,13 +80,13 @@ func (n *Peers) rollCall(ctx context.Context) (unmet []string, err error) {
 	unmet = slices.DeleteFunc(n.founders(), func(id string) bool { return id == self || results[id].Status == statusNoted })
 	registered := slices.ContainsFunc(servers, func(s raft.Server) bool { return results[string(s.ID)].Status == statusRegistered })
 	switch own := n.cfg.Data.Identity(); {
-	case n.core.Life().Usable() != nil:
+	case n.core.Supervisor().Usable() != nil:
 	case own.Admitted && n.core.Leads():
 		n.registerFounders(ctx, own)
 		n.commitMoves(ctx)
 	case !own.Admitted && (registered || own.Founding && len(unmet) == 0):
 		if err := n.cfg.Data.Change(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
-			n.core.Life().DiskFailed(err)
+			n.core.Supervisor().DiskFailed(err)
 			return nil, err
 		}
 		n.cfg.Logger.Info("this node was admitted", "registered", registered)
@@ -107,7 +107,7 @@ func (n *Peers) registerFounders(ctx context.Context, own datadir.Identity) {
 		if i.IsZero() || !registrations[id].Incarnation.IsZero() || n.records.Removed(id) {
 			continue
 		}
-		if err := n.cfg.Register(ctx, Register{ID: id, Incarnation: i}); err != nil && n.core.Life().Usable() == nil {
+		if err := n.cfg.Register(ctx, Register{ID: id, Incarnation: i}); err != nil && n.core.Supervisor().Usable() == nil {
 			n.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
 		}
 	}

@@ -119,7 +119,7 @@ func (n *Peers) certificateExpired() bool {
 
 // logUnreachable logs the unreachable members while the cluster has no leader. It returns nil when ctx is done.
 func (n *Peers) logUnreachable(ctx context.Context) error {
-	for pause := leaderless; n.core.Life().Sleep(ctx, pause); {
+	for pause := leaderless; n.core.Supervisor().Sleep(ctx, pause); {
 		pause = leaderless
 		if leader, _, _ := n.core.Leader(); leader != "" {
 			continue

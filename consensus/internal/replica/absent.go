@@ -32,7 +32,7 @@ func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	case heartbeat:
 		t.of.absent.Store(string(id), true)
 	case err != nil:
-		for t.awaits(string(id), q.Term) && t.of.life.Sleep(context.Background(), absentPoll) {
+		for t.awaits(string(id), q.Term) && t.of.supervisor.Sleep(context.Background(), absentPoll) {
 		}
 	}
 	return err
@@ -53,8 +53,8 @@ func (t patientTransport) awaits(id string, term uint64) bool {
 // do not end Raft's growing pause after a failed one. Met does not block.
 func (r *Replica) Met(id string) {
 	if _, wasAbsent := r.absent.LoadAndDelete(id); wasAbsent && r.Raft() != nil && r.Leads() {
-		r.life.Go(func() error {
-			_ = r.Await(r.life.Context(), (*raft.Raft).VerifyLeader) // Raft's only way to ask for heartbeats; the result does not matter
+		r.supervisor.Go(func() error {
+			_ = r.Await(r.supervisor.Context(), (*raft.Raft).VerifyLeader) // Raft's only way to ask for heartbeats; the result does not matter
 			return nil
 		})
 	}

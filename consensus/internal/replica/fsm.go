@@ -65,14 +65,14 @@ func (f *FSM) fail(err error) {
 	if errors.Is(err, state.ErrNewer) {
 		err = WithRemedy(err)
 	}
-	f.core.life.fail(err)
+	f.core.supervisor.fail(err)
 }
 
 // publish makes the machine's state the latest reading.
 func (f *FSM) publish() {
 	v, err := f.core.store.View()
 	if err != nil {
-		f.core.life.fail(fmt.Errorf("opening a view of the state: %w", err))
+		f.core.supervisor.fail(fmt.Errorf("opening a view of the state: %w", err))
 		return
 	}
 	f.view = f.machine.View()
@@ -89,12 +89,12 @@ func (f *FSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // restart. If an entry cannot be applied, nothing is written, all entries fail, and the node stops.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	replies := make([]any, len(logs))
-	err := f.core.life.Failure()
+	err := f.core.supervisor.Failure()
 	if err == nil {
 		err = f.apply(logs, replies)
 	}
 	if err != nil {
-		f.fail(f.core.life.CheckDisk(err))
+		f.fail(f.core.supervisor.CheckDisk(err))
 		return slices.Repeat([]any{state.ErrStopped}, len(logs))
 	}
 	return replies
@@ -140,7 +140,7 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 // Snapshot returns a snapshot that syncs the state when Raft persists it. It fails on an outdated node, whose log must keep the entries
 // that the state lacks.
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	if err := cmp.Or(f.core.life.Failure(), Outdated(f.view)); err != nil {
+	if err := cmp.Or(f.core.supervisor.Failure(), Outdated(f.view)); err != nil {
 		return nil, err
 	}
 	return localSnapshot{f.core.snapshots}, nil
@@ -156,11 +156,11 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 	if !ok {
 		return fmt.Errorf("restoring the state: %T is not a received snapshot", archive)
 	}
-	if err := f.core.life.Failure(); err != nil {
+	if err := f.core.supervisor.Failure(); err != nil {
 		return err
 	}
 	if err := f.core.snapshots.adopt(in.incoming); err != nil {
-		f.core.life.DiskFailed(err)
+		f.core.supervisor.DiskFailed(err)
 		return err
 	}
 	if err := f.load(); err != nil {

@@ -85,7 +85,7 @@ func (s *sink) Write(b []byte) (int, error) {
 		received, expected := s.incoming.Progress()
 		s.of.log.Info("receiving a snapshot", "entry", s.meta.Index, "received", received, "expected", expected)
 	}
-	return n, s.of.life.CheckDisk(err)
+	return n, s.of.supervisor.CheckDisk(err)
 }
 
 // Close verifies the archive. The state is unchanged until FSM.Restore.
@@ -102,7 +102,7 @@ func (s *sink) Close() error {
 	if err != nil {
 		s.of.pending.Store(nil)
 		s.incoming = nil
-		return s.of.life.CheckDisk(fmt.Errorf("verifying a snapshot: %w", err))
+		return s.of.supervisor.CheckDisk(fmt.Errorf("verifying a snapshot: %w", err))
 	}
 	s.of.pending.Store(s.in("installing"))
 	s.of.log.Info("received and verified a snapshot", "entry", h.Index, "bytes", h.Size)

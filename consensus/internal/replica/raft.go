@@ -36,7 +36,7 @@ func (r *Replica) Leads() bool { return r.Raft().State() == raft.Leader }
 
 // LeadsAfter waits for d and reports whether this node is the leader then. It returns false early if ctx is done or the node ends.
 func (r *Replica) LeadsAfter(ctx context.Context, d time.Duration) bool {
-	return r.life.Sleep(ctx, d) && r.Leads()
+	return r.supervisor.Sleep(ctx, d) && r.Leads()
 }
 
 // Servers returns the members in Raft's latest configuration, committed or not.
@@ -61,7 +61,7 @@ func (r *Replica) Await(ctx context.Context, start func(*raft.Raft) raft.Future)
 
 // await calls completed when Raft is done with the future, which may be after await has returned.
 func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future, completed func()) error {
-	leave, err := r.life.Enter()
+	leave, err := r.supervisor.Enter()
 	if err != nil {
 		completed()
 		return err
@@ -77,7 +77,7 @@ func (r *Replica) await(ctx context.Context, start func(*raft.Raft) raft.Future,
 	case err = <-result:
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-r.life.whenStopped():
+	case <-r.supervisor.whenStopped():
 		return fmt.Errorf("%w: %w", state.ErrUnknownOutcome, state.ErrStopped)
 	}
 	switch {

@@ -25,12 +25,12 @@ const remedyDiverged = "install the version of hutong that the other nodes run, 
 // A Replica is one node's copy of the registry, with the Raft that keeps it current. Call New, Open, Start and Close in this order from one
 // goroutine. The other methods are safe for concurrent use.
 type Replica struct {
-	cfg       Config
-	life      *Supervisor
-	calls     *transport.Endpoint
-	source    *state.Source
-	readings  *state.Publisher
-	agreement *Agreement
+	cfg        Config
+	supervisor *Supervisor
+	calls      *transport.Endpoint
+	source     *state.Source
+	readings   *state.Publisher
+	agreement  *Agreement
 
 	// Set by Open.
 	dir       *datadir.Dir
@@ -56,7 +56,7 @@ type Replica struct {
 // New returns a replica with nothing open. cfg must be filled.
 func New(cfg Config) *Replica {
 	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link), slots: make(chan struct{}, MaxInFlight)}
-	r.life, r.agreement = newSupervisor(r), newAgreement(r)
+	r.supervisor, r.agreement = newSupervisor(r), newAgreement(r)
 	r.source, r.readings = state.NewSource(cfg.Own, r.agreement.show)
 	return r
 }
@@ -64,9 +64,9 @@ func New(cfg Config) *Replica {
 // stopDiverged stops the node and marks its data directory, so that it cannot restart before a resync.
 func (r *Replica) stopDiverged(why string) {
 	if err := r.dir.Change(func(id *datadir.Identity) { id.Diverged = why }); err != nil {
-		r.life.DiskFailed(err)
+		r.supervisor.DiskFailed(err)
 	}
-	r.life.fail(divergedError(why))
+	r.supervisor.fail(divergedError(why))
 }
 
 func divergedError(why string) error {
@@ -106,11 +106,11 @@ func (r *Replica) OpenState() error {
 
 func (r *Replica) openStore() (err error) {
 	c := r.cfg.Store()
-	c.Fatal = r.life.DiskFailed
-	c.Damaged = func(err error) { go r.life.DiskFailed(err) }
+	c.Fatal = r.supervisor.DiskFailed
+	c.Damaged = func(err error) { go r.supervisor.DiskFailed(err) }
 	c.Background = func(err error) { // Pebble retries flushes and compactions; on a full disk that would exhaust the memory
 		if disk.IsFull(err) {
-			go r.life.DiskFailed(err)
+			go r.supervisor.DiskFailed(err)
 		}
 	}
 	if r.store, err = store.Open(c); cryptfs.IsMismatch(err) {
@@ -118,7 +118,7 @@ func (r *Replica) openStore() (err error) {
 	} else if err != nil {
 		return fmt.Errorf("%w (is another process using the directory?)", err)
 	}
-	r.snapshots = &Snapshots{store: r.store, life: r.life, log: r.cfg.Logger, clock: r.cfg.Clock}
+	r.snapshots = &Snapshots{store: r.store, supervisor: r.supervisor, log: r.cfg.Logger, clock: r.cfg.Clock}
 	r.fsm = &FSM{core: r}
 	return nil
 }
@@ -129,7 +129,7 @@ func (r *Replica) CheckLog() error {
 }
 
 func (r *Replica) guardedLog() *guardedLog {
-	return &guardedLog{LogStore: r.log, failed: r.life.logFailed, durable: r.store.Durable, pins: &r.snapshots.pins}
+	return &guardedLog{LogStore: r.log, failed: r.supervisor.logFailed, durable: r.store.Durable, pins: &r.snapshots.pins}
 }
 
 // Start bootstraps the cluster if the configuration asks for it and the directory is new, and starts Raft.
@@ -174,7 +174,7 @@ func (r *Replica) Close(hangUp func()) (err error) {
 	if down != nil {
 		err = down.Error()
 	}
-	r.life.disarm()
+	r.supervisor.disarm()
 	err = errors.Join(err, r.readings.Close())
 	if r.log != nil {
 		err = errors.Join(err, r.log.Close())
@@ -199,8 +199,8 @@ func Outdated(v *registry.View) error {
 // Announce wakes the goroutines that wait on Source.Changed.
 func (r *Replica) Announce() { r.readings.Announce() }
 
-// Life returns the node's supervisor.
-func (r *Replica) Life() *Supervisor { return r.life }
+// Supervisor returns the node's supervisor.
+func (r *Replica) Supervisor() *Supervisor { return r.supervisor }
 
 // Calls returns the endpoint for calls to and from other members.
 func (r *Replica) Calls() *transport.Endpoint { return r.calls }

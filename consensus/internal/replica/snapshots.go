@@ -18,10 +18,10 @@ import (
 // Taking a snapshot syncs the state, sending one streams an archive, and receiving one builds a second database. docs/decisions/0004
 // gives the reasons. Snapshots is safe for concurrent use.
 type Snapshots struct {
-	store *store.Store
-	life  *Supervisor
-	log   *slog.Logger
-	clock func() time.Time
+	store      *store.Store
+	supervisor *Supervisor
+	log        *slog.Logger
+	clock      func() time.Time
 
 	pins      pins
 	pending   atomic.Pointer[transfer] // nil: no snapshot is being received
@@ -96,7 +96,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	c, err := s.store.Checkpoint(membersKey)
 	if err != nil {
-		return nil, nil, s.life.CheckDisk(err)
+		return nil, nil, s.supervisor.CheckDisk(err)
 	}
 	h := c.Header()
 	meta, err := stateMeta(h.Index, h.Term, h.Size, c.Load(membersKey))
@@ -148,7 +148,7 @@ type localSnapshot struct{ of *Snapshots }
 func (s localSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := s.of.sync(); err != nil {
 		sink.Cancel()
-		return s.of.life.CheckDisk(err)
+		return s.of.supervisor.CheckDisk(err)
 	}
 	return sink.Close()
 }

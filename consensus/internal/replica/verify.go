@@ -46,7 +46,7 @@ func (r *Replica) VerifyLeader(ctx context.Context) error {
 			return noLeader(err)
 		}
 		if attempt > 0 {
-			r.life.Sleep(ctx, verifyPause) // if that ends early, Await says why
+			r.supervisor.Sleep(ctx, verifyPause) // if that ends early, Await says why
 		}
 	}
 }

@@ -11,12 +11,12 @@ import (
 
 // Each disk operation fails once, with and without taking effect. After a crash the store has all durable entries and no partial ones.
 func TestEachStepFails(t *testing.T) {
-	archive := lifeArchiveBytes(t)
+	archive := runArchiveBytes(t)
 	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 		c := &checker{t: t}
 		hits, ended := 0, 0
 		for k := 1; ; k++ {
-			l := newLife(archive, func(l *life, op consensustest.Op) consensustest.Fault {
+			l := newDiskRun(archive, func(l *diskRun, op consensustest.Op) consensustest.Fault {
 				l.mu.Lock()
 				defer l.mu.Unlock()
 				if op.N != k {

@@ -17,17 +17,17 @@ import (
 
 // The entries of a run: before the archive, in the archive, and after it.
 const (
-	lifeFirst   = 8
-	lifeSecond  = 14
-	lifeArchive = 40
-	lifeLast    = 46
+	runFirst   = 8
+	runSecond  = 14
+	runArchive = 40
+	runLast    = 46
 )
 
 // fromArchive is a key that only the archive contains.
 var fromArchive = MetaKey("from")
 
-// A life is one run on a file system that fails once. Entries up to promised must survive every crash.
-type life struct {
+// A diskRun is one run on a file system that fails once. Entries up to promised must survive every crash.
+type diskRun struct {
 	fs      *vfs.MemFS
 	faulty  *consensustest.FaultyFS
 	archive []byte
@@ -39,15 +39,15 @@ type life struct {
 	dead     chan struct{}
 }
 
-func newLife(archive []byte, ask func(*life, consensustest.Op) consensustest.Fault) *life {
-	l := &life{fs: vfs.NewCrashableMem(), archive: archive, dead: make(chan struct{})}
+func newDiskRun(archive []byte, ask func(*diskRun, consensustest.Op) consensustest.Fault) *diskRun {
+	l := &diskRun{fs: vfs.NewCrashableMem(), archive: archive, dead: make(chan struct{})}
 	l.faulty = consensustest.NewFaultyFS(l.fs, func(op consensustest.Op) consensustest.Fault { return ask(l, op) })
 	return l
 }
 
 // crash returns three possible disk states: the synced data, all data, and a random mix. The mix may reorder directory entries, which
 // journaling file systems do not, so Pebble may reject it.
-func (l *life) crash(seed int) []*vfs.MemFS {
+func (l *diskRun) crash(seed int) []*vfs.MemFS {
 	var clones []*vfs.MemFS
 	for _, percent := range []int{0, 100, 50} {
 		clones = append(clones, l.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: newRNG(seed + percent)}))
@@ -56,7 +56,7 @@ func (l *life) crash(seed int) []*vfs.MemFS {
 }
 
 // fatal is Config.Fatal. It simulates a process exit, after which writes are ignored.
-func (l *life) fatal(error) {
+func (l *diskRun) fatal(error) {
 	l.mu.Lock()
 	if l.clones == nil {
 		l.clones = l.crash(l.op.N)
@@ -66,33 +66,33 @@ func (l *life) fatal(error) {
 	runtime.Goexit()
 }
 
-func (l *life) promise(index uint64) {
+func (l *diskRun) promise(index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.promised = max(l.promised, index)
 }
 
 // live uses the store like a node: it commits, takes snapshots, restores one and stops. Like Raft, it ignores non-fatal errors.
-func (l *life) live() {
+func (l *diskRun) live() {
 	s, err := Open(Config{FS: l.faulty, Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler), Fatal: l.fatal})
 	if err != nil {
 		return
 	}
 	defer s.Close()
-	l.commit(s, 1, lifeFirst)
+	l.commit(s, 1, runFirst)
 	l.snapshot(s)
-	l.commit(s, lifeFirst+1, lifeSecond)
-	next := uint64(lifeSecond + 1)
+	l.commit(s, runFirst+1, runSecond)
+	next := uint64(runSecond + 1)
 	if s.Restore(bytes.NewReader(l.archive)) == nil {
-		l.promise(lifeArchive)
-		next = lifeArchive + 1
+		l.promise(runArchive)
+		next = runArchive + 1
 	}
 	l.commit(s, next, next+2)
 	l.snapshot(s)
-	l.commit(s, next+3, next+lifeLast-lifeArchive-1)
+	l.commit(s, next+3, next+runLast-runArchive-1)
 }
 
-func (l *life) snapshot(s *Store) {
+func (l *diskRun) snapshot(s *Store) {
 	c, err := s.Checkpoint()
 	if err != nil {
 		return
@@ -104,7 +104,7 @@ func (l *life) snapshot(s *Store) {
 	c.Remove()
 }
 
-func (l *life) commit(s *Store, from, to uint64) {
+func (l *diskRun) commit(s *Store, from, to uint64) {
 	for index := from; index <= to; index++ {
 		b := s.NewBatch()
 		b.Set(NationalKey(index), fmt.Appendf(nil, "v%d", index))
@@ -116,7 +116,7 @@ func (l *life) commit(s *Store, from, to uint64) {
 }
 
 // run calls live until it returns or fails fatally, and returns the possible disk states.
-func (l *life) run() []*vfs.MemFS {
+func (l *diskRun) run() []*vfs.MemFS {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -186,7 +186,7 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 		t.Fatalf("%s: the state at entry %d holds %d entries, %v", what, index, n, err)
 	}
 	restored := mark != nil
-	if restored && index < lifeArchive || !restored && index > lifeSecond+lifeLast-lifeArchive {
+	if restored && index < runArchive || !restored && index > runSecond+runLast-runArchive {
 		t.Fatalf("%s: the state stands at entry %d, restored=%v: half of a restore is seen", what, index, restored)
 	}
 	if restored {
@@ -203,10 +203,10 @@ func (c *checker) enough() {
 	}
 }
 
-func lifeArchiveBytes(t *testing.T) []byte {
+func runArchiveBytes(t *testing.T) []byte {
 	t.Helper()
 	from := openAt(t, vfs.NewMem())
-	for index := uint64(1); index <= lifeArchive; index++ {
+	for index := uint64(1); index <= runArchive; index++ {
 		b := from.NewBatch()
 		b.Set(NationalKey(index), fmt.Appendf(nil, "v%d", index))
 		b.Set(fromArchive, []byte{1})
@@ -226,7 +226,7 @@ func TestCrashAtEachStep(t *testing.T) {
 		clones   []*vfs.MemFS
 	}
 	var moments []moment
-	l := newLife(lifeArchiveBytes(t), func(l *life, op consensustest.Op) consensustest.Fault {
+	l := newDiskRun(runArchiveBytes(t), func(l *diskRun, op consensustest.Op) consensustest.Fault {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.op = op
@@ -249,7 +249,7 @@ func TestLostDatabaseIsNotRecreated(t *testing.T) {
 	} {
 		fs := vfs.NewMem()
 		s := openAt(t, fs)
-		if err := s.Restore(bytes.NewReader(lifeArchiveBytes(t))); err != nil {
+		if err := s.Restore(bytes.NewReader(runArchiveBytes(t))); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.Close(); err != nil {

@@ -104,7 +104,7 @@ func (b *book) learn(source *address, list api.AddressList, now time.Time) {
 	if !source.given || !expires.After(now) || !fromNode && b.fromNode && b.expires.After(now) {
 		return
 	}
-	b.fromNode, b.expires = fromNode, now.Add(min(expires.Sub(now), api.AddressListLife))
+	b.fromNode, b.expires = fromNode, now.Add(min(expires.Sub(now), api.AddressListLifetime))
 	named := list.Addresses
 	rand.Shuffle(len(named), func(i, j int) { named[i], named[j] = named[j], named[i] }) // equal addresses share the clients
 	slices.SortStableFunc(named, func(x, y api.Address) int {                            // the limit drops far mirrors first

@@ -16,8 +16,8 @@ func (c *Client) Members(ctx context.Context, token string) ([]api.ClusterNode, 
 }
 
 // NewJoinToken creates a token with which one node may join. It needs an operator's token.
-func (c *Client) NewJoinToken(ctx context.Context, token string, life time.Duration) (api.JoinToken, error) {
-	in := api.TokenRequest{Seconds: int64(life / time.Second)}
+func (c *Client) NewJoinToken(ctx context.Context, token string, lifetime time.Duration) (api.JoinToken, error) {
+	in := api.TokenRequest{Seconds: int64(lifetime / time.Second)}
 	return call[api.JoinToken](ctx, c, request{path: "/v1/cluster/join-tokens", token: token, json: in, again: ifUnsent})
 }
 

@@ -109,9 +109,9 @@ func (s *site) contacts() (n int) {
 }
 
 // names sets the site's address list.
-func (s *site) names(life time.Duration, all ...api.Address) *site {
+func (s *site) names(lifetime time.Duration, all ...api.Address) *site {
 	return s.with(func() {
-		s.list.Expires, s.list.Addresses = trust.TimeOf(time.Now().Add(life)), append([]api.Address{}, all...)
+		s.list.Expires, s.list.Addresses = trust.TimeOf(time.Now().Add(lifetime)), append([]api.Address{}, all...)
 	})
 }
 

@@ -17,7 +17,7 @@ func TestDue(t *testing.T) {
 	d := Deadline{Name: "list 1", From: 900, Until: 1200, Remedy: "sign another"}
 	for now, want := range map[trust.Time]bool{900: false, 1099: false, 1100: true, 1200: true, 5000: true} {
 		if got := d.Due(now); got != want {
-			t.Errorf("Due(%d) of a life from %d to %d = %v, want %v", now, d.From, d.Until, got, want)
+			t.Errorf("Due(%d) of a lifetime from %d to %d = %v, want %v", now, d.From, d.Until, got, want)
 		}
 		if got := strings.Contains(d.Text(now), d.Remedy); got != want {
 			t.Errorf("Text(%d) = %q, want the remedy in it: %v", now, d.Text(now), want)

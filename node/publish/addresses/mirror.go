@@ -61,7 +61,7 @@ func (m *mirror) path() string { return filepath.Join(m.host.Config.DataDir, fil
 // current reports whether a list has not expired. An expiry that no node would set does not count, because it would displace all others.
 func (m *mirror) current(list *api.AddressList) bool {
 	now := m.host.Clock()
-	return list.Expires > trust.TimeOf(now) && list.Expires <= trust.TimeOf(now.Add(api.AddressListLife+slack))
+	return list.Expires > trust.TimeOf(now) && list.Expires <= trust.TimeOf(now.Add(api.AddressListLifetime+slack))
 }
 
 // fetch takes the newest list that the sources have, and reports whether there is one.

@@ -98,6 +98,6 @@ func (n *node) list() api.AddressList {
 	}
 	return api.AddressList{
 		Self:    api.Responder{Region: n.own.Region},
-		Expires: trust.TimeOf(n.host.Clock().Add(api.AddressListLife)), Addresses: all,
+		Expires: trust.TimeOf(n.host.Clock().Add(api.AddressListLifetime)), Addresses: all,
 	}
 }

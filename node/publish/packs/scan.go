@@ -28,14 +28,14 @@ const randomRead = 10
 
 // A scan is the result of reading all events of a province.
 type scan struct {
-	lists   [3]trust.Digest // national list, applied trust list, published trust list
-	log     registry.LogInfo
-	head    []byte     // the newest head whose log the sets cover
-	rest    time.Time  // no new scan before
-	pending bool       // an event was not effective yet, so the sets may shrink without a change of the log
-	life    trust.Time // seconds for which a pack can make a credential valid
-	due     trust.Time // when the next end that the log states comes within life; 0: never
-	events  int
+	lists    [3]trust.Digest // national list, applied trust list, published trust list
+	log      registry.LogInfo
+	head     []byte     // the newest head whose log the sets cover
+	rest     time.Time  // no new scan before
+	pending  bool       // an event was not effective yet, so the sets may shrink without a change of the log
+	lifetime trust.Time // seconds for which a pack can make a credential valid
+	due      trust.Time // when the next end that the log states comes within lifetime; 0: never
+	events   int
 
 	// The position of an unfinished scan. Each part reads a newer state than the last, so all parts cover head.
 	kinds       []statuslog.Kind // not yet read completely
@@ -67,8 +67,8 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxRest {
 		clocks := p.Entry.ClocksOf(r.View.National.Policy)
 		s = &scan{
-			life:  trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxRest/time.Second),
-			lists: lists, log: p.Log, head: published.Head.Raw, credentials: state.NewSurvey(p),
+			lifetime: trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxRest/time.Second),
+			lists:    lists, log: p.Log, head: published.Head.Raw, credentials: state.NewSurvey(p),
 			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
 	}
@@ -154,7 +154,7 @@ func (s *scan) record(authority string, subject trust.Subject, entries []statusl
 	}
 	// Sets have no dates, so a credential must be in the set of every pack that may still be in use when the credential ends.
 	if end := statuslog.Fold(entries, math.MaxInt64).Expires; !was && !end.IsZero() {
-		if due := end - s.life; now >= due {
+		if due := end - s.lifetime; now >= due {
 			s.history.Record(authority, kind, subject, true, max(due, entries[len(entries)-1].Recorded))
 		} else {
 			s.due = min(cmp.Or(s.due, due), due)

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	codeLife        = state.NoteLife
+	codeLifetime    = state.NoteLifetime
 	defaultCopyDays = 30
 	maxCopyDays     = 90
 
@@ -33,7 +33,7 @@ type Permission struct {
 	Authority  identifier.USCC
 	Purpose    string
 	Operation  ask.Operation // Info or Copy; empty means either
-	CopyDays   int           // the longest life of a copy: 1 to 90; default 30
+	CopyDays   int           // the longest lifetime of a copy: 1 to 90; default 30
 }
 
 func needsCode(op ask.Operation) bool { return op == "" || op == ask.Info || op == ask.Copy }
@@ -62,7 +62,7 @@ func (h *Home) IssueCode(p Permission) (code string, expires trust.Time, err err
 	if err := h.checkPermission(&p); err != nil {
 		return "", 0, err
 	}
-	expires = h.cfg.Now() + codeLife
+	expires = h.cfg.Now() + codeLifetime
 	return h.makeCode(&p, expires, random()), expires, nil
 }
 

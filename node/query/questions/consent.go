@@ -44,7 +44,7 @@ func (h *Home) consent(ctx context.Context, q *ask.Question) (a ask.Answer, _ er
 	}
 	q.Holder = ask.Holder{} // the limit per identifier protects the holder's phone
 	return h.guesses.limit(ctx, q, func(ctx context.Context) (ask.Answer, error) {
-		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLife, Name: random()}
+		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLifetime, Name: random()}
 		p := api.PendingConsent{
 			ID: fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name), Expires: key.Expires, Province: q.From, Authority: q.Authority,
 			Purpose: q.Purpose, Operation: r.Operation, Identifier: q.Identifier,

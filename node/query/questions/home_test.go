@@ -262,7 +262,7 @@ func TestConsent(t *testing.T) {
 	}
 	q.From = "330000"
 	f.want(q, "consent-unknown")
-	f.now += codeLife + 1
+	f.now += codeLifetime + 1
 	send(yes, ask.ConsentExpired)
 	if bytes.Contains(f.commands, []byte(purpose)) || bytes.Contains(f.commands, []byte(f.id)) {
 		t.Error("the commands contain the purpose or the identifier")

@@ -52,7 +52,7 @@ func (s *showing) released(c logged) ask.Shown {
 		if !slices.Contains(allowed, string(ask.Info)) || !slices.Contains(allowed, string(ask.Copy)) {
 			p.Operation = ask.Operation(allowed[0])
 		}
-		l.Identifier, l.HolderCode = p.Identifier, s.home.makeCode(&p, s.cfg.Now()+codeLife, random())
+		l.Identifier, l.HolderCode = p.Identifier, s.home.makeCode(&p, s.cfg.Now()+codeLifetime, random())
 	}
 	return l
 }

@@ -39,7 +39,7 @@ func exchangeCode(x *exchange, q ask.Question, code string, types []string) (any
 	if err != nil {
 		return nil, err
 	}
-	s := ask.ConsentState{ID: string(v.Home.Province), State: ask.ConsentGranted, Expires: x.cfg.Now().Add(linkLife), Purpose: q.Purpose}
+	s := ask.ConsentState{ID: string(v.Home.Province), State: ask.ConsentGranted, Expires: x.cfg.Now().Add(linkLifetime), Purpose: q.Purpose}
 	for _, l := range inForce {
 		if l.HolderCode != "" && slices.Contains(types, l.Type) {
 			s.Grants = append(s.Grants, ask.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})

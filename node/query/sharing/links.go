@@ -23,7 +23,7 @@ import (
 
 const (
 	linkPath      = "/zzgxpt/download"
-	linkLife      = state.NoteLife * time.Second
+	linkLifetime  = state.NoteLifetime * time.Second
 	maxSpentLinks = 1 << 14
 )
 
@@ -52,7 +52,7 @@ func (x *exchange) checkedLink(q ask.Question) (any, error) {
 
 func (x *exchange) link(q ask.Question) (any, error) {
 	plain, err := json.Marshal(ticket{
-		Token: x.token, Expires: x.cfg.Now().Add(linkLife), Home: string(q.Home), Identifier: q.Identifier,
+		Token: x.token, Expires: x.cfg.Now().Add(linkLifetime), Home: string(q.Home), Identifier: q.Identifier,
 		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until, Matter: q.Matter, Case: q.Case,
 	})
 	base := "http://" + x.r.Host

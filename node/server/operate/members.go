@@ -144,7 +144,7 @@ func (h *Handler) newJoinToken(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
-	if limit := int64(consensus.MaxTokenLife / time.Second); in.Seconds < 1 || in.Seconds > limit {
+	if limit := int64(consensus.MaxTokenLifetime / time.Second); in.Seconds < 1 || in.Seconds > limit {
 		return trust.Refuse(trust.Malformed, "seconds: want 1 to %d", limit)
 	}
 	ctx, cancel := c.Proposing()

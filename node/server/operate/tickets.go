@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// ticketLife is how long a ticket is valid.
-const ticketLife = time.Minute
+// ticketLifetime is how long a ticket is valid.
+const ticketLifetime = time.Minute
 
 // tickets holds the 16 newest tickets in memory. The zero value is ready for concurrent use.
 type tickets struct {
@@ -30,7 +30,7 @@ func (t *tickets) Issue(now trust.Time, standing func() error) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.next = (t.next + 1) % len(t.ring)
-	t.ring[t.next] = ticket{rand.Text(), now.Add(ticketLife), standing}
+	t.ring[t.next] = ticket{rand.Text(), now.Add(ticketLifetime), standing}
 	return t.ring[t.next].secret
 }
 

@@ -50,13 +50,13 @@ type Shared struct {
 	fresh    atomic.Pointer[freshness]
 }
 
-// A freshness is a result of Config.Fresh. It is reused for freshnessLife, because every verdict asks.
+// A freshness is a result of Config.Fresh. It is reused for freshnessLifetime, because every verdict asks.
 type freshness struct {
 	fresh bool
 	at    time.Time
 }
 
-const freshnessLife = 100 * time.Millisecond
+const freshnessLifetime = 100 * time.Millisecond
 
 // NewShared returns the Shared of a new server.
 func NewShared(cfg Config) *Shared {
@@ -78,7 +78,7 @@ func (s *Shared) Now() trust.Time { return trust.TimeOf(s.clock()) }
 // all state it, so that their readers can prefer another server.
 func (s *Shared) Fresh() bool {
 	last := s.fresh.Load()
-	if last == nil || time.Since(last.at) >= freshnessLife {
+	if last == nil || time.Since(last.at) >= freshnessLifetime {
 		last = &freshness{s.isFresh == nil || s.isFresh(), time.Now()}
 		s.fresh.Store(last)
 	}

@@ -128,7 +128,7 @@ const pdfCopy, printout = "PDF copy", "code of a printout"
 // copies returns a PDF copy of the file, and the code on it. They date from the file's own second, so they must share its verdict.
 func (l *licence) copies() []form {
 	issued := trust.Time(l.truth.Issued)
-	order := copies.Order{Cause: "测试", Format: copies.PDF, Now: issued, Until: issued.Add(copies.MaxLife)}
+	order := copies.Order{Cause: "测试", Format: copies.PDF, Now: issued, Until: issued.Add(copies.MaxLifetime)}
 	file := must(copies.Make(l.forms[len(l.forms)-1].data, order, copies.Sealer{Key: l.anchor.key}))
 	return []form{{pdfCopy, file}, {printout, []byte(must(qrcode.EncodeCopy(must(pdf.Read(file, nil)), l.anchor.key)))}}
 }

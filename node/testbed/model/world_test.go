@@ -216,7 +216,7 @@ func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
 }
 
 func configure(cfg *config.Config) {
-	cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+	cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 	cfg.Disk.ReserveMiB, cfg.Disk.CacheMiB, cfg.Verify.TablesMiB = new(0), 8, new(0)
 }
 

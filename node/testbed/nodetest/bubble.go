@@ -25,7 +25,7 @@ func Run(t *testing.T, plan Plan, test func(t *testing.T, ctx context.Context, f
 }
 
 // Bubble runs test in fake time, with testing/synctest. Time passes only while all goroutines wait, and each second of it costs the nodes'
-// heartbeats. ctx ends after ten minutes, so that a wait for a condition fails instead of hanging. The test also fails if a goroutine
+// Raft heartbeats. ctx ends after ten minutes, so that a wait for a condition fails instead of hanging. The test also fails if a goroutine
 // outlives it. Call t.Parallel and t.Run outside. A goroutine that waits for a sync.Mutex or a real socket stops the clock.
 func Bubble(t *testing.T, test func(t *testing.T, ctx context.Context)) {
 	t.Helper()

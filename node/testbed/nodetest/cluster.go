@@ -119,7 +119,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, error) {
 	cfg := config.Config{
 		Province: string(own.Code), DataDir: "data",
-		Cluster: config.Cluster{Bootstrap: true, Heartbeat: config.Duration(DefaultHeartbeat)},
+		Cluster: config.Cluster{Bootstrap: true, RaftHeartbeat: config.Duration(DefaultRaftHeartbeat)},
 		// Many nodes share one disk, so a slow sync must not terminate the process.
 		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute)},
 		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},

@@ -61,8 +61,8 @@ type ClusterPlan struct {
 
 // Default intervals. They are short, but long enough to avoid spurious elections with many nodes on few cores.
 const (
-	DefaultHeartbeat = 400 * time.Millisecond
-	DefaultExchange  = 500 * time.Millisecond
+	DefaultRaftHeartbeat = 400 * time.Millisecond
+	DefaultExchange      = 500 * time.Millisecond
 )
 
 // A Node is a node of a Federation.

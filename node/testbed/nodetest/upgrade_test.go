@@ -46,7 +46,7 @@ func rollUpgrade(t *testing.T, oldBinary, newBinary string, newRule bool) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{nodetest.LicenceType}}}
 	f, err := nodetest.Start(ctx, nodetest.Plan{Dir: t.TempDir(), Binary: oldBinary, Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Nodes: 3, TLS: true, Authorities: grants, Configure: func(c *config.Config) {
-			c.Cluster.Heartbeat, c.API.Drain = config.Duration(time.Second), config.Duration(2*probeEvery*probeFailures)
+			c.Cluster.RaftHeartbeat, c.API.Drain = config.Duration(time.Second), config.Duration(2*probeEvery*probeFailures)
 		}},
 		{Province: "330000", Authorities: grants},
 	}})

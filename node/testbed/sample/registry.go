@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const heartbeat = 50 * time.Millisecond
+const raftHeartbeat = 50 * time.Millisecond
 
 // RegistryConfig returns the configuration of a single-node registry for the province Code of w.
 func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
@@ -21,7 +21,7 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 	return consensus.Config{
 		Dir: dir, NodeID: "sample", Bind: address, Bootstrap: true, Members: []consensus.Member{{ID: "sample", Address: address}},
 		Own: Code, Pin: w.Chain[0].Digest, HeadKeys: []*sm2sig.PrivateKey{own.HeadKey()}, OperatorKey: own.OperatorKey(),
-		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: heartbeat,
+		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: raftHeartbeat,
 	}
 }
 
@@ -54,6 +54,6 @@ func retryNoLeader(ctx context.Context, fn func() error) error {
 		if err := fn(); !errors.Is(err, consensus.ErrNoLeader) || ctx.Err() != nil {
 			return err
 		}
-		time.Sleep(heartbeat)
+		time.Sleep(raftHeartbeat)
 	}
 }

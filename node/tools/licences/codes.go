@@ -28,7 +28,7 @@ import (
 const CodeDigits = 32
 
 const (
-	codeLife = 5 * time.Minute
+	codeLifetime = 5 * time.Minute
 	// codeMemory is how long an ended code is still told from an unknown one.
 	codeMemory = time.Hour
 	maxCodes   = 1 << 18
@@ -75,7 +75,7 @@ func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	}
 	var secret [CodeDigits / 2]byte
 	_, _ = rand.Read(secret[:]) // never fails
-	code := Code{r.Start + hex.EncodeToString(secret[:]), now().Add(codeLife)}
+	code := Code{r.Start + hex.EncodeToString(secret[:]), now().Add(codeLifetime)}
 	return code, s.codes.add(s.codeKey([]byte(code.Code)), liveCode{r.Identifiers, code.Expires})
 }
 

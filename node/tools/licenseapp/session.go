@@ -22,8 +22,8 @@ const (
 	callWithin  = 5 * time.Second // the node waits for 6
 	idleTimeout = 15 * time.Second
 	maxResponse = 8 << 20 // bytes
-	// tokenLife is a guess. A token that ends earlier is renewed when the library refuses it.
-	tokenLife = 20 * time.Minute
+	// tokenLifetime is a guess. A token that ends earlier is renewed when the library refuses it.
+	tokenLifetime = 20 * time.Minute
 	// loginPause follows a failed login, so that a wrong password does not lock the account.
 	loginPause = 10 * time.Second
 )
@@ -93,7 +93,7 @@ func (a *Adapter) token(ctx context.Context, stale string) (string, error) {
 	if err == nil && (!e.succeeded() || e.Token == "") {
 		err = errors.New("the library refused the login")
 	}
-	if s.token, s.failed, s.until = e.Token, err, time.Now().Add(tokenLife); err != nil {
+	if s.token, s.failed, s.until = e.Token, err, time.Now().Add(tokenLifetime); err != nil {
 		s.until = time.Now().Add(loginPause)
 	}
 	return s.token, err

@@ -74,11 +74,11 @@ func checkMarks(c *credential.Credential, q *ask.Question, now trust.Time) error
 	if !q.Until.IsZero() && c.CopyUntil > endOfDay(q.Until) {
 		return ErrExpiry
 	}
-	return checkLife(c.CopyUntil, now)
+	return checkLifetime(c.CopyUntil, now)
 }
 
-func checkLife(until, now trust.Time) error {
-	if until <= now || until > endOfDay(now.Add(MaxLife)) {
+func checkLifetime(until, now trust.Time) error {
+	if until <= now || until > endOfDay(now.Add(MaxLifetime)) {
 		return ErrExpiry
 	}
 	return nil

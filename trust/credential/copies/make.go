@@ -32,9 +32,9 @@ const (
 
 // Limits of a copy.
 const (
-	DefaultLife = 30 * 24 * time.Hour
-	MaxLife     = 90 * 24 * time.Hour // as for copies of professional certificates (中国人事考试网)
-	MaxCause    = 340                 // characters; fits CauseOf with the longest name and purpose
+	DefaultLifetime = 30 * 24 * time.Hour
+	MaxLifetime     = 90 * 24 * time.Hour // as for copies of professional certificates (中国人事考试网)
+	MaxCause        = 340                 // characters; fits CauseOf with the longest name and purpose
 )
 
 // maxSkew is how far the issuer's clock may be ahead of the maker's.
@@ -51,7 +51,7 @@ type Order struct {
 	Cause  string // usually from CauseOf
 	Format string // OFD (the default) or PDF
 	Now    trust.Time
-	Until  trust.Time // default: Now plus DefaultLife
+	Until  trust.Time // default: Now plus DefaultLifetime
 
 	Warn func(Gaps) // called if a PDF copy lacks something; may be nil
 }
@@ -72,7 +72,7 @@ type Sealer struct {
 // cannot restore the original. Make verifies those signatures first, but it knows neither the trust list nor the credential's status.
 // The copy therefore names the original's signer and signing time, which verifiers judge.
 func Make(original []byte, o Order, s Sealer) ([]byte, error) {
-	o.Until = cmp.Or(o.Until, o.Now.Add(DefaultLife))
+	o.Until = cmp.Or(o.Until, o.Now.Add(DefaultLifetime))
 	if err := o.check(); err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (o Order) check() error {
 	if strings.TrimSpace(o.Cause) == "" || !utf8.ValidString(o.Cause) || utf8.RuneCountInString(o.Cause) > MaxCause || strings.ContainsFunc(o.Cause, hidden) {
 		return trust.BadField("cause", "want 1 to %d characters without control characters", MaxCause)
 	}
-	return checkLife(o.Until, o.Now)
+	return checkLifetime(o.Until, o.Now)
 }
 
 func chinaTime(t trust.Time) string { return t.Std().In(trust.China).Format(time.DateTime) }

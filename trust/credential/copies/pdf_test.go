@@ -32,7 +32,7 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 	file := must(issue(s, document("有效期截止日期", "2030-01-01", "备注", ") /ByteRange [0 1 2 3]")).Zip())
 	original, data := must(ofd.Read(file, nil)), must(Make(file, asPDF(order), s))
 	c := must(pdf.Read(data, nil))
-	if c.Identifier != licence || c.Type != original.Type || c.Expires != original.Expires || c.CopyUntil != order.Now.Add(DefaultLife) ||
+	if c.Identifier != licence || c.Type != original.Type || c.Expires != original.Expires || c.CopyUntil != order.Now.Add(DefaultLifetime) ||
 		!slices.Equal(c.CopyCauses, []string{order.Cause}) || !slices.Equal(c.Face[:len(original.Face)], original.Face) || c.Original.Issued != original.Issued {
 		t.Errorf("the copy states %+v, want the claims of %+v", c, original)
 	}

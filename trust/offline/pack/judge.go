@@ -31,17 +31,17 @@ const (
 // doubt returns "" if the clock is plausible.
 func (v *Verified) doubt(c Clock) Doubt {
 	policy, issued := v.national.Policy, v.manifest.Issued
-	skew, life := trust.Time(policy.Skew), policy.Clocks.MaxHeadAge+policy.Clocks.Grace
+	skew, lifetime := trust.Time(policy.Skew), policy.Clocks.MaxHeadAge+policy.Clocks.Grace
 	for code := range v.held {
 		clocks := v.View().Provinces[code].Entry.ClocksOf(policy)
-		life = max(life, clocks.MaxHeadAge+clocks.Grace)
+		lifetime = max(lifetime, clocks.MaxHeadAge+clocks.Grace)
 	}
 	switch {
 	case c.Received > issued+skew || c.Received < issued-skew:
 		return ClockWrong
 	case c.Now+skew < max(c.Latest, issued):
 		return ClockSetBack
-	case c.Now > issued+trust.Time(life):
+	case c.Now > issued+trust.Time(lifetime):
 		return ClockBeyond
 	}
 	return ""

@@ -92,7 +92,7 @@ func withCluster(ctx context.Context, binary string, signers int, use func(*clus
 	plan := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, Authorities: grants("issuer-", signers+1)}
 	plan.Authorities[signers].Operated = true
 	plan.Configure = func(cfg *config.Config) {
-		cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+		cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 		cfg.Disk, cfg.Log.Level = config.Disk{}, "warn"
 		for _, change := range configure {
 			change(cfg)

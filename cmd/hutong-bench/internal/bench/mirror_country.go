@@ -48,7 +48,7 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 	policy.Clocks.HeadInterval = o.HeadInterval
 	f, err := nodetest.New(nodetest.Plan{Sockets: true, Dir: dir, Policy: policy, Clusters: []nodetest.ClusterPlan{{
 		Province: sample.Code, Authorities: grants("issuer-", 1), Configure: func(cfg *config.Config) {
-			cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+			cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 			cfg.Federation.Directory = inbox
 		},
 	}}})

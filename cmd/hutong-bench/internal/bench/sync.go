@@ -91,7 +91,7 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	configure := func(cfg *config.Config) {
-		cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+		cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
 		cfg.Disk, cfg.Log.Level, cfg.API.Rate = config.Disk{}, "warn", config.Rate{PerSecond: 200, Burst: 400}
 	}
 	home := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, SubjectKey: true, Authorities: grants("office-", 1), Configure: configure}

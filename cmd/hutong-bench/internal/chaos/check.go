@@ -23,7 +23,7 @@ func (h *history) check(e finalLog) []error {
 }
 
 // applyWait is how long a node waits to apply a write locally before it acknowledges the write: four election timeouts.
-const applyWait = 4 * heartbeat
+const applyWait = 4 * raftHeartbeat
 
 // checkWithin bounds the search for a linearization.
 const checkWithin = 2 * time.Minute

@@ -25,9 +25,9 @@ import (
 )
 
 const (
-	code      = trust.Province("310000")
-	nodes     = 3
-	heartbeat = 300 * time.Millisecond // short, so that a run of seconds has many elections
+	code          = trust.Province("310000")
+	nodes         = 3
+	raftHeartbeat = 300 * time.Millisecond // short, so that a run of seconds has many elections
 )
 
 // A cluster is the province under test.
@@ -61,7 +61,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		Province: code, Nodes: nodes, TLS: true,
 		Authorities: []trusttest.Grant{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
 		Configure: func(cfg *config.Config) {
-			cfg.Cluster.Heartbeat, cfg.Federation.Exchange = config.Duration(heartbeat), config.Duration(10*time.Second)
+			cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(raftHeartbeat), config.Duration(10*time.Second)
 			cfg.Disk = config.Disk{ReserveMiB: new(reserveMiB)}
 		},
 	}

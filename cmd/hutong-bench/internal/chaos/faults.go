@@ -43,8 +43,8 @@ const (
 )
 
 const (
-	progressWait = 10 * heartbeat // longest wait for an acknowledged write between two faults
-	frozenReads  = 4              // queued at a frozen node
+	progressWait = 10 * raftHeartbeat // longest wait for an acknowledged write between two faults
+	frozenReads  = 4                  // queued at a frozen node
 )
 
 // A tally records the injected faults and how the nodes recovered.

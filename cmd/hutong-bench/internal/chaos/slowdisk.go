@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// slowDisk delays each sync of a node for a while, by up to twice the heartbeat timeout. strace holds the system calls back, which works
+// slowDisk delays each sync of a node for a while, by up to twice the Raft heartbeat timeout. strace holds the system calls back, which works
 // on every file system. The fault counts only if a sync was delayed.
 func (t *injector) slowDisk(ctx context.Context) error {
 	n, leads := t.victim(ctx)
@@ -21,7 +21,7 @@ func (t *injector) slowDisk(ctx context.Context) error {
 	if err := n.Exited(); err != nil {
 		return err
 	}
-	delay := heartbeat/10 + time.Duration(t.rng.Int64N(int64(2*heartbeat)))
+	delay := raftHeartbeat/10 + time.Duration(t.rng.Int64N(int64(2*raftHeartbeat)))
 	var trace bytes.Buffer
 	strace := exec.Command("strace", "-f", "-qq", "-p", strconv.Itoa(n.Process().Pid), "-e", "signal=none", "-e", "trace=fsync,fdatasync",
 		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))

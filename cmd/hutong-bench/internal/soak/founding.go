@@ -108,7 +108,7 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 	}
 	for _, s := range m.servers {
 		c := &s.Config
-		c.Cluster.Heartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
+		c.Cluster.RaftHeartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
 		c.Disk.Limit, c.Disk.ReserveMiB = config.Duration(patience), new(0)
 		err = errors.Join(err, s.start())
 	}
@@ -135,7 +135,7 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 	if err != nil {
 		return err
 	}
-	// A certificate's life counts from its issuance, so that is dated back too.
+	// A certificate's lifetime counts from its issuance, so that is dated back too.
 	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: []string{qrcode.FormatHT1}}, w.guard, since)
 	return err
 }

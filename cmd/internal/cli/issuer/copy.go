@@ -86,7 +86,7 @@ func warnOfGaps(c *cobra.Command, g copies.Gaps) {
 
 func copyExpiry(text string, now trust.Time) (trust.Time, error) {
 	if text == "" {
-		return now.Add(copies.DefaultLife), nil
+		return now.Add(copies.DefaultLifetime), nil
 	}
 	if len(text) == len(time.DateOnly) {
 		text += " 23:59:59"

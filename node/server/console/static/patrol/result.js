@@ -9,7 +9,7 @@ import { listenForPaging, Viewer } from "../lib/viewer.js";
 import { describe, refresh } from "./data.js";
 import * as pack from "./pack.js";
 
-const resultLife = 60_000;
+const resultLifetime = 60_000;
 
 const updateAdvice = { zh: "请联网更新离线数据，或联网核验。", en: "Update the offline data, or check online." };
 
@@ -40,7 +40,7 @@ export const toggleViewer = () => viewer?.toggle();
 
 function keepResult() {
   clearTimeout(timer);
-  timer = setTimeout(showWaiting, resultLife);
+  timer = setTimeout(showWaiting, resultLifetime);
 }
 
 listenForPaging(() => viewer);

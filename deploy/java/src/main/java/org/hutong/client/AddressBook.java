@@ -177,8 +177,8 @@ final class AddressBook {
 
     /** A list gives no address more trust than its source has, and only the caller's own addresses are sources. */
     private void learn(Address source, Json list) {
-        long life = list.text("expires") == null ? 0 : Duration.between(Instant.now(), Instant.parse(list.text("expires"))).toMillis();
-        if (!source.given || life <= 0 || !source.isNode() && fromNode && expires > now()) {
+        long lifetime = list.text("expires") == null ? 0 : Duration.between(Instant.now(), Instant.parse(list.text("expires"))).toMillis();
+        if (!source.given || lifetime <= 0 || !source.isNode() && fromNode && expires > now()) {
             return;
         }
         List<Json> named = list.objects("addresses");
@@ -196,7 +196,7 @@ final class AddressBook {
         }
         all.values().removeIf(a -> !a.given && !learnt.contains(a));
         fromNode = source.isNode();
-        expires = now() + Math.min(life, LIST_MILLIS);
+        expires = now() + Math.min(lifetime, LIST_MILLIS);
     }
 
     synchronized void set(Address a, Health health, IOException error) {
