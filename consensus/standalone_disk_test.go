@@ -183,7 +183,7 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 }
 
 func TestDamagedFilesOfAMirror(t *testing.T) {
-	for _, pattern := range []string{"CURRENT", "SEAL", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
+	for _, pattern := range []string{"CURRENT", "CHECKSUMS", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
 		t.Run(pattern, func(t *testing.T) {
 			w := newWorld(t)
 			w.cfg.FS, w.cfg.Dir, w.cfg.Exit = nil, t.TempDir(), func(int) {}

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/ask"
 )
 
-// ServeQuestions passes sealed questions to answer, concurrently. The peer speaks for the question's sender; answer checks everything
+// ServeQuestions passes encrypted questions to answer, concurrently. The peer speaks for the question's sender; answer checks everything
 // else. If answer fails, the peer receives only the code of the refusal, or NotReady.
 func (n *Node) ServeQuestions(answer func(context.Context, *ask.Message) (*ask.Message, error)) {
 	transport.Handle(n.net, wire.AskProtocol, func(ctx context.Context, from transport.Caller, r *wire.AskRequest) (wire.Message, error) {

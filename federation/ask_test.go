@@ -13,10 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-func sealedQuestion(from, home trust.Province) *ask.Message {
+func encryptedQuestion(from, home trust.Province) *ask.Message {
 	key := trusttest.NewKey()
 	q := &ask.Question{ID: ask.NewID(), Time: 1, From: from, Home: home, Operation: ask.Status}
-	return trusttest.Must(ask.NewSealer(from, key).SealQuestion(q, &list.List{Province: home, EncryptionKey: key.Public()}))
+	return trusttest.Must(ask.NewCipher(from, key).EncryptQuestion(q, &list.List{Province: home, EncryptionKey: key.Public()}))
 }
 
 func TestQuestions(t *testing.T) {
@@ -29,11 +29,11 @@ func TestQuestions(t *testing.T) {
 			return nil, trust.Refuse(trust.Expired, "old")
 		})
 		later(2 * time.Second)
-		question := sealedQuestion(zj, sh)
+		question := encryptedQuestion(zj, sh)
 		if _, err := w.at[gd].node.SendQuestion(t.Context(), question, 0); err == nil || calls.Load() > 0 {
 			t.Error("a third province can deliver the question")
 		}
-		_, err := w.at[zj].node.SendQuestion(t.Context(), sealedQuestion(zj, gd), 0)
+		_, err := w.at[zj].node.SendQuestion(t.Context(), encryptedQuestion(zj, gd), 0)
 		if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Expired {
 			t.Errorf("SendQuestion = %v, want the home's refusal", err)
 		}

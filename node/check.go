@@ -39,7 +39,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		return false, err
 	}
 	signIn := server.CheckSignIn(cfg, guard)
-	if noGuard != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) { // a bundle's secrets are sealed like its keys
+	if noGuard != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) { // a bundle's secrets are encrypted like its keys
 		signIn = nil
 	}
 	if err := errors.Join(readable(cfg), signIn); err != nil {

@@ -207,8 +207,8 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sealed := func(payload string) func() error {
-		return sealed(ctx, p.here, "/v1/trust-lists", list.PayloadType, payload, key)
+	signed := func(payload string) func() error {
+		return postSigned(ctx, p.here, "/v1/trust-lists", list.PayloadType, payload, key)
 	}
 	first := `"formatVersion":1`
 	refused(t, ctx, p, []refusal{
@@ -224,9 +224,9 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		{"signed by a head key", publish(p.here, p.lists.HeadKey(), nil), 403, "threshold-missed"},
 		{"of another province", publish(p.there, key, nil), 403, "foreign-province"},
 		{"of an unknown province", publish(p.here, key, func(l *list.List) { l.Province = "440000" }), 403, "unknown-province"},
-		{"with an unknown field", sealed(strings.Replace(string(payload), first, first+`,"extra":1`, 1)), 400, "malformed"},
-		{"with a key that stands twice", sealed(strings.Replace(string(payload), first, first+","+first, 1)), 400, "malformed"},
-		{"of another version", sealed(strings.Replace(string(payload), first, `"formatVersion":2`, 1)), 400, "malformed"},
+		{"with an unknown field", signed(strings.Replace(string(payload), first, first+`,"extra":1`, 1)), 400, "malformed"},
+		{"with a key that stands twice", signed(strings.Replace(string(payload), first, first+","+first, 1)), 400, "malformed"},
+		{"of another version", signed(strings.Replace(string(payload), first, `"formatVersion":2`, 1)), 400, "malformed"},
 		{"no envelope", func() error { return post(ctx, p.here, "/v1/trust-lists", "", "application/json", payload) }, 400, "malformed"},
 		{"over 16 MiB", func() error {
 			return post(ctx, p.here, "/v1/trust-lists", "", "application/json", make([]byte, list.MaxBytes+1))
@@ -267,16 +267,16 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		{"an earlier time", publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(-time.Hour) }), 409, "rollback"},
 		{"an hour in the future", publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(time.Hour) }), 422, "from-future"},
 		{"without a province that it had", publish(keys, func(l *national.List) { l.Provinces = l.Provinces[:1] }), 409, "wrong-succession"},
-		{"with an unknown field", sealed(ctx, p.here, "/v1/national-list", national.PayloadType, strings.Replace(string(payload), first, first+`,"extra":1`, 1), keys...), 400, "malformed"},
-		{"with a key that stands twice", sealed(ctx, p.here, "/v1/national-list", national.PayloadType, strings.Replace(string(payload), first, first+","+first, 1), keys...), 400, "malformed"},
+		{"with an unknown field", postSigned(ctx, p.here, "/v1/national-list", national.PayloadType, strings.Replace(string(payload), first, first+`,"extra":1`, 1), keys...), 400, "malformed"},
+		{"with a key that stands twice", postSigned(ctx, p.here, "/v1/national-list", national.PayloadType, strings.Replace(string(payload), first, first+","+first, 1), keys...), 400, "malformed"},
 		{"over 2 MiB", func() error {
 			return post(ctx, p.here, "/v1/national-list", "", "application/json", make([]byte, national.MaxBytes+1))
 		}, 413, "too-large"},
 	})
 }
 
-// sealed posts an envelope around a payload that no writer would write.
-func sealed(ctx context.Context, n *nodetest.Node, path, kind, payload string, keys ...*sm2sig.PrivateKey) func() error {
+// postSigned posts an envelope around a payload that no writer would write.
+func postSigned(ctx context.Context, n *nodetest.Node, path, kind, payload string, keys ...*sm2sig.PrivateKey) func() error {
 	return func() error {
 		e := dsse.New(kind, []byte(payload))
 		for _, key := range keys {

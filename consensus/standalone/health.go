@@ -25,8 +25,8 @@ const (
 	mostRoom  = 256 << 20
 )
 
-// sealEvery is how often Run seals the database's manifest.
-const sealEvery = time.Minute
+// checksumEvery is how often Run records the checksum of the database's manifest.
+const checksumEvery = time.Minute
 
 // What the operator of a mirror should do, by exit code. A mirror has nothing that it cannot fetch again.
 var remedies = map[int]string{
@@ -53,20 +53,20 @@ func (r *Registry) Health() Health {
 	return h
 }
 
-// Run audits the stored signatures in the background, as a node does, and seals the manifest. It returns nil when ctx is done or the
+// Run audits the stored signatures in the background, as a node does, and records the manifest's checksum. It returns nil when ctx is done or the
 // registry is closed, and a *consensus.StopError when the registry stops. Readings are empty from then on. Call it at most once.
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(r.running, cancel)()
 	var auditing sync.WaitGroup
 	auditing.Go(func() { r.audit(ctx) })
-	for sealed := r.View().Applied; ctx.Err() == nil; {
+	for recorded := r.View().Applied; ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
-		case <-time.After(sealEvery):
-			if applied := r.View().Applied; applied != sealed {
-				r.seal()
-				sealed = applied
+		case <-time.After(checksumEvery):
+			if applied := r.View().Applied; applied != recorded {
+				r.recordChecksums()
+				recorded = applied
 			}
 		}
 	}
@@ -89,7 +89,7 @@ func (r *Registry) audit(ctx context.Context) {
 	}
 }
 
-func (r *Registry) seal() {
+func (r *Registry) recordChecksums() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.prepare() != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 )
 
-// An AskRequest carries a sealed question (docs/formats/ask.md).
+// An AskRequest carries an encrypted question (docs/formats/ask.md).
 type AskRequest struct {
 	_        struct{} `cbor:",toarray"`
 	Question []byte
@@ -18,7 +18,7 @@ func (m *AskRequest) check() error {
 	return checkItems("question", [][]byte{m.Question}, ask.MaxQuestionBytes)
 }
 
-// An AskResponse carries a sealed answer, or else the code of a refusal.
+// An AskResponse carries an encrypted answer, or else the code of a refusal.
 type AskResponse struct {
 	_       struct{} `cbor:",toarray"`
 	Answer  []byte

@@ -11,7 +11,7 @@ import (
 type Audit struct {
 	Readers      []string `yaml:"readers,omitempty" scope:"shared"`  // SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
 	Dir          string   `yaml:"dir,omitempty"`                     // default: dataDir with -audit appended, so that it outlasts a restore
-	Checkpoint   string   `yaml:"checkpoint,omitempty"`              // file with the latest seal; default: Dir with .checkpoint appended
+	Checkpoint   string   `yaml:"checkpoint,omitempty"`              // file with the latest segment signature; default: Dir with .checkpoint appended
 	KeepDays     int      `yaml:"keepDays,omitempty" scope:"shared"` // default and minimum 180
 	AnonymousMiB int      `yaml:"-"`                                 // a day, for the entries of anonymous clients; default 64
 	MinFreeMiB   int      `yaml:"-"`                                 // free space below which look-ups are only counted; default 512

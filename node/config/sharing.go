@@ -12,22 +12,22 @@ import (
 
 // Sharing configures the interfaces that existing platform software speaks; see docs/integrate/sharing.md. It must be the same on all nodes.
 type Sharing struct {
-	Prefix     string                `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
-	Errors     string                `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
-	Query      string                `yaml:"query,omitempty"`     // the result of query: list (default) or object
-	Purpose    string                `yaml:"purpose,omitempty"`   // for fields, a copy or consent if the client states none; default 政务服务事项办理
-	PublicURL  string                `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
-	PublicKey  SealingKey            `yaml:"publicKey,omitempty"`
-	ClientKeys map[string]SealingKey `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
+	Prefix     string                  `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
+	Errors     string                  `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
+	Query      string                  `yaml:"query,omitempty"`     // the result of query: list (default) or object
+	Purpose    string                  `yaml:"purpose,omitempty"`   // for fields, a copy or consent if the client states none; default 政务服务事项办理
+	PublicURL  string                  `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
+	PublicKey  RecipientKey            `yaml:"publicKey,omitempty"`
+	ClientKeys map[string]RecipientKey `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
 
 	ClientCharsets map[string]string `yaml:"clientCharsets,omitempty"` // replace the charset of Content-Type, by the name of a token
 }
 
-// A SealingKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits. Empty means no encryption.
-type SealingKey string
+// A RecipientKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits. Empty means no encryption.
+type RecipientKey string
 
 // Parse returns the key.
-func (k SealingKey) Parse() (*sm2sig.PublicKey, error) {
+func (k RecipientKey) Parse() (*sm2sig.PublicKey, error) {
 	point, err := hex.DecodeString(string(k))
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (s *Sharing) check(p *problems) {
 	if s.PublicURL != "" && BaseURL(s.PublicURL) == nil {
 		p.add("api.sharing.publicURL", "want an http or https address without user or query")
 	}
-	checkKey := func(name string, key SealingKey) {
+	checkKey := func(name string, key RecipientKey) {
 		if _, err := key.Parse(); err != nil && key != "" {
 			p.add("api.sharing."+name, "want an SM2 public key as 130 hexadecimal digits that start with 04")
 		}

@@ -33,7 +33,7 @@ type Store struct {
 	Address   string            `yaml:"address"`             // the URL of an operation, without its name
 	TokenFile string            `yaml:"-"`                   // mode 0600; reloaded when it changes
 	AccessID  string            `yaml:"accessId,omitempty"`  // the account; default: a new ID for each call
-	Key       string            `yaml:"-"`                   // encrypted PEM of the SM2 key that opens sealed answers
+	Key       string            `yaml:"-"`                   // encrypted PEM of the SM2 key that decrypts answers
 	CA        string            `yaml:"-"`                   // PEM file of trusted server CAs; default: the system's
 	TLCP      *TLCP             `yaml:"-"`                   // set if UseTLCP
 	UseTLCP   bool              `yaml:"tlcp,omitempty"`      // speak only TLCP
@@ -48,7 +48,7 @@ func StoreSetting(i int) string { return fmt.Sprintf("stores[%d]", i) }
 // StoreTLCP returns the name of the i-th store's TLCP setting.
 func StoreTLCP(i int) string { return StoreSetting(i) + ".tlcp" }
 
-// File returns the name of a file of the i-th store: its token with the suffix ".token", the key that opens sealed answers with "-key.pem",
+// File returns the name of a file of the i-th store: its token with the suffix ".token", the key that decrypts answers with "-key.pem",
 // and its CAs with "-ca.pem". The middle is its name, or else its place counted from 1.
 func (s *Store) File(i int, suffix string) string {
 	return "store-" + cmp.Or(s.Name, strconv.Itoa(i+1)) + suffix

@@ -157,11 +157,11 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.receive(told(zj, subject, 1, present()), revoked)
 		var tags, lengths int
 		var all []byte
-		err := s.settled().server.DB.QueryRow(`SELECT count(DISTINCT tag), count(DISTINCT length(sealed)), string_agg(uuid_send(tag) || sealed, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
+		err := s.settled().server.DB.QueryRow(`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || encrypted, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
 		if err != nil || tags != 2 || lengths != 1 || regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
 			t.Errorf("%d tags, %d lengths, %q, %v, want 2, 1 and nothing readable", tags, lengths, all, err)
 		}
-		s.sql(`UPDATE hutong_records SET sealed = sealed || 'x'`)
+		s.sql(`UPDATE hutong_records SET ciphertext = ciphertext || 'x'`)
 		if a := s.find(subject); len(a.Uses) != 0 || !a.names(zj, then, "") {
 			t.Errorf("with altered rows the answer is %+v, want gaps", a)
 		}
@@ -184,7 +184,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 		s.receive(uses...)
 		var correlation float64
-		err := s.settled().server.DB.QueryRow(`SELECT corr(length(sealed), (ctid::text::point)[0]) FROM hutong_records`).Scan(&correlation)
+		err := s.settled().server.DB.QueryRow(`SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`).Scan(&correlation)
 		if wantAll(t, s.find(uses[0].Subject), 1); err != nil || math.Abs(correlation) > 0.3 {
 			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Size limits of sealed messages, in bytes.
+// Size limits of encrypted messages, in bytes.
 const (
 	MaxQuestionBytes = 64 << 10
 	MaxAnswerBytes   = 12 << 20 // MaxFile in base64, and the other members
@@ -51,21 +51,21 @@ func ReadMessage(raw []byte) (*Message, error) {
 	m := &Message{Raw: raw}
 	padded := len(raw) - headerSize - sm4.Overhead - signatureSize
 	if padded <= 0 || padded%paddingBlock != 0 {
-		return nil, trust.Refuse(trust.Malformed, "a sealed message cannot have %d bytes", len(raw))
+		return nil, trust.Refuse(trust.Malformed, "an encrypted message cannot have %d bytes", len(raw))
 	}
 	if _, err := binary.Decode(raw, binary.BigEndian, &m.header); err != nil || string(m.header.Magic[:]) != magic {
-		return nil, trust.Refuse(trust.Malformed, "the sealed message does not start with %s", magic)
+		return nil, trust.Refuse(trust.Malformed, "the encrypted message does not start with %s", magic)
 	}
 	limit := MaxAnswerBytes
 	if m.header.Answers.IsZero() {
 		limit = MaxQuestionBytes
 	}
 	if len(raw) > limit {
-		return nil, trust.Refuse(trust.TooLarge, "sealed message of %d bytes, want at most %d", len(raw), limit)
+		return nil, trust.Refuse(trust.TooLarge, "encrypted message of %d bytes, want at most %d", len(raw), limit)
 	}
 	m.From, m.To = trust.Province(m.header.From[:]), trust.Province(m.header.To[:])
 	if !m.From.Valid() || !m.To.Valid() {
-		return nil, trust.Refuse(trust.Malformed, "sealed message from %q to %q, want province codes", m.From, m.To)
+		return nil, trust.Refuse(trust.Malformed, "encrypted message from %q to %q, want province codes", m.From, m.To)
 	}
 	return m, nil
 }

@@ -69,13 +69,13 @@ func samples() (all []sample) {
 	} {
 		add(roles, "", envelope(payloadType, "{ }"))
 	}
-	add("audit", "audit/310000/a", envelope("application/vnd.hutong.audit-seal+json", `{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`))
+	add("audit", "audit/310000/a", envelope("application/vnd.hutong.audit-signature+json", `{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`))
 	add("login", "", must(key.Sign([]byte("\"@method\": GET\n\"@signature-params\": (\"@method\")"))))
 
 	c := a.Claims()
 	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked)).Sign(key)))
 	l.EncryptionKey = key.Public()
-	add("operator", "", must(ask.NewSealer("440000", key).SealAnswer(&ask.Answer{Outcome: ask.NotFound}, &ask.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
+	add("operator", "", must(ask.NewCipher("440000", key).EncryptAnswer(&ask.Answer{Outcome: ask.NotFound}, &ask.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
 
 	certificate := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: now, NotAfter: now + 1, CA: true}, key))
 	add("root ca login", "", certificate)

@@ -205,7 +205,7 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 		}
 		outer := must(pbkdf2.Key(sm3.New, r.passphrase, f.Salt, f.Rounds, sm4.KeySize))
 		for _, wrapped := range [][]byte{f.Node, f.Offline} {
-			master := must(sm4.New([sm4.KeySize]byte(outer)).Open(wrapped, nil))
+			master := must(sm4.New([sm4.KeySize]byte(outer)).Decrypt(wrapped, nil))
 			inner := sm3.HMAC(master, []byte("files"))
 			for _, key := range [][]byte{outer, master, inner[:sm4.KeySize]} {
 				r.secrets.Add(path, key)
@@ -220,7 +220,7 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 func (r *recording) unwrap(t *testing.T, f *keyholder.File, masters []*sm4.Cipher) []byte {
 	for _, master := range masters {
 		var content struct{ Secret []byte }
-		if text, err := master.Open(f.Sealed, f.Context()); err != nil || json.Unmarshal(text, &content) != nil {
+		if text, err := master.Decrypt(f.Encrypted, f.Context()); err != nil || json.Unmarshal(text, &content) != nil {
 			continue
 		}
 		if f.Public == nil {

@@ -28,7 +28,7 @@ func (l Encrypted) GetLog(index uint64, e *raft.Log) error {
 }
 
 func (l Encrypted) decrypt(e *raft.Log) (err error) {
-	if e.Data, err = l.Keys.Open(e.Data, purpose(e)); err != nil {
+	if e.Data, err = l.Keys.Decrypt(e.Data, purpose(e)); err != nil {
 		return cryptfs.Refusal(l.path, fmt.Errorf("reading entry %d: %w", e.Index, err))
 	}
 	return nil
@@ -39,12 +39,12 @@ func (l Encrypted) StoreLog(e *raft.Log) error { return l.StoreLogs([]*raft.Log{
 
 // StoreLogs implements raft.LogStore.
 func (l Encrypted) StoreLogs(entries []*raft.Log) error {
-	sealed := make([]*raft.Log, len(entries))
+	encrypted := make([]*raft.Log, len(entries))
 	for i, e := range entries {
-		sealed[i] = new(*e)
-		sealed[i].Data = l.Keys.Seal(e.Data, purpose(e))
+		encrypted[i] = new(*e)
+		encrypted[i].Data = l.Keys.Encrypt(e.Data, purpose(e))
 	}
-	return l.Log.StoreLogs(sealed)
+	return l.Log.StoreLogs(encrypted)
 }
 
 // each calls f with every entry as it is stored.

@@ -202,10 +202,10 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 	var sum uint32
 	size := 0
 	for _, e := range entries {
-		sealed := *e // the caller still uses e
+		encrypted := *e // the caller still uses e
 		sum = checksum(e)
-		sealed.Index, sealed.Extensions = keyOf(e.Index), extension(sum)
-		stored, size = append(stored, &sealed), size+len(e.Data)
+		encrypted.Index, encrypted.Extensions = keyOf(e.Index), extension(sum)
+		stored, size = append(stored, &encrypted), size+len(e.Data)
 	}
 	if size > padAbove {
 		stored = appendPadding(stored, last)

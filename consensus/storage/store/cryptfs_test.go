@@ -152,7 +152,7 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 			t.Errorf("%s: want a key in its plaintext and none on the disk", path)
 		}
 		changed[len(changed)/2] ^= 1
-		for what, bad := range map[string][]byte{"changed": changed, "plain": plain, "renamed": keys.Seal(plain, "test/000099.sst")} {
+		for what, bad := range map[string][]byte{"changed": changed, "plain": plain, "renamed": keys.Encrypt(plain, "test/000099.sst")} {
 			d := cryptfs.Database{Disk: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: keys, Name: "test"}
 			must(0, disk.WriteSynced(d.Disk, path, bytes.NewReader(bad)))
 			for _, err := range []error{d.Verify("/db"), read(d, rows)} {

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// An intruder needs no key to delete the seal and to cut a flush off the manifest.
+// An intruder needs no key to delete the checksums and to cut a flush off the manifest.
 func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 	check := func(errs ...error) {
 		t.Helper()
@@ -27,13 +27,13 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 	fs := vfs.NewMem()
 	cfg := Config{FS: fs, Dir: "state", Logger: slog.New(slog.DiscardHandler), Keys: trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(nil))))}
 	s := trusttest.Must(Open(cfg))
-	manifest := fs.PathJoin(s.path(first), slices.Max(sealable(trusttest.Must(fs.List(s.path(first))), false)))
+	manifest := fs.PathJoin(s.path(first), slices.Max(coveredFiles(trusttest.Must(fs.List(s.path(first))), false)))
 	short := trusttest.Must(ReadFile(fs, manifest, 1<<20))
 	write(t, s, 1, MetaKey("revocation"))
 	check(dbOf(s.db).Flush())
 	write(t, s, 3, MetaKey("later"))
 	write(t, s, 4, MetaKey("last"))
-	check(s.Close(), fs.Remove("state/"+sealFile))
+	check(s.Close(), fs.Remove("state/"+checksumFile))
 	whole := trusttest.Must(ReadFile(fs, manifest, 1<<20))
 
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))

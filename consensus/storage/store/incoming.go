@@ -118,7 +118,7 @@ func (s *Store) Adopt(in *Incoming) error {
 	if err := old.release(); err != nil { // the new database is in use regardless
 		s.cfg.Logger.Warn("the replaced database was not closed cleanly", "error", err)
 	}
-	if err := s.seal(false); err != nil { // fatal, because after a plain error the caller would assume the old state
+	if err := s.recordChecksums(false); err != nil { // fatal, because after a plain error the caller would assume the old state
 		s.cfg.Fatal(err)
 		return err
 	}

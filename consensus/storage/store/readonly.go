@@ -97,7 +97,7 @@ func freeze(disk vfs.FS, dir string) (*frozenFS, error) {
 	return nil, errChanging
 }
 
-// hold opens the files below dir. Seals come before the manifests that they cover, and manifests before the tables that they name.
+// hold opens the files below dir. Checksum files come before the manifests that they cover, and manifests before the tables that they name.
 func (f *frozenFS) hold(dir string) error {
 	names, err := f.FS.List(dir)
 	if err != nil {
@@ -147,7 +147,7 @@ func (f *frozenFS) checkUnchanged() error {
 			return errChanging
 		}
 		logs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasSuffix(name, ".log") })
-		for _, name := range append(sealable(names, false), logs[:max(0, len(logs)-1)]...) {
+		for _, name := range append(coveredFiles(names, false), logs[:max(0, len(logs)-1)]...) {
 			path := f.PathJoin(dir, name)
 			if info, err := f.FS.Stat(path); err != nil {
 				return err

@@ -73,8 +73,8 @@ type Store struct {
 	restored    int
 	checkpoints int // number of checkpoints created
 
-	durable atomic.Uint64 // see Durable
-	sealing sync.Mutex    // held while SEAL is written
+	durable    atomic.Uint64 // see Durable
+	checksumMu sync.Mutex    // held while CHECKSUMS is written
 
 	watched vfs.FS    // cfg.FS with reports of slow operations
 	unwatch io.Closer // stops those reports
@@ -200,7 +200,7 @@ func (s *Store) create() error {
 	return nil
 }
 
-// Sync makes all earlier commits durable and seals them. It is safe for concurrent use.
+// Sync makes all earlier commits durable and records their checksums. It is safe for concurrent use.
 func (s *Store) Sync() error {
 	v, err := s.View()
 	if err != nil {
@@ -214,7 +214,7 @@ func (s *Store) Sync() error {
 	if err := dbOf(v.handle).LogData(nil, pebble.Sync); err != nil {
 		return fmt.Errorf("syncing the state: %w", err)
 	}
-	if err := s.seal(false); err != nil {
+	if err := s.recordChecksums(false); err != nil {
 		return err
 	}
 	for {
@@ -248,7 +248,7 @@ func (s *Store) Close() error {
 	if db.users.Load() > 0 || s.frozen != nil {
 		return nil // a reader keeps the database open, so it may still change
 	}
-	return s.seal(true)
+	return s.recordChecksums(true)
 }
 
 // Applied returns the index and term of the last entry whose effect is in the database; zeros for none.
@@ -282,16 +282,16 @@ func (s *Store) size(path string) (total int64) {
 	return total
 }
 
-// openDB opens one database. If sealed is set, it checks the seal and reports a missing or unreadable database as damaged.
-func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
+// openDB opens one database. If verify is set, it compares the checksums and reports a missing or unreadable database as damaged.
+func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 	path := s.path(number)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
 			db, err = nil, disk.Damaged(path, fmt.Errorf("opening it: %v", p))
 		}
 	}()
-	if sealed {
-		if err := s.checkSeal(number); err != nil {
+	if verify {
+		if err := s.verifyChecksums(number); err != nil {
 			return nil, err
 		}
 	}
@@ -304,7 +304,7 @@ func openDB(s *Store, number uint64, sealed bool) (db *pebble.DB, err error) {
 	if err = checkGaps(s, path); err == nil {
 		db, err = pebbledb.Open(path, o, s.cfg.CompactionDelay)
 	}
-	if err != nil && sealed && !isSystemError(err) && !disk.IsDamaged(err) {
+	if err != nil && verify && !isSystemError(err) && !disk.IsDamaged(err) {
 		err = disk.Damaged(path, err)
 	}
 	return db, err
@@ -354,7 +354,7 @@ func (s *Store) sweep(keep uint64) error {
 		return err
 	}
 	for _, name := range names {
-		if name == current || name == sealFile || name == directory(keep) {
+		if name == current || name == checksumFile || name == directory(keep) {
 			continue
 		}
 		if err := s.cfg.FS.RemoveAll(s.cfg.FS.PathJoin(s.cfg.Dir, name)); err != nil {

@@ -186,7 +186,7 @@ func TestArchiveRoundTrip(t *testing.T) {
 	before.Close()
 	names, err := to.cfg.FS.List("state")
 	if err != nil || len(names) != 3 {
-		t.Errorf("files after a restore = %v, %v, want CURRENT, SEAL and one database", names, err)
+		t.Errorf("files after a restore = %v, %v, want CURRENT, CHECKSUMS and one database", names, err)
 	}
 	again := openAt(t, vfs.NewMem())
 	if err := again.Restore(bytes.NewReader(archiveOf(t, to))); err != nil {

@@ -21,7 +21,7 @@ unattended() {
     for i in 1 2; do hutong national sign --dir national --key national/keys/national-$i.pem --yes; done
     hutong province join national/national.json --dir keys
     HUTONG_PASSPHRASE=$(hutong province pack --show-passphrase --dir keys) hutong node install keys/node-1.tar'
-  expect 1 "nothing was changed" on "$1" 'hutong-passphrase seal node </dev/null'
+  expect 1 "nothing was changed" on "$1" 'hutong-passphrase encrypt node </dev/null'
   secret=$(on "$1" hutong province pack --show-passphrase --dir keys)
   starts_alone "$1"
   expect 0 /run/hutong/passphrase on "$1" "grep -rlF -D skip $secret /run"

@@ -76,7 +76,7 @@ def signed_text(kind, payload):
     return b"DSSEv1 %d %s %d %s" % (len(kind), kind.encode(), len(payload), payload)
 
 
-def seal(kind, value, private_keys):
+def envelope_of(kind, value, private_keys):
     """An envelope around a JSON value, signed with each key."""
     payload = json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode()
     return json.dumps({"payloadType": kind, "payload": base64.b64encode(payload).decode(), "signatures": [
@@ -179,7 +179,7 @@ def request(province, authority, anchor, name):
     keys = {"credentialKey": sm2.new_key(), "statusKey": sm2.new_key()}
     value = {"formatVersion": 1, "province": province, "authority": authority, "name": name, "id": anchor}
     save({**value, **keys, "batches": 0})
-    print(seal(MEDIA + "issuer-request+json",
+    print(envelope_of(MEDIA + "issuer-request+json",
                {**value, **{role: base64.b64encode(sm2.public_key(key)).decode() for role, key in keys.items()}}, keys.values()))
 
 

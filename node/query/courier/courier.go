@@ -1,4 +1,4 @@
-// Package courier sends sealed questions to their home province and answers those of other provinces (docs/formats/ask.md).
+// Package courier sends encrypted questions to their home province and answers those of other provinces (docs/formats/ask.md).
 //
 // It selects keys from the trust lists, rejects replays, and limits open questions per home, so that a hanging home delays no other.
 // It stores nothing, logs no content, and leaves the asker's rights to Config.Home.
@@ -52,7 +52,7 @@ type Network interface {
 // Config configures a Courier.
 type Config struct {
 	Own     trust.Province
-	Sealer  *ask.Sealer
+	Cipher  *ask.Cipher
 	View    func() *registry.View
 	Network Network
 	Home    Home
@@ -76,7 +76,7 @@ func New(cfg Config) *Courier {
 	return &Courier{
 		cfg: cfg, homes: slots.New(homeLimits),
 		turns: map[trust.Province]*atomic.Uint32{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_courier_questions_total", Help: "Sealed questions, by direction, other province and result.",
+			Name: "hutong_courier_questions_total", Help: "Encrypted questions, by direction, other province and result.",
 		}, []string{"direction", "province", "result"}),
 	}
 }
@@ -101,7 +101,7 @@ func (c *Courier) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	switch {
 	case err != nil:
 		return fail(ask.TryLater, ReasonNoList, err)
-	case !c.cfg.Sealer.Listed(own):
+	case !c.cfg.Cipher.Listed(own):
 		return fail(ask.NotProvided, ReasonNoOwnKey, errUnlisted)
 	case home.EncryptionKey == nil:
 		return fail(ask.NotProvided, ReasonNoHomeKey, nil)
@@ -111,7 +111,7 @@ func (c *Courier) Ask(ctx context.Context, q ask.Question) ask.Answer {
 		return fail(ask.TryLater, ReasonBusy, nil)
 	}
 	defer leave()
-	question, err := c.cfg.Sealer.SealQuestion(&q, home)
+	question, err := c.cfg.Cipher.EncryptQuestion(&q, home)
 	if err != nil {
 		return fail(ask.Malformed, ReasonMalformed, err)
 	}
@@ -138,7 +138,7 @@ func (c *Courier) exchange(ctx context.Context, question *ask.Message, home *lis
 	if err != nil {
 		return a, ReasonUnreachable, err
 	}
-	a, err = c.cfg.Sealer.OpenAnswer(reply, question, home)
+	a, err = c.cfg.Cipher.OpenAnswer(reply, question, home)
 	return a, ReasonUnusableAnswer, err
 }
 

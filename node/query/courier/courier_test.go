@@ -41,7 +41,7 @@ func newWorld() *world {
 			Code: code, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, nil).Held(), Head: h, Log: registry.LogInfo{Root: h.Log.Root},
 		}
 		w.couriers[code] = New(Config{
-			Own: code, Sealer: ask.NewSealer(code, p.OperatorKey(), p.EncryptionKey()), View: func() *registry.View { return w.view },
+			Own: code, Cipher: ask.NewCipher(code, p.OperatorKey(), p.EncryptionKey()), View: func() *registry.View { return w.view },
 			Network: w, Home: w, Clock: time.Now, Logger: slog.New(slog.DiscardHandler),
 		})
 	}
@@ -86,8 +86,8 @@ func TestOutcomes(t *testing.T) {
 		"revoked list keys":   {func() { w.view.Provinces[gd].ListKeysRevoked = true }, ask.TryLater, ReasonNoList, 0},
 		"expired lists":       {func() { time.Sleep(1000 * 24 * time.Hour) }, ask.TryLater, ReasonNoList, 0},
 		"home lists no key":   {func() { w.view.Provinces[gd].List.Evaluated().EncryptionKey = nil }, ask.NotProvided, ReasonNoHomeKey, 0},
-		"asker lacks its key": {func() { w.couriers[sh].cfg.Sealer = ask.NewSealer(sh, nil) }, ask.NotProvided, ReasonNoOwnKey, 0},
-		"home lacks its key":  {func() { w.couriers[gd].cfg.Sealer = ask.NewSealer(gd, nil) }, ask.TryLater, ReasonRefused, 0},
+		"asker lacks its key": {func() { w.couriers[sh].cfg.Cipher = ask.NewCipher(sh, nil) }, ask.NotProvided, ReasonNoOwnKey, 0},
+		"home lacks its key":  {func() { w.couriers[gd].cfg.Cipher = ask.NewCipher(gd, nil) }, ask.TryLater, ReasonRefused, 0},
 		"another province":    {func() { w.couriers[gd] = w.couriers[zj] }, ask.TryLater, ReasonRefused, 0},
 		"malformed question":  {func() { q.Operation = "" }, ask.Malformed, ReasonMalformed, 0},
 		"malformed answer":    {func() { w.outcome = "yes" }, ask.NotProvided, ReasonUnusableAnswer, 1},

@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Receive returns the sealed answer to an untrusted question.
+// Receive returns the encrypted answer to an untrusted question.
 func (c *Courier) Receive(ctx context.Context, question *ask.Message) (*ask.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -32,12 +32,12 @@ func (c *Courier) answer(ctx context.Context, view *registry.View, question *ask
 	switch { // Home has effects, so the keys for the answer are checked first
 	case err != nil:
 		return nil, err
-	case !c.cfg.Sealer.Listed(own):
+	case !c.cfg.Cipher.Listed(own):
 		return nil, errUnlisted
 	case asker.EncryptionKey == nil:
 		return nil, trust.Refuse(trust.Incomplete, "the trust list of %s has no encryption key", question.From)
 	}
-	q, err := c.cfg.Sealer.OpenQuestion(question, asker)
+	q, err := c.cfg.Cipher.OpenQuestion(question, asker)
 	if err != nil {
 		return nil, err
 	}
@@ -46,10 +46,10 @@ func (c *Courier) answer(ctx context.Context, view *registry.View, question *ask
 	}
 	a := c.cfg.Home.Ask(ctx, q)
 	a.ID = q.ID
-	reply, err := c.cfg.Sealer.SealAnswer(&a, question, asker)
+	reply, err := c.cfg.Cipher.EncryptAnswer(&a, question, asker)
 	if err != nil {
 		c.cfg.Logger.Warn("an answer cannot be sent", "error", err)
-		return c.cfg.Sealer.SealAnswer(&ask.Answer{ID: q.ID, Outcome: ask.NotProvided, Reason: ReasonUnusableAnswer}, question, asker)
+		return c.cfg.Cipher.EncryptAnswer(&ask.Answer{ID: q.ID, Outcome: ask.NotProvided, Reason: ReasonUnusableAnswer}, question, asker)
 	}
 	return reply, nil
 }

@@ -105,7 +105,7 @@ func (s *storage) scan(ctx context.Context, f func(*record)) error {
 // contentKey returns nil unless the record is encrypted for key.
 func (r *record) contentKey(key *sm4.Cipher) []byte {
 	for _, wrapped := range r.Keys {
-		if raw, err := key.Open(wrapped, r.id[:]); err == nil && len(raw) == sm4.KeySize {
+		if raw, err := key.Decrypt(wrapped, r.id[:]); err == nil && len(raw) == sm4.KeySize {
 			return raw
 		}
 	}
@@ -115,7 +115,7 @@ func (r *record) contentKey(key *sm4.Cipher) []byte {
 func (s *storage) open(r *record) error {
 	for _, key := range s.keys {
 		if raw := r.contentKey(key); raw != nil {
-			plain, err := sm4.New([sm4.KeySize]byte(raw)).Open(r.Sealed, r.id[:])
+			plain, err := sm4.New([sm4.KeySize]byte(raw)).Decrypt(r.Sealed, r.id[:])
 			if err == nil && strictjson.Unmarshal(plain, &r.content) == nil {
 				return nil
 			}
@@ -137,9 +137,9 @@ func (s *storage) save(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	r.Active, r.Keys, r.Sealed = isOpen(r.state()) || r.MarkPending, nil, sm4.New(raw).Seal(plain, r.id[:])
+	r.Active, r.Keys, r.Sealed = isOpen(r.state()) || r.MarkPending, nil, sm4.New(raw).Encrypt(plain, r.id[:])
 	for _, key := range s.keys {
-		r.Keys = append(r.Keys, key.Seal(raw[:], r.id[:]))
+		r.Keys = append(r.Keys, key.Encrypt(raw[:], r.id[:]))
 	}
 	value, err := transport.Marshal(r.envelope)
 	if err != nil {

@@ -49,7 +49,7 @@ func (h *Home) consent(ctx context.Context, q *ask.Question) (a ask.Answer, _ er
 			ID: fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name), Expires: key.Expires, Province: q.From, Authority: q.Authority,
 			Purpose: q.Purpose, Operation: r.Operation, Identifier: q.Identifier,
 		}
-		if err := h.saveSealed(ctx, key, p); err != nil {
+		if err := h.saveEncrypted(ctx, key, p); err != nil {
 			return a, err
 		}
 		return consentAnswer(ask.ConsentState{ID: p.ID, State: ask.ConsentPending, Expires: p.Expires})
@@ -103,8 +103,8 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 	}
 	all := []api.PendingConsent{}
 	err := h.cfg.Ledger.ReadNotes(func(r store.Reader) (failed error) {
-		err := state.NotesAfter(r, from, func(sealed []byte) bool {
-			if p := unseal[api.PendingConsent](h, from, sealed); p != nil {
+		err := state.NotesAfter(r, from, func(encrypted []byte) bool {
+			if p := decryptNote[api.PendingConsent](h, from, encrypted); p != nil {
 				var decision []byte
 				key, _ := consentKey(state.ConsentDecisions, p.ID)
 				if decision, failed = state.Note(r, key); decision == nil {
@@ -135,7 +135,7 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecisi
 	}
 	switch {
 	case earlier == nil:
-		return h.saveSealed(ctx, key, d)
+		return h.saveEncrypted(ctx, key, d)
 	case *earlier != d:
 		return trust.Refuse(state.Conflict, "the holder has decided otherwise")
 	}
@@ -149,28 +149,28 @@ func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.Pending
 	}
 	key.Space = state.ConsentRequests
 	request, requestErr := h.cfg.note(key)
-	p := unseal[api.PendingConsent](h, key, request)
+	p := decryptNote[api.PendingConsent](h, key, request)
 	key.Space = state.ConsentDecisions
 	decision, err := h.cfg.note(key)
-	return p, unseal[api.ConsentDecision](h, key, decision), cmp.Or(requestErr, err)
+	return p, decryptNote[api.ConsentDecision](h, key, decision), cmp.Or(requestErr, err)
 }
 
-func (h *Home) saveSealed(ctx context.Context, key state.NoteKey, v any) error {
+func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) error {
 	plain, err := strictjson.Marshal(v)
 	if err != nil {
 		return err
 	}
-	sealed := h.sealing.Seal(plain, []byte{byte(key.Space)})
-	if len(sealed) > state.MaxNoteBytes {
+	encrypted := h.cipher.Encrypt(plain, []byte{byte(key.Space)})
+	if len(encrypted) > state.MaxNoteBytes {
 		return errForm
 	}
-	return h.cfg.Ledger.ClaimNote(ctx, key, sealed)
+	return h.cfg.Ledger.ClaimNote(ctx, key, encrypted)
 }
 
-// unseal returns nil for an absent note, and for one that was encrypted before a change of key.
-func unseal[T any](h *Home, key state.NoteKey, sealed []byte) *T {
+// decryptNote returns nil for an absent note, and for one that was encrypted before a change of key.
+func decryptNote[T any](h *Home, key state.NoteKey, encrypted []byte) *T {
 	v := new(T)
-	if plain, err := h.sealing.Open(sealed, []byte{byte(key.Space)}); err != nil || strictjson.Unmarshal(plain, v) != nil {
+	if plain, err := h.cipher.Decrypt(encrypted, []byte{byte(key.Space)}); err != nil || strictjson.Unmarshal(plain, v) != nil {
 		return nil
 	}
 	return v

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A Federation carries sealed questions between the provinces.
+// A Federation carries encrypted questions between the provinces.
 type Federation interface {
 	courier.Network
 	// ServeQuestions passes the questions of other provinces to answer from now on.
@@ -59,7 +59,7 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 		home = auditedHome{home, h.Audit}
 	}
 	carrier := courier.New(courier.Config{
-		Own: c.Own, Sealer: ask.NewSealer(c.Own, h.Keys.Operator, h.Keys.Encryption...), View: h.Published.View, Network: cfg.Federation, Home: home,
+		Own: c.Own, Cipher: ask.NewCipher(c.Own, h.Keys.Operator, h.Keys.Encryption...), View: h.Published.View, Network: cfg.Federation, Home: home,
 		Clock: h.Clock, Logger: h.Log.With("part", "courier"),
 	})
 	s.asker = NewAsker(c, s.home, carrier)

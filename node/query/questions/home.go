@@ -24,15 +24,15 @@ type Home struct {
 	guesses  guesses
 	copies   copyChecker
 	files    *semaphore.Weighted // of maxFiles
-	sealing  *sm4.Cipher
+	cipher   *sm4.Cipher
 	answered *prometheus.CounterVec
 }
 
 // NewHome returns a Home.
 func NewHome(cfg Config) *Home {
-	key := cfg.digest("sealing")
+	key := cfg.digest("note encryption")
 	return &Home{
-		cfg: cfg, guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}}, copies: newCopyChecker(&cfg), sealing: sm4.New([16]byte(key[:])),
+		cfg: cfg, guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}}, copies: newCopyChecker(&cfg), cipher: sm4.New([16]byte(key[:])),
 		files: semaphore.NewWeighted(maxFiles), stores: limited(cfg.Stores),
 		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hutong_services_answers_total", Help: "Answers about this province's credentials, by asking province, operation and outcome.",

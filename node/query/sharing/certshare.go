@@ -21,18 +21,18 @@ var certShareOperations = map[string]entry{
 	"/certshare/querycertinfobyqrcode":     {door, certData(infoByQRCode)},
 	"/certshare/getdatebyqrcode":           {door, certData(infoByQRCode)},
 	"/certshare/querycertinfosbyverifytrx": {noDoor, certData(infoByConsent)},
-	"/certshare/downloadurl":               {noDoor, sealed(linkByIdentifier)},
-	"/certshare/downloadurlsbyholdercode":  {noDoor, sealed(linksByHolder)},
+	"/certshare/downloadurl":               {noDoor, encrypted(linkByIdentifier)},
+	"/certshare/downloadurlsbyholdercode":  {noDoor, encrypted(linksByHolder)},
 	"/certshare/downloadfile":              {noDoor, downloadFile},
-	"/certshare/verifycertinfo":            {door, sealed(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) })},
-	"/certshare/verifyfile":                {door, sealed(verifyContent)},
-	"/certshare/getcertremarkinfo":         {noDoor, sealed(dictionary)},
-	"/channelverify/begin/verify":          {noDoor, sealed(beginConsent)},
-	"/channelverify/current/status":        {noDoor, sealed(consentStatus)},
+	"/certshare/verifycertinfo":            {door, encrypted(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) })},
+	"/certshare/verifyfile":                {door, encrypted(verifyContent)},
+	"/certshare/getcertremarkinfo":         {noDoor, encrypted(dictionary)},
+	"/channelverify/begin/verify":          {noDoor, encrypted(beginConsent)},
+	"/channelverify/current/status":        {noDoor, encrypted(consentStatus)},
 }
 
-// sealed encrypts the result of run to the client's key, if it has one.
-func sealed(run operation) operation {
+// encrypted encrypts the result of run to the client's key, if it has one.
+func encrypted(run operation) operation {
 	return func(x *exchange) (any, error) {
 		text, own := x.cfg.Settings.ClientKeys[x.client.Name]
 		if !own {
@@ -46,13 +46,13 @@ func sealed(run operation) operation {
 		if err != nil {
 			return nil, err
 		}
-		return dialect.Seal(key, data)
+		return dialect.Encrypt(key, data)
 	}
 }
 
 func certData(run operation) operation {
 	return func(x *exchange) (any, error) {
-		data, err := sealed(run)(x)
+		data, err := encrypted(run)(x)
 		return dialect.Object{"certData": data}, err
 	}
 }

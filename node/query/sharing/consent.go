@@ -49,14 +49,14 @@ func exchangeCode(x *exchange, q ask.Question, code string, types []string) (any
 		return nil, refuse(ask.NotAllowed, "发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types")
 	}
 	plain, err := json.Marshal(s)
-	return dialect.Object{"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Seal(plain, []byte(shownPrefix)))}, err
+	return dialect.Object{"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, []byte(shownPrefix)))}, err
 }
 
 // openShown reverses exchangeCode. The one-time codes work only for the office that presented the live code.
 func openShown(x *exchange, id string) (trust.Province, ask.ConsentState, error) {
 	var s ask.ConsentState
-	sealed, badText := base64.RawURLEncoding.DecodeString(id)
-	plain, err := x.links.Open(sealed, []byte(shownPrefix))
+	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
+	plain, err := x.links.Decrypt(encrypted, []byte(shownPrefix))
 	if badText != nil || err != nil || json.Unmarshal(plain, &s) != nil {
 		return "", s, refuse(ask.Malformed, "trxId")
 	}

@@ -61,7 +61,7 @@ func (x *exchange) link(q ask.Question) (any, error) {
 	}
 	base = cmp.Or(strings.TrimSuffix(x.cfg.Settings.PublicURL, "/"), base)
 	scheme, _, _ := strings.Cut(base, ":")
-	id := base64.RawURLEncoding.EncodeToString(x.links.Seal(plain, nil))
+	id := base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, nil))
 	return x.content(q.Identifier, scheme, base+"/CertShare"+linkPath+"?id="+id), err
 }
 
@@ -96,7 +96,7 @@ var errLink = refuse(ask.NotAllowed, "链接无效、已过期或已使用 the l
 func (x *exchange) redeem(id string) (ask.Question, error) {
 	var t ticket
 	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
-	plain, err := x.links.Open(encrypted, nil)
+	plain, err := x.links.Decrypt(encrypted, nil)
 	if badText != nil || err != nil || json.Unmarshal(plain, &t) != nil || x.cfg.Now() > t.Expires || !x.useToken(t.Token) {
 		return ask.Question{}, errLink
 	}

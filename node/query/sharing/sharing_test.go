@@ -87,14 +87,14 @@ func replay(t *testing.T, input string) (out string) {
 	return strings.NewReplacer(testID, "$ID", testType, "$TYPE", `"id":"","time":"1970-01-01T00:00:00Z","from":"",`, "", `"home":"",`, "").Replace(out)
 }
 
-func TestSealingUsesTheClientsKey(t *testing.T) {
+func TestEncryptionUsesTheClientsKey(t *testing.T) {
 	common, _ := sm2sig.Generate(rand.Reader)
 	own, _ := sm2sig.Generate(rand.Reader)
-	text := func(k *sm2sig.PrivateKey) config.SealingKey {
-		return config.SealingKey(hex.EncodeToString(k.Public().Point()))
+	text := func(k *sm2sig.PrivateKey) config.RecipientKey {
+		return config.RecipientKey(hex.EncodeToString(k.Public().Point()))
 	}
 	for client, key := range map[string]*sm2sig.PrivateKey{"hall": own, "another": common} {
-		f := newFixture(config.Sharing{PublicKey: text(common), ClientKeys: map[string]config.SealingKey{client: text(own)}})
+		f := newFixture(config.Sharing{PublicKey: text(common), ClientKeys: map[string]config.RecipientKey{client: text(own)}})
 		for name := range certShareOperations {
 			if strings.HasSuffix(name, "file") {
 				continue

@@ -54,7 +54,7 @@ func (s *Store) fields(r *dialect.Reader, v any) map[string]string {
 // licenceIn returns the decoder of a licence's fields in a member.
 func (s *Store) licenceIn(member, identifier, status string) decoder {
 	return func(r *dialect.Reader, data any) ask.Answer {
-		fields := s.fields(r, r.Unseal(s.key, r.Object(data)[member]))
+		fields := s.fields(r, r.Decrypt(s.key, r.Object(data)[member]))
 		if len(fields) == 0 || fields[dialect.Identifier] != identifier {
 			return unusable
 		}

@@ -17,7 +17,7 @@ func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
 		return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
 			"holderCode": q.Holder.Number, "holderTypeCode": numberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
 		}, func(r *dialect.Reader, data any) ask.Answer {
-			return s.found(r, r.Unseal(s.key, r.Object(data)["certData"]), q.Holder)
+			return s.found(r, r.Decrypt(s.key, r.Object(data)["certData"]), q.Holder)
 		})
 	}
 	h := q.Holder

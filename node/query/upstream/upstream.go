@@ -154,7 +154,7 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 	if r.Err == nil && code.Number != 0 {
 		return s.refusal(code)
 	}
-	a = decode(&r, r.Unseal(s.key, data))
+	a = decode(&r, r.Decrypt(s.key, data))
 	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
 		return unreachable
 	}

@@ -66,7 +66,7 @@ func TestRoundTrip(t *testing.T) {
 		for status := range dialect.Same {
 			s := open(t, name, sharing.New(sharing.Config{
 				Asker: oneLicence(status), Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
-				Settings: config.Sharing{PublicKey: config.SealingKey(hex.EncodeToString(key.Public().Point()))},
+				Settings: config.Sharing{PublicKey: config.RecipientKey(hex.EncodeToString(key.Public().Point()))},
 			}).ServeHTTP)
 			s.key = key
 			want := map[ask.Operation]string{ask.Status: "answered " + status, ask.Info: "answered " + status, ask.Copy: "not-allowed not-in-force " + status}

@@ -21,26 +21,26 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 			if !existing[r.Partition] {
 				continue
 			}
-			sealer := newSealer(key, r.Partition)
+			cipher := newRowCipher(key, r.Partition)
 			var tags [][16]byte
 			for day := r.First; day <= r.Last; day++ {
-				tags = append(tags, sealer.tag(r.Subject, day))
+				tags = append(tags, cipher.tag(r.Subject, day))
 			}
-			batch.Queue(`SELECT tag, sealed FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`, sealer.part, tags, row.MaxExamined+1).
-				Query(func(rows pgx.Rows) error { return sealer.collect(search, r, rows) })
+			batch.Queue(`SELECT tag, ciphertext FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`, cipher.part, tags, row.MaxExamined+1).
+				Query(func(rows pgx.Rows) error { return cipher.collect(search, r, rows) })
 		}
 		return tx.SendBatch(ctx, &batch).Close()
 	})
 }
 
 // collect decrypts and sorts the rows of a range. The database cannot sort them, because it does not know their times.
-func (s *sealer) collect(search *row.Search, r row.Range, from pgx.Rows) error {
+func (s *rowCipher) collect(search *row.Search, r row.Range, from pgx.Rows) error {
 	var tag [16]byte
-	var sealed []byte
+	var encrypted []byte
 	var uses []wire.Use
 	damaged := false
-	_, err := pgx.ForEachRow(from, []any{&tag, &sealed}, func() error {
-		if u, err := s.open(tag, sealed); err == nil {
+	_, err := pgx.ForEachRow(from, []any{&tag, &encrypted}, func() error {
+		if u, err := s.open(tag, encrypted); err == nil {
 			uses = append(uses, u)
 		} else {
 			damaged = true

@@ -28,7 +28,7 @@ const schemaVersion = 2
 const schema = `
 CREATE TABLE hutong_records_schema (version integer PRIMARY KEY, keys bytea[] NOT NULL);
 CREATE TABLE hutong_records_writers (writer bigint PRIMARY KEY, writes bigint NOT NULL);
-CREATE TABLE hutong_records (tag uuid, id bigint, part text, sealed bytea NOT NULL, PRIMARY KEY (tag, id, part)) PARTITION BY LIST (part)`
+CREATE TABLE hutong_records (tag uuid, id bigint, part text, ciphertext bytea NOT NULL, PRIMARY KEY (tag, id, part)) PARTITION BY LIST (part)`
 
 // closeWithin bounds the wait for the end of the connections.
 const closeWithin = time.Second
@@ -113,7 +113,7 @@ func (s *Store) Prepare(ctx context.Context) error {
 			_, err = tx.Exec(ctx, fmt.Sprintf(`%s; INSERT INTO hutong_records_schema VALUES (%d, '{}')`, schema, schemaVersion))
 		}
 		for i := 0; i < len(lacking) && err == nil; i++ {
-			_, err = tx.Exec(ctx, `UPDATE hutong_records_schema SET keys = array_append(keys, $1)`, lacking[i].Seal(key, nil))
+			_, err = tx.Exec(ctx, `UPDATE hutong_records_schema SET keys = array_append(keys, $1)`, lacking[i].Encrypt(key, nil))
 		}
 		return err
 	})
@@ -122,8 +122,8 @@ func (s *Store) Prepare(ctx context.Context) error {
 // key returns the key of the rows, and the secrets that do not open it.
 func (s *Store) key(ctx context.Context, tx pgx.Tx) (key []byte, lacking []*sm4.Cipher, _ error) {
 	var version int
-	var sealed [][]byte
-	if err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &sealed); err != nil {
+	var encrypted [][]byte
+	if err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &encrypted); err != nil {
 		return nil, nil, err
 	}
 	if version != schemaVersion {
@@ -131,8 +131,8 @@ func (s *Store) key(ctx context.Context, tx pgx.Tx) (key []byte, lacking []*sm4.
 	}
 secrets:
 	for _, secret := range s.secrets {
-		for _, one := range sealed {
-			if opened, err := secret.Open(one, nil); err == nil {
+		for _, one := range encrypted {
+			if opened, err := secret.Decrypt(one, nil); err == nil {
 				key = opened
 				continue secrets
 			}

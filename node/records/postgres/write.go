@@ -42,8 +42,8 @@ func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wir
 			} else if err := attach(ctx, tx, p); err != nil {
 				return err
 			}
-			sealer, order := newSealer(key, p), rand.Perm(len(uses)) // a row's rank would reveal the start of its subject
-			return insert(ctx, tx, tablePrefix+part(p), pgx.CopyFromSlice(len(uses), func(i int) ([]any, error) { return sealer.columns(&uses[order[i]]), nil }))
+			cipher, order := newRowCipher(key, p), rand.Perm(len(uses)) // a row's rank would reveal the start of its subject
+			return insert(ctx, tx, tablePrefix+part(p), pgx.CopyFromSlice(len(uses), func(i int) ([]any, error) { return cipher.columns(&uses[order[i]]), nil }))
 		})
 	}
 	err := write(copyNew)
@@ -74,7 +74,7 @@ func attach(ctx context.Context, tx pgx.Tx, p row.Partition) error {
 
 // copyNew copies rows straight into their table. It fails if the table has one of them.
 func copyNew(ctx context.Context, tx pgx.Tx, table string, rows pgx.CopyFromSource) error {
-	_, err := tx.CopyFrom(ctx, pgx.Identifier{table}, []string{"tag", "id", "part", "sealed"}, rows)
+	_, err := tx.CopyFrom(ctx, pgx.Identifier{table}, []string{"tag", "id", "part", "ciphertext"}, rows)
 	return err
 }
 

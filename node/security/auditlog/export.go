@@ -12,12 +12,12 @@ import (
 type Record struct {
 	Log    string `json:"log"`
 	Line   uint64 `json:"line"`   // the entries of a block share it
-	Signed bool   `json:"signed"` // an unbroken chain leads from it to a trusted seal of the same process
+	Signed bool   `json:"signed"` // an unbroken chain leads from it to a trusted signature of the same process
 	Entry  Entry  `json:"entry"`
 }
 
 // Export is like Verify, and also passes each entry to emit, in order. It stops at emit's first error. unreadable counts the entries
-// that none of the readers' keys decrypts, or that follow a damaged block in its run. The entries between two seals stay in memory.
+// that none of the readers' keys decrypts, or that follow a damaged block in its run. The entries between two signatures stay in memory.
 func Export(c Check, readers []*sm2sig.PrivateKey, emit func(*Record) error) (r *Report, unreadable int, err error) {
 	x := &exporter{readers: readers, emit: emit}
 	r, err = verify(c, x)
@@ -32,7 +32,7 @@ type exporter struct {
 	log        string
 	cipher     *sm4.Cipher // nil if the segment is for other readers
 	unpacker   unpacker
-	waiting    []*Record // for their seal
+	waiting    []*Record // for their signature
 	unreadable int
 	err        error
 }
@@ -63,8 +63,8 @@ func (x *exporter) take(line uint64, count int, text []byte) {
 		return
 	}
 	var entries []Entry
-	if sealed, err := base64.StdEncoding.Strict().AppendDecode(nil, text); err == nil && x.cipher != nil {
-		if block, err := x.cipher.Open(sealed, numberBytes(line)); err == nil {
+	if ciphertext, err := base64.StdEncoding.Strict().AppendDecode(nil, text); err == nil && x.cipher != nil {
+		if block, err := x.cipher.Decrypt(ciphertext, numberBytes(line)); err == nil {
 			entries = x.unpacker.unpack(line, block)
 		}
 	}

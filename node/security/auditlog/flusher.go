@@ -12,25 +12,25 @@ import (
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 )
 
-// Intervals in seconds. Anonymous entries wait longer than others, because a trickle of them would cost a seal each.
+// Intervals in seconds. Anonymous entries wait longer than others, because a trickle of them would cost a signature each.
 const (
 	anonymousEvery = 10
 	summaryEvery   = 60
 	expiryEvery    = 3600
 )
 
-// After a signature that failed or took over slowSeal, the log writes without seals for sealBackoff, so that changes stay fast.
+// After a signature that failed or took over slowSignature, the log writes without signatures for signBackoff, so that changes stay fast.
 const (
-	slowSeal    = time.Second
-	sealBackoff = 10 * time.Second
+	slowSignature = time.Second
+	signBackoff   = 10 * time.Second
 )
 
 // A flusher is the goroutine that moves a Log's queue to the disk.
 type flusher struct {
 	*Log
-	w           writer
-	sealAfter   time.Time
-	seal, saved []byte // the latest seal; the one in the checkpoint file
+	w                writer
+	signAfter        time.Time
+	signature, saved []byte // the latest signature; the one in the checkpoint file
 }
 
 func (f *flusher) run(ctx context.Context) {
@@ -71,7 +71,7 @@ func (f *flusher) maintain(seconds int) {
 	f.saveCheckpoint()
 }
 
-// flush writes and seals the queue. While the disk fails, entries stay in the queue, which is bounded.
+// flush writes and signs the queue. While the disk fails, entries stay in the queue, which is bounded.
 func (f *flusher) flush() {
 	g := &group{done: make(chan struct{})}
 	displaced, err := f.w.prepare()
@@ -88,7 +88,7 @@ func (f *flusher) flush() {
 		f.w.addEntries(g.entries)
 		err = f.w.write()
 	}
-	if g.err = err; err == nil && !f.w.sealed && !time.Now().Before(f.sealAfter) {
+	if g.err = err; err == nil && !f.w.signed && !time.Now().Before(f.signAfter) {
 		f.sign()
 		err = f.w.write()
 	}
@@ -97,7 +97,7 @@ func (f *flusher) flush() {
 	}
 	if err == nil {
 		f.mu.Lock()
-		f.latest, f.state.Line = f.seal, f.w.number
+		f.latest, f.state.Line = f.signature, f.w.number
 		f.mu.Unlock()
 	}
 	close(g.done)
@@ -105,12 +105,12 @@ func (f *flusher) flush() {
 
 func (f *flusher) sign() {
 	begin := time.Now()
-	seal, err := f.w.seal()
+	signature, err := f.w.sign()
 	if err == nil {
-		f.seal = seal
+		f.signature = signature
 	}
-	if err != nil || time.Since(begin) > slowSeal {
-		f.sealAfter = time.Now().Add(sealBackoff)
+	if err != nil || time.Since(begin) > slowSignature {
+		f.signAfter = time.Now().Add(signBackoff)
 	}
 	if f.set(&f.state.Unsigned, err) {
 		f.cfg.Logger.Error("the audit log cannot be signed; it continues unsigned", "error", err)
@@ -158,10 +158,10 @@ func (f *flusher) summarize() {
 	f.enqueue(&e, e.size())
 }
 
-// expire deletes old segments after a durable seal covers the announcement.
+// expire deletes old segments after a durable signature covers the announcement.
 func (f *flusher) expire() error {
 	old, err := f.w.announceExpiry()
-	if f.flush(); err != nil || !f.w.sealed || len(f.w.pending) > 0 {
+	if f.flush(); err != nil || !f.w.signed || len(f.w.pending) > 0 {
 		return err
 	}
 	for _, segment := range old {
@@ -186,7 +186,7 @@ func (f *flusher) finish() {
 	}
 	f.mu.Lock()
 	if f.state.Unwritable = true; err == nil {
-		f.latest = f.seal
+		f.latest = f.signature
 	}
 	f.mu.Unlock()
 	if err != nil {

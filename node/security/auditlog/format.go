@@ -29,11 +29,11 @@ const maxLine = 1 << 20
 
 // The kinds of lines.
 const (
-	kindSegment = "segment"
-	kindEntries = "entries"
-	kindSeal    = "seal"
-	kindExpire  = "expire"
-	kindStop    = "stop"
+	kindSegment   = "segment"
+	kindEntries   = "entries"
+	kindSignature = "signature"
+	kindExpire    = "expire"
+	kindStop      = "stop"
 )
 
 // A line is one link of the chain.

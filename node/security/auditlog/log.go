@@ -23,7 +23,7 @@ var ErrUnavailable = errors.New("the audit log cannot be written")
 const (
 	maxQueued    = 16 << 20 // bytes of waiting look-ups; anonymous ones get half, and changes twice as much
 	queuedBytes  = 240      // of memory that a waiting entry needs beyond its size
-	flushBytes   = 750      // of a seal's line and the frame of a block, rounded up
+	flushBytes   = 750      // of a signature's line and the frame of a block, rounded up
 	commitWithin = 5 * time.Second
 )
 
@@ -31,7 +31,7 @@ const (
 type Config struct {
 	Dir        string // one process at a time may use it
 	Name       string // province/node
-	Checkpoint string // file outside Dir that receives the latest seal
+	Checkpoint string // file outside Dir that receives the latest signature
 	Mark       Witness
 	Key        *sm2sig.PrivateKey
 	Readers    []*sm2sig.PublicKey
@@ -61,11 +61,11 @@ type Log struct {
 	next    *group
 	omitted map[source]uint64 // since the last summary
 	free    uint64
-	latest  []byte // the last durable seal
+	latest  []byte // the last durable signature
 	state   State
 }
 
-// A group is the entries that share one write and one seal.
+// A group is the entries that share one write and one signature.
 type group struct {
 	entries []Entry
 	bytes   int
@@ -140,7 +140,7 @@ func (l *Log) Begin(e Entry) error {
 	return l.Commit(e)
 }
 
-// Commit returns when e is durable, and sealed unless the key is unavailable or slow. It ignores quotas, so the action must have been
+// Commit returns when e is durable, and signed unless the key is unavailable or slow. It ignores quotas, so the action must have been
 // authorized. It returns ErrUnavailable if the disk fails or takes over five seconds.
 func (l *Log) Commit(e Entry) error {
 	g, writable := l.submit(&e)
@@ -214,14 +214,14 @@ func (l *Log) hurry() {
 	}
 }
 
-// Checkpoint returns the latest seal, for an auditor to keep. It returns nil if this process has none yet.
+// Checkpoint returns the latest signature, for an auditor to keep. It returns nil if this process has none yet.
 func (l *Log) Checkpoint() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.latest
 }
 
-// Close writes the waiting entries and a sealed stop line. It logs failures, waits at most ten seconds, and is idempotent.
+// Close writes the waiting entries and a signed stop line. It logs failures, waits at most ten seconds, and is idempotent.
 func (l *Log) Close() {
 	l.stop()
 	select {

@@ -68,7 +68,7 @@ func (s *site) rotate() {
 }
 
 func (s *site) Sign(message []byte) ([]byte, error) {
-	var stated seal
+	var stated statement
 	check(strictjson.Unmarshal(message[bytes.IndexByte(message, '{'):], &stated))
 	if s.down.Load() {
 		return nil, sm2sig.ErrUnavailable
@@ -89,7 +89,7 @@ func (s *site) open() *Log {
 
 var change = Entry{Action: "change", Who: "示例甲", About: []string{"identifier:990000199001010017"}}
 
-// run writes a segment: header, seal, three entries with a seal each, stop, seal.
+// run writes a segment: header, signature, three entries with a signature each, stop, signature.
 func (s *site) run() State {
 	l := s.open()
 	defer l.Close()
@@ -173,8 +173,8 @@ func TestChangesShareWrites(t *testing.T) {
 		close(disk)
 		group.Wait()
 		pass(time.Second)
-		if r, _ := s.export(); len(s.wantProven()) != 51 || r.Seals > 3 {
-			t.Errorf("report = %+v, want 51 entries under at most 3 seals", r)
+		if r, _ := s.export(); len(s.wantProven()) != 51 || r.Signatures > 3 {
+			t.Errorf("report = %+v, want 51 entries under at most 3 signatures", r)
 		}
 	})
 }
@@ -246,7 +246,7 @@ func TestExpiry(t *testing.T) {
 		for _, obstacle := range []*atomic.Bool{&s.doubt, &s.down} {
 			obstacle.Store(true)
 			if pass(time.Hour); len(must(segments(s.cfg.Dir))) != 5 {
-				t.Fatal("segments expired without a clock or a seal")
+				t.Fatal("segments expired without a clock or a signature")
 			}
 			obstacle.Store(false)
 		}

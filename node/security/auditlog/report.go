@@ -12,35 +12,35 @@ type Code string
 
 // The codes. docs/secure/audit.md explains them.
 const (
-	LineRemoved     Code = "line-removed"
-	LineChanged     Code = "line-changed"
-	LinesReordered  Code = "lines-reordered"
-	SegmentRemoved  Code = "segment-removed"
-	StartCutOff     Code = "start-cut-off"
-	EndCutOff       Code = "end-cut-off"
-	Rewritten       Code = "rewritten"
-	UntrustedSeal   Code = "untrusted-seal"
-	RetiredKey      Code = "retired-key"
-	ExpiredEarly    Code = "expired-early"
-	WitnessMissing  Code = "witness-missing"
-	OtherLog        Code = "other-log"
-	OtherCheckpoint Code = "other-checkpoint"
+	LineRemoved        Code = "line-removed"
+	LineChanged        Code = "line-changed"
+	LinesReordered     Code = "lines-reordered"
+	SegmentRemoved     Code = "segment-removed"
+	StartCutOff        Code = "start-cut-off"
+	EndCutOff          Code = "end-cut-off"
+	Rewritten          Code = "rewritten"
+	UntrustedSignature Code = "untrusted-signature"
+	RetiredKey         Code = "retired-key"
+	ExpiredEarly       Code = "expired-early"
+	WitnessMissing     Code = "witness-missing"
+	OtherLog           Code = "other-log"
+	OtherCheckpoint    Code = "other-checkpoint"
 )
 
 var explanations = map[Code]string{
-	LineRemoved:     "a line of the audit log was taken out",
-	LineChanged:     "a line of the audit log was changed or inserted",
-	LinesReordered:  "lines of the audit log were reordered or repeated",
-	SegmentRemoved:  "a segment of the audit log was removed",
-	StartCutOff:     "the audit log lacks earlier lines that cannot have expired",
-	EndCutOff:       "the end of the audit log was cut off",
-	Rewritten:       "the audit log differs from what its witness saw",
-	UntrustedSeal:   "no trusted key signed a seal of the audit log",
-	RetiredKey:      "a replaced key signed the audit log after its successor",
-	ExpiredEarly:    "segments of the audit log were deleted within 180 days",
-	WitnessMissing:  "the node started without a witness of its audit log",
-	OtherLog:        "a segment belongs to the audit log of another node",
-	OtherCheckpoint: "a checkpoint belongs to the audit log of another node",
+	LineRemoved:        "a line of the audit log was taken out",
+	LineChanged:        "a line of the audit log was changed or inserted",
+	LinesReordered:     "lines of the audit log were reordered or repeated",
+	SegmentRemoved:     "a segment of the audit log was removed",
+	StartCutOff:        "the audit log lacks earlier lines that cannot have expired",
+	EndCutOff:          "the end of the audit log was cut off",
+	Rewritten:          "the audit log differs from what its witness saw",
+	UntrustedSignature: "a segment signature of the audit log is not by a trusted key",
+	RetiredKey:         "a replaced key signed the audit log after its successor",
+	ExpiredEarly:       "segments of the audit log were deleted within 180 days",
+	WitnessMissing:     "the node started without a witness of its audit log",
+	OtherLog:           "a segment belongs to the audit log of another node",
+	OtherCheckpoint:    "a checkpoint belongs to the audit log of another node",
 }
 
 // A Finding locates tampering.
@@ -65,18 +65,18 @@ type Crash struct {
 
 // A Report is the result of Verify.
 type Report struct {
-	Log       string     `json:"log"`
-	Since     trust.Time `json:"since,omitzero"` // of the oldest segment
-	Lines     Span       `json:"lines"`
-	Segments  uint64     `json:"segments"`
-	Entries   uint64     `json:"entries"`
-	Seals     uint64     `json:"seals"`
-	Witnessed uint64     `json:"witnessed"`          // the last line that a witness confirms; 0 if none does
-	Expired   uint64     `json:"expiredCheckpoints"` // whose lines are gone, and which were fetched at least MinKeep ago
+	Log        string     `json:"log"`
+	Since      trust.Time `json:"since,omitzero"` // of the oldest segment
+	Lines      Span       `json:"lines"`
+	Segments   uint64     `json:"segments"`
+	Entries    uint64     `json:"entries"`
+	Signatures uint64     `json:"signatures"`
+	Witnessed  uint64     `json:"witnessed"`          // the last line that a witness confirms; 0 if none does
+	Expired    uint64     `json:"expiredCheckpoints"` // whose lines are gone, and which were fetched at least MinKeep ago
 
 	Findings []Finding `json:"findings,omitempty"` // the first of each segment, and those about the ends
 	Crashes  []Crash   `json:"crashes,omitempty"`
-	Unsigned []Span    `json:"unsigned,omitempty"` // lines that their process never sealed; anybody may have written them
+	Unsigned []Span    `json:"unsigned,omitempty"` // lines that their process never signed; anybody may have written them
 	Torn     uint64    `json:"tornBytes,omitzero"` // of an interrupted write at the end
 }
 

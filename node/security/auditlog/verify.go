@@ -33,7 +33,7 @@ func verify(c Check, out *exporter) (*Report, error) {
 	}
 	for _, w := range c.Witnesses {
 		if w.checkpoint != nil && signer(w.checkpoint, c.Keys) < 0 {
-			return nil, trust.Refuse(trust.RefusalCode(UntrustedSeal), "no trusted key signed the checkpoint")
+			return nil, trust.Refuse(trust.RefusalCode(UntrustedSignature), "no trusted key signed the checkpoint")
 		}
 	}
 	numbers, err := segments(c.Dir)
@@ -93,10 +93,10 @@ type scanner struct {
 
 	segment      uint64
 	chain        trust.Digest // of line Lines.To
-	unsigned     uint64       // the first line since the last seal, or 0
+	unsigned     uint64       // the first line since the last signature, or 0
 	key          int          // index of the newest key that has signed
-	stopped      bool         // only seals have followed a stop line
-	expiring     uint64       // an expiry that awaits its seal
+	stopped      bool         // only signatures have followed a stop line
+	expiring     uint64       // an expiry that awaits its signature
 	expired      uint64
 	whole        int64 // bytes of the last segment before an interrupted write
 	contradicted Code  // how the log contradicts a witness, if it does
@@ -186,8 +186,8 @@ func (s *scanner) take(text []byte) {
 	intact := s.follows(&l)
 	switch l.kind {
 	case kindSegment, kindStop:
-	case kindSeal:
-		s.takeSeal(&l)
+	case kindSignature:
+		s.takeSignature(&l)
 	case kindEntries:
 		count, block := parseEntries(l.body)
 		intact = intact && count > 0
@@ -203,7 +203,7 @@ func (s *scanner) take(text []byte) {
 	if !intact || (l.kind == kindSegment) != (s.whole == 0) {
 		s.find(LineChanged, l.number)
 	}
-	if l.kind != kindSeal {
+	if l.kind != kindSignature {
 		s.unsigned, s.stopped = cmp.Or(s.unsigned, l.number), l.kind == kindStop
 	}
 	s.Lines, s.chain = Span{cmp.Or(s.Lines.From, l.number), l.number}, l.chain
@@ -252,7 +252,7 @@ func (s *scanner) takeHeader(l *line) {
 	s.out.begin(&h)
 }
 
-// endProcess keeps the seals of the next process from covering the lines that this one left unsigned.
+// endProcess keeps the signatures of the next process from covering the lines that this one left unsigned.
 func (s *scanner) endProcess() {
 	if s.unsigned > 0 {
 		s.Unsigned = append(s.Unsigned, Span{s.unsigned, s.Lines.To})
@@ -261,13 +261,13 @@ func (s *scanner) endProcess() {
 	s.out.release(false)
 }
 
-func (s *scanner) takeSeal(l *line) {
-	if w, err := ParseCheckpoint(l.body); err != nil || w.Digest != (seal{s.Log, s.Lines.To, s.chain}).digest() {
+func (s *scanner) takeSignature(l *line) {
+	if w, err := ParseCheckpoint(l.body); err != nil || w.Digest != (statement{s.Log, s.Lines.To, s.chain}).digest() {
 		s.find(LineChanged, cmp.Or(s.unsigned, l.number))
 	} else if s.check.Keys != nil {
 		switch key := signer(w.checkpoint, s.check.Keys); {
 		case key < 0:
-			s.find(UntrustedSeal, l.number)
+			s.find(UntrustedSignature, l.number)
 		case key < s.key:
 			s.find(RetiredKey, l.number)
 		default:
@@ -275,7 +275,7 @@ func (s *scanner) takeSeal(l *line) {
 			s.out.release(true)
 		}
 	}
-	s.Seals++
+	s.Signatures++
 	s.unsigned = 0
 }
 
@@ -283,7 +283,7 @@ func (s *scanner) consultWitnesses() {
 	for _, w := range s.check.Witnesses {
 		switch n := s.Lines.To; {
 		case s.foreign(w):
-		case n == w.Number && w.Digest == (seal{s.Log, n, s.chain}).digest():
+		case n == w.Number && w.Digest == (statement{s.Log, n, s.chain}).digest():
 			s.Witnessed = max(s.Witnessed, n)
 		case n == w.Number, n == w.last() && s.unsigned > 0:
 			s.contradicted = Rewritten

@@ -21,20 +21,20 @@ func TestTamperingIsNamed(t *testing.T) {
 		want Code
 	}{
 		"entry out":             {drop(2, 2, 3), LineRemoved},
-		"seal out":              {drop(2, 3, 4), LineRemoved},
+		"signature out":         {drop(2, 3, 4), LineRemoved},
 		"header out":            {drop(1, 0, 1), LineRemoved},
 		"end of a segment out":  {drop(2, 6, 10), LineRemoved},
 		"changed":               {edit(2, func(l []string) []string { l[2] = strings.Replace(l[2], "entries 1 ", "entries 1 AAAA", 1); return l }), LineChanged},
 		"changed and rechained": {edit(3, func(l []string) []string { l[2] = l[4]; return rechain(l) }), LineChanged},
 		"swapped":               {edit(2, func(l []string) []string { l[2], l[6] = l[6], l[2]; return l }), LinesReordered},
 		"repeated":              {edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }), LinesReordered},
-		"seals replaced":        {edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }), Rewritten},
+		"signatures replaced":   {edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }), Rewritten},
 		"first segment":         {remove(1), SegmentRemoved},
 		"middle segment":        {remove(2), SegmentRemoved},
 		"emptied segment":       {drop(2, 0, 10), SegmentRemoved},
 		"last segment":          {remove(3), EndCutOff},
 		"last line":             {drop(3, 9, 10), EndCutOff},
-		"cut at a seal":         {drop(3, 4, 10), EndCutOff},
+		"cut at a signature":    {drop(3, 4, 10), EndCutOff},
 		"cut and checkpoint rolled back": {func(s *site) {
 			s.edit(3, func(l []string) []string {
 				old, _ := parseLine([]byte(l[3]))
@@ -88,8 +88,8 @@ func TestCrashIsNotTampering(t *testing.T) {
 			earlier, mark := must(os.ReadFile(s.cfg.Checkpoint)), *s.mark.Load()
 			s.run()
 			s.edit(2, func(lines []string) []string {
-				for _, text := range lines[:written+1] { // the holder has marked the seal that is being written
-					if l, _ := parseLine([]byte(text)); l.kind == kindSeal {
+				for _, text := range lines[:written+1] { // the holder has marked the signature that is being written
+					if l, _ := parseLine([]byte(text)); l.kind == kindSignature {
 						mark = must(ParseCheckpoint(l.body))
 					}
 				}

@@ -63,7 +63,7 @@ func TestKeyRotation(t *testing.T) {
 	s.wantProven()
 	c := s.check()
 	c.Keys = s.trusted[1:]
-	s.want(c, UntrustedSeal)
+	s.want(c, UntrustedSignature)
 	c.Keys = s.trusted[:1]
 	if _, err := Verify(c); err == nil {
 		t.Error("Verify accepted the checkpoint of an unknown key")
@@ -79,7 +79,7 @@ func FuzzSegment(f *testing.F) {
 	w.add(kindSegment, encode(header{Segment: 1, Time: 1800000000, Keys: []wrappedKey{{key.Public().ID(), []byte{4}}}}))
 	w.add(kindEntries, []byte("1 AAAA"))
 	w.add(kindExpire, encode(expiry{2}))
-	must(w.seal())
+	must(w.sign())
 	f.Add(w.pending)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := scanner{check: Check{Keys: []*sm2sig.PublicKey{key.Public()}}, segment: 1, out: &exporter{readers: []*sm2sig.PrivateKey{key}}}
@@ -102,13 +102,13 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 	check(w.begin(header{Segment: 2, Start: true}))
 	w.add(kindExpire, encode(expiry{2}))
 	check(w.write())
-	check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.seal()), 0o600), w.write()))
+	check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.sign()), 0o600), w.write()))
 	w.closeFile()
 	s.days.Store(200)
 	s.wantProven()
 	for _, name := range []string{s.cfg.Name, ""} {
 		for _, number := range []uint64{5, 12, 99} {
-			other := must(ParseCheckpoint(must(sealFormat.Sign(encode(seal{"310000/b", number, w.chain}), s.key))))
+			other := must(ParseCheckpoint(must(signatureFormat.Sign(encode(statement{"310000/b", number, w.chain}), s.key))))
 			other.fetched = w.header.Time
 			c := s.check()
 			c.Log, c.Witnesses = name, append(c.Witnesses, other)
@@ -135,7 +135,7 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		check(w.begin(header{Segment: first, Start: true}))
 		w.add(kindExpire, encode(expiry{first}))
 		check(w.write())
-		check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.seal()), 0o600), w.write()))
+		check(errors.Join(os.WriteFile(s.cfg.Checkpoint, must(w.sign()), 0o600), w.write()))
 		w.closeFile()
 
 		with := func(kept Witness) Check {

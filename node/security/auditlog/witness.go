@@ -14,26 +14,26 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// SealType is the payload type of the only statement that an audit key signs.
-const SealType = "application/vnd.hutong.audit-seal+json"
+// SignatureType is the payload type of the only statement that an audit key signs.
+const SignatureType = "application/vnd.hutong.audit-signature+json"
 
-var sealFormat = dsse.Format{Name: "audit seal", PayloadType: SealType, MaxBytes: 2 << 10}
+var signatureFormat = dsse.Format{Name: "audit signature", PayloadType: SignatureType, MaxBytes: 2 << 10}
 
-// A seal states the chain value of a line.
-type seal struct {
+// A statement is the payload of a segment signature: the chain value of a line.
+type statement struct {
 	Log    string       `json:"log"`
 	Number uint64       `json:"number"`
 	Chain  trust.Digest `json:"chain"`
 }
 
-func (s seal) digest() trust.Digest { return sm3.Sum(encode(s)) }
+func (s statement) digest() trust.Digest { return sm3.Sum(encode(s)) }
 
 // A Witness is knowledge from outside the directory that the log once reached a line: a key holder's mark, or a checkpoint.
 type Witness struct {
-	Number uint64       // of the last line that a seal covered; 0 proves nothing
-	Digest trust.Digest // SM3 of that seal's payload
+	Number uint64       // of the last line that a signature covered; 0 proves nothing
+	Digest trust.Digest // SM3 of that signature's payload
 
-	// checkpoint is nil for a mark. A mark precedes the line of its seal, so a crash may lose that line. A checkpoint follows it.
+	// checkpoint is nil for a mark. A mark precedes the line of its signature, so a crash may lose that line. A checkpoint follows it.
 	checkpoint *dsse.Envelope
 	log        string     // that the checkpoint names
 	fetched    trust.Time // by the auditor's clock; zero if the witness is the node's own
@@ -41,21 +41,21 @@ type Witness struct {
 
 // ParseCheckpoint parses the result of Log.Checkpoint. Verify checks its signature.
 func ParseCheckpoint(text []byte) (Witness, error) {
-	envelope, err := sealFormat.Parse(text)
+	envelope, err := signatureFormat.Parse(text)
 	if err != nil {
 		return Witness{}, err
 	}
-	var s seal
+	var s statement
 	if strictjson.Unmarshal(envelope.Payload, &s) != nil || s.Number == 0 || s.Number >= 1<<51 {
-		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit seal")
+		return Witness{}, trust.Refuse(trust.Malformed, "the payload is not an audit signature")
 	}
 	return Witness{s.Number, envelope.Digest(), envelope, s.Log, 0}, nil
 }
 
 // A dated checkpoint is what the auditor keeps. The node's word on time proves nothing, because its administrator can set the clock.
 type dated struct {
-	Fetched trust.Time `json:"fetched"`
-	Seal    []byte     `json:"seal"`
+	Fetched   trust.Time `json:"fetched"`
+	Signature []byte     `json:"signature"`
 }
 
 // Date checks the form of a checkpoint that the auditor has fetched now, and returns the file to keep.
@@ -66,7 +66,7 @@ func Date(checkpoint []byte, now trust.Time) ([]byte, error) {
 
 // ReadCheckpoint reads a node's checkpoint file, or the result of Date.
 func ReadCheckpoint(path string) (Witness, error) {
-	text, err := readStart(path, 2*sealFormat.MaxBytes)
+	text, err := readStart(path, 2*signatureFormat.MaxBytes)
 	if err != nil {
 		return Witness{}, err
 	}
@@ -74,7 +74,7 @@ func ReadCheckpoint(path string) (Witness, error) {
 	if strictjson.Unmarshal(text, &d) != nil {
 		return ParseCheckpoint(text)
 	}
-	w, err := ParseCheckpoint(d.Seal)
+	w, err := ParseCheckpoint(d.Signature)
 	w.fetched = d.Fetched
 	return w, err
 }
@@ -87,10 +87,10 @@ func (w Witness) last() uint64 {
 	return w.Number
 }
 
-// signer returns the index of the key that signed a seal, or -1.
+// signer returns the index of the key that made a signature, or -1.
 func signer(e *dsse.Envelope, keys []*sm2sig.PublicKey) int {
 	return slices.IndexFunc(keys, func(k *sm2sig.PublicKey) bool {
-		_, err := e.Verify(SealType, []*sm2sig.PublicKey{k}, 1)
+		_, err := e.Verify(SignatureType, []*sm2sig.PublicKey{k}, 1)
 		return err == nil
 	})
 }

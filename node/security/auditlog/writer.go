@@ -31,7 +31,7 @@ type writer struct {
 
 	number uint64 // of the last line
 	chain  trust.Digest
-	sealed bool // the last line is a seal
+	signed bool // the last line is a signature
 
 	header  header
 	cipher  *sm4.Cipher
@@ -58,7 +58,7 @@ func (w *writer) resume() (*Report, error) {
 	}
 	h := header{Segment: s.segment + 1, Start: true, Found: s.contradicted}
 	switch newest := max(w.cfg.Mark.Number, kept.Number); {
-	case newest == 0 && s.Seals > 0:
+	case newest == 0 && s.Signatures > 0:
 		h.Found = WitnessMissing
 		s.find(h.Found, s.Lines.To)
 	case h.Found == "" && s.Witnessed < newest:
@@ -161,7 +161,7 @@ func (w *writer) displaced() bool {
 func (w *writer) add(kind string, body []byte) {
 	l := line{number: w.number + 1, kind: kind, body: body}
 	l.chain = l.link(w.chain)
-	w.number, w.chain, w.sealed, w.pending = l.number, l.chain, kind == kindSeal, l.appendTo(w.pending)
+	w.number, w.chain, w.signed, w.pending = l.number, l.chain, kind == kindSignature, l.appendTo(w.pending)
 }
 
 // addEntries adds a line for each block that the entries fill.
@@ -175,8 +175,8 @@ func (w *writer) addEntries(entries []Entry) {
 			w.packer = packer{}
 		}
 		block, n := w.packer.pack(w.number+1, parts)
-		sealed := w.cipher.Seal(block, numberBytes(w.number+1))
-		w.add(kindEntries, base64.StdEncoding.AppendEncode(fmt.Appendf(nil, "%d ", n), sealed))
+		ciphertext := w.cipher.Encrypt(block, numberBytes(w.number+1))
+		w.add(kindEntries, base64.StdEncoding.AppendEncode(fmt.Appendf(nil, "%d ", n), ciphertext))
 		parts = parts[n:]
 	}
 }
@@ -206,11 +206,11 @@ func (w *writer) write() (err error) {
 	return nil
 }
 
-// seal adds a seal and returns it. Nothing may be pending, or a crash could leave the holder's mark ahead of the disk.
-func (w *writer) seal() ([]byte, error) {
-	envelope, err := sealFormat.Sign(encode(seal{w.cfg.Name, w.number, w.chain}), w.cfg.Key)
+// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the holder's mark ahead of the disk.
+func (w *writer) sign() ([]byte, error) {
+	envelope, err := signatureFormat.Sign(encode(statement{w.cfg.Name, w.number, w.chain}), w.cfg.Key)
 	if err == nil {
-		w.add(kindSeal, envelope)
+		w.add(kindSignature, envelope)
 	}
 	return envelope, err
 }

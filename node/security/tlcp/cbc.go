@@ -56,7 +56,7 @@ func (c *cbc) begin(parts ...[]byte) hash.Hash {
 	return c.hash
 }
 
-func (c *cbc) seal(out []byte, header *macHeader, plain []byte) []byte {
+func (c *cbc) encrypt(out []byte, header *macHeader, plain []byte) []byte {
 	iv := c.block[:blockSize]
 	_, _ = rand.Read(iv) // never fails
 	c.encrypter.SetIV(iv)

@@ -39,8 +39,8 @@ func prf(n int, secret, label []byte, seed ...[]byte) []byte {
 
 // A protection encrypts or decrypts the records of one direction. It may change the length in header.
 type protection interface {
-	// seal appends the protected form of plain to out.
-	seal(out []byte, header *macHeader, plain []byte) []byte
+	// encrypt appends the protected form of plain to out.
+	encrypt(out []byte, header *macHeader, plain []byte) []byte
 	// open decrypts body in place.
 	open(header *macHeader, body []byte) (plain []byte, ok bool)
 }
@@ -92,7 +92,7 @@ func newGCM(key, salt []byte) *gcm {
 	return g
 }
 
-func (g *gcm) seal(out []byte, header *macHeader, plain []byte) []byte {
+func (g *gcm) encrypt(out []byte, header *macHeader, plain []byte) []byte {
 	copy(g.nonce[saltSize:], header[:8])
 	return g.aead.Seal(append(out, header[:8]...), g.nonce[:], plain, header.withLength(len(plain)))
 }

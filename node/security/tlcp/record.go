@@ -58,7 +58,7 @@ func (d *direction) appendRecords(out []byte, kind byte, data []byte) []byte {
 		if d.protection == nil {
 			out = append(out, data[:n]...)
 		} else {
-			out = d.protection.seal(out, d.next(kind), data[:n])
+			out = d.protection.encrypt(out, d.next(kind), data[:n])
 		}
 		binary.BigEndian.PutUint16(out[start-2:], uint16(len(out)-start))
 		data = data[n:]

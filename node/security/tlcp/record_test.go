@@ -203,8 +203,8 @@ func FuzzRecord(f *testing.F) {
 			if got, err := readerOf(keys(suite), input).record(recordData); err == nil && string(got) != "hello" {
 				t.Errorf("%v accepts the forgery %q", suite, got)
 			}
-			sealed := (&direction{protection: keys(suite)}).appendRecords(nil, recordData, input)
-			if got, err := readerOf(keys(suite), sealed).record(recordData); !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {
+			encrypted := (&direction{protection: keys(suite)}).appendRecords(nil, recordData, input)
+			if got, err := readerOf(keys(suite), encrypted).record(recordData); !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {
 				t.Errorf("%v: round trip = %x, %v", suite, got, err)
 			}
 		}

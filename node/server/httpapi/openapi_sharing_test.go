@@ -82,7 +82,7 @@ func sharingPaths() object {
 			"requestBody": object{"required": true, "content": message("accessToken! accessId", membersOf(d.members))},
 			"responses": object{"200": object{
 				"description": "Success if head.status is 0, otherwise a refusal",
-				"content":     message("status! message!", object{"description": "Unless refused or sealed: " + d.returns}),
+				"content":     message("status! message!", object{"description": "Unless refused or encrypted: " + d.returns}),
 			}},
 		})
 	}

@@ -63,9 +63,9 @@ func (h *Handler) followLink(c *route.Call) error {
 }
 
 func (h *Handler) checkpoint(c *route.Call) error {
-	seal := h.Audit.Checkpoint()
-	if seal == nil {
+	checkpoint := h.Audit.Checkpoint()
+	if checkpoint == nil {
 		return route.ErrAuditUnavailable
 	}
-	return c.Write(route.JSONType, seal)
+	return c.Write(route.JSONType, checkpoint)
 }

@@ -178,7 +178,7 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 // HolderWarning is among a node's warnings while its key holder fails.
 const HolderWarning = "the key holder does not work: this node cannot sign or decrypt, and must not be restarted"
 
-// MarkWarning is among a node's warnings while a mark of its key holder forbids the next head or audit seal.
+// MarkWarning is among a node's warnings while a mark of its key holder forbids the next head or audit signature.
 const MarkWarning = "the key holder refuses a number that it has passed, so revocations may not reach other provinces"
 
 // warnings returns the problems that need an operator although this node's verdicts are reliable.

@@ -95,7 +95,7 @@ func (h *Handler) Routes() []route.Route {
 		{
 			Pattern: "GET /v1/audit/checkpoint", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
 			Handle: h.checkpoint, Off: h.Audit == nil,
-			ZH: "审计日志的最新检查点", EN: "The latest seal of the audit log", Token: "operator", Answer: "application/json",
+			ZH: "审计日志的最新检查点", EN: "The latest segment signature of the audit log", Token: "operator", Answer: "application/json",
 		},
 		{
 			Pattern: "GET /v1/cluster/reports", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,

@@ -27,7 +27,7 @@ var resetMark = advice{administrator, "After a restore, follow `hutong keys repa
 
 var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
-var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which seals the passphrase."}
+var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which encrypts the passphrase."}
 
 // configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.
 func (r *Report) configuration(o Options) *config.Config {
@@ -54,7 +54,7 @@ func (r *Report) configuration(o Options) *config.Config {
 		}
 	} else if !decrypted {
 		r.add(Warning, "passphrase", "there is no passphrase, so the keys were not opened",
-			advice{operator, "Pass --passphrase-file. In /etc/hutong, `hutong node install` seals the passphrase, so that the node can restart unattended."})
+			advice{operator, "Pass --passphrase-file. In /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended."})
 	}
 	for _, warning := range server.SecretWarnings(cfg) {
 		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/secure/key-holder.md, and pack the node's files again."})

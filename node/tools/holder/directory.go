@@ -50,11 +50,11 @@ type wrapper interface {
 type passphraseKey struct{ cipher *sm4.Cipher }
 
 // Wrap implements wrapper.
-func (k passphraseKey) Wrap(secret []byte) ([]byte, error) { return k.cipher.Seal(secret, nil), nil }
+func (k passphraseKey) Wrap(secret []byte) ([]byte, error) { return k.cipher.Encrypt(secret, nil), nil }
 
 // Unwrap implements wrapper.
 func (k passphraseKey) Unwrap(wrapped []byte) ([]byte, error) {
-	secret, err := k.cipher.Open(wrapped, nil)
+	secret, err := k.cipher.Decrypt(wrapped, nil)
 	if err != nil {
 		return nil, sm2sig.ErrPassphrase
 	}

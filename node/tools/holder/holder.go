@@ -53,7 +53,7 @@ type Server struct {
 	file      *masterFile // as on the disk
 
 	creating sync.Mutex // so that two new keys cannot take one index
-	keys     sync.Map   // the Context and Sealed of an authentic file → *key
+	keys     sync.Map   // the Context and Encrypted of an authentic file → *key
 	closing  sync.Once
 }
 
@@ -133,7 +133,7 @@ func (s *Server) Enrol(file []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	_, err = s.unseal(f, operator())
+	_, err = s.decrypt(f, operator())
 	return f.ID.String(), err
 }
 

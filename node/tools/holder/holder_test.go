@@ -112,7 +112,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	}
 
 	h.Stop()
-	disk := append(must(keyholder.ParseFile(file)).Sealed, must(keyholder.ParseFile(wrapped)).Sealed...)
+	disk := append(must(keyholder.ParseFile(file)).Encrypted, must(keyholder.ParseFile(wrapped)).Encrypted...)
 	want(t, "walking", filepath.WalkDir(h.Dir, func(path string, d fs.DirEntry, err error) error {
 		if !d.IsDir() {
 			disk = append(disk, must(os.ReadFile(path))...)

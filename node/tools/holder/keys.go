@@ -22,7 +22,7 @@ import (
 
 const maxLabel = 100 // characters
 
-// content is the sealed part of a key file.
+// content is the encrypted part of a key file.
 type content struct {
 	Origin keyholder.Origin `json:"origin"`
 	// Secret is a private scalar, or salt ‖ secret. For a key inside a device, it is the random source of derived keys, because GM/T 0018
@@ -99,9 +99,9 @@ func (s *Server) secretOf(c content) ([]byte, error) {
 	return c.Secret, nil
 }
 
-// unseal authenticates a key file and enrols its key.
-func (s *Server) unseal(f *keyholder.File, by string) (*key, error) {
-	name := string(f.Context()) + string(f.Sealed)
+// decrypt authenticates a key file and enrols its key.
+func (s *Server) decrypt(f *keyholder.File, by string) (*key, error) {
+	name := string(f.Context()) + string(f.Encrypted)
 	if k, found := s.keys.Load(name); found {
 		return k.(*key), nil
 	}
@@ -109,7 +109,7 @@ func (s *Server) unseal(f *keyholder.File, by string) (*key, error) {
 	if cipher == nil {
 		return nil, errForeign
 	}
-	text, err := cipher.Open(f.Sealed, f.Context())
+	text, err := cipher.Decrypt(f.Encrypted, f.Context())
 	if err != nil || strictjson.Unmarshal(text, &k.content) != nil || k.Origin.Index != 0 && s.device == nil {
 		return nil, errForeign
 	}
@@ -158,7 +158,7 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.Sealed = s.cipher(f.Role).Seal(text, f.Context())
+	f.Encrypted = s.cipher(f.Role).Encrypt(text, f.Context())
 	e.Op, e.Key, e.Role, e.Origin = keylog.OpCreate, f.ID, f.Role, &c.Origin
 	return f.Marshal(), nil
 }

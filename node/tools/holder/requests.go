@@ -87,7 +87,7 @@ func (s *Server) use(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	if err := s.checkRole(f.Role); err != nil {
 		return nil, err
 	}
-	k, err := s.unseal(f, e.By)
+	k, err := s.decrypt(f, e.By)
 	if err != nil {
 		return nil, err
 	}

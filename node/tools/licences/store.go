@@ -161,7 +161,7 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 		}
 		value := file
 		for _, key := range s.keys(l) {
-			err, value = errors.Join(err, b.Set(key, s.cipher.Seal(value, key), nil)), record
+			err, value = errors.Join(err, b.Set(key, s.cipher.Encrypt(value, key), nil)), record
 		}
 		return err
 	})
@@ -204,7 +204,7 @@ func (s *Store) get(table byte, identifier string) ([]byte, error) {
 		return nil, err
 	}
 	defer closer.Close()
-	return s.cipher.Open(sealed, key)
+	return s.cipher.Decrypt(sealed, key)
 }
 
 func (s *Store) licence(identifier string) (*Licence, error) {
@@ -226,7 +226,7 @@ func (s *Store) scan(prefix []byte, visit func(*Licence)) (err error) {
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	for it.First(); it.Valid(); it.Next() {
-		record, err := s.cipher.Open(it.Value(), it.Key())
+		record, err := s.cipher.Decrypt(it.Value(), it.Key())
 		if err != nil {
 			return err
 		}

@@ -40,13 +40,13 @@ func SM3() bool {
 func SM4() bool {
 	key, _ := hex.DecodeString("0123456789ABCDEFFEDCBA9876543210")
 	associated, _ := hex.DecodeString("FEEDFACEDEADBEEFFEEDFACEDEADBEEFABADDAD2")
-	sealed, _ := hex.DecodeString("00001234567800000000ABCD" +
+	encrypted, _ := hex.DecodeString("00001234567800000000ABCD" +
 		"17F399F08C67D5EE19D0DC9969C4BB7D5FD46FD3756489069157B282BB200735D82710CA5C22F0CCFA7CBF93D496AC15A56834CBCF98C397B4024A2691233B8D" +
 		"83DE3541E4C2B58177E065A9BF7B62EC")
 	var want []byte
 	for _, b := range []byte{0xAA, 0xBB, 0xCC, 0xDD, 0xEE, 0xFF, 0xEE, 0xAA} {
 		want = append(want, bytes.Repeat([]byte{b}, 8)...)
 	}
-	got, err := sm4.New([sm4.KeySize]byte(key)).Open(sealed, associated)
+	got, err := sm4.New([sm4.KeySize]byte(key)).Decrypt(encrypted, associated)
 	return err == nil && bytes.Equal(got, want)
 }

@@ -12,14 +12,14 @@ import (
 // Sizes in bytes.
 const (
 	KeySize   = 16
-	Overhead  = nonceSize + 16 // added by Seal
+	Overhead  = nonceSize + 16 // added by Encrypt
 	nonceSize = 12
 )
 
-// ErrOpen is returned when a ciphertext is truncated or altered, or was sealed with another key or context.
+// ErrOpen is returned when a ciphertext is truncated or altered, or was encrypted with another key or context.
 var ErrOpen = errors.New("the SM4-GCM ciphertext is altered or for another key")
 
-// A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may seal at most 2^32 messages.
+// A Cipher encrypts under one key. It is safe for concurrent use. Nonces are random, so a key may encrypt at most 2^32 messages.
 type Cipher struct{ gcm cipher.AEAD }
 
 // New returns the Cipher for a key.
@@ -35,19 +35,19 @@ func New(key [KeySize]byte) *Cipher {
 	return &Cipher{gcm}
 }
 
-// Seal returns nonce ‖ ciphertext ‖ tag. It authenticates context but does not include it.
-func (c *Cipher) Seal(plaintext, context []byte) []byte {
+// Encrypt returns nonce ‖ ciphertext ‖ tag. It authenticates context but does not include it.
+func (c *Cipher) Encrypt(plaintext, context []byte) []byte {
 	nonce := make([]byte, nonceSize, len(plaintext)+Overhead)
 	_, _ = rand.Read(nonce) // never fails
 	return c.gcm.Seal(nonce, nonce, plaintext, context)
 }
 
-// Open reverses Seal. Its only error is ErrOpen.
-func (c *Cipher) Open(sealed, context []byte) ([]byte, error) {
-	if len(sealed) < Overhead {
+// Decrypt reverses Encrypt. Its only error is ErrOpen.
+func (c *Cipher) Decrypt(encrypted, context []byte) ([]byte, error) {
+	if len(encrypted) < Overhead {
 		return nil, ErrOpen
 	}
-	plaintext, err := c.gcm.Open(nil, sealed[:nonceSize], sealed[nonceSize:], context)
+	plaintext, err := c.gcm.Open(nil, encrypted[:nonceSize], encrypted[nonceSize:], context)
 	if err != nil {
 		return nil, ErrOpen
 	}

@@ -17,7 +17,7 @@ import (
 // The load: verdicts for service counters, each with its own name, office and address.
 const entries, perSecond, counters = 100_000, 200, 2000
 
-// measureAudit divides the bytes of a log by its entries, so the figures include seals and headers.
+// measureAudit divides the bytes of a log by its entries, so the figures include signatures and headers.
 func (r *Report) measureAudit(ctx context.Context, o Options, dir string) (err error) {
 	o.Progress("the audit log")
 	if r.AuditBytes, err = auditEntryBytes(ctx, filepath.Join(dir, "subjects"), false); err == nil {
@@ -48,7 +48,7 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 		for range perSecond - 1 {
 			log.Add(verdict(random, identifiers))
 		}
-		if err := log.Commit(verdict(random, identifiers)); err != nil { // writes and seals, as the end of a real second does
+		if err := log.Commit(verdict(random, identifiers)); err != nil { // writes and signs, as the end of a real second does
 			return 0, err
 		}
 	}

@@ -134,7 +134,7 @@ func TestKeysAreGuarded(t *testing.T) {
 	}
 }
 
-func TestRequestIsSealed(t *testing.T) {
+func TestRequestIsSigned(t *testing.T) {
 	_, dir := create(t)
 	raw, err := os.ReadFile(filepath.Join(dir, authority.RequestFile))
 	if err != nil {

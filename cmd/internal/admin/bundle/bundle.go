@@ -2,7 +2,7 @@
 // and a signed manifest. It also encrypts the secrets in it, and adapts it to containers and Kubernetes.
 //
 // The manifest names the keys that signed it, so Read proves only that the bundle is complete and unchanged. The first installation
-// trusts the bundle because its passphrase or key holder opens a seal that names the signer;
+// trusts the bundle because its passphrase or key holder decrypts a binding that names the signer;
 // later ones also compare the signers with the installed settingsKey.
 package bundle
 
@@ -53,8 +53,8 @@ type Manifest struct {
 	Origins []File `json:"origins,omitzero"`
 	// Keys have all signed the manifest: the config key first, then the earlier config keys that the key directory still has.
 	Keys    []*sm2sig.PublicKey `json:"keys"`
-	Seal    string              `json:"seal"`  // ties the config key to the secrets: see CheckSeal
-	Digests []File              `json:"files"` // of all files but ManifestFile, in ascending order of name
+	Binding string              `json:"binding"` // ties the config key to the secrets: see CheckBinding
+	Digests []File              `json:"files"`   // of all files but ManifestFile, in ascending order of name
 }
 
 // A File is the name and SM3 digest of a file in a bundle.

@@ -79,20 +79,20 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-func TestSeal(t *testing.T) {
+func TestBinding(t *testing.T) {
 	key, forger, guard := newKey(), newKey(), keyfile.Under("genuine")
-	genuine := trusttest.Must(MirrorSealer(guard).Vouch(key.Public()))
+	genuine := trusttest.Must(MirrorEncrypter(guard).Bind(key.Public()))
 	b := signed(key)
-	if b.Seal = genuine; b.CheckSeal(guard) != nil {
-		t.Errorf("CheckSeal() = %v for the genuine bundle", b.CheckSeal(guard))
+	if b.Binding = genuine; b.CheckBinding(guard) != nil {
+		t.Errorf("CheckBinding() = %v for the genuine bundle", b.CheckBinding(guard))
 	}
 	b = signed(forger, key)
-	for name, seal := range map[string]string{
-		"no seal": "", "the genuine seal": genuine, "a seal in clear": sealText(forger.Public()),
-		"another passphrase": trusttest.Must(MirrorSealer(keyfile.Under("guessed")).Vouch(forger.Public())),
+	for name, binding := range map[string]string{
+		"no binding": "", "the genuine binding": genuine, "a binding in clear": bindingText(forger.Public()),
+		"another passphrase": trusttest.Must(MirrorEncrypter(keyfile.Under("guessed")).Bind(forger.Public())),
 	} {
-		if b.Seal = seal; b.CheckSeal(guard) == nil {
-			t.Errorf("CheckSeal() accepts another signer with %s", name)
+		if b.Binding = binding; b.CheckBinding(guard) == nil {
+			t.Errorf("CheckBinding() accepts another signer with %s", name)
 		}
 	}
 }

@@ -31,17 +31,17 @@ func IsSecret(name string, content []byte) bool {
 		strings.HasSuffix(name, ".token") || strings.HasSuffix(name, ".secret") || strings.HasSuffix(name, "-key.pem")
 }
 
-// A Sealer puts the secrets of a key directory under its key holder, or under the passphrase of some bundles. It converts each file once,
+// An Encrypter puts the secrets of a key directory under its key holder, or under the passphrase of some bundles. It converts each file once,
 // and is safe for concurrent use.
-type Sealer struct {
+type Encrypter struct {
 	from       keyfile.Guard
 	Passphrase func() (string, error) // empty with a key holder
 	done       sync.Map               // by path: func() ([]byte, error)
 }
 
-// NewSealer returns the Sealer for all nodes. from opens the key directory.
-func NewSealer(from keyfile.Guard, cluster trust.Digest) *Sealer {
-	return &Sealer{from: from, Passphrase: sync.OnceValues(func() (string, error) {
+// NewEncrypter returns the Encrypter for all nodes. from opens the key directory.
+func NewEncrypter(from keyfile.Guard, cluster trust.Digest) *Encrypter {
+	return &Encrypter{from: from, Passphrase: sync.OnceValues(func() (string, error) {
 		if from.Holder != nil {
 			return "", nil
 		}
@@ -49,13 +49,13 @@ func NewSealer(from keyfile.Guard, cluster trust.Digest) *Sealer {
 	})}
 }
 
-// MirrorSealer returns the Sealer for a mirror, whose files have its own passphrase in the key directory too.
-func MirrorSealer(own keyfile.Guard) *Sealer {
-	return &Sealer{from: own, Passphrase: func() (string, error) { return string(own.Passphrase), nil }}
+// MirrorEncrypter returns the Encrypter for a mirror, whose files have its own passphrase in the key directory too.
+func MirrorEncrypter(own keyfile.Guard) *Encrypter {
+	return &Encrypter{from: own, Passphrase: func() (string, error) { return string(own.Passphrase), nil }}
 }
 
-// Seal returns what a bundle holds for the secret at path, which has the given content.
-func (s *Sealer) Seal(path string, content []byte) ([]byte, error) {
+// Encrypt returns what a bundle holds for the secret at path, which has the given content.
+func (s *Encrypter) Encrypt(path string, content []byte) ([]byte, error) {
 	switch p, held := keyfile.ProtectionOf(content), s.from.Holder != nil; {
 	case p == keyfile.ByHolder && !held:
 		return nil, fmt.Errorf("opening key file %s: %w", path, keyfile.ErrNoHolder)
@@ -67,32 +67,34 @@ func (s *Sealer) Seal(path string, content []byte) ([]byte, error) {
 	return s.once(path, func(to keyfile.Guard) ([]byte, error) { return keyfile.Convert(path, keyholder.RoleSecret, s.from, to) })
 }
 
-func (s *Sealer) once(path string, seal func(to keyfile.Guard) ([]byte, error)) ([]byte, error) {
+func (s *Encrypter) once(path string, encrypt func(to keyfile.Guard) ([]byte, error)) ([]byte, error) {
 	result, _ := s.done.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
 		passphrase, err := s.Passphrase()
 		if err != nil {
 			return nil, err
 		}
-		return seal(keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: Rounds})
+		return encrypt(keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: Rounds})
 	}))
 	return result.(func() ([]byte, error))()
 }
 
-// sealText has a zero byte, so that no token in a bundle can pass for it.
-func sealText(key *sm2sig.PublicKey) string { return "hutong/v1/bundle-seal\x00" + key.ID().String() }
-
-// Vouch returns the Manifest.Seal for the config key, which must be the same in all calls.
-func (s *Sealer) Vouch(key *sm2sig.PublicKey) (string, error) {
-	seal, err := s.once(ManifestFile, func(to keyfile.Guard) ([]byte, error) { return to.Seal(ManifestFile, []byte(sealText(key))) })
-	return string(seal), err
+// bindingText has a zero byte, so that no token in a bundle can pass for it.
+func bindingText(key *sm2sig.PublicKey) string {
+	return "hutong/v1/bundle-binding\x00" + key.ID().String()
 }
 
-// CheckSeal proves that the manifest's signer was chosen by somebody who has what guard has. Anybody could put the encrypted keys into
+// Bind returns the Manifest.Binding for the config key, which must be the same in all calls.
+func (s *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
+	binding, err := s.once(ManifestFile, func(to keyfile.Guard) ([]byte, error) { return to.Encrypt(ManifestFile, []byte(bindingText(key))) })
+	return string(binding), err
+}
+
+// CheckBinding proves that the manifest's signer was chosen by somebody who has what guard has. Anybody could put the encrypted keys into
 // a bundle of their own. It fails like keyfile.Secret.Open, or with a refusal.
-func (b *Bundle) CheckSeal(guard keyfile.Guard) error {
+func (b *Bundle) CheckBinding(guard keyfile.Guard) error {
 	forged := trust.Refuse(trust.UnknownKey, "the bundle was not signed by the key directory that its keys come from; "+
 		"report that to the province's operator, and get a new one from `hutong province pack`")
-	by := keyfile.ProtectionOf([]byte(b.Seal))
+	by := keyfile.ProtectionOf([]byte(b.Binding))
 	if by == keyfile.InClear {
 		return forged
 	}
@@ -102,8 +104,8 @@ func (b *Bundle) CheckSeal(guard keyfile.Guard) error {
 			return forged
 		}
 	}
-	text, err := keyfile.NewSecret(ManifestFile, guard).Open([]byte(b.Seal))
-	if err == nil && string(text) != sealText(b.Keys[0]) {
+	text, err := keyfile.NewSecret(ManifestFile, guard).Open([]byte(b.Binding))
+	if err == nil && string(text) != bindingText(b.Keys[0]) {
 		return forged
 	}
 	return err

@@ -201,11 +201,11 @@ func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.Public
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := guard.Seal(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	encrypted, err := guard.Encrypt(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	if err != nil {
 		return nil, err
 	}
-	return &key.PublicKey, keydir.Write(file, sealed)
+	return &key.PublicKey, keydir.Write(file, encrypted)
 }
 
 func covers(certificate interface{ VerifyHostname(string) error }, hosts []string) bool {

@@ -126,12 +126,12 @@ func (p *Province) configKeys() (files []string) {
 	return files
 }
 
-// newPassphrase reports whether the sealed c has no secret in common with the old bundle, as after the key directory's passphrase changed.
+// newPassphrase reports whether the encrypted c has no secret in common with the old bundle, as after the key directory's passphrase changed.
 func (c *contents) newPassphrase() bool {
 	return c.old == nil || !slices.ContainsFunc(c.Origins, func(f bundle.File) bool { return slices.Contains(c.old.Origins, f) })
 }
 
-// changed reports whether a running node needs c, whose secrets are sealed and whose node.yaml is not signed yet. It does not need the
+// changed reports whether a running node needs c, whose secrets are encrypted and whose node.yaml is not signed yet. It does not need the
 // province settings, which are published.
 func (c *contents) changed(signed bool) bool {
 	if c.old == nil || signedfile.IsSigned(c.old.Files[config.File]) != signed {

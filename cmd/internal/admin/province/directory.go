@@ -138,7 +138,7 @@ func (p *Province) writeFirstProfile(guard keyfile.Guard) error {
 	token, err := access.Add(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
 	if err == nil && guard.Holder != nil {
 		var wrapped []byte
-		wrapped, err = guard.Seal(p.path(profile.File), []byte(token))
+		wrapped, err = guard.Encrypt(p.path(profile.File), []byte(token))
 		token = string(wrapped)
 	}
 	if err != nil {

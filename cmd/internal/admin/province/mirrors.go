@@ -101,7 +101,7 @@ func (p *Province) createMirror(name, token string, guard keyfile.Guard) error {
 		return err
 	}
 	file := p.path(ownFile(name, config.MirrorToken))
-	sealed, err := own.Seal(file, []byte(token+"\n"))
+	encrypted, err := own.Encrypt(file, []byte(token+"\n"))
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (p *Province) createMirror(name, token string, guard keyfile.Guard) error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(p.writeAuditKeys(name), keydir.Write(file, sealed))
+	return cmp.Or(p.writeAuditKeys(name), keydir.Write(file, encrypted))
 }
 
 // newMirrorGuard gives a mirror a random passphrase, which guard protects.
@@ -126,11 +126,11 @@ func (p *Province) newMirrorGuard(name string, guard keyfile.Guard) (keyfile.Gua
 	random, file := make([]byte, 16), p.path(ownFile(name, keydir.OwnPassphrase))
 	_, _ = rand.Read(random) // never fails
 	own := keyfile.Guard{Passphrase: hex.AppendEncode(nil, random), Rounds: bundle.Rounds}
-	sealed, err := guard.SealOffline(file, own.Passphrase)
+	encrypted, err := guard.EncryptOffline(file, own.Passphrase)
 	if err != nil {
 		return own, err
 	}
-	return own, keydir.Write(file, sealed)
+	return own, keydir.Write(file, encrypted)
 }
 
 // guardOf returns what protects the files of a mirror, or else guard. A mirror stands outside the province's machine room, so it shares

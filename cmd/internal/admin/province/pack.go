@@ -145,25 +145,25 @@ func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []
 		return nil, err
 	}
 	var g errgroup.Group
-	nodes, written := bundle.NewSealer(guard, p.ClusterID), make([]Packed, len(due))
+	nodes, written := bundle.NewEncrypter(guard, p.ClusterID), make([]Packed, len(due))
 	for i, c := range due {
 		g.Go(func() (err error) {
-			sealer := nodes
+			encrypter := nodes
 			own, err := p.guardOf(c.owner(), guard)
 			if c.mirror != nil {
-				sealer = bundle.MirrorSealer(own)
+				encrypter = bundle.MirrorEncrypter(own)
 			}
 			if err == nil {
-				err = p.seal(c, sealer, own)
+				err = p.encrypt(c, encrypter, own)
 			}
 			if err == nil {
-				c.Seal, err = sealer.Vouch(signers[0].Public())
+				c.Binding, err = encrypter.Bind(signers[0].Public())
 			}
 			if err == nil {
 				written[i], err = p.writeBundle(c, signers)
 			}
 			if err == nil {
-				written[i].Passphrase, err = sealer.Passphrase()
+				written[i].Passphrase, err = encrypter.Passphrase()
 			}
 			return err
 		})
@@ -171,8 +171,8 @@ func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []
 	return written, g.Wait()
 }
 
-// seal replaces the secrets of c. It takes from the old bundle what was converted from the same encrypted file, which saves a key derivation.
-func (p *Province) seal(c *contents, sealer *bundle.Sealer, guard keyfile.Guard) (err error) {
+// encrypt replaces the secrets of c. It takes from the old bundle what was converted from the same encrypted file, which saves a key derivation.
+func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, guard keyfile.Guard) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.sources)) {
 		content := c.Files[name]
 		origin, encrypted := bundle.File{Name: name, Digest: sm3.Sum(content)}, keyfile.ProtectionOf(content) == keyfile.ByPassphrase
@@ -184,7 +184,7 @@ func (p *Province) seal(c *contents, sealer *bundle.Sealer, guard keyfile.Guard)
 		case encrypted && guard.Holder == nil && c.old != nil && slices.Contains(c.old.Origins, origin):
 			c.Files[name] = c.old.Files[name]
 		default:
-			if c.Files[name], err = sealer.Seal(p.path(c.sources[name]), content); err != nil {
+			if c.Files[name], err = encrypter.Encrypt(p.path(c.sources[name]), content); err != nil {
 				return err
 			}
 		}

@@ -31,9 +31,9 @@ type installOutput struct {
 	Province trust.Province `json:"province"`
 	Mirror   bool           `json:"mirror,omitzero"`
 	bundle.Installed
-	Sealed  bool   `json:"passphraseSealed,omitzero"`
-	DropIn  string `json:"dropIn,omitzero"` // the file with the service's settings
-	Started bool   `json:"started,omitzero"`
+	Encrypted bool   `json:"passphraseEncrypted,omitzero"`
+	DropIn    string `json:"dropIn,omitzero"` // the file with the service's settings
+	Started   bool   `json:"started,omitzero"`
 }
 
 func nodeInstall() *cobra.Command {
@@ -42,7 +42,7 @@ func nodeInstall() *cobra.Command {
 	c.Long = `Checks a bundle with its passphrase, and then makes it the content of the node's directory. It refuses the bundle of another
 node, and an older one. Files that were edited on this machine are kept as copies.
 
-Run it as root, on one machine at a time. In /etc/hutong it also seals the passphrase, and enables and restarts hutong.service.
+Run it as root, on one machine at a time. In /etc/hutong it also encrypts the passphrase, and enables and restarts hutong.service.
 With another --dir it only writes the files, for a trial or a container.`
 	f := c.Flags()
 	f.StringVar(&t.Dir, "dir", config.InstallDir, "the node's directory")
@@ -114,7 +114,7 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 			guard.Holder = keyholder.New(keyholder.Config{Socket: k.Holder})
 		}
 		defer guard.Close()
-		if err := b.CheckSeal(guard); err != nil { // first, because nothing else is authentic without it
+		if err := b.CheckBinding(guard); err != nil { // first, because nothing else is authentic without it
 			return err
 		}
 		if cfg.Mirror != nil {
@@ -155,8 +155,8 @@ func (o *installOutput) print(w words.Printer, system, complete bool) {
 		w.Printf("WARNING: replaced what was edited on this machine: %s. Copies are in %s.\n", strings.Join(o.Edited, ", "), o.KeptIn)
 		w.Printf("Such changes belong into settings.yaml or nodes/%s in the key directory; then run `hutong province pack`.\n", o.Name)
 	}
-	if o.Sealed {
-		w.Printf("sealed the passphrase with a key of this machine\n")
+	if o.Encrypted {
+		w.Printf("encrypted the passphrase with a key of this machine\n")
 	}
 	if o.DropIn != "" {
 		w.Printf("wrote %s\n", o.DropIn)

@@ -92,11 +92,11 @@ func fitsUnit(values ...string) error {
 // setUp makes the service fit an installation, and notes in out what it has done. keys has what opened the bundle.
 func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err error) {
 	if keys.Passphrase != nil {
-		// Opening proves the seal, and serves the commands for a stopped node before the first start.
-		if err = s.run(keys.Passphrase, passphraseTool, "seal", "node"); err == nil {
+		// Opening tests the encrypted file, and serves the commands for a stopped node before the first start.
+		if err = s.run(keys.Passphrase, passphraseTool, "encrypt", "node"); err == nil {
 			err = s.run(nil, passphraseTool, "open", "node")
 		}
-		if out.Sealed = err == nil; err != nil {
+		if out.Encrypted = err == nil; err != nil {
 			return err
 		}
 	}

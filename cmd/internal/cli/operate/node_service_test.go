@@ -15,7 +15,7 @@ import (
 )
 
 func TestServiceSetUp(t *testing.T) {
-	const seal, open, reload = passphraseTool + " seal node <secret", passphraseTool + " open node <", "systemctl daemon-reload <"
+	const encrypt, open, reload = passphraseTool + " encrypt node <secret", passphraseTool + " open node <", "systemctl daemon-reload <"
 	usual, secret := bundle.Installed{DataDir: config.InstallDataDir}, config.Keys{Passphrase: []byte("secret")}
 	for name, c := range map[string]struct {
 		out            installOutput
@@ -25,9 +25,9 @@ func TestServiceSetUp(t *testing.T) {
 		dropIn         string
 	}{
 		"node": {installOutput{Installed: usual}, secret, true, true,
-			[]string{seal, open, reload, "systemctl enable hutong.service <", "systemctl restart hutong.service <"}, "[Service]\n"},
+			[]string{encrypt, open, reload, "systemctl enable hutong.service <", "systemctl restart hutong.service <"}, "[Service]\n"},
 		"mirror, not started": {installOutput{Installed: usual, Mirror: true}, secret, true, false,
-			[]string{seal, open, reload}, "[Service]\nMemoryMax=512M\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n"},
+			[]string{encrypt, open, reload}, "[Service]\nMemoryMax=512M\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n"},
 		"holder, pin and disk": {installOutput{Installed: bundle.Installed{DataDir: "/disk/data", Pin: "K:1:node/a"}}, config.Keys{Holder: "/s"}, false, true, nil,
 			"[Unit]\nRequiresMountsFor=/disk\n[Service]\nReadWritePaths=/disk\nEnvironment=HUTONG_CONFIG_PIN=K:1:node/a\nEnvironment=HUTONG_KEY_HOLDER=/s\n"},
 	} {

@@ -112,7 +112,7 @@ func printAuditReport(w words.Printer, r *auditlog.Report) {
 		w.Printf("crash: the node did not stop in order before line %d\n", crash.Line)
 	}
 	for _, span := range r.Unsigned {
-		w.Printf("unsigned: no seal vouches for lines %d to %d\n", span.From, span.To)
+		w.Printf("unsigned: no signature covers lines %d to %d\n", span.From, span.To)
 	}
 	if r.Torn > 0 {
 		w.Printf("unsigned: the last %d bytes are an incomplete write\n", r.Torn)
@@ -230,14 +230,14 @@ func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.Priva
 }
 
 func auditCheckpoint() *cobra.Command {
-	c := cli.Command("checkpoint", cobra.NoArgs, "Print the latest seal of a running node, to keep on another machine")
+	c := cli.Command("checkpoint", cobra.NoArgs, "Print the latest segment signature of a running node, to keep on another machine")
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
-		seal, err := client.AuditCheckpoint(c.Context(), n, token)
+		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
 		if err == nil {
-			seal, err = auditlog.Date(seal, cli.Now())
+			checkpoint, err = auditlog.Date(checkpoint, cli.Now())
 		}
 		if err == nil {
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", seal)
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s\n", checkpoint)
 		}
 		return err
 	})

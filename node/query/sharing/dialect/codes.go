@@ -103,24 +103,24 @@ func (r *Reader) Code(number, words any) Code {
 	return Code{n, r.Text(words)}
 }
 
-// Seal encrypts the JSON of v as CertShare does: SM2 in the order C1‖C2‖C3, in hexadecimal.
-func Seal(key *sm2sig.PublicKey, v any) (string, error) {
+// Encrypt encrypts the JSON of v as CertShare does: SM2 in the order C1‖C2‖C3, in hexadecimal.
+func Encrypt(key *sm2sig.PublicKey, v any) (string, error) {
 	plain, err := json.Marshal(v)
 	if err != nil {
 		return "", err
 	}
-	sealed, err := key.Encrypt(plain, sm2sig.C1C2C3)
-	return fmt.Sprintf("%X", sealed), err
+	encrypted, err := key.Encrypt(plain, sm2sig.C1C2C3)
+	return fmt.Sprintf("%X", encrypted), err
 }
 
-// Unseal reverses Seal. It returns v itself if v is not sealed. key may be nil.
-func (r *Reader) Unseal(key *sm2sig.PrivateKey, v any) any {
+// Decrypt reverses Encrypt. It returns v itself if v is not encrypted. key may be nil.
+func (r *Reader) Decrypt(key *sm2sig.PrivateKey, v any) any {
 	text, _ := v.(string)
 	if !strings.HasPrefix(text, "04") {
 		return v
 	}
-	sealed, hexErr := hex.DecodeString(text)
-	plain, err := key.Decrypt(sealed, sm2sig.C1C2C3)
+	encrypted, hexErr := hex.DecodeString(text)
+	plain, err := key.Decrypt(encrypted, sm2sig.C1C2C3)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		r.fail(err)
 		return nil

@@ -1,7 +1,7 @@
 // Package openid authenticates people at an identity provider, with the authorization code flow of OpenID Connect Core 1.0 and PKCE
 // (RFC 7636).
 //
-// The browser keeps the sealed state of an attempt, so another node of the cluster can finish it. The package first contacts the provider
+// The browser keeps the encrypted state of an attempt, so another node of the cluster can finish it. The package first contacts the provider
 // when somebody signs in, so a node starts without it. It discards the provider's tokens and assigns no roles.
 package openid
 
@@ -37,7 +37,7 @@ type Config struct {
 	NameClaim    string         // default sub
 	GroupsClaim  string         // default groups
 	Roots        *x509.CertPool // nil means the system's
-	Key          session.Key    // seals attempts; the same on all nodes
+	Key          session.Key    // encrypts attempts; the same on all nodes
 	Clock        func() time.Time
 }
 
@@ -61,8 +61,8 @@ func New(cfg Config) *Client {
 	return &Client{cfg: cfg, http: newHTTPClient(cfg.Roots)}
 }
 
-// Begin returns the address to send the browser to, and a sealed value that the browser must keep for Finish. Finish returns role.
-func (c *Client) Begin(ctx context.Context, role string) (address, sealed string, err error) {
+// Begin returns the address to send the browser to, and an encrypted value that the browser must keep for Finish. Finish returns role.
+func (c *Client) Begin(ctx context.Context, role string) (address, encrypted string, err error) {
 	provider, err := c.discover(ctx)
 	if err != nil {
 		return "", "", err
@@ -70,15 +70,15 @@ func (c *Client) Begin(ctx context.Context, role string) (address, sealed string
 	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Role: role, Expires: c.cfg.Clock().Add(attemptTimeout)}
 	// Without prompt=login, anybody at an unattended desk could unlock a page with the provider's own session.
 	address = c.oauth(provider).AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("prompt", "login"))
-	sealed, err = c.cfg.Key.Seal(a)
-	return address, sealed, err
+	encrypted, err = c.cfg.Key.Encrypt(a)
+	return address, encrypted, err
 }
 
 // Finish redeems the code in the query with which the browser came back, and verifies the ID token.
-func (c *Client) Finish(ctx context.Context, sealed string, query url.Values) (id session.Identity, role string, err error) {
+func (c *Client) Finish(ctx context.Context, encrypted string, query url.Values) (id session.Identity, role string, err error) {
 	var a attempt
 	switch {
-	case !c.cfg.Key.Open(sealed, &a) || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1:
+	case !c.cfg.Key.Decrypt(encrypted, &a) || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1:
 		return id, "", OtherBrowser.Wrap(errors.New("the browser did not begin this attempt, or not at the host of api.oidc.redirectURL"))
 	case c.cfg.Clock().After(a.Expires):
 		return id, "", Late.Wrap(errors.New("the attempt has expired"))

@@ -19,26 +19,26 @@ import (
 
 // A flow is an attempt that the provider has approved.
 type flow struct {
-	provider *openidtest.Provider
-	cfg      Config
-	sealed   string
-	query    url.Values
+	provider  *openidtest.Provider
+	cfg       Config
+	encrypted string
+	query     url.Values
 }
 
 func begin(t *testing.T, p *openidtest.Provider) *flow {
 	cfg := Config{Issuer: p.URL, ClientID: openidtest.ClientID, ClientSecret: openidtest.ClientSecret, Roots: x509.NewCertPool(), Clock: time.Now}
 	cfg.Roots.AddCert(p.Certificate())
-	address, sealed, err := New(cfg).Begin(t.Context(), "operator")
+	address, encrypted, err := New(cfg).Begin(t.Context(), "operator")
 	if err != nil {
 		t.Fatal(err)
 	}
 	u, _ := url.Parse(address)
-	return &flow{p, cfg, sealed, p.Approve(u.Query())}
+	return &flow{p, cfg, encrypted, p.Approve(u.Query())}
 }
 
 // finish uses a new client, as another node would.
 func (f *flow) finish(t *testing.T) (session.Identity, string, error) {
-	return New(f.cfg).Finish(t.Context(), f.sealed, f.query)
+	return New(f.cfg).Finish(t.Context(), f.encrypted, f.query)
 }
 
 func TestFinish(t *testing.T) {
@@ -97,7 +97,7 @@ func TestFinishRejects(t *testing.T) {
 		cause  Cause
 		want   string
 	}{
-		{"no cookie", func(f *flow) { f.sealed = ""; f.query.Del("state") }, OtherBrowser, "did not begin"},
+		{"no cookie", func(f *flow) { f.encrypted = ""; f.query.Del("state") }, OtherBrowser, "did not begin"},
 		{"another browser's response", func(f *flow) { f.query = begin(t, f.provider).query }, OtherBrowser, "did not begin"},
 		{"stolen code", func(f *flow) { f.query["code"] = begin(t, f.provider).query["code"] }, CodeRefused, "status 400"},
 		{"replay", func(f *flow) { _, _, _ = f.finish(t) }, CodeRefused, "status 400"},

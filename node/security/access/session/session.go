@@ -1,6 +1,6 @@
 // Package session keeps people signed in to the console.
 //
-// The browser holds a session as a ticket that is sealed with a key of the cluster. Every node can open it, even without a leader. A
+// The browser holds a session as a ticket that is encrypted with a key of the cluster. Every node can open it, even without a leader. A
 // ticket holds no access token and no role: each use looks the role up again, so removing a token ends its sessions. The package does not
 // deal with cookies. See docs/console/signin.md.
 package session
@@ -134,17 +134,17 @@ func (m *Manager) Renew(s Session) (Session, error) {
 func (m *Manager) issue(c claims) (Session, error) {
 	now := m.cfg.Clock()
 	c.Expires = now.Add(min(IdleTimeout, MaxLifetime-now.Sub(c.Started)))
-	sealed, err := m.cfg.Key.Seal(c)
+	encrypted, err := m.cfg.Key.Encrypt(c)
 	if err != nil {
 		return Session{}, err
 	}
-	return m.Open(TicketPrefix + sealed)
+	return m.Open(TicketPrefix + encrypted)
 }
 
 // Open returns the session of a ticket, or ErrEnded.
 func (m *Manager) Open(ticket string) (Session, error) {
 	var c claims
-	if sealed, ok := strings.CutPrefix(ticket, TicketPrefix); !ok || !m.cfg.Key.Open(sealed, &c) {
+	if encrypted, ok := strings.CutPrefix(ticket, TicketPrefix); !ok || !m.cfg.Key.Decrypt(encrypted, &c) {
 		return Session{}, ErrEnded
 	}
 	p, err := m.principalOf(c)

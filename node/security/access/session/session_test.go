@@ -131,20 +131,20 @@ func TestGrants(t *testing.T) {
 	}
 }
 
-// FuzzOpen checks that no change to a sealed value is accepted.
+// FuzzOpen checks that no change to an encrypted value is accepted.
 func FuzzOpen(f *testing.F) {
 	var key Key
-	sealed, _ := key.Seal("value")
-	for at := range uint8(len(sealed)) {
+	encrypted, _ := key.Encrypt("value")
+	for at := range uint8(len(encrypted)) {
 		f.Add(at, uint8(1), "A")
 	}
 	f.Add(uint8(0), uint8(0), "")
 	f.Add(uint8(9), uint8(0), "\n")
 	f.Add(uint8(4), uint8(255), "")
 	f.Fuzz(func(t *testing.T, at, cut uint8, insert string) {
-		changed := sealed[:min(int(at), len(sealed))] + insert + sealed[min(int(at)+int(cut), len(sealed)):]
-		if got := key.Open(changed, new(string)); got != (changed == sealed) {
-			t.Errorf("Open(%q) = %t; the original is %q", changed, got, sealed)
+		changed := encrypted[:min(int(at), len(encrypted))] + insert + encrypted[min(int(at)+int(cut), len(encrypted)):]
+		if got := key.Decrypt(changed, new(string)); got != (changed == encrypted) {
+			t.Errorf("Open(%q) = %t; the original is %q", changed, got, encrypted)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func ProtectionOf(file []byte) Protection {
 	switch {
 	case keyholder.IsFile(file):
 		return ByHolder
-	case bytes.Contains(file, []byte("-----BEGIN "+pemType)), bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isSealed(file):
+	case bytes.Contains(file, []byte("-----BEGIN "+pemType)), bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isEncrypted(file):
 		return ByPassphrase
 	}
 	return InClear
@@ -44,22 +44,22 @@ func Convert(path string, role keyholder.Role, from, to Guard) ([]byte, error) {
 	case err != nil, ProtectionOf(file) == ByHolder:
 		return file, err
 	case ProtectionOf(file) == InClear:
-		return to.sealSecret(path, wrapAs, file)
+		return to.protectSecret(path, wrapAs, file)
 	}
 	return load(path, from, func(file []byte) ([]byte, error) {
-		if isSealed(file) {
-			content, err := from.unseal(file)
+		if isEncrypted(file) {
+			content, err := from.decryptSecret(file)
 			if err != nil {
 				return nil, err
 			}
-			return to.sealSecret(path, wrapAs, content)
+			return to.protectSecret(path, wrapAs, content)
 		}
 		if block, _ := pem.Decode(file); block != nil && block.Type == subjectType {
 			key, err := from.openSubjectKey(file)
 			if err != nil {
 				return nil, err
 			}
-			return to.sealSubjectKey(path, key)
+			return to.protectSubjectKey(path, key)
 		}
 		key, err := openPKCS8[any](from, "SM2/ECDSA/Ed25519", file)
 		if err != nil {
@@ -70,11 +70,11 @@ func Convert(path string, role keyholder.Role, from, to Guard) ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
-			return to.sealSM2(path, role, key)
+			return to.protectSM2(path, role, key)
 		}
 		owner, _, _ := bytes.Cut(file, []byte("-----BEGIN "))
-		sealed, err := to.sealPKCS8(path, wrapAs, key)
-		return slices.Concat(owner, sealed), err
+		encrypted, err := to.protectPKCS8(path, wrapAs, key)
+		return slices.Concat(owner, encrypted), err
 	})
 }
 

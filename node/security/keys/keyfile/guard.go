@@ -63,7 +63,7 @@ func (g Guard) opens(file []byte) error {
 	return nil
 }
 
-func (g Guard) sealSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey) ([]byte, error) {
+func (g Guard) protectSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey) ([]byte, error) {
 	if g.Holder != nil {
 		return g.Holder.Import(role, label(path), key)
 	}

@@ -21,7 +21,7 @@ func NewIdentity(path, node string, guard Guard) (peer.ID, error) {
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
-	data, err := guard.sealPKCS8(path, keyholder.RoleSecret, private)
+	data, err := guard.protectPKCS8(path, keyholder.RoleSecret, private)
 	if err := save(path, append([]byte(ownerPrefix+node+"\n"), data...), err); err != nil {
 		return "", err
 	}

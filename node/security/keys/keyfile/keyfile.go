@@ -117,7 +117,7 @@ func LoadSM2(path string, guard Guard) (*sm2sig.PrivateKey, error) {
 
 // SaveSM2 stores an SM2 key in a new file.
 func SaveSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey, guard Guard) error {
-	data, err := guard.sealSM2(path, role, key)
+	data, err := guard.protectSM2(path, role, key)
 	return save(path, data, err)
 }
 

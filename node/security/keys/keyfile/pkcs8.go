@@ -16,7 +16,7 @@ const pemType = "ENCRYPTED PRIVATE KEY"
 
 // SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2. role is RoleSecret or RoleOfflineSecret.
 func SaveECDSA(path string, role keyholder.Role, key *ecdsa.PrivateKey, guard Guard) error {
-	data, err := guard.sealPKCS8(path, role, key)
+	data, err := guard.protectPKCS8(path, role, key)
 	return save(path, data, err)
 }
 
@@ -27,7 +27,7 @@ func LoadECDSA(path string, guard Guard) (*ecdsa.PrivateKey, error) {
 	})
 }
 
-func (g Guard) sealPKCS8(path string, role keyholder.Role, key any) ([]byte, error) {
+func (g Guard) protectPKCS8(path string, role keyholder.Role, key any) ([]byte, error) {
 	if g.Holder != nil {
 		der, err := x509.MarshalPKCS8PrivateKey(key)
 		if err != nil {

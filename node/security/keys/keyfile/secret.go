@@ -18,7 +18,7 @@ import (
 // secretType is the PEM type of a Secret under a passphrase.
 const secretType = "ENCRYPTED HUTONG SECRET"
 
-// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in clear, or encrypted by Guard.Seal.
+// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in clear, or encrypted by Guard.Encrypt.
 // It is safe for concurrent use.
 type Secret struct {
 	path  string
@@ -42,14 +42,14 @@ func (s *Secret) Load() ([]byte, error) {
 
 // Open is Load for a file that the caller has read.
 func (s *Secret) Open(file []byte) (content []byte, err error) {
-	if !keyholder.IsFile(file) && !isSealed(file) {
+	if !keyholder.IsFile(file) && !isEncrypted(file) {
 		return file, nil
 	}
 	if last := s.last.Load(); last != nil && bytes.Equal(last.file, file) {
 		return last.content, nil
 	}
 	if err = s.guard.opens(file); err == nil {
-		content, err = s.guard.unseal(file)
+		content, err = s.guard.decryptSecret(file)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
@@ -66,30 +66,30 @@ func SaveSecret(path string, content []byte, guard Guard) error {
 	if guard.Holder == nil {
 		return Write(path, content)
 	}
-	data, err := guard.Seal(path, content)
+	data, err := guard.Encrypt(path, content)
 	return save(path, data, err)
 }
 
-// Seal returns the file of a Secret, which the holder or else the passphrase protects. path only names it in the holder's register.
-func (g Guard) Seal(path string, content []byte) ([]byte, error) {
-	return g.sealSecret(path, keyholder.RoleSecret, content)
+// Encrypt returns the file of a Secret, which the holder or else the passphrase protects. path only names it in the holder's register.
+func (g Guard) Encrypt(path string, content []byte) ([]byte, error) {
+	return g.protectSecret(path, keyholder.RoleSecret, content)
 }
 
-// SealOffline is Seal for a secret that a node's key holder must not open.
-func (g Guard) SealOffline(path string, content []byte) ([]byte, error) {
-	return g.sealSecret(path, keyholder.RoleOfflineSecret, content)
+// EncryptOffline is Encrypt for a secret that a node's key holder must not open.
+func (g Guard) EncryptOffline(path string, content []byte) ([]byte, error) {
+	return g.protectSecret(path, keyholder.RoleOfflineSecret, content)
 }
 
-func (g Guard) sealSecret(path string, role keyholder.Role, content []byte) ([]byte, error) {
+func (g Guard) protectSecret(path string, role keyholder.Role, content []byte) ([]byte, error) {
 	if g.Holder == nil {
 		return g.encrypt(secretType, content)
 	}
 	return g.Holder.Wrap(role, label(path), content)
 }
 
-func isSealed(file []byte) bool { return bytes.HasPrefix(file, []byte("-----BEGIN "+secretType)) }
+func isEncrypted(file []byte) bool { return bytes.HasPrefix(file, []byte("-----BEGIN "+secretType)) }
 
-func (g Guard) unseal(file []byte) ([]byte, error) {
+func (g Guard) decryptSecret(file []byte) ([]byte, error) {
 	if keyholder.IsFile(file) {
 		return g.Holder.Unwrap(file)
 	}

@@ -26,11 +26,11 @@ func NewSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
 
 // SaveSubjectKey stores a province's subject key in a new file.
 func SaveSubjectKey(path string, key *statuslog.SubjectKey, guard Guard) error {
-	data, err := guard.sealSubjectKey(path, key)
+	data, err := guard.protectSubjectKey(path, key)
 	return save(path, data, err)
 }
 
-func (g Guard) sealSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
+func (g Guard) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
 	if g.Holder != nil {
 		return g.Holder.Wrap(keyholder.RoleSecret, label(path), key.Bytes())
 	}

@@ -19,7 +19,7 @@ import (
 var private, message = trusttest.NewKey(), []byte("message")
 
 func fileOf(role Role) []byte {
-	f := File{Role: role, Sealed: []byte{1}}
+	f := File{Role: role, Encrypted: []byte{1}}
 	if !role.Secret() {
 		f.Public = private.Public()
 	}
@@ -127,7 +127,7 @@ func FuzzParseFile(f *testing.F) {
 		if err != nil || len(data) > maxFile/2 {
 			return
 		}
-		if again, err := ParseFile(file.Marshal()); err != nil || again.ID != file.ID || again.Role != file.Role || !bytes.Equal(again.Sealed, file.Sealed) {
+		if again, err := ParseFile(file.Marshal()); err != nil || again.ID != file.ID || again.Role != file.Role || !bytes.Equal(again.Encrypted, file.Encrypted) {
 			t.Errorf("round trip = %v, %v, want %v", again, err, file)
 		}
 	})

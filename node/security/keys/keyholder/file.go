@@ -28,10 +28,10 @@ var errFile = errors.New("the file of a held key is damaged")
 
 // A File names a key or a secret. It is useless without a holder that has the master key.
 type File struct {
-	Role   Role
-	Public *sm2sig.PublicKey // nil for a secret
-	ID     trust.KeyID       // of Public, or SM3(salt ‖ secret)
-	Sealed []byte            // SM4-GCM under the master key, with Context
+	Role      Role
+	Public    *sm2sig.PublicKey // nil for a secret
+	ID        trust.KeyID       // of Public, or SM3(salt ‖ secret)
+	Encrypted []byte            // SM4-GCM under the master key, with Context
 }
 
 // IsFile reports whether data claims to be a File.
@@ -53,7 +53,7 @@ func ParseFile(data []byte) (*File, error) {
 		s.Empty() || !slices.Contains(AllRoles, Role(role)) {
 		return nil, errFile
 	}
-	f := &File{Role: Role(role), Sealed: s}
+	f := &File{Role: Role(role), Encrypted: s}
 	if f.Role.Secret() {
 		if len(name) != len(f.ID) {
 			return nil, errFile
@@ -80,5 +80,5 @@ func (f *File) Context() []byte {
 
 // Marshal returns the content of the key file.
 func (f *File) Marshal() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: append(f.Context(), f.Sealed...)})
+	return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: append(f.Context(), f.Encrypted...)})
 }

@@ -44,16 +44,16 @@ func markOf(kind string, payload []byte) (*keyholder.Mark, error) {
 			return nil, err
 		}
 		return mark("national", 0, l.Sequence), nil
-	case "audit-seal":
-		var seal struct {
+	case "audit-signature":
+		var statement struct {
 			Log    string       `json:"log"`
 			Number uint64       `json:"number"`
 			Chain  trust.Digest `json:"chain"`
 		}
-		if err := strictjson.Unmarshal(payload, &seal); err != nil || !logName.MatchString(seal.Log) {
+		if err := strictjson.Unmarshal(payload, &statement); err != nil || !logName.MatchString(statement.Log) {
 			return nil, cmp.Or(err, strconv.ErrSyntax)
 		}
-		return mark("audit/"+seal.Log, 0, seal.Number), nil
+		return mark("audit/"+statement.Log, 0, statement.Number), nil
 	}
 	return nil, nil
 }

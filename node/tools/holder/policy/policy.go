@@ -20,19 +20,19 @@ var kinds = map[keyholder.Role][]string{
 	keyholder.RoleList:       {"trust-list", "province-request", "key-proof-list"},
 	keyholder.RoleCA:         {"certificate", "crl", "province-request"},
 	keyholder.RoleHead:       {"head", "receipt", "feed", "offline-pack", "province-request", "key-proof-head"},
-	keyholder.RoleOperator:   {"status-batch", "sealed-message"},
+	keyholder.RoleOperator:   {"status-batch", "encrypted-message"},
 	keyholder.RoleCredential: {"code", "seal", "sealed-file", "issuer-request", "certificate-request"},
 	keyholder.RoleStatus:     {"status-batch", "issuer-heartbeat", "issuer-request"},
 	keyholder.RoleTLCPSign:   {"tlcp-server", "tlcp-client", "certificate-request"},
 	keyholder.RoleLogin:      {"http-request", "certificate"}, // its own certificate is self-signed
-	keyholder.RoleAudit:      {"audit-seal"},
+	keyholder.RoleAudit:      {"audit-signature"},
 	keyholder.RoleConfig:     {"signed-file", "bundle", "settings"},
 }
 
 // A Statement describes a message without its content.
 type Statement struct {
 	Kind string          // "unknown" if no role signs it
-	Mark *keyholder.Mark // only for heads, trust lists, national lists and audit seals
+	Mark *keyholder.Mark // only for heads, trust lists, national lists and audit signatures
 }
 
 // Sign returns an error unless a key of role may sign message. Kind is set in both cases.

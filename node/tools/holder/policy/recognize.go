@@ -30,7 +30,7 @@ var (
 		"application/vnd.hutong.province-request+json": "province-request",
 		"application/vnd.hutong.issuer-request+json":   "issuer-request",
 		"application/vnd.hutong.issuer-heartbeat+json": "issuer-heartbeat",
-		"application/vnd.hutong.audit-seal+json":       "audit-seal",
+		"application/vnd.hutong.audit-signature+json":  "audit-signature",
 		"application/vnd.hutong.signed-file+json":      "signed-file",
 		"application/vnd.hutong.bundle+json":           "bundle",
 		"application/vnd.hutong.settings+json":         "settings",
@@ -46,7 +46,7 @@ func recognize(message []byte) (kind string, payload []byte) {
 	if kind, payload = envelope(message); kind != "" {
 		return kind, payload
 	}
-	return cmp.Or(keyProof(message), sealedMessage(message), cose(message), structure(message),
+	return cmp.Or(keyProof(message), encryptedMessage(message), cose(message), structure(message),
 		httpRequest(message), handshake(message), "unknown"), nil
 }
 
@@ -69,14 +69,14 @@ func keyProof(message []byte) string {
 	return ""
 }
 
-func sealedMessage(message []byte) string {
+func encryptedMessage(message []byte) string {
 	if !bytes.HasPrefix(message, []byte("hutong/ask/1")) {
 		return ""
 	}
 	if _, err := ask.ReadMessage(slices.Concat(message, make([]byte, sm2sig.RawSize))); err != nil {
 		return ""
 	}
-	return "sealed-message"
+	return "encrypted-message"
 }
 
 // cose reads a Sig_structure (RFC 9052, 4.4).

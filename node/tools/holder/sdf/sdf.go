@@ -152,7 +152,7 @@ func (d *Device) Wrap(secret []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	wrapped = append(wrapped, sm4.New(key).Seal(secret, nil)...)
+	wrapped = append(wrapped, sm4.New(key).Encrypt(secret, nil)...)
 	_, err = d.Unwrap(wrapped)
 	return wrapped, err
 }
@@ -171,5 +171,5 @@ func (d *Device) Unwrap(wrapped []byte) ([]byte, error) {
 	if err != nil { // %v: the caller's own ciphertext is not at fault
 		return nil, fmt.Errorf("unwrapping with index %d of the device: %v", d.settings.MasterIndex, err)
 	}
-	return sm4.New([sm4.KeySize]byte(key)).Open(wrapped[split:], nil)
+	return sm4.New([sm4.KeySize]byte(key)).Decrypt(wrapped[split:], nil)
 }

@@ -35,7 +35,7 @@ func readStream(k *Keys, file []byte) ([]byte, error) {
 func wantRefused(t *testing.T, what any, k *Keys, file []byte, want error) {
 	t.Helper()
 	_, streamErr := readStream(k, file)
-	if _, err := k.Open(file, "p"); !errors.Is(err, want) || !errors.Is(streamErr, want) {
+	if _, err := k.Decrypt(file, "p"); !errors.Is(err, want) || !errors.Is(streamErr, want) {
 		t.Fatalf("%v: Open = %v, Read = %v, want %v", what, err, streamErr, want)
 	}
 }
@@ -54,7 +54,7 @@ func TestRoundTrip(t *testing.T) {
 		}
 		must(0, w.Close())
 		r := bytes.NewReader(file.Bytes())
-		if !bytes.Equal(must(k.Open(file.Bytes(), "p")), plain) {
+		if !bytes.Equal(must(k.Decrypt(file.Bytes(), "p")), plain) {
 			t.Fatalf("Open of %d bytes differs", n)
 		}
 		got := make([]byte, n/2)
@@ -69,7 +69,7 @@ func TestRoundTrip(t *testing.T) {
 
 func TestTampering(t *testing.T) {
 	k, plain := newKeys(), random(2*chunkSize+5)
-	small := k.Seal(plain[:100], "p")
+	small := k.Encrypt(plain[:100], "p")
 	for i := range small {
 		bad := bytes.Clone(small)
 		bad[i] ^= 1
@@ -79,7 +79,7 @@ func TestTampering(t *testing.T) {
 			t.Fatalf("Scan accepts a change or a cut at byte %d", i)
 		}
 	}
-	file, other := k.Seal(plain, "p"), k.Seal(plain, "p")
+	file, other := k.Encrypt(plain, "p"), k.Encrypt(plain, "p")
 	const a, b, c = HeaderSize, HeaderSize + frameSize, HeaderSize + 2*frameSize
 	changed := bytes.Clone(file[a : b-crcSize])
 	changed[9] ^= 1
@@ -92,8 +92,8 @@ func TestTampering(t *testing.T) {
 		"mark moved forward":     slices.Concat(file[:b], file[len(file)-markSize:]),
 		"spliced":                slices.Concat(file[:b], other[b:]),
 		"extended":               slices.Concat(file, []byte{0}),
-		"other purpose":          k.Seal(plain, "q"),
-		"forged":                 forger.Seal(plain, "p"),
+		"other purpose":          k.Encrypt(plain, "q"),
+		"forged":                 forger.Encrypt(plain, "p"),
 	} {
 		wantRefused(t, what, k, bad, ErrAltered)
 	}
@@ -102,9 +102,9 @@ func TestTampering(t *testing.T) {
 
 func TestKeys(t *testing.T) {
 	old, next := must(sm2sig.Generate(rand.Reader)), must(sm2sig.Generate(rand.Reader))
-	file, both := must(NewKeys(old)).Seal([]byte("x"), "p"), must(NewKeys(next, old))
-	must(both.Open(file, "p"))
-	must(must(NewKeys(next)).Open(both.Seal(nil, "p"), "p"))
+	file, both := must(NewKeys(old)).Encrypt([]byte("x"), "p"), must(NewKeys(next, old))
+	must(both.Decrypt(file, "p"))
+	must(must(NewKeys(next)).Decrypt(both.Encrypt(nil, "p"), "p"))
 	wantRefused(t, "other key", must(NewKeys(next)), file, ErrKey)
 	wantRefused(t, "no key", nil, file, ErrKey)
 	wrong := newKeys()
@@ -118,7 +118,7 @@ func TestKnownAnswer(t *testing.T) {
 		"000102030405060708090a0b0c0d0e0f1011121314151617e64bd9d153b67b60f518a37c9efa4d7240039c52" +
 		"0006a9e426d762e711270e8a10f5dc97cfd5e86ad1883d6a2a44a44c0000df2bd07a132712bef2274418975940e276777c8f"))
 	k := &Keys{[]secret{{file[:saltAt], [32]byte(must(hex.DecodeString("6d52ff06c7fd983916388a0c8a10d090b603e1b5b324325f1a0c25cd5e0d6bb1")))}}}
-	if got, err := k.Open(file, "p"); string(got) != "hutong" {
+	if got, err := k.Decrypt(file, "p"); string(got) != "hutong" {
 		t.Errorf("Open = %q, %v, want hutong", got, err)
 	}
 }
@@ -146,11 +146,11 @@ func TestJournal(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	k, plain := &Keys{[]secret{{prefix: []byte(magic + "0123456789abcdef")}}}, []byte("the only content")
-	f.Add(k.Seal(plain, "p"))
+	f.Add(k.Encrypt(plain, "p"))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		scanErr := Scan(bytes.NewReader(file))
 		streamed, streamErr := readStream(k, file)
-		opened, err := k.Open(file, "p")
+		opened, err := k.Decrypt(file, "p")
 		if (err == nil) != (streamErr == nil) || err == nil && (scanErr != nil || !bytes.Equal(opened, plain)) {
 			t.Fatalf("Open = %q, %v; Read = %v; Scan = %v", opened, err, streamErr, scanErr)
 		}

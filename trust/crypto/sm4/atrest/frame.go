@@ -52,8 +52,8 @@ func firstFrame(b []byte) []byte {
 // A fileKey encrypts the frames of one file. It is safe for concurrent use.
 type fileKey struct{ gcm cipher.AEAD }
 
-// seal appends a frame to out.
-func (k fileKey) seal(out, plain []byte, offset int64) []byte {
+// encrypt appends a frame to out.
+func (k fileKey) encrypt(out, plain []byte, offset int64) []byte {
 	from := len(out)
 	out = binary.BigEndian.AppendUint16(out, uint16(len(plain)))
 	return appendCRC(k.gcm.Seal(out, nonce(offset), plain, nil), from)

@@ -93,12 +93,12 @@ func (r *reader) decrypt() ([]byte, error) {
 	return plain, err
 }
 
-// Open reverses Seal. The error wraps ErrKey, ErrPlain or ErrAltered.
-func (k *Keys) Open(sealed []byte, purpose string) ([]byte, error) {
-	if k == nil && k.Check(sealed) == nil {
-		return sealed, nil
+// Decrypt reverses Encrypt. The error wraps ErrKey, ErrPlain or ErrAltered.
+func (k *Keys) Decrypt(encrypted []byte, purpose string) ([]byte, error) {
+	if k == nil && k.Check(encrypted) == nil {
+		return encrypted, nil
 	}
-	t, err := k.NewTable(bytes.NewReader(sealed), int64(len(sealed)), purpose)
+	t, err := k.NewTable(bytes.NewReader(encrypted), int64(len(encrypted)), purpose)
 	if err != nil {
 		return nil, err
 	}

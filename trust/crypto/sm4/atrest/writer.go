@@ -45,7 +45,7 @@ func (w *Writer) Write(b []byte) (done int, _ error) {
 }
 
 func (w *Writer) frame(plain []byte) {
-	w.out = w.key.seal(slices.Grow(w.out, len(plain)+markSize), plain, w.written+int64(len(w.out)))
+	w.out = w.key.encrypt(slices.Grow(w.out, len(plain)+markSize), plain, w.written+int64(len(w.out)))
 }
 
 func (w *Writer) endFrame() {
@@ -83,8 +83,8 @@ func (w *Writer) Close() error {
 	return err
 }
 
-// Seal returns plain as a stream. A nil k returns plain itself.
-func (k *Keys) Seal(plain []byte, purpose string) []byte {
+// Encrypt returns plain as a stream. A nil k returns plain itself.
+func (k *Keys) Encrypt(plain []byte, purpose string) []byte {
 	if k == nil {
 		return plain
 	}

@@ -24,9 +24,9 @@ const (
 	maxCommas = 1 << 16
 )
 
-// A Sealer seals and opens the messages of one province. The caller supplies trust lists that it has verified, and checks time and
+// A Cipher signs, encrypts and opens the messages of one province. The caller supplies trust lists that it has verified, and checks time and
 // replay. Errors contain no personal data. It is safe for concurrent use.
-type Sealer struct {
+type Cipher struct {
 	own        trust.Province
 	signer     *sm2sig.PrivateKey
 	decrypters []*sm2sig.PrivateKey
@@ -40,49 +40,49 @@ type sendingKey struct {
 	recipient trust.KeyID
 	wrapped   wrappedKey
 	cipher    *sm4.Cipher
-	uses      int // guarded by Sealer.mu
+	uses      int // guarded by Cipher.mu
 }
 
-// NewSealer returns a Sealer that signs with an operator key and decrypts with any of the encryption keys.
-func NewSealer(own trust.Province, operator *sm2sig.PrivateKey, encryption ...*sm2sig.PrivateKey) *Sealer {
-	return &Sealer{
+// NewCipher returns a Cipher that signs with an operator key and decrypts with any of the encryption keys.
+func NewCipher(own trust.Province, operator *sm2sig.PrivateKey, encryption ...*sm2sig.PrivateKey) *Cipher {
+	return &Cipher{
 		own: own, signer: operator, decrypters: encryption,
 		sending: map[trust.Province]*sendingKey{}, unwrapped: map[wrappedKey]*sm4.Cipher{},
 	}
 }
 
 // Listed reports whether s has the encryption key and an open operator key of its province's trust list.
-func (s *Sealer) Listed(own *list.List) bool {
+func (s *Cipher) Listed(own *list.List) bool {
 	return s.signer != nil && openKey(own, s.signer.Public().ID()) != nil &&
 		own.EncryptionKey != nil && s.decrypter(own.EncryptionKey.ID()) != nil
 }
 
-// SealQuestion seals q for its home province. Refusals: Malformed, TooLarge, ForeignProvince, UnknownKey.
-func (s *Sealer) SealQuestion(q *Question, home *list.List) (*Message, error) {
+// EncryptQuestion encrypts q for its home province. Refusals: Malformed, TooLarge, ForeignProvince, UnknownKey.
+func (s *Cipher) EncryptQuestion(q *Question, home *list.List) (*Message, error) {
 	if err := q.checkBetween(s.own, home.Province); err != nil {
 		return nil, err
 	}
-	return s.seal(q, trust.Digest{}, home)
+	return s.encrypt(q, trust.Digest{}, home)
 }
 
 // OpenQuestion verifies, decrypts and validates a question. Refusals: Malformed, DigestMismatch, and those of Message.checkSigned.
-func (s *Sealer) OpenQuestion(m *Message, asker *list.List) (q Question, err error) {
+func (s *Cipher) OpenQuestion(m *Message, asker *list.List) (q Question, err error) {
 	if err := s.open(m, trust.Digest{}, asker, &q); err != nil {
 		return q, err
 	}
 	return q, q.checkBetween(m.From, m.To)
 }
 
-// SealAnswer seals the answer to a question for the asking province. Refusals: Malformed, TooLarge, UnknownKey.
-func (s *Sealer) SealAnswer(a *Answer, question *Message, asker *list.List) (*Message, error) {
+// EncryptAnswer encrypts the answer to a question for the asking province. Refusals: Malformed, TooLarge, UnknownKey.
+func (s *Cipher) EncryptAnswer(a *Answer, question *Message, asker *list.List) (*Message, error) {
 	if err := a.Check(); err != nil {
 		return nil, err
 	}
-	return s.seal(a, question.digest(), asker)
+	return s.encrypt(a, question.digest(), asker)
 }
 
 // OpenAnswer is like OpenQuestion. It refuses the answer to another question with DigestMismatch.
-func (s *Sealer) OpenAnswer(m, question *Message, home *list.List) (a Answer, err error) {
+func (s *Cipher) OpenAnswer(m, question *Message, home *list.List) (a Answer, err error) {
 	if err := s.open(m, question.digest(), home, &a); err != nil {
 		return a, err
 	}
@@ -96,7 +96,7 @@ func (q *Question) checkBetween(from, home trust.Province) error {
 	return q.Check()
 }
 
-func (s *Sealer) seal(content any, answers trust.Digest, to *list.List) (*Message, error) {
+func (s *Cipher) encrypt(content any, answers trust.Digest, to *list.List) (*Message, error) {
 	if s.signer == nil || to.EncryptionKey == nil {
 		return nil, trust.Refuse(trust.UnknownKey, "want an operator key of %s and an encryption key of %s", s.own, to.Province)
 	}
@@ -118,7 +118,7 @@ func (s *Sealer) seal(content any, answers trust.Digest, to *list.List) (*Messag
 		return nil, err
 	}
 	// The header is the context, so another province cannot sign an intercepted ciphertext as its own.
-	raw = append(raw, key.cipher.Seal(plain, raw)...)
+	raw = append(raw, key.cipher.Encrypt(plain, raw)...)
 	signature, err := s.signer.SignRaw(raw)
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (s *Sealer) seal(content any, answers trust.Digest, to *list.List) (*Messag
 	return ReadMessage(append(raw, signature...))
 }
 
-func (s *Sealer) open(m *Message, answers trust.Digest, sender *list.List, content any) error {
+func (s *Cipher) open(m *Message, answers trust.Digest, sender *list.List, content any) error {
 	if m.To != s.own {
 		return trust.Refuse(trust.ForeignProvince, "message to %s, want to %s", m.To, s.own)
 	}
@@ -140,7 +140,7 @@ func (s *Sealer) open(m *Message, answers trust.Digest, sender *list.List, conte
 	if err != nil {
 		return err
 	}
-	plain, err := cipher.Open(m.signed()[headerSize:], m.Raw[:headerSize])
+	plain, err := cipher.Decrypt(m.signed()[headerSize:], m.Raw[:headerSize])
 	if err != nil {
 		s.mu.Lock()
 		delete(s.unwrapped, m.header.Key) // a device may have decrypted it wrongly
@@ -157,7 +157,7 @@ func (s *Sealer) open(m *Message, answers trust.Digest, sender *list.List, conte
 }
 
 // keyFor returns the SM4 key for one more message to a province.
-func (s *Sealer) keyFor(to *list.List) (*sendingKey, error) {
+func (s *Cipher) keyFor(to *list.List) (*sendingKey, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := s.sending[to.Province]
@@ -175,7 +175,7 @@ func (s *Sealer) keyFor(to *list.List) (*sendingKey, error) {
 	return k, nil
 }
 
-func (s *Sealer) unwrap(h *header) (*sm4.Cipher, error) {
+func (s *Cipher) unwrap(h *header) (*sm4.Cipher, error) {
 	private := s.decrypter(h.Recipient)
 	if private == nil {
 		return nil, trust.Refuse(trust.UnknownKey, "encryption key %s of %s is not configured", h.Recipient.Short(), s.own)
@@ -203,7 +203,7 @@ func (s *Sealer) unwrap(h *header) (*sm4.Cipher, error) {
 	return cipher, nil
 }
 
-func (s *Sealer) decrypter(id trust.KeyID) *sm2sig.PrivateKey {
+func (s *Cipher) decrypter(id trust.KeyID) *sm2sig.PrivateKey {
 	if i := slices.IndexFunc(s.decrypters, func(k *sm2sig.PrivateKey) bool { return k.Public().ID() == id }); i >= 0 {
 		return s.decrypters[i]
 	}

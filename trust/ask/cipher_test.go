@@ -16,13 +16,13 @@ import (
 )
 
 type party struct {
-	*Sealer
+	*Cipher
 	list *list.List
 }
 
 func newParty(code trust.Province) party {
 	operator, encryption := trusttest.NewKey(), trusttest.NewKey()
-	return party{NewSealer(code, operator, encryption), &list.List{
+	return party{NewCipher(code, operator, encryption), &list.List{
 		Province: code, OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}}, EncryptionKey: encryption.Public(),
 	}}
 }
@@ -36,11 +36,11 @@ func sample() *Question {
 	}
 }
 
-func sealed(q *Question) *Message { return trusttest.Must(asker.SealQuestion(q, home.list)) }
+func encrypted(q *Question) *Message { return trusttest.Must(asker.EncryptQuestion(q, home.list)) }
 
 func TestRoundTrip(t *testing.T) {
 	q := sample()
-	m := sealed(q)
+	m := encrypted(q)
 	if got, err := home.OpenQuestion(m, asker.list); err != nil || !reflect.DeepEqual(&got, q) {
 		t.Fatalf("OpenQuestion = %+v, %v, want %+v", got, err, q)
 	}
@@ -52,9 +52,9 @@ func TestRoundTrip(t *testing.T) {
 	for _, a := range []Answer{
 		{Outcome: Answered, Match: Same}, {Outcome: Answered, Match: Different}, {Outcome: NotFound}, {Outcome: Answered, File: make([]byte, MaxFile)},
 	} {
-		reply := trusttest.Must(home.SealAnswer(&a, m, asker.list))
+		reply := trusttest.Must(home.EncryptAnswer(&a, m, asker.list))
 		if got, err := asker.OpenAnswer(reply, m, home.list); err != nil || !reflect.DeepEqual(got, a) {
-			t.Errorf("OpenAnswer = %s, %v, want the sealed answer", got.Outcome, err)
+			t.Errorf("OpenAnswer = %s, %v, want the encrypted answer", got.Outcome, err)
 		}
 		if a.File == nil && len(reply.Raw) != 1349 {
 			t.Errorf("a short answer has %d bytes, want 1349", len(reply.Raw))
@@ -63,10 +63,10 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestForgeries(t *testing.T) {
-	m := sealed(sample())
+	m := encrypted(sample())
 	open := func(by party, m *Message, from *list.List) error { _, err := by.OpenQuestion(m, from); return err }
 	answer := func(by party, to *Message) error {
-		_, err := asker.OpenAnswer(trusttest.Must(by.SealAnswer(&Answer{Outcome: NotFound}, to, asker.list)), m, home.list)
+		_, err := asker.OpenAnswer(trusttest.Must(by.EncryptAnswer(&Answer{Outcome: NotFound}, to, asker.list)), m, home.list)
 		return err
 	}
 	h := m.header
@@ -82,11 +82,11 @@ func TestForgeries(t *testing.T) {
 		"opened without the key":       {open(newParty("820000"), m, asker.list), trust.UnknownKey},
 		"signed anew by a third party": {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
 		"signed with a closed key":     {open(home, m, closed), trust.UnknownKey},
-		"another asker inside":         {open(home, trusttest.Must(third.seal(sample(), trust.Digest{}, home.list)), third.list), trust.ForeignProvince},
-		"unknown member":               {open(home, trusttest.Must(asker.seal(map[string]int{"示例": 1}, trust.Digest{}, home.list)), asker.list), trust.Malformed},
+		"another asker inside":         {open(home, trusttest.Must(third.encrypt(sample(), trust.Digest{}, home.list)), third.list), trust.ForeignProvince},
+		"unknown member":               {open(home, trusttest.Must(asker.encrypt(map[string]int{"示例": 1}, trust.Digest{}, home.list)), asker.list), trust.Malformed},
 		"answered by a third party":    {answer(third, m), trust.ForeignProvince},
 		"answered by an impostor":      {answer(newParty("820000"), m), trust.UnknownKey},
-		"answer to another question":   {answer(home, sealed(sample())), trust.DigestMismatch},
+		"answer to another question":   {answer(home, encrypted(sample())), trust.DigestMismatch},
 	} {
 		if r, ok := trust.AsRefusal(c.err); !ok || r.Code != c.want || strings.Contains(c.err.Error(), "示例") {
 			t.Errorf("%s: %v, want %s without content", name, c.err, c.want)
@@ -102,16 +102,16 @@ func TestForgeries(t *testing.T) {
 }
 
 func TestRotation(t *testing.T) {
-	before, key, next := sealed(sample()), trusttest.NewKey(), *home.list
+	before, key, next := encrypted(sample()), trusttest.NewKey(), *home.list
 	next.EncryptionKey = key.Public()
-	after := trusttest.Must(asker.SealQuestion(sample(), &next))
+	after := trusttest.Must(asker.EncryptQuestion(sample(), &next))
 	for _, m := range []*Message{before, after} {
-		if _, err := NewSealer(home.own, home.signer, home.decrypters[0], key).OpenQuestion(m, asker.list); err != nil {
+		if _, err := NewCipher(home.own, home.signer, home.decrypters[0], key).OpenQuestion(m, asker.list); err != nil {
 			t.Errorf("with both keys: %v", err)
 		}
 	}
 	if _, err := home.OpenQuestion(after, asker.list); err == nil || after.header.Key == before.header.Key {
-		t.Error("the old key opens a message that was sealed under the new list")
+		t.Error("the old key opens a message that was encrypted under the new list")
 	}
 }
 
@@ -137,7 +137,7 @@ func TestCheckRefuses(t *testing.T) {
 }
 
 func FuzzOpen(f *testing.F) {
-	f.Add(sealed(sample()).Raw)
+	f.Add(encrypted(sample()).Raw)
 	f.Add(trusttest.Must(strictjson.Marshal(sample())))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		if m, err := ReadMessage(raw); err == nil {
@@ -147,22 +147,22 @@ func FuzzOpen(f *testing.F) {
 		}
 		var q Question
 		if strictjson.Unmarshal(raw, &q) == nil {
-			_, _ = asker.SealQuestion(&q, home.list)
+			_, _ = asker.EncryptQuestion(&q, home.list)
 		}
 	})
 }
 
 func BenchmarkExchange(b *testing.B) {
 	for b.Loop() {
-		m := sealed(sample())
+		m := encrypted(sample())
 		trusttest.Must(home.OpenQuestion(m, asker.list))
-		trusttest.Must(asker.OpenAnswer(trusttest.Must(home.SealAnswer(&Answer{Outcome: Answered}, m, asker.list)), m, home.list))
+		trusttest.Must(asker.OpenAnswer(trusttest.Must(home.EncryptAnswer(&Answer{Outcome: Answered}, m, asker.list)), m, home.list))
 	}
 }
 
 func TestAnswerWithTooManyValues(t *testing.T) {
-	m := sealed(sample())
-	reply := trusttest.Must(home.SealAnswer(&Answer{Outcome: Answered, Found: make([]Found, maxCommas/2)}, m, asker.list))
+	m := encrypted(sample())
+	reply := trusttest.Must(home.EncryptAnswer(&Answer{Outcome: Answered, Found: make([]Found, maxCommas/2)}, m, asker.list))
 	if a, err := asker.OpenAnswer(reply, m, home.list); err == nil {
 		t.Errorf("OpenAnswer accepted %d results", len(a.Found))
 	}
@@ -181,9 +181,9 @@ func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
 }
 
 func TestWronglyDecryptedKeyIsForgotten(t *testing.T) {
-	s := NewSealer("820000", home.signer, sm2sig.Held(home.list.EncryptionKey, &garbler{flip: 1}))
+	s := NewCipher("820000", home.signer, sm2sig.Held(home.list.EncryptionKey, &garbler{flip: 1}))
 	for i, want := range []bool{false, true} {
-		if _, err := s.OpenQuestion(sealed(sample()), asker.list); (err == nil) != want {
+		if _, err := s.OpenQuestion(encrypted(sample()), asker.list); (err == nil) != want {
 			t.Errorf("question %d: OpenQuestion = %v, want success %v", i, err, want)
 		}
 	}
