@@ -89,5 +89,6 @@ func chineseHelp(c *cobra.Command) string {
 		return zh.Text(part)
 	})
 	more := phrase.New("Use %q for more information about a command.", c.CommandPath()+" [command] --help")
-	return zh.Text(about) + "\n\n" + strings.Replace(usage, more.String(), zh.Sprintf("%s", more), 1)
+	usage = strings.Replace(usage, more.String(), zh.Sprintf("%s", more), 1)
+	return zh.Text(about) + "\n\n" + strings.NewReplacer("[flags]", "["+zh.Text("flags")+"]", "[command]", "["+zh.Text("command")+"]").Replace(usage)
 }

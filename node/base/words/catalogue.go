@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 //go:embed zh/*.txt
@@ -22,7 +23,21 @@ type Entry struct {
 }
 
 // Entries returns the catalogue. It leaves out malformed entries and returns an error for each.
-func Entries() (all []Entry, faults []error) {
+func Entries() (all []Entry, faults []error) { return wellFormed(readAll()) }
+
+// translations maps the English of each entry to its Chinese. Parsing all format strings would double the time of a command that prints
+// a few texts, so they are not checked here: whoever uses an entry calls Entry.formats.
+var translations = sync.OnceValue(func() map[string]string {
+	entries, _ := readAll() // TestCatalogue reports the faults
+	chinese := make(map[string]string, len(entries))
+	for _, e := range entries {
+		chinese[e.EN] = e.ZH
+	}
+	return chinese
+})
+
+// readAll returns the pairs of lines in all files, and an error for each line without a partner.
+func readAll() (all []Entry, faults []error) {
 	names, _ := fs.Glob(files, "zh/*.txt") // fails only for a malformed pattern
 	for _, name := range names {
 		text, _ := files.ReadFile(name) // embedded
@@ -46,14 +61,27 @@ func parse(name, text string) (entries []Entry, faults []error) {
 			continue
 		}
 		i++
-		e := Entry{Key(en), strings.TrimSpace(zh), place}
-		if e.EN == "" || e.ZH == "" || !sameVerbs(parseFormat(e.EN), parseFormat(e.ZH)) {
-			faults = append(faults, fmt.Errorf("%s: want two texts with the same verbs", place))
-			continue
-		}
-		entries = append(entries, e)
+		entries = append(entries, Entry{Key(en), strings.TrimSpace(zh), place})
 	}
 	return entries, faults
+}
+
+// wellFormed removes the malformed entries, and adds an error for each to faults.
+func wellFormed(entries []Entry, faults []error) ([]Entry, []error) {
+	entries = slices.DeleteFunc(entries, func(e Entry) bool {
+		_, _, ok := e.formats()
+		if !ok {
+			faults = append(faults, fmt.Errorf("%s: want two texts with the same verbs", e.Place))
+		}
+		return !ok
+	})
+	return entries, faults
+}
+
+// formats parses both texts. It reports whether the entry is well formed.
+func (e Entry) formats() (en, zh format, ok bool) {
+	en, zh = parseFormat(e.EN), parseFormat(e.ZH)
+	return en, zh, e.EN != "" && e.ZH != "" && sameVerbs(en, zh)
 }
 
 // sameVerbs reports whether zh has the arguments of en, and keeps each %w.

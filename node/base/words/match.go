@@ -74,8 +74,8 @@ type pattern struct {
 	length  int // of all literals
 }
 
+// An index recognizes the entries in a finished text. Only Message needs it.
 type index struct {
-	formats  map[string]format // the Chinese of each entry
 	fixed    map[string]string // the entries without verbs
 	patterns []*pattern        // the others
 }
@@ -86,10 +86,9 @@ var catalogue = sync.OnceValue(func() *index {
 })
 
 func newIndex(entries []Entry) *index {
-	x := &index{formats: map[string]format{}, fixed: map[string]string{}}
+	x := &index{fixed: map[string]string{}}
 	for _, e := range entries {
 		p := &pattern{en: parseFormat(e.EN), zh: parseFormat(e.ZH)}
-		x.formats[e.EN] = p.zh
 		for _, literal := range p.en.literals {
 			p.letters += letters(literal)
 			p.length += len(literal)

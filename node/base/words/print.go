@@ -41,7 +41,7 @@ func (l Language) Sprintf(format string, args ...any) string {
 		shown[i] = l.argument(arg)
 	}
 	if l == ZH {
-		return fmt.Sprintf(catalogue().format(format), shown...)
+		return fmt.Sprintf(chineseFormat(translations(), format), shown...)
 	}
 	return fmt.Sprintf(singulars(format, args), shown...)
 }
@@ -92,14 +92,13 @@ func (l Language) Pick(zh, en string) string {
 	return en
 }
 
-// format returns the Chinese of an English format. Its verbs are those of the English, each with the number of its argument.
-func (x *index) format(english string) string {
+// chineseFormat returns the Chinese of an English format. Its verbs are those of the English, each with the number of its argument.
+func chineseFormat(chinese map[string]string, english string) string {
 	var out strings.Builder
 	verbs := parseFormat(english).verbs // numbered through all lines, whereas an entry counts from its own start
 	for line := range strings.Lines(english) {
 		core := strings.TrimSpace(line)
-		en := parseFormat(core)
-		zh, ok := x.formats[Key(core)]
+		en, zh, ok := Entry{EN: core, ZH: chinese[Key(core)]}.formats()
 		if !ok {
 			zh = en
 		}

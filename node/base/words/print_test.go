@@ -11,9 +11,9 @@ import (
 )
 
 func TestFormatIsTranslatedLineByLine(t *testing.T) {
-	x := newIndex([]Entry{{EN: "line %d of %.3q", ZH: "%[2]q 的第 %[1]d 行"}, {EN: "%d%% of %v", ZH: "%[2]w 的 %[1]d%%"}, {EN: "done", ZH: "完成"}})
-	got := fmt.Sprintf(x.format("%-3s|\n  line %d of %.3q\n\n%d%% of %v\ndone"), "a", 7, "bcdef", 50, []int{1})
-	if want := "a  |\n  \"bcd\" 的第 7 行\n\n[1] 的 50%\n完成"; got != want {
+	chinese := map[string]string{"line %d of %.3q": "%[2]q 的第 %[1]d 行", "%d%% of %v": "%[2]w 的 %[1]d%%", "done": "完成", "malformed %d": "格式错误"}
+	got := fmt.Sprintf(chineseFormat(chinese, "%-3s|\n  line %d of %.3q\n\n%d%% of %v\ndone\nmalformed %d"), "a", 7, "bcdef", 50, []int{1}, 8)
+	if want := "a  |\n  \"bcd\" 的第 7 行\n\n[1] 的 50%\n完成\nmalformed 8"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
