@@ -75,6 +75,9 @@ func (m *member) consoleURL() string {
 	return strings.Replace(m.cluster.Nodes[0].Client.Base(), "127.0.0.1", "localhost", 1) + console.Path
 }
 
+// inLanguage returns the address that opens a page in the language of the terminal.
+func (s *story) inLanguage(page string) string { return page + "?lang=" + string(s.out.Language) }
+
 // showConsole prints what to open, and what to try there.
 func (s *story) showConsole(m *member, tokens, phone string) error {
 	if s.form == JSON {
@@ -94,7 +97,7 @@ Now try it, in a minute. Ctrl-C stops the demo.
   2. Copy the token there, and sign in at the counter: %s
   3. Drop this file on the counter: %s
   4. Press F2 to see the licence. Ask for a copy, and agree on the phone.
-`, phone, m.consoleURL(), filepath.Join(s.keep, drivingFile))
+`, s.inLanguage(phone), s.inLanguage(m.consoleURL()), filepath.Join(s.keep, drivingFile))
 	return nil
 }
 

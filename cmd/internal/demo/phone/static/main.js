@@ -2,7 +2,7 @@
 
 import { $, fill, h, sign } from "/console/lib/dom.js";
 import { startShell } from "/console/lib/shell.js";
-import { t } from "/console/lib/text.js";
+import { language, t } from "/console/lib/text.js";
 import { call, copyButton } from "./call.js";
 import { startCodes } from "./code.js";
 import { startConsents } from "./consent.js";
@@ -14,7 +14,7 @@ startShell({ title: t("演示", "Demo"), watch: false });
 call("GET", "config").then((config) => {
   fill($("#holder"), config.holder);
   fill($("#counter"), copyButton(t("复制令牌", "Copy the token"), () => config.clerkToken),
-    h("a.button.first", { href: `${config.counter}signin.html`, target: "_blank", rel: "noopener" }, t("打开窗口页面", "Open the counter")));
+    h("a.button.first", { href: `${config.counter}signin.html?lang=${language}`, target: "_blank", rel: "noopener" }, t("打开窗口页面", "Open the counter")));
   fill($("#samples"), config.samples.map(sample));
   startCodes(config.licences);
   startConsents();

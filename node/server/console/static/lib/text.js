@@ -19,8 +19,19 @@ export function saveSetting(name, value) {
 /** Returns the purpose that the desk sends to other provinces. */
 export const deskPurpose = () => setting("purpose").trim() || "政务服务事项办理";
 
+// A link chooses the language with ?lang=zh or ?lang=en. The parameter leaves the address, or it would undo the user's next switch.
+function linkedLanguage() {
+  const address = new URL(location.href);
+  const linked = address.searchParams.get("lang");
+  if (linked !== "zh" && linked !== "en") return "";
+  saveSetting("language", linked);
+  address.searchParams.delete("lang");
+  history.replaceState(history.state, "", address);
+  return linked;
+}
+
 /** "zh" or "en". A change of language reloads the page. */
-export const language = setting("language") === "en" ? "en" : "zh";
+export const language = (linkedLanguage() || setting("language")) === "en" ? "en" : "zh";
 
 /** Returns the text in the user's language. */
 export const t = (zh, en) => (language === "en" ? en : zh);
