@@ -18,9 +18,9 @@ import (
 // A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them. Leaves that an authority signed are
 // accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
-	kept := adopt.BaselessBurst
-	adopt.BaselessBurst = 20 << 10
-	defer func() { adopt.BaselessBurst = kept }()
+	kept := adopt.UnauthenticatedBurst
+	adopt.UnauthenticatedBurst = 20 << 10
+	defer func() { adopt.UnauthenticatedBurst = kept }()
 	const many = 200 // leaves, of about 300 bytes
 	batch := func(p *consensustest.Province, key string, i int) []byte {
 		b := statuslog.Batch{
@@ -38,21 +38,21 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 		next func(p *consensustest.Province, i int) []byte
 		want trust.RefusalCode
 	}{
-		{"leaves of the thief's own key", func(p *consensustest.Province, i int) []byte { return batch(p, "thief", i) }, trust.Baseless},
+		{"leaves of the thief's own key", func(p *consensustest.Province, i int) []byte { return batch(p, "thief", i) }, trust.UnauthenticatedLeaves},
 		{"a signature that does not verify", func(p *consensustest.Province, i int) []byte {
 			signed := batch(p, "", i)
 			signed[len(signed)-1] ^= 1
 			return signed
-		}, trust.Baseless},
+		}, trust.UnauthenticatedLeaves},
 		{"batches that the log has, again and again", func(p *consensustest.Province, i int) []byte {
 			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[i%many])).Signed
-		}, trust.Baseless},
+		}, trust.UnauthenticatedLeaves},
 		{"one new batch, again and again", func(p *consensustest.Province, i int) []byte {
 			if i == 0 {
 				return batch(p, "", many)
 			}
 			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[many])).Signed
-		}, trust.Baseless},
+		}, trust.UnauthenticatedLeaves},
 		{"batches of a key whose time has ended", func(p *consensustest.Province, i int) []byte { return batch(p, "", many+i) }, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {

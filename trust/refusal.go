@@ -10,39 +10,39 @@ type RefusalCode string
 
 // The reasons for which a document, a batch or an update is refused.
 const (
-	TooLarge         RefusalCode = "too-large"         // over the size limit, before any parsing
-	Malformed        RefusalCode = "malformed"         // fails strict parsing, or a rule about the document alone
-	BadSignature     RefusalCode = "bad-signature"     // a signature does not verify
-	UnknownKey       RefusalCode = "unknown-key"       // signed by no listed key
-	ThresholdMissed  RefusalCode = "threshold-missed"  // too few distinct listed keys signed
-	UnknownProvince  RefusalCode = "unknown-province"  // not in the national list
-	ForeignProvince  RefusalCode = "foreign-province"  // belongs to another province than required
-	UnknownAuthority RefusalCode = "unknown-authority" // no anchor of the list has this authority
-	Rollback         RefusalCode = "rollback"          // a number, size or time below the one already accepted
-	FastForward      RefusalCode = "fast-forward"      // a number further ahead than time allows
-	WrongEpoch       RefusalCode = "wrong-epoch"       // not the epoch that the national list names
-	WrongNumber      RefusalCode = "wrong-number"      // a batch's number is not the one expected
-	WrongSuccession  RefusalCode = "wrong-succession"  // does not continue the previous document
-	Equivocation     RefusalCode = "equivocation"      // contradicts a document signed before
-	FromFuture       RefusalCode = "from-future"       // a signed time further ahead than the skew
-	DigestMismatch   RefusalCode = "digest-mismatch"   // not the document that the head pins
-	RootMismatch     RefusalCode = "root-mismatch"     // the leaves do not give the pinned root
-	Incomplete       RefusalCode = "incomplete"        // data that the update depends on is missing
-	OverClaim        RefusalCode = "over-claim"        // asks for more than the national list grants
-	NotChained       RefusalCode = "not-chained"       // no certificate path to a national root
-	NotPinned        RefusalCode = "not-pinned"        // not the document whose digest the configuration names
-	NotReady         RefusalCode = "not-ready"         // the state lacks a prerequisite, such as a national list
-	Contradiction    RefusalCode = "contradiction"     // fields of one document contradict each other
-	KeyReused        RefusalCode = "key-reused"        // an idempotency key that was used for another request
-	BadToken         RefusalCode = "bad-token"         // an unknown, expired or used join token, or an access token that the leader rejects
-	MemberExists     RefusalCode = "member-exists"     // the id or address belongs to a current or former node
-	UnknownMember    RefusalCode = "unknown-member"    // no node of the cluster has this id
-	NoQuorum         RefusalCode = "no-quorum"         // the change would leave no reachable majority
-	Behind           RefusalCode = "behind"            // the node has not caught up with the leader
-	HoldsRecords     RefusalCode = "holds-records"     // removing the node would lose records of use
-	Baseless         RefusalCode = "baseless"          // too many leaves that no honest cluster would log
-	Expired          RefusalCode = "expired"           // past its expiry time
-	TooCostly        RefusalCode = "too-costly"        // checking it would exceed the work budget
+	TooLarge              RefusalCode = "too-large"              // over the size limit, before any parsing
+	Malformed             RefusalCode = "malformed"              // fails strict parsing, or a rule about the document alone
+	BadSignature          RefusalCode = "bad-signature"          // a signature does not verify
+	UnknownKey            RefusalCode = "unknown-key"            // signed by no listed key
+	ThresholdMissed       RefusalCode = "threshold-missed"       // too few distinct listed keys signed
+	UnknownProvince       RefusalCode = "unknown-province"       // not in the national list
+	ForeignProvince       RefusalCode = "foreign-province"       // belongs to another province than required
+	UnknownAuthority      RefusalCode = "unknown-authority"      // no anchor of the list has this authority
+	Rollback              RefusalCode = "rollback"               // a number, size or time below the one already accepted
+	FastForward           RefusalCode = "fast-forward"           // a number further ahead than time allows
+	WrongEpoch            RefusalCode = "wrong-epoch"            // not the epoch that the national list names
+	WrongNumber           RefusalCode = "wrong-number"           // a batch's number is not the one expected
+	WrongSuccession       RefusalCode = "wrong-succession"       // does not continue the previous document
+	Equivocation          RefusalCode = "equivocation"           // contradicts a document signed before
+	FromFuture            RefusalCode = "from-future"            // a signed time further ahead than the skew
+	DigestMismatch        RefusalCode = "digest-mismatch"        // not the document that the head pins
+	RootMismatch          RefusalCode = "root-mismatch"          // the leaves do not give the pinned root
+	Incomplete            RefusalCode = "incomplete"             // data that the update depends on is missing
+	OverClaim             RefusalCode = "over-claim"             // asks for more than the national list grants
+	NotChained            RefusalCode = "not-chained"            // no certificate path to a national root
+	NotPinned             RefusalCode = "not-pinned"             // not the document whose digest the configuration names
+	NotReady              RefusalCode = "not-ready"              // the state lacks a prerequisite, such as a national list
+	Contradiction         RefusalCode = "contradiction"          // fields of one document contradict each other
+	KeyReused             RefusalCode = "key-reused"             // an idempotency key that was used for another request
+	BadToken              RefusalCode = "bad-token"              // an unknown, expired or used join token, or an access token that the leader rejects
+	MemberExists          RefusalCode = "member-exists"          // the id or address belongs to a current or former node
+	UnknownMember         RefusalCode = "unknown-member"         // no node of the cluster has this id
+	NoQuorum              RefusalCode = "no-quorum"              // the change would leave no reachable majority
+	Behind                RefusalCode = "behind"                 // the node has not caught up with the leader
+	HoldsRecords          RefusalCode = "holds-records"          // removing the node would lose records of use
+	UnauthenticatedLeaves RefusalCode = "unauthenticated-leaves" // too many leaves that no honest cluster would log
+	Expired               RefusalCode = "expired"                // past its expiry time
+	TooCostly             RefusalCode = "too-costly"             // checking it would exceed the work budget
 )
 
 // A Refusal is the result of a failed check, as opposed to a malfunction. Nothing was changed.

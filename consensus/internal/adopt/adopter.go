@@ -42,10 +42,10 @@ type Config struct {
 type Adopter struct {
 	cfg Config
 
-	updating  sync.Map // by province, a chan struct{} that is full while an update is adopted
-	evaluator evaluator
-	baseless  baselessQuota
-	badLeaves state.BadLeaves
+	updating        sync.Map // by province, a chan struct{} that is full while an update is adopted
+	evaluator       evaluator
+	unauthenticated unauthenticatedQuota
+	badLeaves       state.BadLeaves
 }
 
 // New returns an adopter.

@@ -10,10 +10,10 @@ import (
 
 const own, foreign trust.Province = "330000", "310000"
 
-// The quota refills at baselessRate.
-func TestBaselessQuota(t *testing.T) {
-	var b baselessQuota
-	if err := b.charge(foreign, BaselessBurst, 1000); err != nil {
+// The quota refills at unauthenticatedRate.
+func TestUnauthenticatedQuota(t *testing.T) {
+	var b unauthenticatedQuota
+	if err := b.charge(foreign, UnauthenticatedBurst, 1000); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
@@ -22,11 +22,11 @@ func TestBaselessQuota(t *testing.T) {
 		at    trust.Time
 		want  trust.RefusalCode
 	}{
-		{foreign, 1, 1000, trust.Baseless},
+		{foreign, 1, 1000, trust.UnauthenticatedLeaves},
 		{own, 1, 1000, ""},
-		{foreign, 10*baselessRate + 1, 1010, trust.Baseless},
-		{foreign, 10 * baselessRate, 1010, ""},
-		{foreign, 1, 1009, trust.Baseless}, // a clock that went back
+		{foreign, 10*unauthenticatedRate + 1, 1010, trust.UnauthenticatedLeaves},
+		{foreign, 10 * unauthenticatedRate, 1010, ""},
+		{foreign, 1, 1009, trust.UnauthenticatedLeaves}, // a clock that went back
 	} {
 		if got := codeOf(b.charge(test.code, test.bytes, test.at)); got != test.want {
 			t.Errorf("take(%s, %d) at %d = %q, want %q", test.code, test.bytes, test.at, got, test.want)

@@ -13,65 +13,65 @@ import (
 )
 
 // An attacker with a stolen head key can pin arbitrary leaves, which every other province would store. The attacker cannot sign
-// batches, so these leaves are baseless: they lack the signature of a listed key, or replay a logged batch. A quota limits baseless
+// batches, so these leaves are unauthenticated: they lack the signature of a listed key, or replay a logged batch. A quota limits unauthenticated
 // leaves. It does not apply to other leaves that do not count, such as those signed with a stolen status key.
 
-// BaselessBurst is the quota of baseless leaves per province, in bytes. It tolerates a faulty cluster but cannot fill a disk. Tests
+// UnauthenticatedBurst is the quota of unauthenticated leaves per province, in bytes. It tolerates a faulty cluster but cannot fill a disk. Tests
 // change it.
-var BaselessBurst int64 = 64 << 20
+var UnauthenticatedBurst int64 = 64 << 20
 
 const (
-	// baselessRate is the rate at which the quota refills, in bytes per second.
-	baselessRate = 1 << 10
+	// unauthenticatedRate is the rate at which the quota refills, in bytes per second.
+	unauthenticatedRate = 1 << 10
 	// replaySamples is the minimum number of leaves per run that are checked for replay.
 	replaySamples = 16
 )
 
-// baselessQuota tracks each province's usage, in this node's memory only. The zero value is ready to use.
-type baselessQuota struct {
+// unauthenticatedQuota tracks each province's usage, in this node's memory only. The zero value is ready to use.
+type unauthenticatedQuota struct {
 	mu   sync.Mutex
-	used map[trust.Province]baselessUsage
+	used map[trust.Province]unauthenticatedUsage
 }
 
-type baselessUsage struct {
+type unauthenticatedUsage struct {
 	bytes int64
 	at    trust.Time
 }
 
-// charge deducts bytes from the quota, or returns Baseless.
-func (b *baselessQuota) charge(code trust.Province, bytes int64, now trust.Time) error {
+// charge deducts bytes from the quota, or returns UnauthenticatedLeaves.
+func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trust.Time) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	usage := b.used[code]
-	usage.bytes = max(0, usage.bytes-baselessRate*max(0, int64(now-usage.at)))
-	if usage.bytes+bytes > BaselessBurst {
-		return trust.Refuse(trust.Baseless, "the log of %s continues with unsigned or replayed batches: its head key may be stolen", code)
+	usage.bytes = max(0, usage.bytes-unauthenticatedRate*max(0, int64(now-usage.at)))
+	if usage.bytes+bytes > UnauthenticatedBurst {
+		return trust.Refuse(trust.UnauthenticatedLeaves, "the log of %s continues with unsigned or replayed batches: its head key may be stolen", code)
 	}
 	if b.used == nil {
-		b.used = make(map[trust.Province]baselessUsage)
+		b.used = make(map[trust.Province]unauthenticatedUsage)
 	}
-	b.used[code] = baselessUsage{bytes + usage.bytes, now}
+	b.used[code] = unauthenticatedUsage{bytes + usage.bytes, now}
 	return nil
 }
 
-// checkQuota charges the baseless ones among the leaves that h pins. It applies only after a head of the same epoch: earlier epochs
+// checkQuota charges the unauthenticated ones among the leaves that h pins. It applies only after a head of the same epoch: earlier epochs
 // may have had other keys, and a joining cluster must accept the log as the others have it.
 func (a *Adopter) checkQuota(d *state.Reading, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
 	if p.Local || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
 		return nil
 	}
-	bytes, err := baselessBytes(d.Store(), p.Code, leaves)
+	bytes, err := unauthenticatedBytes(d.Store(), p.Code, leaves)
 	if err != nil {
 		return fmt.Errorf("looking for replayed batches in the log of %s: %w", p.Code, err)
 	}
 	if bytes == 0 {
 		return nil
 	}
-	return a.baseless.charge(p.Code, bytes, a.cfg.Now())
+	return a.unauthenticated.charge(p.Code, bytes, a.cfg.Now())
 }
 
-// baselessBytes returns the size of the baseless leaves. It extrapolates replays from evenly spaced samples.
-func baselessBytes(v store.Reader, code trust.Province, leaves []checkedLeaf) (bytes int64, err error) {
+// unauthenticatedBytes returns the size of the unauthenticated leaves. It extrapolates replays from evenly spaced samples.
+func unauthenticatedBytes(v store.Reader, code trust.Province, leaves []checkedLeaf) (bytes int64, err error) {
 	step := max(1, len(leaves)/replaySamples)
 	next := rand.IntN(step)
 	seen := make(map[trust.Digest]bool, len(leaves))
