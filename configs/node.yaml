@@ -52,9 +52,9 @@ api:
 #   dir: data-audit                  # default: dataDir with -audit appended
 #   checkpoint: data-audit.checkpoint   # witnesses the end of the log; best on another volume
 
-# keys:                              # default: HUTONG_PASSPHRASE or HUTONG_KEY_HOLDER, else these two paths where they exist
+# keys:                              # default: HUTONG_PASSPHRASE or HUTONG_KEY_SERVER, else these two paths where they exist
 #   passphraseFile: /run/hutong/passphrase   # mode 0600, never beside the keys
-#   holder: /run/hutong-keys/socket  # docs/secure/key-holder.md
+#   server: /run/hutong-keys/socket  # docs/secure/key-holder.md
 
 log:
   level: info

@@ -22,9 +22,9 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/auditlog"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -32,8 +32,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The holder has a real socket, so the test runs on the real clock.
-func TestAuditLogWithAHolder(t *testing.T) {
+// The key server has a real socket, so the test runs on the real clock.
+func TestAuditLogWithAKeyServer(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -43,12 +43,12 @@ func TestAuditLogWithAHolder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	holder, keyFile := holdertest.Start(t), filepath.Join(t.TempDir(), "audit.pem")
-	key, file := holder.Key(keyholder.RoleAudit)
-	reader, _ := holder.Key(keyholder.RoleAuditReader)
+	keyServer, keyFile := keyservertest.Start(t), filepath.Join(t.TempDir(), "audit.pem")
+	key, file := keyServer.Key(keyclient.RoleAudit)
+	reader, _ := keyServer.Key(keyclient.RoleAuditReader)
 	check(os.WriteFile(keyFile, file, 0o600))
 	audited := func(c *config.Config) {
-		c.Keys.Holder, c.Keys.Audit = holder.Socket, keyFile
+		c.Keys.Server, c.Keys.Audit = keyServer.Socket, keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
 	f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
@@ -90,7 +90,7 @@ func TestAuditLogWithAHolder(t *testing.T) {
 	}
 
 	trusttest.Must(abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Status, Identifier: id}))
-	holder.Stop()
+	keyServer.Stop()
 	trusttest.Must(n.Client.Ask(ctx, token, api.Question{Operation: ask.Consent, Identifier: id, Purpose: "示例事项"}))
 	trusttest.Must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: "示例事项"}))
 	post("/license/national/query?token="+token, "", `{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`)
@@ -101,9 +101,9 @@ func TestAuditLogWithAHolder(t *testing.T) {
 	post("/v1/verify/frame", "", frame.String())
 	post("/v1/verify/frame", "", "no picture")
 	if warnings := trusttest.Must(n.Client.Node(ctx)).Warnings; !strings.Contains(strings.Join(warnings, "\n"), "audit log cannot be signed") {
-		t.Errorf("warnings without the holder = %q", warnings)
+		t.Errorf("warnings without the key server = %q", warnings)
 	}
-	holder.Restart()
+	keyServer.Restart()
 	check(n.Stop())
 
 	cfg := trusttest.Must(config.Load(n.ConfigFile))

@@ -94,7 +94,7 @@ func (n *Node) features() []feature.Feature {
 		operated.Feature(operate.Config{
 			Backups: reporter, Operations: reporter, Records: recorder, Peers: peers, Mirrors: mirrored.States, Settings: published.State,
 			Deadlines: n.deadlines, Certificate: &n.certificate, Pairs: n.pairDeadlines,
-			DoubtWarnings: reporter.DoubtWarnings, PairWarnings: n.pairWarnings, HolderWarning: s.HolderWarning, RecoveryWarning: peers.unlistedWarning,
+			DoubtWarnings: reporter.DoubtWarnings, PairWarnings: n.pairWarnings, KeyServerWarning: s.KeyServerWarning, RecoveryWarning: peers.unlistedWarning,
 		}),
 		addresses.OfNode(s.Addr),
 		overview.Feature(overview.Config{

@@ -19,16 +19,16 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The officer's key is in a holder, which has a real socket. So the test runs on the real clock.
+// The officer's key is in a key server, which has a real socket. So the test runs on the real clock.
 func TestSignedRequestsInACluster(t *testing.T) {
 	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
-	file, guard := filepath.Join(t.TempDir(), "li.pem"), keyfile.Guard{Holder: holdertest.Start(t).Client}
+	file, guard := filepath.Join(t.TempDir(), "li.pem"), keyfile.Guard{KeyServer: keyservertest.Start(t).Client}
 	certificate := trusttest.Must(login.Create(file, "li", 1, guard))
 	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ import (
 // ErrNoStorageKey is returned when an operation needs a storage key and the node has none.
 var ErrNoStorageKey = errors.New("the node has no storage key: run `hutong province key rotate storage`, and install the new bundle")
 
-// StorageKeys opens the storage keys. Without any it returns nil, and needs neither a passphrase nor a holder.
+// StorageKeys opens the storage keys. Without any it returns nil, and needs neither a passphrase nor a key server.
 func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil

@@ -22,10 +22,10 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
-	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -60,7 +60,7 @@ func TestEncryptingACluster(t *testing.T) {
 		}})
 		nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
 		first := nodes[0]
-		trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, nodetest.Guard))
+		trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, nodetest.Guard))
 		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code}))}}
 		must(f.PublishAll(ctx))
 		o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
@@ -129,13 +129,13 @@ func TestEncryptingACluster(t *testing.T) {
 	})
 }
 
-// Without its holder a node writes backups but does not start, and it keeps its data. The holder has a real socket, so the test
+// Without its key server a node writes backups but does not start, and it keeps its data. The key server has a real socket, so the test
 // runs on the real clock.
-func TestStorageOutlivesTheHolder(t *testing.T) {
-	h, key := holdertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
-	trusttest.Must(keydir.NewKey(key, keyholder.RoleStorage, keyfile.Guard{Holder: h.Client}))
+func TestStorageOutlivesTheKeyServer(t *testing.T) {
+	h, key := keyservertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
+	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Guard{KeyServer: h.Client}))
 	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
-		c.Keys.Holder, c.Keys.Storage = h.Socket, []string{key}
+		c.Keys.Server, c.Keys.Storage = h.Socket, []string{key}
 	}}}}).Nodes()[0]
 	token := trusttest.Must(n.AddOperator("backup"))
 	h.Stop()

@@ -11,8 +11,8 @@ import (
 
 	"github.com/ebitengine/purego"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder/frame"
-	"github.com/hutong-project/hutong/node/tools/holder/sdf"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient/frame"
+	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 

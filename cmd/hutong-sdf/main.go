@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command hutong-sdf loads a vendor's GM/T 0018 library and serves one session of the device to the key holder that started it.
+// Command hutong-sdf loads a vendor's GM/T 0018 library and serves one session of the device to the key server that started it.
 // It is a separate program because loading a library needs dynamic linking. Package sdf defines the requests.
 package main
 
@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder/frame"
-	"github.com/hutong-project/hutong/node/tools/holder/sdf"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient/frame"
+	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 )
 
 // Some libraries tie a session to its thread.
@@ -27,7 +27,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "hutong-sdf is started by `hutong keys serve`. 本程序由 `hutong keys serve` 启动。")
 		os.Exit(3)
 	}
-	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the holder closes the pipe, so the session ends in order
+	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the key server closes the pipe, so the session ends in order
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // a core dump would contain the PIN; these arguments cannot fail
 	requests, responses := os.NewFile(3, "requests"), os.NewFile(4, "responses")
 	first, err := frame.Read(requests)

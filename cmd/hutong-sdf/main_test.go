@@ -15,17 +15,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
-	"github.com/hutong-project/hutong/node/testbed/holdertest"
-	"github.com/hutong-project/hutong/node/tools/holder"
-	"github.com/hutong-project/hutong/node/tools/holder/sdf"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
+	"github.com/hutong-project/hutong/node/tools/keyserver"
+	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// The holder starts the test binary as hutong-sdf.
+// The key server starts the test binary as hutong-sdf.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "-short-decrypt") {
 		main()
@@ -43,9 +43,9 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
 func errOf[T any](_ T, err error) error { return err }
 
-// A rig is a holder on the device of testdata/double.c.
+// A rig is a key server on the device of testdata/double.c.
 type rig struct {
-	*holdertest.Holder
+	*keyservertest.KeyServer
 	t      *testing.T
 	device string
 }
@@ -63,10 +63,10 @@ func start(t *testing.T, short bool) rig {
 	if out, err := gcc.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	if err := holder.CreateWith(dir, pin, s); err != nil {
+	if err := keyserver.CreateWith(dir, pin, s); err != nil {
 		t.Fatal(err)
 	}
-	return rig{holdertest.Serve(t, holder.Config{Dir: dir, Passphrase: pin, Indexes: []uint32{1, 2, 3}}), t, device}
+	return rig{keyservertest.Serve(t, keyserver.Config{Dir: dir, Passphrase: pin, Indexes: []uint32{1, 2, 3}}), t, device}
 }
 
 func (r rig) want(what string, got, want error) {
@@ -91,28 +91,28 @@ func (r rig) during(fault string, f func()) {
 
 func TestSecretInTheDevice(t *testing.T) {
 	r := start(t, false)
-	key, file := r.Key(keyholder.RoleClusterSecret)
-	elsewhere := must(r.Sibling(t, keyholder.NodeRoles).Client.Open(file))
+	key, file := r.Key(keyclient.RoleClusterSecret)
+	elsewhere := must(r.Sibling(t, keyclient.NodeRoles).Client.Open(file))
 	if a := must(key.DeriveKey("hutong/v1/a")); a != must(elsewhere.DeriveKey("hutong/v1/a")) || a == must(key.DeriveKey("hutong/v1/b")) {
-		t.Error("a derived key must depend on the purpose and not on the holder")
+		t.Error("a derived key must depend on the purpose and not on the key server")
 	}
 }
 
 func TestKeysInTheDevice(t *testing.T) {
 	for _, short := range []bool{false, true} {
 		r := start(t, short)
-		head, _ := r.Key(keyholder.RoleHead)
-		encryption, _ := r.Key(keyholder.RoleEncryption)
-		wrapped := must(r.Client.Wrap(keyholder.RoleSecret, "", secret))
-		imported := must(r.Client.Open(must(r.Client.Import(keyholder.RoleHead, "", trusttest.NewKey()))))
+		head, _ := r.Key(keyclient.RoleHead)
+		encryption, _ := r.Key(keyclient.RoleEncryption)
+		wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
+		imported := must(r.Client.Open(must(r.Client.Import(keyclient.RoleHead, "", trusttest.NewKey()))))
 		r.Restart()
-		r.want("a key at the master index or a used one", errOf(r.Client.Generate(keyholder.RoleEncryption, "")), keyholder.ErrRefused)
-		r.want("a head", holdertest.SignHead(head, "310000", 1, 1, 0), nil)
-		r.want("a rival", holdertest.SignHead(head, "310000", 1, 1, 1), keyholder.ErrRefused)
-		r.want("an imported key", holdertest.SignHead(imported, "310000", 1, 2, 0), nil)
+		r.want("a key at the master index or a used one", errOf(r.Client.Generate(keyclient.RoleEncryption, "")), keyclient.ErrRefused)
+		r.want("a head", keyservertest.SignHead(head, "310000", 1, 1, 0), nil)
+		r.want("a rival", keyservertest.SignHead(head, "310000", 1, 1, 1), keyclient.ErrRefused)
+		r.want("an imported key", keyservertest.SignHead(imported, "310000", 1, 2, 0), nil)
 
 		ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
-		node := r.Sibling(t, keyholder.NodeRoles).Client
+		node := r.Sibling(t, keyclient.NodeRoles).Client
 		if !bytes.Equal(must(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), secret) || !bytes.Equal(must(node.Unwrap(wrapped)), secret) {
 			t.Error("the device returned another secret")
 		}
@@ -128,18 +128,18 @@ func TestKeysInTheDevice(t *testing.T) {
 
 func TestFaultsOfTheDevice(t *testing.T) {
 	r := start(t, false)
-	head, file := r.Key(keyholder.RoleHead)
-	encryption, _ := r.Key(keyholder.RoleEncryption)
-	ciphertext, wrapped := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2)), must(r.Client.Wrap(keyholder.RoleSecret, "", secret))
+	head, file := r.Key(keyclient.RoleHead)
+	encryption, _ := r.Key(keyclient.RoleEncryption)
+	ciphertext, wrapped := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2)), must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 	var number uint64
 	for fault, reason := range map[string]string{"pull": "SDF_", "crash": "EOF", "garble": "not match", "other": "not match", "hang": "timeout"} {
 		number++
 		r.during(fault, func() {
-			if err := holdertest.SignHead(head, "310000", 1, number, 0); !errors.Is(err, unavailable) || !strings.Contains(err.Error(), reason) {
+			if err := keyservertest.SignHead(head, "310000", 1, number, 0); !errors.Is(err, unavailable) || !strings.Contains(err.Error(), reason) {
 				t.Errorf("%s = %v, want unavailable with %q", fault, err, reason)
 			}
 		})
-		r.want("the same number after "+fault, holdertest.SignHead(head, "310000", 1, number, 1), nil)
+		r.want("the same number after "+fault, keyservertest.SignHead(head, "310000", 1, number, 1), nil)
 	}
 	for _, fault := range []string{"pull", "other"} {
 		r.during(fault, func() {
@@ -152,28 +152,28 @@ func TestFaultsOfTheDevice(t *testing.T) {
 
 	r.Restart()
 	clone := t.TempDir()
-	r.want("Clone", holder.Clone(r.Dir, clone), nil)
+	r.want("Clone", keyserver.Clone(r.Dir, clone), nil)
 	r.during("new-pin", func() {
 		for range 5 {
 			r.want("a wrong PIN", r.Client.Check(file), unavailable)
 		}
 		if attempts := len(must(os.ReadFile(filepath.Join(r.device, "new-pin")))); attempts != 1 {
-			t.Errorf("the holder tried a wrong PIN %d times, want 1", attempts)
+			t.Errorf("the key server tried a wrong PIN %d times, want 1", attempts)
 		}
-		r.want("a wrong PIN at the start", errOf(holder.Open(holder.Config{Dir: clone, Passphrase: pin})), sdf.ErrPIN)
+		r.want("a wrong PIN at the start", errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})), sdf.ErrPIN)
 	})
 }
 
 func TestHeadsAreSignedSideBySide(t *testing.T) {
 	r := start(t, false)
-	head, _ := r.Key(keyholder.RoleHead)
+	head, _ := r.Key(keyclient.RoleHead)
 	gate, fifo := must(os.Open(r.device)), filepath.Join(r.device, "meet")
 	r.want("closing the gate", errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)), nil)
 	arrivals := must(os.OpenFile(fifo, os.O_RDWR, 0))
 	defer arrivals.Close()
 	var group sync.WaitGroup
 	for _, province := range []trust.Province{"110000", "310000", "440000"} {
-		group.Go(func() { r.want("a head", holdertest.SignHead(head, province, 1, 1, 0), nil) })
+		group.Go(func() { r.want("a head", keyservertest.SignHead(head, province, 1, 1, 0), nil) })
 	}
 	arrivals.SetDeadline(time.Now().Add(time.Minute))
 	r.want("three signatures inside the device", errOf(io.ReadFull(arrivals, make([]byte, 3))), nil)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/tools/holder/sdf"
+	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 
 	"github.com/goccy/go-yaml"
 

@@ -22,9 +22,9 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
-	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -53,14 +53,14 @@ func TestJourneys(t *testing.T) {
 	})
 	t.Run("gm", func(t *testing.T) {
 		t.Parallel()
-		j, holder := newJourney(t, 4), holdertest.Start(t)
+		j, keyServer := newJourney(t, 4), keyservertest.Start(t)
 		j.flags["hutong province init"] = "--tlcp --signed-configuration"
 		j.flags["hutong use laptop.profile"] = "--login laptop.pem"
 		desk := j.person("desk")
-		desk.env = append(desk.env, keyfile.HolderVariable+"="+holder.Socket)
+		desk.env = append(desk.env, keyfile.KeyServerVariable+"="+keyServer.Socket)
 		j.arrive = func(p *person) {
 			if slices.Contains(j.cluster(), p.name) {
-				p.env = append(p.env, keyfile.HolderVariable+"="+holder.Sibling(t, keyholder.NodeRoles).Socket)
+				p.env = append(p.env, keyfile.KeyServerVariable+"="+keyServer.Sibling(t, keyclient.NodeRoles).Socket)
 			}
 		}
 		j.firstDay()

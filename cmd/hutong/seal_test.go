@@ -9,8 +9,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
@@ -61,7 +61,7 @@ func sealingOf(ts *testscript.TestScript, args []string, picture ofdbuild.Pictur
 
 func guardOf(ts *testscript.TestScript) keyfile.Guard {
 	guard := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
-	guard.Holder = keyholder.New(keyholder.Config{Socket: ts.Getenv(keyfile.HolderVariable)}) // only held files need it
+	guard.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)}) // only held files need it
 	return guard
 }
 

@@ -43,7 +43,7 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 		b, err := bundle.Open(file)
 		ts.Check(err)
 		target := dir + "-" + strings.TrimPrefix(b.Name, "node-")
-		if b.Mirror || keyfile.ProtectionOf(b.Files[config.PeerKey]) != keyfile.ByHolder {
+		if b.Mirror || keyfile.ProtectionOf(b.Files[config.PeerKey]) != keyfile.ByKeyServer {
 			providePassphrase(ts, dir, b, ts.MkAbs(filepath.Join("secrets", filepath.Base(target))))
 		}
 		old, _ := os.ReadDir(target) // there is none the first time

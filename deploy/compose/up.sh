@@ -177,7 +177,7 @@ say "building the image"
 image
 say "making keys, lists and bundles in $dir"
 cd "$dir"
-unset HUTONG_NODE HUTONG_TOKEN HUTONG_CACERT HUTONG_KEY_HOLDER # each directory has a profile
+unset HUTONG_NODE HUTONG_TOKEN HUTONG_CACERT HUTONG_KEY_SERVER # each directory has a profile
 found >/dev/null 2>founding.log # their output has the passphrases
 install_bundles >/dev/null 2>>founding.log
 say "starting nine nodes and a mirror as project $HUTONG_PROJECT"

@@ -203,11 +203,11 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
 
-      - alert: HutongKeyHolderFailing
-        expr: hutong_key_holder_failing > 0
+      - alert: HutongKeyServerFailing
+        expr: hutong_key_server_failing > 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管程序不能工作。"}
+        annotations: {summary: "A node's key server does not work.", summary_zh: "节点的密钥服务器不能工作。"}
 
       # A mirror behind a one-way gate never reports, so "never" raises no alert.
       - alert: HutongMirrorSilent

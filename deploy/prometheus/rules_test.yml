@@ -332,14 +332,14 @@ tests:
             exp_annotations: {summary: "Authorities keep getting busy.", summary_zh: "发证机关的提交持续因繁忙被拒。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_key_holder_failing{job="hutong"}', values: 0x59 1x60}
+      - {series: 'hutong_key_server_failing{job="hutong"}', values: 0x59 1x60}
     alert_rule_test:
-      - {alertname: HutongKeyHolderFailing, eval_time: 59m}
-      - alertname: HutongKeyHolderFailing
+      - {alertname: HutongKeyServerFailing, eval_time: 59m}
+      - alertname: HutongKeyServerFailing
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A node's key holder does not work.", summary_zh: "节点的密钥保管程序不能工作。"}
+            exp_annotations: {summary: "A node's key server does not work.", summary_zh: "节点的密钥服务器不能工作。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_auditlog_trouble{job="hutong"}', values: 0x59 1x60}

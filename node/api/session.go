@@ -34,5 +34,5 @@ type SessionUser struct {
 	SecondsLeft int    `json:"secondsLeft"`        // until the session ends, unless it is renewed
 }
 
-// TLCPIdleTimeout is how long a node with TLCP keeps an idle connection. It is long, because only new connections need the key holder.
+// TLCPIdleTimeout is how long a node with TLCP keeps an idle connection. It is long, because only new connections need the key server.
 const TLCPIdleTimeout = time.Hour

@@ -222,8 +222,8 @@ type Keys struct {
 	// Encryption lists the keys that decrypt questions and answers: the one in the trust list, and its neighbors during a rotation.
 	Encryption     []string `yaml:"-"`
 	PassphraseFile string   `yaml:"passphraseFile"` // default: HUTONG_PASSPHRASE, or the constant PassphraseFile if it exists
-	// Holder is the socket of the key holder. The default is HUTONG_KEY_HOLDER, or HolderSocket if it exists.
-	Holder string `yaml:"holder,omitempty"`
+	// Server is the socket of the key server. The default is HUTONG_KEY_SERVER, or KeyServerSocket if it exists.
+	Server string `yaml:"server,omitempty"`
 	// Passphrase is set by a command that has already read or prompted for it. It is never part of the file.
 	Passphrase []byte `yaml:"-" json:"-"`
 }

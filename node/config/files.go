@@ -119,16 +119,16 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 	return append(earlier, paths[:len(paths)-1]...), paths[len(paths)-1]
 }
 
-// findGuard uses the passphrase file and the key holder of the machine, unless the configuration or the environment names either.
+// findGuard uses the passphrase file and the key server of the machine, unless the configuration or the environment names either.
 func (k *Keys) findGuard(passphraseFile, socket string) {
-	if cmp.Or(k.PassphraseFile, k.Holder, os.Getenv(keyfile.PassphraseVariable), os.Getenv(keyfile.HolderVariable)) != "" {
+	if cmp.Or(k.PassphraseFile, k.Server, os.Getenv(keyfile.PassphraseVariable), os.Getenv(keyfile.KeyServerVariable)) != "" {
 		return
 	}
 	if _, err := os.Stat(passphraseFile); err == nil {
 		k.PassphraseFile = passphraseFile
 	}
 	if _, err := os.Stat(socket); err == nil {
-		k.Holder = socket
+		k.Server = socket
 	}
 }
 

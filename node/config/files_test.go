@@ -34,7 +34,7 @@ func TestLoadFindsFiles(t *testing.T) {
 	want := Keys{
 		Head: []string{c.Path("head-2.pem"), c.Path("head-10.pem")}, Storage: []string{c.Path("storage-3.pem"), c.Path("storage-1.pem")},
 		Secret: c.Path("secret-2.pem"), EarlierSecrets: []string{c.Path("secret-1.pem")}, Audit: c.Path("audit-2.pem"),
-		PassphraseFile: c.Keys.PassphraseFile, Holder: c.Keys.Holder, // those of this machine
+		PassphraseFile: c.Keys.PassphraseFile, Server: c.Keys.Server, // those of this machine
 	}
 	if !reflect.DeepEqual(c.Keys, want) {
 		t.Errorf("Keys = %+v, want %+v", c.Keys, want)
@@ -83,12 +83,12 @@ func TestRenderOmitsDefaults(t *testing.T) {
 
 func TestGuardOfTheMachine(t *testing.T) {
 	present, absent := t.TempDir(), filepath.Join(t.TempDir(), "absent")
-	t.Setenv(keyfile.HolderVariable, "")
+	t.Setenv(keyfile.KeyServerVariable, "")
 	for variable, want := range map[string]string{"": present, "typed": ""} {
 		t.Setenv(keyfile.PassphraseVariable, variable)
 		var k Keys
-		if k.findGuard(present, absent); k.PassphraseFile != want || k.Holder != "" {
-			t.Errorf("with the passphrase %q: keys = %+v, want the file %q and no holder", variable, k, want)
+		if k.findGuard(present, absent); k.PassphraseFile != want || k.Server != "" {
+			t.Errorf("with the passphrase %q: keys = %+v, want the file %q and no key server", variable, k, want)
 		}
 	}
 }

@@ -42,10 +42,10 @@ const (
 
 // The places of an installed node or mirror.
 const (
-	InstallDir     = "/etc/hutong"
-	InstallDataDir = "/var/lib/hutong/data"
-	PassphraseFile = "/run/hutong/passphrase"
-	HolderSocket   = "/run/hutong-keys/socket"
+	InstallDir      = "/etc/hutong"
+	InstallDataDir  = "/var/lib/hutong/data"
+	PassphraseFile  = "/run/hutong/passphrase"
+	KeyServerSocket = "/run/hutong-keys/socket"
 )
 
 // The ports of a node that has its machine to itself. A node with another cluster port keeps the distances.

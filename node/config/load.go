@@ -54,7 +54,7 @@ func LoadFor(path, final string) (*Config, error) {
 			return nil, err
 		}
 	}
-	for _, p := range append(cfg.Mirror.directories(), &cfg.DataDir, &cfg.Federation.Directory, &cfg.Keys.Holder, &cfg.Keys.PassphraseFile,
+	for _, p := range append(cfg.Mirror.directories(), &cfg.DataDir, &cfg.Federation.Directory, &cfg.Keys.Server, &cfg.Keys.PassphraseFile,
 		&cfg.Audit.Dir, &cfg.Audit.Checkpoint) {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(final, *p)
@@ -63,7 +63,7 @@ func LoadFor(path, final string) (*Config, error) {
 	if err := cfg.Tune(os.Getenv(TuningVariable)); err != nil {
 		return nil, err
 	}
-	cfg.Keys.findGuard(PassphraseFile, HolderSocket)
+	cfg.Keys.findGuard(PassphraseFile, KeyServerSocket)
 	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
 }

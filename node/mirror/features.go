@@ -52,7 +52,7 @@ func (m *Mirror) list() []feature.Feature {
 		only(lists.Feature(), "GET /v1/national-list", "GET /v1/trust-lists/{province}"),
 		catalogue.Feature(),
 		feature.Feature{Open: func(h *feature.Host) error { return h.Metrics.Register(collector{m}) }},
-		only(m.operate.Feature(operate.Config{Mirror: m, Settings: m.server.Settings.State, Deadlines: m.deadlines, Pairs: m.server.PairDeadlines, HolderWarning: m.server.HolderWarning}),
+		only(m.operate.Feature(operate.Config{Mirror: m, Settings: m.server.Settings.State, Deadlines: m.deadlines, Pairs: m.server.PairDeadlines, KeyServerWarning: m.server.KeyServerWarning}),
 			"GET /v1/node", "GET /livez", "GET /readyz", "GET /metrics", "GET /v1/trust-lists", "GET /v1/heads", "GET /v1/federation/evidence", "GET /v1/audit/checkpoint"),
 		overview.Feature(overview.Config{Node: &m.operate}),
 		addresses.OfMirror(m.addressSources),

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/auditlog"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -62,24 +62,24 @@ func (s *Server) OpenAudit(r Audited) error {
 	return s.Metrics.Register(s.Audit)
 }
 
-// auditMark returns the key holder's mark. It returns the zero Witness if the audit key is not held.
+// auditMark returns the key server's mark. It returns the zero Witness if the audit key is not held.
 func auditMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 	file, err := os.ReadFile(cfg.Keys.Audit)
-	if err != nil || !keyholder.IsFile(file) {
+	if err != nil || !keyclient.IsFile(file) {
 		return mark, err
 	}
-	holder := keyholder.New(keyholder.Config{Socket: HolderSocket(cfg)})
-	defer holder.Close()
-	key, err := holder.Open(file)
+	keyServer := keyclient.New(keyclient.Config{Socket: KeyServerSocket(cfg)})
+	defer keyServer.Close()
+	key, err := keyServer.Open(file)
 	if err != nil {
 		return mark, err
 	}
-	held, err := keyholder.MarkOf(key, "audit/"+auditName(cfg))
+	held, err := keyclient.MarkOf(key, "audit/"+auditName(cfg))
 	return auditlog.Witness{Number: held.Number, Digest: held.Payload}, err
 }
 
 // AuditCheck describes the audit log of a node on this machine for auditlog.Verify and auditlog.Export. Its witnesses are the checkpoint
-// file and the key holder's mark. The node may be running. trusted must not come from the node.
+// file and the key server's mark. The node may be running. trusted must not come from the node.
 func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check, error) {
 	a := cfg.AuditSettings()
 	c := auditlog.Check{Dir: a.Dir, Log: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}

@@ -125,7 +125,7 @@ func (s *Server) closeListeners() error {
 }
 
 // probePort checks that the server at address accepts a connection and closes it when the client has nothing to say. It avoids the TLCP
-// handshake, which needs the key holder: a restart of the node would not bring that back.
+// handshake, which needs the key server: a restart of the node would not bring that back.
 func probePort(ctx context.Context, address string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {

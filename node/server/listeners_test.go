@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/security/connect"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
-	"github.com/hutong-project/hutong/node/testbed/holdertest"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
 	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -25,18 +25,18 @@ import (
 
 var thisMachine = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
 
-// Without the key holder, open connections and the watchdog's probe still work. New connections work when it is back.
-func TestTLCPWithoutTheKeyHolder(t *testing.T) {
-	ca, holder := tlcpcerttest.New(t), holdertest.Start(t)
+// Without the key server, open connections and the watchdog's probe still work. New connections work when it is back.
+func TestTLCPWithoutTheKeyServer(t *testing.T) {
+	ca, keyServer := tlcpcerttest.New(t), keyservertest.Start(t)
 	pair := ca.Issue(t, thisMachine)
-	for path, role := range map[string]keyholder.Role{pair.SignKey: keyholder.RoleTLCPSign, pair.EncryptKey: keyholder.RoleTLCPEncrypt} {
-		if err := os.WriteFile(path, trusttest.Must(holder.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))), 0o600); err != nil {
+	for path, role := range map[string]keyclient.Role{pair.SignKey: keyclient.RoleTLCPSign, pair.EncryptKey: keyclient.RoleTLCPEncrypt} {
+		if err := os.WriteFile(path, trusttest.Must(keyServer.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	pair.OneClientCertificate, pair.SignMessages = true, true // the holder must recognize this form too
+	pair.OneClientCertificate, pair.SignMessages = true, true // the key server must recognize this form too
 	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: pair, LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
-		return holder.Client.Open(trusttest.Must(os.ReadFile(path)))
+		return keyServer.Client.Open(trusttest.Must(os.ReadFile(path)))
 	}}))
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	server := &http.Server{ConnContext: tlcp.NewContext, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -52,8 +52,8 @@ func TestTLCPWithoutTheKeyHolder(t *testing.T) {
 			t.Errorf("%s: the handler sees %q, %v", when, name, err)
 		}
 	}
-	works("with the holder")
-	holder.Stop()
+	works("with the key server")
+	keyServer.Stop()
 	works("on the open connection")
 	c.Close()
 	if _, err := c.Raw(t.Context(), "/"); !errors.Is(err, tlcp.ErrHandshake) || !strings.Contains(err.Error(), "internal_error") {
@@ -62,8 +62,8 @@ func TestTLCPWithoutTheKeyHolder(t *testing.T) {
 	if err := probePort(t.Context(), l.Addr().String()); err != nil {
 		t.Errorf("the probe = %v", err)
 	}
-	holder.Restart()
-	works("after the holder's restart")
+	keyServer.Restart()
+	works("after the key server's restart")
 
 	hung := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
 	defer hung.Close()

@@ -10,27 +10,27 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// GuardFeature opens Guard and watches the key holder. Unless it is required, a missing passphrase only fails where a key needs it.
+// GuardFeature opens Guard and watches the key server. Unless it is required, a missing passphrase only fails where a key needs it.
 func (s *Server) GuardFeature(required bool) feature.Feature {
 	f := feature.Step("opening the keys", func() (err error) {
-		s.holder = newHolderWatch(s.Log, s.Metrics)
-		s.Guard, err = observedGuard(s.Config, s.holder.observe)
+		s.keyServer = newKeyServerWatch(s.Log, s.Metrics)
+		s.Guard, err = observedGuard(s.Config, s.keyServer.observe)
 		if err != nil && (required || !errors.Is(err, keyfile.ErrNoPassphrase)) {
 			return err
 		}
 		s.Guard.Rounds = s.keyRounds
 		files := SecretFiles(s.Config)
-		s.holder.probe = func() error { return CheckHeld(s.Guard, files) }
+		s.keyServer.probe = func() error { return CheckHeld(s.Guard, files) }
 		return nil
 	})
-	f.Run = func(ctx context.Context) error { return s.holder.run(ctx) }
+	f.Run = func(ctx context.Context) error { return s.keyServer.run(ctx) }
 	return f
 }
 
@@ -41,15 +41,15 @@ func observedGuard(cfg *config.Config, observe func(string, time.Duration, error
 	if guard.Passphrase = cfg.Keys.Passphrase; guard.Passphrase == nil {
 		guard.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
 	}
-	if socket := HolderSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
-		guard.Holder, err = keyholder.New(keyholder.Config{Socket: socket, Observe: observe}), nil
+	if socket := KeyServerSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
+		guard.KeyServer, err = keyclient.New(keyclient.Config{Socket: socket, Observe: observe}), nil
 	}
 	return guard, err
 }
 
-// HolderSocket returns keys.holder, or else the socket that the environment names. It is empty for a node without a key holder.
-func HolderSocket(cfg *config.Config) string {
-	return cmp.Or(cfg.Keys.Holder, os.Getenv(keyfile.HolderVariable))
+// KeyServerSocket returns keys.server, or else the socket that the environment names. It is empty for a node without a key server.
+func KeyServerSocket(cfg *config.Config) string {
+	return cmp.Or(cfg.Keys.Server, os.Getenv(keyfile.KeyServerVariable))
 }
 
 // A SecretFile is a key or another secret that a configuration names.
@@ -75,24 +75,24 @@ func SecretFiles(cfg *config.Config) (all []SecretFile) {
 	return all
 }
 
-// SecretWarnings names a passphrase beside the keys, and the secrets of a node with a key holder that are outside of it.
+// SecretWarnings names a passphrase beside the keys, and the secrets of a node with a key server that are outside of it.
 func SecretWarnings(cfg *config.Config) (all []string) {
 	if cfg.PassphraseBesideKeys() {
 		all = append(all, fmt.Sprintf("the passphrase lies in clear beside the keys, in %s", cfg.Keys.PassphraseFile))
 	}
 	for _, f := range SecretFiles(cfg) {
-		if f.Protection != keyfile.ByHolder && HolderSocket(cfg) != "" {
-			all = append(all, fmt.Sprintf("the key holder does not protect %s", f.Path))
+		if f.Protection != keyfile.ByKeyServer && KeyServerSocket(cfg) != "" {
+			all = append(all, fmt.Sprintf("the key server does not protect %s", f.Path))
 		}
 	}
 	return all
 }
 
-// CheckHeld returns an error unless the guard's holder, if any, can use all held files now.
+// CheckHeld returns an error unless the guard's key server, if any, can use all held files now.
 func CheckHeld(guard keyfile.Guard, files []SecretFile) error {
 	for _, f := range files {
-		if guard.Holder != nil && f.Protection == keyfile.ByHolder {
-			if err := guard.Holder.Check(f.content); err != nil {
+		if guard.KeyServer != nil && f.Protection == keyfile.ByKeyServer {
+			if err := guard.KeyServer.Check(f.content); err != nil {
 				return fmt.Errorf("opening key file %s: %w", f.Path, err)
 			}
 		}
@@ -111,5 +111,5 @@ func OpenStorageKeys(cfg *config.Config, guard keyfile.Guard) (_ *atrest.Keys, e
 	return atrest.NewKeys(all...)
 }
 
-// HolderWarning implements operate.Config.HolderWarning.
-func (s *Server) HolderWarning() string { return s.holder.warning() }
+// KeyServerWarning implements operate.Config.KeyServerWarning.
+func (s *Server) KeyServerWarning() string { return s.keyServer.warning() }

@@ -44,7 +44,7 @@ type Server struct {
 	known     *knownkeys.Keeper
 	owner     Owner
 	features  []feature.Feature // those that are open and on
-	holder    *holderWatch
+	keyServer *keyServerWatch
 	listener  net.Listener
 	sides     []sideListener
 	https     *apitls.Files // nil without HTTPS

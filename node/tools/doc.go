@@ -1,2 +1,2 @@
-// Package tools groups what runs beside a node, not in it: an authority's connector, the licence store, the key holder and the doctor.
+// Package tools groups what runs beside a node, not in it: an authority's connector, the licence store, the key server and the doctor.
 package tools

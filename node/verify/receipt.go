@@ -23,10 +23,10 @@ type receiptSigner struct {
 	province trust.Province
 	node     string
 	keys     []*sm2sig.PrivateKey
-	turns    *limit.Queue // not the files' queue, which a slow key holder would block
+	turns    *limit.Queue // not the files' queue, which a slow key server would block
 }
 
-// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key holder too.
+// maxSigning bounds the receipts being signed. Anybody can ask for one, and heads need the key server too.
 const maxSigning = 2
 
 var errNoReceiptKey = route.Unavailable("not-ready", "This node has no key that may sign receipts")

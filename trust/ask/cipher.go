@@ -190,7 +190,7 @@ func (s *Cipher) unwrap(h *header) (*sm4.Cipher, error) {
 	if errors.Is(err, sm2sig.ErrDecryption) {
 		return nil, trust.Refuse(trust.Malformed, "%v", err)
 	}
-	if err != nil { // the key holder failed, so the sender is not at fault
+	if err != nil { // the key server failed, so the sender is not at fault
 		return nil, trust.Refuse(trust.NotReady, "%v", sm2sig.ErrUnavailable)
 	}
 	cipher = sm4.New([sm4.KeySize]byte(secret))

@@ -170,7 +170,7 @@ func TestAnswerWithTooManyValues(t *testing.T) {
 
 // A garbler decrypts wrongly once.
 type garbler struct {
-	sm2sig.Holder
+	sm2sig.Remote
 	flip byte
 }
 
@@ -181,7 +181,7 @@ func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
 }
 
 func TestWronglyDecryptedKeyIsForgotten(t *testing.T) {
-	s := NewCipher("820000", home.signer, sm2sig.Held(home.list.EncryptionKey, &garbler{flip: 1}))
+	s := NewCipher("820000", home.signer, sm2sig.NewRemote(home.list.EncryptionKey, &garbler{flip: 1}))
 	for i, want := range []bool{false, true} {
 		if _, err := s.OpenQuestion(encrypted(sample()), asker.list); (err == nil) != want {
 			t.Errorf("question %d: OpenQuestion = %v, want success %v", i, err, want)

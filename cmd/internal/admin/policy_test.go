@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
-	"github.com/hutong-project/hutong/node/tools/holder/policy"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/tools/keyserver/policy"
 	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
@@ -29,7 +29,7 @@ func must[T any](v T, err error) T { return trusttest.Must(v, err) }
 
 // A spy signs everything and keeps the last message.
 type spy struct {
-	sm2sig.Holder
+	sm2sig.Remote
 	key  *sm2sig.PrivateKey
 	last []byte
 }
@@ -51,7 +51,7 @@ func samples() (all []sample) {
 	w.NextNational(nil)
 	a := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"11100000000013338W011"}})
 	s := &spy{key: p.OperatorKey()}
-	key := sm2sig.Held(s.key.Public(), s)
+	key := sm2sig.NewRemote(s.key.Public(), s)
 	add := func(roles, series string, _ any) { all = append(all, sample{roles, series, s.last}) }
 	envelope := func(payloadType, payload string) any { return must(key.Sign(dsse.PAE(payloadType, []byte(payload)))) }
 
@@ -93,7 +93,7 @@ func samples() (all []sample) {
 
 func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 	for _, s := range samples() {
-		for _, role := range keyholder.AllRoles {
+		for _, role := range keyclient.AllRoles {
 			got, err := policy.Sign(role, s.message)
 			if want := slices.Contains(strings.Fields(s.roles), string(role)); (err == nil) != want {
 				t.Errorf("Sign(%s, %.70q) = %v, want allowed: %t", role, s.message, err, want)
@@ -117,9 +117,9 @@ func FuzzSign(f *testing.F) {
 	}
 	prefix := strings.TrimSuffix(string(dsse.PAE(head.PayloadType, nil)), "0 ")
 	f.Fuzz(func(t *testing.T, message []byte) {
-		for _, role := range keyholder.AllRoles {
+		for _, role := range keyclient.AllRoles {
 			s, err := policy.Sign(role, message)
-			if err == nil && !role.Handshake() && strings.HasPrefix(string(message), prefix) && (role != keyholder.RoleHead || s.Mark == nil) {
+			if err == nil && !role.Handshake() && strings.HasPrefix(string(message), prefix) && (role != keyclient.RoleHead || s.Mark == nil) {
 				t.Errorf("%s signs %q as %+v", role, message, s)
 			}
 		}

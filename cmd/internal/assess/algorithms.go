@@ -50,7 +50,7 @@ func algorithms(cfg *config.Config) []Algorithm {
 	protects := func(p keyfile.Protection) bool {
 		return slices.ContainsFunc(files, func(f server.SecretFile) bool { return f.Protection == p })
 	}
-	add(protects(keyfile.ByHolder), Algorithm{"密钥保管程序的文件", "SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2", true, "派生密钥和非 SM2 密钥会进入节点内存"})
+	add(protects(keyfile.ByKeyServer), Algorithm{"密钥服务器的文件", "SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2", true, "派生密钥和非 SM2 密钥会进入节点内存"})
 	add(protects(keyfile.ByPassphrase), Algorithm{"口令加密的密钥文件", "PBKDF2-HMAC-SHA256、AES-256-CBC、SM4-GCM", false, ""})
 	add(cfg.API.OIDC != nil, Algorithm{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})
 	add(cfg.API.Monitor != "", Algorithm{"监控端口", none, false, "仅限本机回环地址"})

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/assess/capture"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -141,13 +141,13 @@ func TestJudgeCapture(t *testing.T) {
 func TestJudgeDevice(t *testing.T) {
 	with := func(k Key) func(*collector, pending) {
 		return func(_ *collector, p pending) {
-			judgeDevice(p, "device", []Key{{File: "a", Role: keyholder.RoleHead, Made: 1, Index: 2}, k})
+			judgeDevice(p, "device", []Key{{File: "a", Role: keyclient.RoleHead, Made: 1, Index: 2}, k})
 		}
 	}
-	expect(t, "a secret", with(Key{File: "b", Role: keyholder.RoleSecret}), Observed)
-	expect(t, "an imported key", with(Key{File: "b", Role: keyholder.RoleAudit, Made: 1}), Gap)
+	expect(t, "a secret", with(Key{File: "b", Role: keyclient.RoleSecret}), Observed)
+	expect(t, "an imported key", with(Key{File: "b", Role: keyclient.RoleAudit, Made: 1}), Gap)
 	expect(t, "a passphrase", with(Key{File: "b"}), Gap)
-	expect(t, "an unregistered key", with(Key{File: "b", Role: keyholder.RoleAudit}), NotChecked)
+	expect(t, "an unregistered key", with(Key{File: "b", Role: keyclient.RoleAudit}), NotChecked)
 }
 
 func TestPagesListTheItems(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -23,7 +23,7 @@ func (c *collector) keys() {
 	for _, f := range server.SecretFiles(c.cfg) {
 		key := Key{File: filepath.Base(f.Path), Protection: f.Protection}
 		content, _ := keyfile.Read(f.Path)
-		if held, err := keyholder.ParseFile(content); err == nil {
+		if held, err := keyclient.ParseFile(content); err == nil {
 			key.ID, key.Role = held.ID, held.Role
 		} else {
 			outside = append(outside, key.File)
@@ -40,13 +40,13 @@ func (c *collector) keys() {
 			unread = append(unread, say(err))
 		}
 	}
-	switch p := c.check("keys/held", "节点的密钥均由密钥保管程序保护", "hutong keys import --key-holder SOCKET DIR"); {
+	switch p := c.check("keys/held", "节点的密钥均由密钥服务器保护", "hutong keys import --key-server SOCKET DIR"); {
 	case len(outside) > 0:
 		p.observed(false, "未受其保护：%s", strings.Join(outside, "、"))
 	case len(unread) > 0:
 		p.skipped(strings.Join(unread, "；"))
 	default:
-		p.observed(true, "读取 %d 个密钥文件，均为密钥保管程序的格式", len(c.report.Keys))
+		p.observed(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
 	}
 	c.check("keys/offline", "离线密钥的生命周期有记录", "").manual("清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report")
 	c.register()
@@ -54,27 +54,27 @@ func (c *collector) keys() {
 
 func (c *collector) register() {
 	device := c.check("device/keys", "节点的 SM2 私钥在密码设备内", useDevice)
-	if c.guard.Holder == nil {
-		device.setting(false, "没有使用密钥保管程序，私钥在节点进程内")
+	if c.guard.KeyServer == nil {
+		device.setting(false, "没有使用密钥服务器，私钥在节点进程内")
 		return
 	}
 	record := c.check("keys/record", "密钥使用记录的 HMAC-SM3 链完好", incident)
-	r, err := c.guard.Holder.Report()
+	r, err := c.guard.KeyServer.Report()
 	if err != nil {
 		device.skipped(say(err))
 		record.skipped(say(err))
 		return
 	}
-	record.observed(r.Record.Problem == "", "密钥保管程序验证了自 %s 起的 %d 行，末行校验值 %s %s", r.Record.Since, r.Record.Lines, r.Record.Last, r.Record.Problem)
+	record.observed(r.Record.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s", r.Record.Since, r.Record.Lines, r.Record.Last, r.Record.Problem)
 	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
-		observed(!slices.ContainsFunc(r.Roles, keyholder.Role.Offline), "密钥保管程序提供的角色：%v", r.Roles)
+		observed(!slices.ContainsFunc(r.Roles, keyclient.Role.Offline), "密钥服务器提供的角色：%v", r.Roles)
 	keys := c.report.Keys
 	for _, k := range r.Keys {
 		i := slices.IndexFunc(keys, func(own Key) bool { return own.ID == k.ID })
 		if i < 0 {
 			i, keys = len(keys), append(keys, Key{})
 		}
-		keys[i] = Key{keys[i].File, keyfile.ByHolder, k.ID, k.Role, k.Origin.Made, k.Origin.Imported, k.Origin.Index, k.Uses, k.Failures, k.LastUsed, k.Destroyed}
+		keys[i] = Key{keys[i].File, keyfile.ByKeyServer, k.ID, k.Role, k.Origin.Made, k.Origin.Imported, k.Origin.Index, k.Uses, k.Failures, k.LastUsed, k.Destroyed}
 	}
 	c.report.Keys = keys
 	judgeDevice(device, r.Device, keys)
@@ -84,7 +84,7 @@ func judgeDevice(p pending, device string, keys []Key) {
 	used := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.File == "" || k.Role.Secret() })
 	switch {
 	case device == "":
-		p.observed(false, "密钥保管程序以软件运算，没有连接密码设备")
+		p.observed(false, "密钥服务器以软件运算，没有连接密码设备")
 	case slices.ContainsFunc(used, func(k Key) bool { return k.Role == "" || !k.Made.IsZero() && k.Index == 0 }):
 		p.observed(false, "已连接 %s，但部分密钥仍以软件运算，见密钥表", device)
 	case len(used) == 0 || slices.ContainsFunc(used, func(k Key) bool { return k.Made.IsZero() }):

@@ -27,7 +27,7 @@ const (
 	tlcpAlert    = "\x15\x01\x01"  // content type and version of a record
 	enableTLCP   = "hutong province set tlcp"
 	restart      = "确认该端口属于本节点，并用当前配置重启节点"
-	notReached   = "无法判断。节点及其密钥保管程序须在运行，且 allow 须包含本机地址："
+	notReached   = "无法判断。节点及其密钥服务器须在运行，且 allow 须包含本机地址："
 )
 
 var errOtherCertificate = errors.New("端口出示的证书与配置不符")

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/cmd/internal/assess/capture"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -71,13 +71,13 @@ type Certificate struct {
 	Digest    trust.Digest `json:"digest"`
 }
 
-// A Key is a secret file of the node, an entry of its holder's register, or both. It omits the register's labels and accounts, which
+// A Key is a secret file of the node, an entry of its key server's register, or both. It omits the register's labels and accounts, which
 // may name people.
 type Key struct {
 	File       string             `json:"file,omitzero"` // empty if the configuration does not name the key
 	Protection keyfile.Protection `json:"protection"`
 	ID         trust.KeyID        `json:"id,omitzero"`
-	Role       keyholder.Role     `json:"role,omitzero"`
+	Role       keyclient.Role     `json:"role,omitzero"`
 	Made       trust.Time         `json:"made,omitzero"` // zero if the register lacks the key
 	Imported   bool               `json:"imported,omitzero"`
 	Index      uint32             `json:"index,omitzero"` // in the device
@@ -166,7 +166,7 @@ func (r *Report) link() {
 
 var labels = map[any]string{
 	Gap: "差距", NotChecked: "未检查", Manual: "须人工核查", Observed: "实测", Configured: "仅配置",
-	keyfile.InClear: "明文", keyfile.ByPassphrase: "口令加密", keyfile.ByHolder: "密钥保管程序",
+	keyfile.InClear: "明文", keyfile.ByPassphrase: "口令加密", keyfile.ByKeyServer: "密钥服务器",
 	capture.TLCP: "TLCP", capture.TLS: "TLS", capture.Other: "明文或其他协议", capture.Refused: "被服务端拒绝", capture.Unknown: "无法判断",
 	"0xe053": "ECC_SM4_GCM_SM3", "0xe013": "ECC_SM4_CBC_SM3", "0xe051": "ECDHE_SM4_GCM_SM3", "0xe011": "ECDHE_SM4_CBC_SM3",
 	"1.2.156.10197.1.501": "SM2-with-SM3", "1.2.840.10045.2.1": "椭圆曲线公钥",

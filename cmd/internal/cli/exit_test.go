@@ -48,7 +48,7 @@ func TestExitCodes(t *testing.T) {
 		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
 		{fmt.Errorf("opening: %w", &consensus.StopError{Code: consensus.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
 		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(42)), 3, "bad_certificate; check --cacert"},
-		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(80)), 3, "check its key holder"},
+		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(80)), 3, "check its key server"},
 		{context.Canceled, 3, "interrupted"},
 		{fs.ErrNotExist, 3, "not exist"},
 	} {

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -81,14 +81,14 @@ func readCredential(r io.Reader) (string, error) {
 // PassphraseFile returns the value of --passphrase-file.
 func PassphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
 
-// ReadGuard returns the key holder, or else the passphrase of the keys from the file, the environment or the terminal, in that order.
+// ReadGuard returns the key server, or else the passphrase of the keys from the file, the environment or the terminal, in that order.
 func ReadGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, false) }
 
 // NewGuard is ReadGuard for new keys. On a terminal it asks twice.
 func NewGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, true) }
 
 func askGuard(c *cobra.Command, twice bool) (guard keyfile.Guard, err error) {
-	if guard = HolderGuard(); guard.Holder == nil {
+	if guard = KeyServerGuard(); guard.KeyServer == nil {
 		guard.Passphrase, err = AskPassphrase(c, twice)
 		return guard, err
 	}
@@ -99,15 +99,15 @@ func askGuard(c *cobra.Command, twice bool) (guard keyfile.Guard, err error) {
 	return guard, err
 }
 
-// HolderGuard returns the guard of --key-holder, or the zero Guard.
-func HolderGuard() (guard keyfile.Guard) {
-	if socket := os.Getenv(keyfile.HolderVariable); socket != "" {
-		guard.Holder = keyholder.New(keyholder.Config{Socket: socket})
+// KeyServerGuard returns the guard of --key-server, or the zero Guard.
+func KeyServerGuard() (guard keyfile.Guard) {
+	if socket := os.Getenv(keyfile.KeyServerVariable); socket != "" {
+		guard.KeyServer = keyclient.New(keyclient.Config{Socket: socket})
 	}
 	return guard
 }
 
-// AskPassphrase returns the passphrase of the keys from the file, the environment or the terminal. It ignores a key holder.
+// AskPassphrase returns the passphrase of the keys from the file, the environment or the terminal. It ignores a key server.
 func AskPassphrase(c *cobra.Command, twice bool) ([]byte, error) {
 	return askPassphrase(c, "Passphrase of the keys: ", twice)
 }
@@ -152,9 +152,9 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 	return typed, nil
 }
 
-// NodeGuard reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key holder.
+// NodeGuard reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key server.
 func NodeGuard(c *cobra.Command, cfg *config.Config) (err error) {
-	if cfg.Keys.PassphraseFile == "" && server.HolderSocket(cfg) == "" || PassphraseFile(c) != "" {
+	if cfg.Keys.PassphraseFile == "" && server.KeyServerSocket(cfg) == "" || PassphraseFile(c) != "" {
 		cfg.Keys.Passphrase, err = AskPassphrase(c, false)
 	}
 	return err

@@ -22,7 +22,7 @@ var ErrNoToken = errors.New("no access token")
 
 // An identity is how a command authenticates: by the first of token and login that is set, or else by its TLCP certificate.
 type identity struct {
-	token    string // a key holder may have wrapped it
+	token    string // a key server may have wrapped it
 	login    string // a certificate's file
 	audience string // of signed requests
 	tlcp     bool
@@ -62,7 +62,7 @@ func ReadToken(file string) (string, error) {
 		}
 	}
 	if file != "" {
-		data, err := keyfile.LoadSecret(file, HolderGuard())
+		data, err := keyfile.LoadSecret(file, KeyServerGuard())
 		if text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); err != nil || text != "" {
 			return text, err
 		}
@@ -70,7 +70,7 @@ func ReadToken(file string) (string, error) {
 	}
 	switch id := in.identity(); {
 	case strings.TrimSpace(id.token) != "":
-		data, err := keyfile.NewSecret(profile.File, HolderGuard()).Open([]byte(id.token))
+		data, err := keyfile.NewSecret(profile.File, KeyServerGuard()).Open([]byte(id.token))
 		return strings.TrimSpace(string(data)), err
 	case id.login != "" || id.tlcp:
 		return client.ByCertificate, nil

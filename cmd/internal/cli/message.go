@@ -127,7 +127,7 @@ func remedy(err error) error {
 	unexplained := file != nil && strings.HasSuffix(text, file.Error()) // otherwise the command has added a remedy
 	switch {
 	case isAlert && alert.Internal():
-		return errors.New("the server cannot use its keys: try another node, and check its key holder")
+		return errors.New("the server cannot use its keys: try another node, and check its key server")
 	case errors.Is(err, tlcp.ErrTwoOwners):
 		return errors.New("docs/secure/peers.md says which certificates form a pair")
 	case errors.Is(err, tlcp.ErrHandshake):

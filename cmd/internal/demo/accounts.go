@@ -10,30 +10,30 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	keyserver "github.com/hutong-project/hutong/node/tools/holder"
+	"github.com/hutong-project/hutong/node/tools/keyserver"
 )
 
-// A vault protects the keys of one party, by a passphrase or in a key holder.
+// A vault protects the keys of one party, by a passphrase or in a key server.
 type vault struct {
 	guard keyfile.Guard
 	env   []string // gives a child process the same access
-	dir   string   // of the key holder
+	dir   string   // of the key server
 }
 
 func (w *world) newVault(ctx context.Context, root, name string) (vault, error) {
 	if w.gm == nil {
 		guard := keyfile.Guard{Passphrase: []byte(w.passphrase), Rounds: 2048} // the passphrase is random, so few rounds suffice
-		return vault{guard: guard, env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.HolderVariable + "="}}, nil
+		return vault{guard: guard, env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.KeyServerVariable + "="}}, nil
 	}
-	dir := filepath.Join(root, "holders", name)
+	dir := filepath.Join(root, "keyservers", name)
 	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {
 		return vault{}, err
 	}
-	h, err := w.gm.startHolder(ctx, dir, "all")
+	h, err := w.gm.startKeyServer(ctx, dir, "all")
 	if err != nil {
 		return vault{}, err
 	}
-	return vault{guard: h.Guard, env: []string{keyfile.HolderVariable + "=" + h.Socket}, dir: dir}, nil
+	return vault{guard: h.Guard, env: []string{keyfile.KeyServerVariable + "=" + h.Socket}, dir: dir}, nil
 }
 
 const loginDays = 365

@@ -23,8 +23,8 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/testbed/nodetest/search"
 	"github.com/hutong-project/hutong/node/tools/licences"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -68,7 +68,7 @@ func TestNothingInClear(t *testing.T) {
 			}
 		}
 		if _, others := r.addKeys(t); others == nil {
-			t.Error("the search misses the keys outside a holder")
+			t.Error("the search misses the keys outside a key server")
 		}
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
 		wantFound(t, "files", onDisk, licences.NodeTokenFile)
@@ -162,9 +162,9 @@ func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 	masters := r.addMasterKeys(t)
 	add := func(path string, data []byte) {
 		switch {
-		case keyholder.IsFile(data):
+		case keyclient.IsFile(data):
 			held++
-			r.secrets.Add(path, r.unwrap(t, must(keyholder.ParseFile(data)), masters))
+			r.secrets.Add(path, r.unwrap(t, must(keyclient.ParseFile(data)), masters))
 		case filepath.Ext(path) == ".token":
 			r.secrets.Add(filepath.Base(path), bytes.TrimSpace(data))
 		case keyfile.ProtectionOf(data) == keyfile.ByPassphrase, bytes.Contains(data, []byte("PRIVATE KEY-----")):
@@ -190,9 +190,9 @@ func (r *recording) addKeys(t *testing.T) (held int, others []string) {
 	return held, others
 }
 
-// addMasterKeys opens each holder.json with the passphrase, because no holder exports a key. It returns the ciphers of the key files.
+// addMasterKeys opens each keyserver.json with the passphrase, because no key server exports a key. It returns the ciphers of the key files.
 func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
-	for _, path := range must(filepath.Glob(filepath.Join(r.dir, "holders", "*", "holder.json"))) {
+	for _, path := range must(filepath.Glob(filepath.Join(r.dir, "keyservers", "*", "keyserver.json"))) {
 		var f struct {
 			Salt, Node, Offline []byte
 			Rounds              int
@@ -217,17 +217,17 @@ func (r *recording) addMasterKeys(t *testing.T) (ciphers []*sm4.Cipher) {
 }
 
 // unwrap returns the secret in a held file. It also adds the secret that a storage key derives.
-func (r *recording) unwrap(t *testing.T, f *keyholder.File, masters []*sm4.Cipher) []byte {
+func (r *recording) unwrap(t *testing.T, f *keyclient.File, masters []*sm4.Cipher) []byte {
 	for _, master := range masters {
 		var content struct{ Secret []byte }
 		if text, err := master.Decrypt(f.Encrypted, f.Context()); err != nil || json.Unmarshal(text, &content) != nil {
 			continue
 		}
 		if f.Public == nil {
-			return bare(t, content.Secret[keyholder.SaltSize:])
+			return bare(t, content.Secret[keyclient.SaltSize:])
 		}
 		key := must(sm2sig.FromScalar(content.Secret))
-		if f.Role == keyholder.RoleStorage {
+		if f.Role == keyclient.RoleStorage {
 			derived := must(key.DeriveKey("hutong/v1/storage"))
 			r.secrets.Add("storage secret", derived[:])
 		}

@@ -118,6 +118,6 @@ Try:
   hutong keys report --socket %[6]s
 
 Ctrl-C stops the demo.
-`, strings.Join(m.operatorEnv(n), "\n  export "), n.Client.Base(), s.keep, n.ConfigFile, m.path(province.AuditKeysFile), n.Config.Keys.Holder)
+`, strings.Join(m.operatorEnv(n), "\n  export "), n.Client.Base(), s.keep, n.ConfigFile, m.path(province.AuditKeysFile), n.Config.Keys.Server)
 	return nil
 }

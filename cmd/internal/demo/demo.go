@@ -34,7 +34,7 @@ var ErrDiffers = errors.New("a verdict differs from the expected one")
 type Options struct {
 	Binary string // path of this program, which also runs the nodes
 	Form   Form
-	GM     bool   // use TLCP, key holders, certificates and protected files, and end by tampering with the files
+	GM     bool   // use TLCP, key servers, certificates and protected files, and end by tampering with the files
 	Serve  bool   // keep the nodes running until the context is done
 	Keep   string // if set, save the story's documents in this directory
 	Out    words.Printer
@@ -45,7 +45,7 @@ type Options struct {
 // the temporary directory before it returns.
 func Run(ctx context.Context, o Options) error {
 	if o.GM && runtime.GOOS != "linux" {
-		return errors.New("--gm needs Linux, because the key holder runs only there")
+		return errors.New("--gm needs Linux, because the key server runs only there")
 	}
 	dir, err := osfile.MkdirTemp("hutong-demo-")
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
 		_ = s.visit.store.Stop()
 		if s.gm != nil {
-			_ = localnet.Parallel(s.gm.holders, (*localnet.Holder).Stop) // last, because a stopping node seals its audit log
+			_ = localnet.Parallel(s.gm.keyServers, (*localnet.KeyServer).Stop) // last, because a stopping node seals its audit log
 			err = errors.Join(err, os.RemoveAll(s.gm.sockets))
 		}
 	}()

@@ -19,13 +19,13 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
-	keyserver "github.com/hutong-project/hutong/node/tools/holder"
+	"github.com/hutong-project/hutong/node/tools/keyserver"
 	"github.com/hutong-project/hutong/node/tools/licences"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -40,23 +40,23 @@ const (
 // gm switches on all protection by the commercial algorithms (国密).
 type gm struct {
 	binary     string
-	passphrase []byte // of the holders
-	holders    []*localnet.Holder
+	passphrase []byte // of the key servers
+	keyServers []*localnet.KeyServer
 	sockets    string // directory for sockets whose usual path is too long
 	staff      int    // last staff number
 }
 
-func (g *gm) startHolder(ctx context.Context, dir, roles string) (*localnet.Holder, error) {
+func (g *gm) startKeyServer(ctx context.Context, dir, roles string) (*localnet.KeyServer, error) {
 	socket, err := g.socketFor(dir)
 	if err != nil {
 		return nil, err
 	}
-	h := localnet.NewHolder(g.binary, dir, socket, roles, g.passphrase)
-	g.holders = append(g.holders, h)
+	h := localnet.NewKeyServer(g.binary, dir, socket, roles, g.passphrase)
+	g.keyServers = append(g.keyServers, h)
 	return h, h.Start(ctx)
 }
 
-// socketFor returns the path of the next holder's socket. It is in dir, unless a long TMPDIR rules that out.
+// socketFor returns the path of the next key server's socket. It is in dir, unless a long TMPDIR rules that out.
 func (g *gm) socketFor(dir string) (socket string, err error) {
 	const maxBytes = 103 // on macOS; Linux allows 107
 	if socket = filepath.Join(dir, "socket"); len(socket) <= maxBytes {
@@ -65,7 +65,7 @@ func (g *gm) socketFor(dir string) (socket string, err error) {
 	if g.sockets == "" {
 		g.sockets, err = os.MkdirTemp("/tmp", "hutong-sockets-")
 	}
-	return filepath.Join(g.sockets, fmt.Sprint(len(g.holders))), err
+	return filepath.Join(g.sockets, fmt.Sprint(len(g.keyServers))), err
 }
 
 // run runs this program without the user's settings and returns its English output. An error includes the output.
@@ -113,7 +113,7 @@ func (m *member) operatorEnv(n *localnet.Node) []string {
 	}, m.users.env...)
 }
 
-// receive copies a secret that is in clear into the key directory, under its key holder if it has one.
+// receive copies a secret that is in clear into the key directory, under its key server if it has one.
 func (m *member) receive(source, name string) error {
 	secret, err := keyfile.Read(source)
 	if err != nil {
@@ -149,13 +149,13 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 	return nil
 }
 
-// protectNode gives a node a key holder of its own, which cannot open the province's offline keys. It returns the node's settings.
+// protectNode gives a node a key server of its own, which cannot open the province's offline keys. It returns the node's settings.
 func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Section, error) {
 	dir := filepath.Join(filepath.Dir(m.own.dir), id)
 	if err := keyserver.Clone(m.own.dir, dir); err != nil {
 		return nil, err
 	}
-	h, err := g.startHolder(ctx, dir, "node")
+	h, err := g.startKeyServer(ctx, dir, "node")
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Se
 		return nil, err
 	}
 	return founding.Section{
-		"keys": founding.Section{"holder": h.Socket},
+		"keys": founding.Section{"server": h.Socket},
 		"api":  founding.Section{"monitor": fmt.Sprint("127.0.0.1:", ports[0])},
 		"tlcp": founding.Section{"requireClientCertificate": []string{"api", "console"}},
 	}, nil
@@ -173,8 +173,8 @@ func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Se
 func (g *gm) protectStore(ctx context.Context, v *visit) error {
 	m := v.home
 	tokens := []keydir.Move{
-		{File: filepath.Join(v.storeDir, licences.NodeTokenFile), Role: keyholder.RoleSecret},
-		{File: filepath.Join(v.storeDir, licences.AdminTokenFile), Role: keyholder.RoleSecret},
+		{File: filepath.Join(v.storeDir, licences.NodeTokenFile), Role: keyclient.RoleSecret},
+		{File: filepath.Join(v.storeDir, licences.AdminTokenFile), Role: keyclient.RoleSecret},
 	}
 	if err := errors.Join(keydir.Import(tokens, m.users.guard), m.issuePair(storePair, "store", "127.0.0.1")); err != nil {
 		return err

@@ -49,7 +49,7 @@ const (
 // A world is a federation in one directory. It is created by the same ceremonies that the commands use.
 type world struct {
 	localnet.Federation
-	passphrase  string // of all key files or key holders
+	passphrase  string // of all key files or key servers
 	gm          *gm    // nil in the plain demo
 	coordinator *founding.Coordinator
 	members     []*member

@@ -20,7 +20,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
@@ -39,7 +39,7 @@ type Profile struct {
 	Province trust.Province `json:"province,omitzero"` // of the nodes
 	Nodes    []string       `json:"nodes"`             // addresses as client.New reads them, one in each element
 	CA       string         `json:"ca,omitzero"`       // PEM; only SM2 certificates select TLCP; empty selects the system's CAs
-	Token    string         `json:"token,omitzero"`    // an access token, or the text of a token file that a key holder has wrapped
+	Token    string         `json:"token,omitzero"`    // an access token, or the text of a token file that a key server has wrapped
 
 	// The files of certificates whose keys lie beside them. In the file, a relative path starts at the profile's directory.
 	TLCPCertificate string `json:"tlcpCertificate,omitzero"`
@@ -82,7 +82,7 @@ func (p *Profile) Check() error {
 		return errors.New("nodes must list one address in each entry, and at least one")
 	case p.CA != "" && (block == nil || strings.Contains(p.CA, "PRIVATE KEY")):
 		return errors.New("the CA must be PEM certificates, without a key")
-	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) && !keyholder.IsFile([]byte(p.Token)):
+	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) && !keyclient.IsFile([]byte(p.Token)):
 		return errors.New("the token has characters that no token has")
 	case strings.ContainsFunc(p.TLCPCertificate+p.Login+strings.Join(p.Nodes, ""), unprintable):
 		return errors.New("an address or a path has unprintable characters")

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// Both are in election timeouts. A key holder may restart without a change of leader, and a cluster without any working holder must
+// Both are in election timeouts. A key server may restart without a change of leader, and a cluster without any working key server must
 // still accept the batches that authorities sign.
 const (
 	handOverAfter = 3
 	handOverEvery = 60
 )
 
-// handOver transfers leadership if the key holder has been unavailable for too long. It goes round the voters, because Raft's own
+// handOver transfers leadership if the key server has been unavailable for too long. It goes round the voters, because Raft's own
 // choice could alternate between two nodes that cannot sign.
 func (l *loop) handOver(ctx context.Context, unavailable time.Duration) {
 	if t := l.cfg.ElectionTimeout; unavailable < handOverAfter*t || time.Since(l.handedOver) < handOverEvery*t {
@@ -29,7 +29,7 @@ func (l *loop) handOver(ctx context.Context, unavailable time.Duration) {
 			continue
 		}
 		err := l.core.Transfer(ctx, next)
-		l.cfg.Logger.Warn("handing over leadership because the key holder is unavailable", "to", next, "error", err)
+		l.cfg.Logger.Warn("handing over leadership because the key server is unavailable", "to", next, "error", err)
 		if err == nil || !l.core.Leads() {
 			return
 		}

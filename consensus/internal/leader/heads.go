@@ -43,7 +43,7 @@ type signer struct {
 	obstacle    string          // as last logged
 	failure     string          // as last logged
 	result      chan error      // of the attempt in progress; nil if there is none
-	unavailable time.Time       // since when the key holder has failed every attempt; may be zero
+	unavailable time.Time       // since when the key server has failed every attempt; may be zero
 }
 
 // newSigner returns a signer for one period of leadership.
@@ -56,7 +56,7 @@ func newSigner(l *Leader) *signer {
 func (s *signer) attemptEnded() <-chan struct{} { return s.finished }
 
 // collect takes the result of an attempt that has ended. The next cut needs a reading from after this call. collect returns for how
-// long the key holder has been unavailable, or 0.
+// long the key server has been unavailable, or 0.
 func (s *signer) collect() (unavailable time.Duration) {
 	select {
 	case err := <-s.result:

@@ -11,7 +11,7 @@ import (
 const callElectable = "electable"
 
 // electable reports whether a voter could win an election now. Only the leader may call it. With TLCP each new connection needs the key
-// holders at both ends, so a cluster that works on its open connections may be unable to elect. Without TLCP it returns true.
+// servers at both ends, so a cluster that works on its open connections may be unable to elect. Without TLCP it returns true.
 func (n *Peers) electable(ctx context.Context, id string) bool {
 	if n.cfg.TLCP == nil {
 		return true
@@ -32,7 +32,7 @@ func (n *Peers) reachesMajority(ctx context.Context) bool {
 	return 1+len(reached) > len(voters)/2
 }
 
-// stayConnected keeps the connections for electable open, because a leader that has lost its key holder cannot dial. It returns nil
+// stayConnected keeps the connections for electable open, because a leader that has lost its key server cannot dial. It returns nil
 // when ctx is done.
 func (n *Peers) stayConnected(ctx context.Context) error {
 	for n.cfg.TLCP != nil && n.core.Supervisor().Sleep(ctx, n.cfg.ElectionTimeout) {

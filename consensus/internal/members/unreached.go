@@ -30,7 +30,7 @@ const (
 		"and install all bundles"
 	remedyExpired = "a certificate of the cluster has expired, or a clock is wrong: issue new ones with `hutong province key rotate certificates` and install " +
 		"each node's bundle; no restart is needed"
-	remedyKeys    = "run `hutong doctor` on each node and start the key holder that fails; do not restart the nodes"
+	remedyKeys    = "run `hutong doctor` on each node and start the key server that fails; do not restart the nodes"
 	remedyMixed   = "restart the remaining nodes with cluster in tlcp.connections"
 	remedyRefused = "they are running and reject this node: check whether `hutong status members --node URL` of one of them lists it. A node that was left out of a restore " +
 		"cannot return: add a new one with `hutong province node add`"

@@ -1,4 +1,4 @@
-# Starts a node without an operator, first with a passphrase and then with a key holder. The machine "old" has no systemd-creds, like
+# Starts a node without an operator, first with a passphrase and then with a key server. The machine "old" has no systemd-creds, like
 # Kylin V10, openEuler 22.03 and UOS 20.
 
 test_passphrases() {
@@ -6,9 +6,9 @@ test_passphrases() {
   image=$project:old boot old
   on old '! command -v systemd-creds'
   unattended old
-  # A missing or different key of the machine fails before the holder can try a wrong PIN.
+  # A missing or different key of the machine fails before the key server can try a wrong PIN.
   on old 'openssl rand -hex 32 >/var/lib/hutong-passphrase/key'
-  expect 1 "cannot decrypt" on old hutong-passphrase open holder
+  expect 1 "cannot decrypt" on old hutong-passphrase open keyserver
   unattended new
 }
 
@@ -27,26 +27,26 @@ unattended() {
   expect 0 /run/hutong/passphrase on "$1" "grep -rlF -D skip $secret /run"
   nowhere "$1" "$secret" /etc /root /tmp /var
 
-  on "$1" 'hutong keys init --dir holder <<<offline-only
-    hutong keys serve --dir holder --socket holder.sock --roles all <<<offline-only &
-    export HUTONG_KEY_HOLDER=holder.sock
+  on "$1" 'hutong keys init --dir keyserver <<<offline-only
+    hutong keys serve --dir keyserver --socket keyserver.sock --roles all <<<offline-only &
+    export HUTONG_KEY_SERVER=keyserver.sock
     timeout 60 sh -c "until hutong keys report; do sleep 0.2; done"
     hutong keys import keys --yes
     hutong province pack --dir keys
     kill $!; wait
-    hutong keys init --dir node-holder --from holder
-    printf "%s\n" offline-only "a \\ \$holder %s" | hutong keys passphrase --dir node-holder
-    cp node-holder/holder.json keys/node-1.tar .'
-  secret='a \ $holder %s'
+    hutong keys init --dir node-keyserver --from keyserver
+    printf "%s\n" offline-only "a \\ \$keyserver %s" | hutong keys passphrase --dir node-keyserver
+    cp node-keyserver/keyserver.json keys/node-1.tar .'
+  secret='a \ $keyserver %s'
   # The page's commands for a node.
-  sed -n '/^install -d/,/^```/p' "$here/../../docs/secure/key-holder.md" | sed '$d' | put "$1" holder.sh
-  on "$1" "unset HUTONG_PASSPHRASE; bash -e holder.sh <<<'$secret'"
+  sed -n '/^install -d/,/^```/p' "$here/../../docs/secure/key-holder.md" | sed '$d' | put "$1" keyserver.sh
+  on "$1" "unset HUTONG_PASSPHRASE; bash -e keyserver.sh <<<'$secret'"
   starts_alone "$1"
   on "$1" 'systemctl kill -s KILL hutong-keys'
   eventually on "$1" 'systemctl show hutong-keys | grep -cxE "NRestarts=1|SubState=running" | grep -x 2'
   expect 0 "Its " on "$1" 'runuser -u hutong -- hutong keys report --socket /run/hutong-keys/socket'
   nowhere "$1" "$secret" /etc /root /tmp /var /run
-  say "$(on "$1" systemctl --version | sed -n 1p): node and key holder start after a boot, and the disk has no passphrase"
+  say "$(on "$1" systemctl --version | sed -n 1p): node and key server start after a boot, and the disk has no passphrase"
   verified_start "$1"
 }
 

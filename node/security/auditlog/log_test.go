@@ -29,9 +29,9 @@ func check(err error) {
 
 func must[T any](v T, err error) T { check(err); return v }
 
-// A site is a log's directory, disk, clock and key holder.
+// A site is a log's directory, disk, clock and key server.
 type site struct {
-	sm2sig.Holder
+	sm2sig.Remote
 	t           *testing.T
 	cfg         Config
 	key, reader *sm2sig.PrivateKey
@@ -81,7 +81,7 @@ func (s *site) Sign(message []byte) ([]byte, error) {
 
 func (s *site) open() *Log {
 	cfg := s.cfg
-	cfg.Key, cfg.Mark = sm2sig.Held(s.key.Public(), s), *s.mark.Load()
+	cfg.Key, cfg.Mark = sm2sig.NewRemote(s.key.Public(), s), *s.mark.Load()
 	l := must(Open(cfg))
 	s.t.Cleanup(l.Close)
 	return l
@@ -186,7 +186,7 @@ func TestOutages(t *testing.T) {
 		s.down.Store(true)
 		check(l.Commit(change))
 		if _, all := s.export(); !l.State().Unsigned || len(all) != 1 || all[0].Signed {
-			t.Errorf("without the holder: %+v and %v, want one unsigned entry", l.State(), all)
+			t.Errorf("without the key server: %+v and %v, want one unsigned entry", l.State(), all)
 		}
 		s.full.Store(true)
 		for _, err := range []error{l.Commit(change), l.Begin(change), l.Begin(Entry{})} {

@@ -42,10 +42,10 @@ func TestTamperingIsNamed(t *testing.T) {
 				return l[:4]
 			})
 		}, EndCutOff},
-		"cut within a line":    {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndCutOff},
-		"cut without a holder": {func(s *site) { remove(3)(s); s.mark.Store(&Witness{}) }, EndCutOff},
-		"everything":           {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndCutOff},
-		"another node's":       {func(s *site) { s.cfg.Name = "310000/b" }, OtherLog},
+		"cut within a line":        {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndCutOff},
+		"cut without a key server": {func(s *site) { remove(3)(s); s.mark.Store(&Witness{}) }, EndCutOff},
+		"everything":               {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndCutOff},
+		"another node's":           {func(s *site) { s.cfg.Name = "310000/b" }, OtherLog},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
@@ -88,7 +88,7 @@ func TestCrashIsNotTampering(t *testing.T) {
 			earlier, mark := must(os.ReadFile(s.cfg.Checkpoint)), *s.mark.Load()
 			s.run()
 			s.edit(2, func(lines []string) []string {
-				for _, text := range lines[:written+1] { // the holder has marked the signature that is being written
+				for _, text := range lines[:written+1] { // the key server has marked the signature that is being written
 					if l, _ := parseLine([]byte(text)); l.kind == kindSignature {
 						mark = must(ParseCheckpoint(l.body))
 					}

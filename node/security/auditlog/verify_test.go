@@ -130,7 +130,7 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 
 		check(errors.Join(os.RemoveAll(s.cfg.Dir), os.Mkdir(s.cfg.Dir, 0o700)))
 		cfg := s.cfg
-		cfg.Key, cfg.Now = sm2sig.Held(s.key.Public(), s), func() trust.Time { return s.cfg.Now().Add(-2 * MinKeep) }
+		cfg.Key, cfg.Now = sm2sig.NewRemote(s.key.Public(), s), func() trust.Time { return s.cfg.Now().Add(-2 * MinKeep) }
 		w := writer{cfg: &cfg, number: dated.Number + 1}
 		check(w.begin(header{Segment: first, Start: true}))
 		w.add(kindExpire, encode(expiry{first}))

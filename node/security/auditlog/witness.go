@@ -28,7 +28,7 @@ type statement struct {
 
 func (s statement) digest() trust.Digest { return sm3.Sum(encode(s)) }
 
-// A Witness is knowledge from outside the directory that the log once reached a line: a key holder's mark, or a checkpoint.
+// A Witness is knowledge from outside the directory that the log once reached a line: a key server's mark, or a checkpoint.
 type Witness struct {
 	Number uint64       // of the last line that a signature covered; 0 proves nothing
 	Digest trust.Digest // SM3 of that signature's payload

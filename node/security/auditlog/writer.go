@@ -73,7 +73,7 @@ func (w *writer) resume() (*Report, error) {
 			h.Segment--
 		}
 	}
-	w.number, w.chain = max(s.Lines.To, w.cfg.Mark.last(), kept.last()), s.chain // a holder refuses lower numbers
+	w.number, w.chain = max(s.Lines.To, w.cfg.Mark.last(), kept.last()), s.chain // a key server refuses lower numbers
 	return &s.Report, w.begin(h)
 }
 
@@ -206,7 +206,7 @@ func (w *writer) write() (err error) {
 	return nil
 }
 
-// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the holder's mark ahead of the disk.
+// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the key server's mark ahead of the disk.
 func (w *writer) sign() ([]byte, error) {
 	envelope, err := signatureFormat.Sign(encode(statement{w.cfg.Name, w.number, w.chain}), w.cfg.Key)
 	if err == nil {

@@ -43,7 +43,7 @@ type Files struct {
 
 	mu          sync.Mutex
 	watch       *reload.Watch
-	retry       time.Time // when to read unchanged files again, because the key holder was unavailable
+	retry       time.Time // when to read unchanged files again, because the key server was unavailable
 	certificate *tls.Certificate
 	authorities []*x509.Certificate
 	roots       *x509.CertPool

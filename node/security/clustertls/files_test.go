@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -55,7 +55,7 @@ func (f *files) certify(id string, until time.Time) {
 		f.t.Fatal(err)
 	}
 	_ = os.Remove(f.cfg.Key)
-	if err := keyfile.SaveECDSA(f.cfg.Key, keyholder.RoleSecret, key, guard); err != nil {
+	if err := keyfile.SaveECDSA(f.cfg.Key, keyclient.RoleSecret, key, guard); err != nil {
 		f.t.Fatal(err)
 	}
 	text, err := f.ca.Issue(province, id, &key.PublicKey, time.Now(), until)
@@ -218,7 +218,7 @@ func TestKeyFileWithoutPassphrase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := keyfile.SaveECDSA(filepath.Join(t.TempDir(), "key.pem"), keyholder.RoleSecret, key, keyfile.Guard{}); !errors.Is(err, keyfile.ErrNoPassphrase) {
+	if err := keyfile.SaveECDSA(filepath.Join(t.TempDir(), "key.pem"), keyclient.RoleSecret, key, keyfile.Guard{}); !errors.Is(err, keyfile.ErrNoPassphrase) {
 		t.Errorf("SaveECDSA(no passphrase) = %v, want ErrNoPassphrase", err)
 	}
 }

@@ -73,7 +73,7 @@ type Files struct {
 	pace    reload.Pace
 	watch   *reload.Watch // owned by the check that pace admits
 	waiting bool          // for the signature of the CA file; likewise
-	retry   time.Time     // when to read unchanged files again, because the key holder was unavailable; likewise
+	retry   time.Time     // when to read unchanged files again, because the key server was unavailable; likewise
 }
 
 type content struct {
@@ -147,7 +147,7 @@ func (f *Files) current() *content {
 	return f.content.Load()
 }
 
-// refresh loads the files if they have changed, if the signature that the CA file lacked has arrived, or a minute after the key holder failed.
+// refresh loads the files if they have changed, if the signature that the CA file lacked has arrived, or a minute after the key server failed.
 func (f *Files) refresh() {
 	changed, _ := f.watch.Changed() // a missing key must not keep load from reading revocations
 	due := !f.retry.IsZero() && !time.Now().Before(f.retry)
@@ -183,7 +183,7 @@ func (f *Files) load() (err error) {
 	if f.cfg.CA != "" || len(c.Roots) > 0 {
 		c.authorities = tlcp.NewAuthorities(c.Roots, c.Revoked...)
 	}
-	if old != nil && len(c.Revoked) > 0 { // a fault in the own pair or a slow key holder must not keep a thief connected
+	if old != nil && len(c.Revoked) > 0 { // a fault in the own pair or a slow key server must not keep a thief connected
 		kept := Trusted{old.Roots, slices.Concat(old.Revoked, c.Revoked)}
 		f.content.Store(&content{kept, old.identity, tlcp.NewAuthorities(kept.Roots, kept.Revoked...)})
 	}

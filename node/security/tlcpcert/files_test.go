@@ -77,7 +77,7 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 	})
 }
 
-func TestRenewalWaitsForTheKeyHolder(t *testing.T) {
+func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca, s, away := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server"}, false
 		paths := ca.Issue(t, s)
@@ -97,7 +97,7 @@ func TestRenewalWaitsForTheKeyHolder(t *testing.T) {
 		away = false
 		time.Sleep(time.Minute)
 		if f.Identity() == first {
-			t.Error("the old pair is in use a minute after the key holder returned")
+			t.Error("the old pair is in use a minute after the key server returned")
 		}
 	})
 }

@@ -55,7 +55,7 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 // logEvery is the shortest interval between two lines about failed handshakes.
 const logEvery = 10 * time.Second
 
-// Bounds of one port. A stranger's hello costs a signature, so a flood must wait here and not at the key holder, where it would time
+// Bounds of one port. A stranger's hello costs a signature, so a flood must wait here and not at the key server, where it would time
 // out the calls of other ports.
 const (
 	maxKeyUses = 4    // at a time

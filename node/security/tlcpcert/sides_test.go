@@ -15,7 +15,7 @@ import (
 
 // A slowKey is in a device that makes one signature at a time.
 type slowKey struct {
-	sm2sig.Holder
+	sm2sig.Remote
 	key  *sm2sig.PrivateKey
 	busy chan struct{}
 }
@@ -38,7 +38,7 @@ func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := tlcpcerttest.New(t).Open(t, tlcpcert.Subject{Name: "server"})
 		id, server := f.Identity(), f.ServerConfig(false)
-		id.SignKey = sm2sig.Held(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})
+		id.SignKey = sm2sig.NewRemote(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})
 		var all sync.WaitGroup
 		defer all.Wait()
 		connect := func(host byte) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// BenchmarkClusterHandshake measures from the dial until the first byte has arrived, on loopback and without a key holder. The target
+// BenchmarkClusterHandshake measures from the dial until the first byte has arrived, on loopback and without a key server. The target
 // for TLCP is at most the time of TLS.
 func BenchmarkClusterHandshake(b *testing.B) {
 	withAndWithoutTLCP(b, func(b *testing.B, f *nodetest.Federation) {

@@ -136,14 +136,14 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	}
 }
 
-type absentHolder struct{ sm2sig.Holder }
+type absentKeyServer struct{ sm2sig.Remote }
 
-func (absentHolder) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnavailable }
+func (absentKeyServer) Sign([]byte) ([]byte, error) { return nil, sm2sig.ErrUnavailable }
 
 // The remedy for a rejected node is to replace it.
 func TestAbsentKeysAreNoRejection(t *testing.T) {
 	c := &Cluster{tlcpcerttest.New(t).Open(t, Subject("310000", "n1"))}
-	c.Identity().SignKey = sm2sig.Held(c.Identity().SignKey.Public(), absentHolder{})
+	c.Identity().SignKey = sm2sig.NewRemote(c.Identity().SignKey.Public(), absentKeyServer{})
 	a, b := net.Pipe()
 	server := make(chan error)
 	go func() { server <- c.Secure(b, true, nil).HandshakeContext(t.Context()) }()

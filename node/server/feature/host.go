@@ -72,7 +72,7 @@ type Keys struct {
 	Storage        *atrest.Keys
 }
 
-// ClusterKey derives the key for a purpose from the cluster secret, so all nodes of the cluster get the same. It fails if the key holder does.
+// ClusterKey derives the key for a purpose from the cluster secret, so all nodes of the cluster get the same. It fails if the key server does.
 func (h *Host) ClusterKey(purpose string) ([32]byte, error) { return h.derive(h.Keys.Secret, purpose) }
 
 // ClusterKeys is ClusterKey for stored data: it returns the keys from the earlier secrets, and then the current one.

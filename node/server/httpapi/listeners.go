@@ -57,7 +57,7 @@ func (s *Server) overTLCP(l net.Listener, config *tlcp.Config) net.Listener {
 	return tlcp.NewListener(limitedListener{filteredListener{l, s}, s.connections}, config)
 }
 
-// A filteredListener closes connections from addresses that are not allowed. A TLCP handshake would let them occupy the key holder,
+// A filteredListener closes connections from addresses that are not allowed. A TLCP handshake would let them occupy the key server,
 // which also signs the heads.
 type filteredListener struct {
 	net.Listener

@@ -152,10 +152,10 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 	return all
 }
 
-// handshakeCheck fails while the API's TLCP keys are in a key holder that does not work.
+// handshakeCheck fails while the API's TLCP keys are in a key server that does not work.
 func (h *Handler) handshakeCheck() check {
 	c, id := check{name: "tlcp"}, h.cfg.TLCP.Identity()
-	if h.cfg.HolderWarning != nil && h.cfg.HolderWarning() == HolderWarning && (id.SignKey.Holder() != nil || id.EncryptKey.Holder() != nil) {
+	if h.cfg.KeyServerWarning != nil && h.cfg.KeyServerWarning() == KeyServerWarning && (id.SignKey.Remote() != nil || id.EncryptKey.Remote() != nil) {
 		c.failure = "no client can connect while the TLCP keys are unavailable"
 	}
 	return c
@@ -175,19 +175,19 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 	return h.cfg.Health.Health().Clock
 }
 
-// HolderWarning is among a node's warnings while its key holder fails.
-const HolderWarning = "the key holder does not work: this node cannot sign or decrypt, and must not be restarted"
+// KeyServerWarning is among a node's warnings while its key server fails.
+const KeyServerWarning = "the key server does not work: this node cannot sign or decrypt, and must not be restarted"
 
-// MarkWarning is among a node's warnings while a mark of its key holder forbids the next head or audit signature.
-const MarkWarning = "the key holder refuses a number that it has passed, so revocations may not reach other provinces"
+// MarkWarning is among a node's warnings while a mark of its key server forbids the next head or audit signature.
+const MarkWarning = "the key server refuses a number that it has passed, so revocations may not reach other provinces"
 
 // warnings returns the problems that need an operator although this node's verdicts are reliable.
 func (h *Handler) warnings(v *registry.View) (all []string) {
 	if h.cfg.Mirror != nil {
 		all = h.cfg.Mirror.Warnings()
 	}
-	if h.cfg.HolderWarning != nil {
-		if warning := h.cfg.HolderWarning(); warning != "" {
+	if h.cfg.KeyServerWarning != nil {
+		if warning := h.cfg.KeyServerWarning(); warning != "" {
 			all = append(all, warning)
 		}
 	}

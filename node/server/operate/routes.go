@@ -34,9 +34,9 @@ type Config struct {
 	Mirrors  func() []api.AdmittedMirror
 	Settings func() api.SettingsState
 
-	DoubtWarnings func() []string // about statuses in doubt
-	PairWarnings  func() []string // about the pair in tlcp-federation.pem
-	HolderWarning func() string   // returns HolderWarning, MarkWarning or ""
+	DoubtWarnings    func() []string // about statuses in doubt
+	PairWarnings     func() []string // about the pair in tlcp-federation.pem
+	KeyServerWarning func() string   // returns KeyServerWarning, MarkWarning or ""
 	// RecoveryWarning is called while the cluster recovers, and may return "".
 	RecoveryWarning func(*registry.View) string
 

@@ -86,7 +86,7 @@ var errorTable = []struct {
 	{consensus.ErrBusy, Unavailable("busy", "Too much is in flight; try again")},
 	{consensus.ErrClosed, Unavailable("stopping", "The node is stopping")},
 	{consensus.ErrStopped, Unavailable("stopping", "The node has stopped itself")},
-	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key holder is unavailable; try again")},
+	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key server is unavailable; try again")},
 	{context.Canceled, errUnknownOutcome}, // the client has disconnected
 	{context.DeadlineExceeded, errUnknownOutcome},
 	{session.ErrEnded, NewProblem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", "")},

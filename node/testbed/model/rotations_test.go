@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -76,7 +76,7 @@ func (w *world) newHeadKey(p *province) []national.Key {
 	key := trusttest.NewKey()
 	p.inCeremony = true
 	file := filepath.Join(p.dir, key.Public().ID().String()+".pem")
-	check(keyfile.SaveSM2(file, keyholder.RoleHead, key, nodetest.Guard))
+	check(keyfile.SaveSM2(file, keyclient.RoleHead, key, nodetest.Guard))
 	for _, n := range p.nodes {
 		n.cfg.Keys.Head = append(n.cfg.Keys.Head, file)
 	}

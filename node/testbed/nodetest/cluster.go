@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -88,7 +88,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		}
 		f.Askers[p.Code], shared.API.Sharing = asker, &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
-		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyholder.RoleEncryption, p.EncryptionKey(), Guard); err != nil {
+		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Guard); err != nil {
 			return err
 		}
 	}
@@ -140,7 +140,7 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 		}
 	}
 	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Head[0]: own.HeadKey(), cfg.Keys.Operator: own.OperatorKey(), cfg.Keys.Secret: trusttest.NewKey()}
-	roles := map[string]keyholder.Role{cfg.Keys.Head[0]: keyholder.RoleHead, cfg.Keys.Operator: keyholder.RoleOperator, cfg.Keys.Secret: keyholder.RoleClusterSecret}
+	roles := map[string]keyclient.Role{cfg.Keys.Head[0]: keyclient.RoleHead, cfg.Keys.Operator: keyclient.RoleOperator, cfg.Keys.Secret: keyclient.RoleClusterSecret}
 	// Key derivation is slow, so use all cores.
 	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
 		return keyfile.SaveSM2(file, roles[file], keys[file], Guard)
@@ -183,6 +183,6 @@ func writeCertificates(c *localnet.Cluster) error {
 		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
 		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
 		n.Config.Cluster.TLS, n.Config.Cluster.ID = files, sm3.Sum(ca.PEM()).String()
-		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyholder.RoleSecret, key, Guard))
+		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyclient.RoleSecret, key, Guard))
 	})
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -56,8 +56,8 @@ func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
 	guard.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(
 		keyfile.Write(p.Certificate, trusttest.Must(ca.Issue(s, sign.Public(), encrypt.Public(), time.Now()))),
-		keyfile.SaveSM2(p.SignKey, keyholder.RoleTLCPSign, sign, guard),
-		keyfile.SaveSM2(p.EncryptKey, keyholder.RoleTLCPEncrypt, encrypt, guard),
+		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, sign, guard),
+		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encrypt, guard),
 	)
 }
 

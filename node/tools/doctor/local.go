@@ -25,7 +25,7 @@ import (
 
 var resetMark = advice{administrator, "After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen."}
 
-var startHolder = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
+var startKeyServer = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 
 var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which encrypts the passphrase."}
 
@@ -43,7 +43,7 @@ func (r *Report) configuration(o Options) *config.Config {
 	}
 	cfg.Keys.PassphraseFile = cmp.Or(o.PassphraseFile, cfg.Keys.PassphraseFile)
 	if decrypted, err := checkFiles(cfg); errors.Is(err, sm2sig.ErrUnavailable) {
-		r.add(Problem, "key-holder", err.Error(), startHolder)
+		r.add(Problem, "key-server", err.Error(), startKeyServer)
 	} else if err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			if file := cfg.Keys.PassphraseFile; file != "" && !keydir.Exists(file) && strings.Contains(line, file+":") {

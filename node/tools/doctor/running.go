@@ -102,7 +102,7 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 	return connect.Open("https://"+net.JoinHostPort(host, port), with)
 }
 
-// connectTLCP prefers api.monitor, which needs neither the key holder nor a client certificate.
+// connectTLCP prefers api.monitor, which needs neither the key server nor a client certificate.
 func connectTLCP(api config.API, address string, with connect.Config) (*client.Client, error) {
 	if api.Monitor != "" {
 		return connect.Open("http://"+api.Monitor, with)
@@ -127,7 +127,7 @@ func (r *Report) unreachable(err error) (responds bool) {
 	case errors.As(err, &certificate):
 		r.add(Problem, "https", err.Error(), advice{operator, "Use the province's profile, or name the node's CA in --cacert, and use a name in its certificate. If that has expired, run `hutong province key rotate certificates` and install the bundles."})
 	case errors.Is(err, tlcp.ErrHandshake):
-		r.add(Problem, "https", err.Error(), advice{operator, "Check api.allow, the key holder, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP."})
+		r.add(Problem, "https", err.Error(), advice{operator, "Check api.allow, the key server, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP."})
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
 		r.add(Problem, "access", err.Error(), advice{operator, "Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed."})
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):

@@ -28,7 +28,7 @@ var (
 // forCheck has the advice for the checks of /readyz.
 var forCheck = map[string]advice{
 	"leader":        {operator, "Start the other nodes and check the network between them. A majority must run. Delete no data directory."},
-	"tlcp":          startHolder,
+	"tlcp":          startKeyServer,
 	"caught-up":     wait,
 	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches two of them (docs/operate/backup.md)."},
 	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
@@ -78,11 +78,11 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 	}
 	for _, warning := range s.Warnings {
 		if warning == operate.MarkWarning {
-			r.add(Problem, "key-holder", warning, resetMark)
+			r.add(Problem, "key-server", warning, resetMark)
 			continue
 		}
-		if warning == operate.HolderWarning {
-			r.add(Problem, "key-holder", warning, startHolder)
+		if warning == operate.KeyServerWarning {
+			r.add(Problem, "key-server", warning, startKeyServer)
 			continue
 		}
 		r.add(Problem, "node", warning, readLog)

@@ -108,7 +108,7 @@ func (s *Store) marker() []byte { return s.key(0, "version 1") }
 
 func open(dir string, guard keyfile.Guard, o *pebble.Options) (*Store, error) {
 	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), guard)
-	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoHolder) {
+	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoKeyServer) {
 		return nil, err
 	} else if err != nil {
 		return nil, keydir.Remedy(err, "hutong store init")

@@ -46,7 +46,7 @@ func (k *PrivateKey) Decrypt(ciphertext []byte, order Order) ([]byte, error) {
 	if k == nil || k.public == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
 		return nil, ErrDecryption
 	}
-	if k.holder != nil {
+	if k.remote != nil {
 		return k.decryptHeld(ciphertext, order)
 	}
 	layout := sm2.C1C3C2

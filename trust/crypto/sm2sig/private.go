@@ -12,10 +12,10 @@ import (
 )
 
 // A PrivateKey is an SM2 key for signing or decryption. It is safe for concurrent use. Printing it shows only the public key ID, and only the EncryptPEM
-// methods and Scalar export it. The zero value cannot sign. Each use of a key from Held may take seconds or fail with ErrUnavailable.
+// methods and Scalar export it. The zero value cannot sign. Each use of a key from NewRemote may take seconds or fail with ErrUnavailable.
 type PrivateKey struct {
 	key    *sm2.PrivateKey
-	holder Holder // set in place of key
+	remote Remote // set in place of key
 	public *PublicKey
 }
 
@@ -44,7 +44,7 @@ func (k *PrivateKey) Public() *PublicKey { return k.public }
 
 // Sign signs message, which is not a digest and must not be empty. It returns DER, as used in envelopes and certificates.
 func (k *PrivateKey) Sign(message []byte) ([]byte, error) {
-	if k != nil && k.holder != nil {
+	if k != nil && k.remote != nil {
 		return k.signHeld(message)
 	}
 	if k == nil || k.key == nil {

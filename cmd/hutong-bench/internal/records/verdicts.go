@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -41,7 +41,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 		return 0, err
 	}
 	key := filepath.Join(dir, "audit.pem")
-	if err := keyfile.SaveSM2(key, keyholder.RoleAudit, trusttest.NewKey(), nodetest.Guard); err != nil {
+	if err := keyfile.SaveSM2(key, keyclient.RoleAudit, trusttest.NewKey(), nodetest.Guard); err != nil {
 		return 0, err
 	}
 	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: dir, Clusters: []nodetest.ClusterPlan{{

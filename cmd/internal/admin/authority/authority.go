@@ -21,9 +21,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
@@ -74,18 +74,18 @@ func Create(dir string, guard keyfile.Guard, province trust.Province, authority,
 			return nil, fmt.Errorf("creating a directory: %w", err)
 		}
 	}
-	credential, err := openOrMakeKey(filepath.Join(dir, credentialKey), keyholder.RoleCredential, guard)
+	credential, err := openOrMakeKey(filepath.Join(dir, credentialKey), keyclient.RoleCredential, guard)
 	if err != nil {
 		return nil, err
 	}
-	status, err := openOrMakeKey(filepath.Join(dir, statusKey), keyholder.RoleStatus, guard)
+	status, err := openOrMakeKey(filepath.Join(dir, statusKey), keyclient.RoleStatus, guard)
 	if err != nil {
 		return nil, err
 	}
 	return r.save(dir, guard, credential, status)
 }
 
-func openOrMakeKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func openOrMakeKey(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, guard)
 	}

@@ -3,9 +3,9 @@ package authority
 import (
 	"path/filepath"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -25,7 +25,7 @@ func NewStatusKey(dir string, guard keyfile.Guard) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, file, err := guard.Generate(keyholder.RoleStatus, statusKey)
+	key, file, err := guard.Generate(keyclient.RoleStatus, statusKey)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,7 @@
 // and a signed manifest. It also encrypts the secrets in it, and adapts it to containers and Kubernetes.
 //
 // The manifest names the keys that signed it, so Read proves only that the bundle is complete and unchanged. The first installation
-// trusts the bundle because its passphrase or key holder decrypts a binding that names the signer;
+// trusts the bundle because its passphrase or key server decrypts a binding that names the signer;
 // later ones also compare the signers with the installed settingsKey.
 package bundle
 

@@ -119,7 +119,7 @@ func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
 
 // Secrets returns a JSON list with a Secret for each bundle: that of a node is named like its pod, and that of a mirror mirror-NAME after
 // the name of the StatefulSet. It returns a refusal unless the manifest has a volume and a Service for each node, and a volume for the
-// passphrase or the key holder's socket.
+// passphrase or the key server's socket.
 func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 	var secrets []any
 	for _, b := range bundles {
@@ -142,8 +142,8 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 
 func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
 	pod, guard := m.pod(b.Name), cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
-	if keyfile.ProtectionOf(b.Files[config.PeerKey]) == keyfile.ByHolder {
-		guard = cmp.Or(cfg.Keys.Holder, config.HolderSocket)
+	if keyfile.ProtectionOf(b.Files[config.PeerKey]) == keyfile.ByKeyServer {
+		guard = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}
 	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)

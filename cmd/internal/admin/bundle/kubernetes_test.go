@@ -13,11 +13,11 @@ import (
 
 var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
 
-// The manifest has no key holder, so its pods could never start.
-func TestManifestWithoutKeyHolder(t *testing.T) {
-	b := &Bundle{Manifest: Manifest{Name: "node-1"}, Files: map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG HELD KEY-----")}}
+// The manifest has no key server, so its pods could never start.
+func TestManifestWithoutKeyServer(t *testing.T) {
+	b := &Bundle{Manifest: Manifest{Name: "node-1"}, Files: map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG WRAPPED KEY-----")}}
 	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7200"}}
-	if err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg); err == nil || !strings.Contains(err.Error(), config.HolderSocket) {
+	if err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg); err == nil || !strings.Contains(err.Error(), config.KeyServerSocket) {
 		t.Errorf("check() = %v, want a refusal that names the socket", err)
 	}
 	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)

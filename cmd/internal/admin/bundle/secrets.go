@@ -8,8 +8,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -31,18 +31,18 @@ func IsSecret(name string, content []byte) bool {
 		strings.HasSuffix(name, ".token") || strings.HasSuffix(name, ".secret") || strings.HasSuffix(name, "-key.pem")
 }
 
-// An Encrypter puts the secrets of a key directory under its key holder, or under the passphrase of some bundles. It converts each file once,
+// An Encrypter puts the secrets of a key directory under its key server, or under the passphrase of some bundles. It converts each file once,
 // and is safe for concurrent use.
 type Encrypter struct {
 	from       keyfile.Guard
-	Passphrase func() (string, error) // empty with a key holder
+	Passphrase func() (string, error) // empty with a key server
 	done       sync.Map               // by path: func() ([]byte, error)
 }
 
 // NewEncrypter returns the Encrypter for all nodes. from opens the key directory.
 func NewEncrypter(from keyfile.Guard, cluster trust.Digest) *Encrypter {
 	return &Encrypter{from: from, Passphrase: sync.OnceValues(func() (string, error) {
-		if from.Holder != nil {
+		if from.KeyServer != nil {
 			return "", nil
 		}
 		return Passphrase(from.Passphrase, cluster)
@@ -56,15 +56,15 @@ func MirrorEncrypter(own keyfile.Guard) *Encrypter {
 
 // Encrypt returns what a bundle holds for the secret at path, which has the given content.
 func (s *Encrypter) Encrypt(path string, content []byte) ([]byte, error) {
-	switch p, held := keyfile.ProtectionOf(content), s.from.Holder != nil; {
-	case p == keyfile.ByHolder && !held:
-		return nil, fmt.Errorf("opening key file %s: %w", path, keyfile.ErrNoHolder)
-	case p == keyfile.ByHolder:
+	switch p, held := keyfile.ProtectionOf(content), s.from.KeyServer != nil; {
+	case p == keyfile.ByKeyServer && !held:
+		return nil, fmt.Errorf("opening key file %s: %w", path, keyfile.ErrNoKeyServer)
+	case p == keyfile.ByKeyServer:
 		return content, nil
 	case p == keyfile.ByPassphrase && held:
-		return nil, fmt.Errorf("%s is not in the key holder; run `hutong keys import`", path)
+		return nil, fmt.Errorf("%s is not in the key server; run `hutong keys import`", path)
 	}
-	return s.once(path, func(to keyfile.Guard) ([]byte, error) { return keyfile.Convert(path, keyholder.RoleSecret, s.from, to) })
+	return s.once(path, func(to keyfile.Guard) ([]byte, error) { return keyfile.Convert(path, keyclient.RoleSecret, s.from, to) })
 }
 
 func (s *Encrypter) once(path string, encrypt func(to keyfile.Guard) ([]byte, error)) ([]byte, error) {
@@ -73,7 +73,7 @@ func (s *Encrypter) once(path string, encrypt func(to keyfile.Guard) ([]byte, er
 		if err != nil {
 			return nil, err
 		}
-		return encrypt(keyfile.Guard{Passphrase: []byte(passphrase), Holder: s.from.Holder, Rounds: Rounds})
+		return encrypt(keyfile.Guard{Passphrase: []byte(passphrase), KeyServer: s.from.KeyServer, Rounds: Rounds})
 	}))
 	return result.(func() ([]byte, error))()
 }
@@ -98,9 +98,9 @@ func (b *Bundle) CheckBinding(guard keyfile.Guard) error {
 	if by == keyfile.InClear {
 		return forged
 	}
-	for name, content := range b.Files { // a forger's own key holder must not vouch for keys under the passphrase, or the reverse
+	for name, content := range b.Files { // a forger's own key server must not vouch for keys under the passphrase, or the reverse
 		p := keyfile.ProtectionOf(content)
-		if p != keyfile.InClear && p != by && (by != keyfile.ByHolder || !strings.HasPrefix(name, "tlcp-api-")) {
+		if p != keyfile.InClear && p != by && (by != keyfile.ByKeyServer || !strings.HasPrefix(name, "tlcp-api-")) {
 			return forged
 		}
 	}

@@ -23,9 +23,9 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -118,7 +118,7 @@ func makeDirectory(dir string, ownRoot bool) error {
 }
 
 // keyAt generates the key at path, unless an interrupted command has done so.
-func keyAt(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func keyAt(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, guard)
 	}
@@ -136,7 +136,7 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 	if len(o.Roots) > 0 {
 		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(o.Roots))
 	}
-	root, err := keyAt(filepath.Join(dir, rootKey), keyholder.RoleRoot, guard)
+	root, err := keyAt(filepath.Join(dir, rootKey), keyclient.RoleRoot, guard)
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (c *Coordinator) load() (err error) {
 
 // addKey generates a national key at path and adds it to the draft.
 func (d *Draft) addKey(path string, guard keyfile.Guard) error {
-	private, err := keyAt(path, keyholder.RoleNational, guard)
+	private, err := keyAt(path, keyclient.RoleNational, guard)
 	if err != nil {
 		return err
 	}

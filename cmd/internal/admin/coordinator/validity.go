@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -68,7 +68,7 @@ func (c *Coordinator) ReplaceRoot(guard keyfile.Guard, now trust.Time) (*certs.C
 			return nil, err
 		}
 	}
-	key, err := keydir.NewKey(path, keyholder.RoleRoot, guard)
+	key, err := keydir.NewKey(path, keyclient.RoleRoot, guard)
 	if err != nil {
 		return nil, err
 	}

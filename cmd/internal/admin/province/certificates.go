@@ -14,9 +14,9 @@ import (
 
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/clustertls"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/security/tlcpnodes"
 	"github.com/hutong-project/hutong/trust"
@@ -59,7 +59,7 @@ func (c *issuer) createCAs() error {
 			return err
 		}
 		*open = func() (*clustertls.Authority, error) { return ca, nil }
-		if err := keyfile.SaveECDSA(c.p.path("keys/"+file), keyholder.RoleOfflineSecret, ca.Key, c.guard); err != nil {
+		if err := keyfile.SaveECDSA(c.p.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.guard); err != nil {
 			return fmt.Errorf("%s is missing; bring it back, or remove keys/%[1]s too for a new CA: %w", file, err)
 		}
 		return keydir.Write(c.p.path(file), ca.PEM())
@@ -141,7 +141,7 @@ func (c *issuer) certifyMember(m machine, renew bool) error {
 	if keydir.Exists(keyFile) {
 		key, err = keyfile.LoadECDSA(keyFile, c.guard)
 	} else if key, err = newKeyFor(file); err == nil {
-		err = keyfile.SaveECDSA(keyFile, keyholder.RoleSecret, key, c.guard)
+		err = keyfile.SaveECDSA(keyFile, keyclient.RoleSecret, key, c.guard)
 	}
 	if err != nil {
 		return err

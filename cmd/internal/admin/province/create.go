@@ -14,9 +14,9 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -148,7 +148,7 @@ func (p *Province) populate(guard keyfile.Guard, o Options) error {
 		})
 	}
 	g.Go(func() (err error) {
-		ca, err = keydir.NewKey(p.path(caKey), keyholder.RoleCA, guard)
+		ca, err = keydir.NewKey(p.path(caKey), keyclient.RoleCA, guard)
 		return err
 	})
 	g.Go(func() error { return p.newAuditor(guard) })

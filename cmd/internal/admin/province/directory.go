@@ -132,11 +132,11 @@ func (p *Province) Profile(name, token string) (*profile.Profile, error) {
 	return &profile.Profile{Name: name, Province: p.Code, Nodes: p.URLs(), CA: ca, Token: token}, err
 }
 
-// writeFirstProfile creates the operator's token. With a key holder, the profile has it only in wrapped form.
+// writeFirstProfile creates the operator's token. With a key server, the profile has it only in wrapped form.
 func (p *Province) writeFirstProfile(guard keyfile.Guard) error {
 	const name = "operator"
 	token, err := access.Add(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
-	if err == nil && guard.Holder != nil {
+	if err == nil && guard.KeyServer != nil {
 		var wrapped []byte
 		wrapped, err = guard.Encrypt(p.path(profile.File), []byte(token))
 		token = string(wrapped)

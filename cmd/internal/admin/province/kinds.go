@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -44,10 +44,10 @@ var (
 	mirrorKinds = []Kind{StorageKey, AuditKey}
 )
 
-// heldAs maps the kinds of SM2 keys to their roles in a key holder.
-var heldAs = map[Kind]keyholder.Role{
-	ListKey: keyholder.RoleList, HeadKey: keyholder.RoleHead, OperatorKey: keyholder.RoleOperator, EncryptionKey: keyholder.RoleEncryption,
-	StorageKey: keyholder.RoleStorage, AuditKey: keyholder.RoleAudit, SecretKey: keyholder.RoleClusterSecret, ConfigKey: keyholder.RoleConfig,
+// heldAs maps the kinds of SM2 keys to their roles in a key server.
+var heldAs = map[Kind]keyclient.Role{
+	ListKey: keyclient.RoleList, HeadKey: keyclient.RoleHead, OperatorKey: keyclient.RoleOperator, EncryptionKey: keyclient.RoleEncryption,
+	StorageKey: keyclient.RoleStorage, AuditKey: keyclient.RoleAudit, SecretKey: keyclient.RoleClusterSecret, ConfigKey: keyclient.RoleConfig,
 }
 
 // The auditor's files in the key directory. No node receives them.
@@ -240,7 +240,7 @@ func readerTexts(readers ...*sm2sig.PublicKey) (texts []string) {
 }
 
 func (p *Province) newAuditor(guard keyfile.Guard) error {
-	key, err := keydir.NewKey(p.path(AuditorKey), keyholder.RoleAuditReader, guard)
+	key, err := keydir.NewKey(p.path(AuditorKey), keyclient.RoleAuditReader, guard)
 	if err == nil {
 		p.AuditReaders = readerTexts(key.Public())
 	}

@@ -81,7 +81,7 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	c := &config.Config{
 		Province: string(p.Code), Node: m.id, NationalPin: p.Pin.String(), SettingsKey: string(key), DataDir: where.DataDir,
 		Cluster: config.Cluster{ID: p.ClusterID.String()}, API: config.API{Listen: m.listenOn(m.API)},
-		Keys: config.Keys{PassphraseFile: where.PassphraseFile, Holder: where.Holder},
+		Keys: config.Keys{PassphraseFile: where.PassphraseFile, Server: where.KeyServer},
 	}
 	if m.tlcp {
 		c.API.TLCP, c.API.Monitor = new(tlcpcert.Paths), m.listenOn(m.API+monitorOffset)
@@ -93,7 +93,7 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	sections := []string{m.name}
 	if m.mirror != nil {
 		c.Mirror, c.API.Region = &config.Mirror{Home: p.URLs()}, m.mirror.Region
-		c.Keys.Holder = ""
+		c.Keys.Server = ""
 		if allow := draft.shared.API.Allow; allow != nil {
 			c.API.Allow = allowed(allow, m)
 		}

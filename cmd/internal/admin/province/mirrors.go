@@ -134,7 +134,7 @@ func (p *Province) newMirrorGuard(name string, guard keyfile.Guard) (keyfile.Gua
 }
 
 // guardOf returns what protects the files of a mirror, or else guard. A mirror stands outside the province's machine room, so it shares
-// neither a passphrase nor a key holder with the nodes.
+// neither a passphrase nor a key server with the nodes.
 func (p *Province) guardOf(mirror string, guard keyfile.Guard) (keyfile.Guard, error) {
 	if mirror == "" {
 		return guard, nil

@@ -31,7 +31,7 @@ type Placement struct {
 	Kubernetes     string `json:"kubernetes,omitzero"`     // path of the province's copy of deploy/kubernetes/hutong.yaml
 	DataDir        string `json:"dataDir,omitzero"`        // as in node.yaml
 	PassphraseFile string `json:"passphraseFile,omitzero"` // likewise
-	Holder         string `json:"holder,omitzero"`         // likewise
+	KeyServer      string `json:"keyServer,omitzero"`      // likewise
 }
 
 // Place remembers where the bundles are installed. clusterHosts are the current nodes' hosts in the cluster's private network: nil leaves
@@ -79,7 +79,7 @@ type Packed struct {
 	Pin        string `json:"pin,omitzero"` // for signedfile.PinVariable, if node.yaml is signed
 	First      bool   `json:"-"`            // with this passphrase
 	Changed    bool   `json:"changed"`      // in more than what a running node gets by itself
-	Passphrase string `json:"-"`            // empty for a node with a key holder
+	Passphrase string `json:"-"`            // empty for a node with a key server
 }
 
 // Pack issues the missing certificates, and writes the bundles that are missing or out of date. It also writes those that again selects by
@@ -179,9 +179,9 @@ func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, guard keyfi
 		switch {
 		case !bundle.IsSecret(name, content):
 			continue
-		case encrypted && guard.Holder != nil && p.Placement.PassphraseFile != "" && strings.HasPrefix(name, "tlcp-api-"):
-			continue // the operator wants clients to connect while the holder is down
-		case encrypted && guard.Holder == nil && c.old != nil && slices.Contains(c.old.Origins, origin):
+		case encrypted && guard.KeyServer != nil && p.Placement.PassphraseFile != "" && strings.HasPrefix(name, "tlcp-api-"):
+			continue // the operator wants clients to connect while the key server is down
+		case encrypted && guard.KeyServer == nil && c.old != nil && slices.Contains(c.old.Origins, origin):
 			c.Files[name] = c.old.Files[name]
 		default:
 			if c.Files[name], err = encrypter.Encrypt(p.path(c.sources[name]), content); err != nil {
@@ -235,8 +235,8 @@ func (p *Province) Passphrase(mirror string, guard keyfile.Guard) (string, error
 		own, err := p.guardOf(mirror, guard)
 		return string(own.Passphrase), err
 	}
-	if guard.Holder != nil {
-		return "", errors.New("nodes with a key holder need no passphrase")
+	if guard.KeyServer != nil {
+		return "", errors.New("nodes with a key server need no passphrase")
 	}
 	if err := p.checkGuard(guard); err != nil {
 		return "", err

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/security/tlcpnodes"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -96,7 +96,7 @@ func RequestPair(file, name string, guard keyfile.Guard) (path string, r tlcpcer
 func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority, error) {
 	file, keyFile := filepath.Join(t.p.dir, TLCPCAFile), filepath.Join(t.p.dir, tlcpCAKey)
 	if !keydir.Exists(file) {
-		key, err := loadOrCreateKey(keyFile, keyholder.RoleCA, guard)
+		key, err := loadOrCreateKey(keyFile, keyclient.RoleCA, guard)
 		if err != nil {
 			return nil, err
 		}
@@ -133,8 +133,8 @@ func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subje
 // pairKeys opens the keys beside the file of a pair, and creates the missing ones.
 func pairKeys(file string, guard keyfile.Guard) (sign, encrypt *sm2sig.PrivateKey, err error) {
 	paths := tlcpcert.Beside(file, "")
-	if sign, err = loadOrCreateKey(paths.SignKey, keyholder.RoleTLCPSign, guard); err == nil {
-		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyholder.RoleTLCPEncrypt, guard)
+	if sign, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, guard); err == nil {
+		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, guard)
 	}
 	return sign, encrypt, err
 }
@@ -153,7 +153,7 @@ func certifyPair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Sub
 	return keydir.Write(file, text)
 }
 
-func loadOrCreateKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func loadOrCreateKey(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
 		return keyfile.LoadSM2(path, guard)
 	}

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signer"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/draft"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -58,7 +58,7 @@ func newCountry(t *testing.T) *country {
 	c.first = c.NextNational(nil)
 	for i, key := range c.NationalKeys {
 		c.files = append(c.files, filepath.Join(t.TempDir(), fmt.Sprint(i, ".pem")))
-		if err := keyfile.SaveSM2(c.files[i], keyholder.RoleNational, key, guard); err != nil {
+		if err := keyfile.SaveSM2(c.files[i], keyclient.RoleNational, key, guard); err != nil {
 			t.Fatal(err)
 		}
 	}

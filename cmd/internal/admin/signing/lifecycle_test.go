@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
@@ -77,7 +77,7 @@ func TestLoad(t *testing.T) {
 // Only a valid signature of a listed key under its own id counts, and a bad copy does not block a good one.
 func TestMerge(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
-	first, second := must(keydir.NewKey(file, keyholder.RoleList, guard)), must(sm2sig.Generate(nil))
+	first, second := must(keydir.NewKey(file, keyclient.RoleList, guard)), must(sm2sig.Generate(nil))
 	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
 	must(l.Sign(file, guard, 0, signing.DefaultDays))
 

@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/node/security/signedfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/trust"
@@ -69,7 +69,7 @@ With another --dir it only writes the files, for a trial or a container.`
 		t.Check = func(cfg *config.Config) error {
 			err := checkBundle(c, b, cfg, unit != nil && !t.Replace)
 			if keys = cfg.Keys; err == nil && unit != nil {
-				return fitsUnit(cfg.DataDir, keys.Holder, cfg.Source.Pin)
+				return fitsUnit(cfg.DataDir, keys.Server, cfg.Source.Pin)
 			}
 			return err
 		}
@@ -96,7 +96,7 @@ func parseOwner(text string) (*bundle.Owner, error) {
 	return &bundle.Owner{UID: int(uid), GID: int(gid)}, nil
 }
 
-// checkBundle opens all files of a staged bundle, and leaves in cfg.Keys the passphrase and the key holder that did so. An update uses
+// checkBundle opens all files of a staged bundle, and leaves in cfg.Keys the passphrase and the key server that did so. An update uses
 // the passphrase that the machine already has, unless that fails.
 func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update bool) (err error) {
 	has := map[keyfile.Protection]bool{}
@@ -104,14 +104,14 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 		has[keyfile.ProtectionOf(content)] = true
 	}
 	k := &cfg.Keys
-	k.PassphraseFile, k.Holder = "", cmp.Or(os.Getenv(keyfile.HolderVariable), server.HolderSocket(cfg), config.HolderSocket)
-	if !has[keyfile.ByHolder] {
-		k.Holder = ""
+	k.PassphraseFile, k.Server = "", cmp.Or(os.Getenv(keyfile.KeyServerVariable), server.KeyServerSocket(cfg), config.KeyServerSocket)
+	if !has[keyfile.ByKeyServer] {
+		k.Server = ""
 	}
 	check := func() error {
 		guard := keyfile.Guard{Passphrase: k.Passphrase}
-		if k.Holder != "" {
-			guard.Holder = keyholder.New(keyholder.Config{Socket: k.Holder})
+		if k.Server != "" {
+			guard.KeyServer = keyclient.New(keyclient.Config{Socket: k.Server})
 		}
 		defer guard.Close()
 		if err := b.CheckBinding(guard); err != nil { // first, because nothing else is authentic without it

@@ -83,7 +83,7 @@ func (s *service) prepare(t *bundle.Target) error {
 func fitsUnit(values ...string) error {
 	for _, value := range values {
 		if outsideUnit.MatchString(value) {
-			return fmt.Errorf("the service cannot use %q; choose a --data-dir, dataDir or key holder outside home and temporary directories, without spaces or quotes", value)
+			return fmt.Errorf("the service cannot use %q; choose a --data-dir, dataDir or key server outside home and temporary directories, without spaces or quotes", value)
 		}
 	}
 	return nil
@@ -133,8 +133,8 @@ func dropInText(out *installOutput, keys config.Keys) string {
 	if out.Pin != "" {
 		lines = append(lines, "Environment="+signedfile.PinVariable+"="+out.Pin)
 	}
-	if keys.Holder != "" && keys.Passphrase == nil {
-		lines = append(lines, "Environment="+keyfile.HolderVariable+"="+keys.Holder)
+	if keys.Server != "" && keys.Passphrase == nil {
+		lines = append(lines, "Environment="+keyfile.KeyServerVariable+"="+keys.Server)
 	}
 	if out.Mirror { // it sizes its caches by the limit, and after a full disk a restart answers from the data that is there
 		lines = append(lines, "MemoryMax=512M", "RestartPreventExitStatus=",

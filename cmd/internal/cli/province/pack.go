@@ -102,9 +102,9 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 	f.StringSlice("cluster-host", nil, "the host of each node in the cluster's private network")
 	f.String("kubernetes", "", "check this manifest, and also write secrets.json for it")
 	f.String("node-passphrase-file", "", "where a node reads its passphrase")
-	f.String("node-key-holder", "", "where a node finds its key holder, with --key-holder")
+	f.String("node-key-server", "", "where a node finds its key server, with --key-server")
 	f.String("node-data-dir", "", "where a node stores its data")
-	c.Flag("node-passphrase-file").DefValue, c.Flag("node-key-holder").DefValue = config.PassphraseFile, config.HolderSocket // for the help
+	c.Flag("node-passphrase-file").DefValue, c.Flag("node-key-server").DefValue = config.PassphraseFile, config.KeyServerSocket // for the help
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
 	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) (err error) {
 		var name string
@@ -140,7 +140,7 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 func place(c *cobra.Command, p *province.Province) (err error) {
 	f, where := c.Flags(), p.Placement
 	for name, field := range map[string]*string{
-		"kubernetes": &where.Kubernetes, "node-passphrase-file": &where.PassphraseFile, "node-key-holder": &where.Holder, "node-data-dir": &where.DataDir,
+		"kubernetes": &where.Kubernetes, "node-passphrase-file": &where.PassphraseFile, "node-key-server": &where.KeyServer, "node-data-dir": &where.DataDir,
 	} {
 		if f.Changed(name) {
 			*field = f.Lookup(name).Value.String()

@@ -37,7 +37,7 @@ func AuditCommand() *cobra.Command {
 func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Command {
 	trusted := c.Flags().String("trust", "", "the province's audit-keys.pem; do not take it from the node (default: that of the key directory)")
 	cli.DirFlag(c, cli.ProvinceDir.Usage)
-	file := cli.ConfigFlag(c) // its checkpoint file and key holder are the witnesses
+	file := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
 	dir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
 	checkpoints := c.Flags().StringArray("checkpoint", nil, "file with a checkpoint that the log must reach; repeatable")
 	c.MarkFlagsMutuallyExclusive("config", "log")

@@ -19,17 +19,17 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/sdnotify"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
-	"github.com/hutong-project/hutong/node/tools/holder"
-	"github.com/hutong-project/hutong/node/tools/holder/sdf"
+	"github.com/hutong-project/hutong/node/tools/keyserver"
+	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
 )
 
-const holderDirUsage = "the key holder's directory"
+const keyServerDirUsage = "the key server's directory"
 
 // KeysCommand returns `hutong keys`.
 func KeysCommand() *cobra.Command {
-	return cli.Group("keys", "Keep keys outside the node, in a key holder or a GM/T 0018 device",
+	return cli.Group("keys", "Keep keys outside the node, in a key server or a GM/T 0018 device",
 		keysInit(), keysServe(), keysImport(), keysReport(), keysRepair(), keysDestroy(), keysPassphrase(), keysRequest(), keysExport())
 }
 
@@ -39,9 +39,9 @@ type keysDirOutput struct {
 
 func keysInit() *cobra.Command {
 	var device sdf.Settings
-	c := cli.Command("init --dir DIR [--from DIR | --library FILE]", cobra.NoArgs, "Create a key holder")
-	dir, f := cli.RequiredFlag(c, "dir", holderDirUsage), c.Flags()
-	from := f.String("from", "", "create a node's holder that opens the node keys of this holder, with the same passphrase or device")
+	c := cli.Command("init --dir DIR [--from DIR | --library FILE]", cobra.NoArgs, "Create a key server")
+	dir, f := cli.RequiredFlag(c, "dir", keyServerDirUsage), c.Flags()
+	from := f.String("from", "", "create a node's key server that opens the node keys of this key server, with the same passphrase or device")
 	f.StringVar(&device.Library, "library", "", "absolute path of a device's GM/T 0018 library (default: keys in software)")
 	f.StringVar(&device.Program, "program", "/usr/local/bin/hutong-sdf", "the program that loads the library")
 	f.Uint32Var(&device.MasterIndex, "master-index", 1, "the device's encryption key that wraps secrets")
@@ -57,55 +57,55 @@ func keysInit() *cobra.Command {
 			return errors.New("the settings of a device need --library")
 		}
 		if *from != "" {
-			return holder.Clone(*from, *dir)
+			return keyserver.Clone(*from, *dir)
 		}
-		passphrase, err := holderPassphrase(c, settings == nil)
+		passphrase, err := keyServerPassphrase(c, settings == nil)
 		if err != nil {
 			return err
 		}
-		return holder.CreateWith(*dir, passphrase, settings)
+		return keyserver.CreateWith(*dir, passphrase, settings)
 	}
 	return cli.Does(c, func([]string) error {
 		if err := create(); err != nil {
 			return err
 		}
-		return cli.Emitf(c, keysDirOutput{*dir}, "Created a key holder in %s. Back up holder.json: its keys are lost without it.\n", *dir)
+		return cli.Emitf(c, keysDirOutput{*dir}, "Created a key server in %s. Back up keyserver.json: its keys are lost without it.\n", *dir)
 	})
 }
 
 func keysServe() *cobra.Command {
-	var cfg holder.Config
-	c := cli.Command("serve --dir DIR --socket PATH", cobra.NoArgs, "Run a key holder")
-	c.Long = `Runs a key holder until SIGINT or SIGTERM. It reads its passphrase, or the device's PIN, from the systemd credential
-holder-passphrase, from a prompt, or from standard input. Its own user and group may use the socket.`
-	dir, socket := cli.RequiredFlag(c, "dir", holderDirUsage), cli.RequiredFlag(c, "socket", "the key holder's unix socket")
+	var cfg keyserver.Config
+	c := cli.Command("serve --dir DIR --socket PATH", cobra.NoArgs, "Run a key server")
+	c.Long = `Runs a key server until SIGINT or SIGTERM. It reads its passphrase, or the device's PIN, from the systemd credential
+keyserver-passphrase, from a prompt, or from standard input. Its own user and group may use the socket.`
+	dir, socket := cli.RequiredFlag(c, "dir", keyServerDirUsage), cli.RequiredFlag(c, "socket", "the key server's unix socket")
 	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or names with commas")
 	indexes := c.Flags().String("indexes", "", "unused key pairs of the device for new keys, such as 2-40")
-	c.Flags().IntVar(&cfg.RecordMiB, "record-mib", holder.DefaultRecordMiB, "size of the record of key use; the oldest lines are deleted")
+	c.Flags().IntVar(&cfg.RecordMiB, "record-mib", keyserver.DefaultRecordMiB, "size of the record of key use; the oldest lines are deleted")
 	return cli.Does(c, func([]string) (err error) {
 		cfg.Dir, cfg.Logger = *dir, cli.ServiceLog(c, slog.LevelInfo)
-		if cfg.Roles, err = keyholder.ParseRoles(*roles); err != nil {
+		if cfg.Roles, err = keyclient.ParseRoles(*roles); err != nil {
 			return err
 		}
 		if cfg.Indexes, err = parseIndexes(*indexes); err != nil {
 			return err
 		}
-		return useHolder(c, cfg, func(s *holder.Server) error { return serveHolder(c.Context(), s, *socket, cfg.Logger) })
+		return useKeyServer(c, cfg, func(s *keyserver.Server) error { return serveKeyServer(c.Context(), s, *socket, cfg.Logger) })
 	})
 }
 
-func serveHolder(ctx context.Context, s *holder.Server, socket string, log *slog.Logger) error {
+func serveKeyServer(ctx context.Context, s *keyserver.Server, socket string, log *slog.Logger) error {
 	manager, err := sdnotify.Connect(os.Getenv, os.Getpid(), log)
 	if err != nil {
 		return err
 	}
 	defer manager.Close()
-	l, err := holder.Listen(socket)
+	l, err := keyserver.Listen(socket)
 	if err != nil {
 		return err
 	}
-	log.Info("the key holder is serving", "socket", socket)
-	self := keyholder.New(keyholder.Config{Socket: socket})
+	log.Info("the key server is serving", "socket", socket)
+	self := keyclient.New(keyclient.Config{Socket: socket})
 	defer self.Close()
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -131,15 +131,15 @@ func parseIndexes(text string) (indexes []uint32, _ error) {
 	return indexes, nil
 }
 
-// useHolder opens a holder's directory with its passphrase.
-func useHolder(c *cobra.Command, cfg holder.Config, action func(*holder.Server) error) (err error) {
+// useKeyServer opens a key server's directory with its passphrase.
+func useKeyServer(c *cobra.Command, cfg keyserver.Config, action func(*keyserver.Server) error) (err error) {
 	if err := keydir.CheckUser(cfg.Dir); err != nil {
 		return err
 	}
-	if cfg.Passphrase, err = holderPassphrase(c, false); err != nil {
+	if cfg.Passphrase, err = keyServerPassphrase(c, false); err != nil {
 		return err
 	}
-	s, err := holder.Open(cfg)
+	s, err := keyserver.Open(cfg)
 	clear(cfg.Passphrase)
 	if err != nil {
 		return err
@@ -147,16 +147,16 @@ func useHolder(c *cobra.Command, cfg holder.Config, action func(*holder.Server) 
 	return errors.Join(action(s), s.Close())
 }
 
-// holderPassphrase accepts no file and no variable, because either would leave the passphrase in clear beside the keys.
-func holderPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
+// keyServerPassphrase accepts no file and no variable, because either would leave the passphrase in clear beside the keys.
+func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	if cli.PassphraseFile(c) != "" {
-		return nil, errHolderPassphrase
+		return nil, errKeyServerPassphrase
 	}
-	if err := holder.Harden(); err != nil {
+	if err := keyserver.Harden(); err != nil {
 		return nil, err
 	}
 	if dir := os.Getenv("CREDENTIALS_DIRECTORY"); dir != "" {
-		f, err := os.Open(filepath.Join(dir, "holder-passphrase"))
+		f, err := os.Open(filepath.Join(dir, "keyserver-passphrase"))
 		if err == nil {
 			defer f.Close()
 			return passphraseLine(f)
@@ -165,20 +165,20 @@ func holderPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return enterHolderPassphrase(c, fresh)
+	return enterKeyServerPassphrase(c, fresh)
 }
 
-var errHolderPassphrase = errors.New("want the key holder's passphrase, of 1 to 1024 bytes, from a prompt, standard input or the systemd credential holder-passphrase")
+var errKeyServerPassphrase = errors.New("want the key server's passphrase, of 1 to 1024 bytes, from a prompt, standard input or the systemd credential keyserver-passphrase")
 
-func enterHolderPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
+func enterKeyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	terminal, ok := c.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(terminal.Fd())) {
 		return cli.Interruptible(c.Context(), func() ([]byte, error) { return passphraseLine(c.InOrStdin()) })
 	}
 	if fresh {
-		return cli.PromptPassphrase(c, terminal, "New passphrase of the key holder: ", true, errHolderPassphrase)
+		return cli.PromptPassphrase(c, terminal, "New passphrase of the key server: ", true, errKeyServerPassphrase)
 	}
-	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key holder: ", false, errHolderPassphrase)
+	return cli.PromptPassphrase(c, terminal, "Passphrase or PIN of the key server: ", false, errKeyServerPassphrase)
 }
 
 // passphraseLine reads byte by byte, so that the next line stays in r.
@@ -195,5 +195,5 @@ func passphraseLine(r io.Reader) (line []byte, _ error) {
 			return line, nil
 		}
 	}
-	return nil, errHolderPassphrase
+	return nil, errKeyServerPassphrase
 }

@@ -16,7 +16,7 @@ type keysExportOutput struct {
 func keysExport() *cobra.Command {
 	c := cli.Command("export FILE --out FILE", cobra.ExactArgs(1), "Copy an SM2 key into the form that GmSSL reads")
 	c.Long = `OpenSSL and BouncyCastle read Hutong's key files as they are. GmSSL needs another encryption. The copy has the same passphrase, and
-Hutong reads it too. A key in a key holder cannot be copied.`
+Hutong reads it too. A key in a key server cannot be copied.`
 	out := cli.RequiredFlag(c, "out", "the new key file")
 	return cli.Does(c, func(args []string) error {
 		passphrase, err := cli.AskPassphrase(c, false)

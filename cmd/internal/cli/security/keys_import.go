@@ -9,8 +9,8 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 )
 
 type keysImportOutput struct {
@@ -18,17 +18,17 @@ type keysImportOutput struct {
 }
 
 func keysImport() *cobra.Command {
-	c := cli.Command("import DIR|FILE --key-holder SOCKET", cobra.ExactArgs(1), "Move existing keys into a key holder")
-	c.Long = `Replaces each key file by one that only the key holder can use. The public keys stay the same. There is no way back, so back up
-the holder first. Older copies of the files still open with the passphrase: destroy them, or rotate the keys.`
+	c := cli.Command("import DIR|FILE --key-server SOCKET", cobra.ExactArgs(1), "Move existing keys into a key server")
+	c.Long = `Replaces each key file by one that only the key server can use. The public keys stay the same. There is no way back, so back up
+the key server first. Older copies of the files still open with the passphrase: destroy them, or rotate the keys.`
 	role := c.Flags().String("role", "", "the role of FILE, if its name does not tell; secret for a token or another file in clear")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.Does(c, func(args []string) error {
-		guard := cli.HolderGuard()
-		if guard.Holder == nil {
-			return errors.New("no key holder: pass --key-holder")
+		guard := cli.KeyServerGuard()
+		if guard.KeyServer == nil {
+			return errors.New("no key server: pass --key-server")
 		}
-		moves, err := keydir.PlanImport(args[0], keyholder.Role(*role))
+		moves, err := keydir.PlanImport(args[0], keyclient.Role(*role))
 		if err != nil {
 			return err
 		}
@@ -40,12 +40,12 @@ the holder first. Older copies of the files still open with the passphrase: dest
 				return err
 			}
 		}
-		if err := cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key holder for good?"); err != nil {
+		if err := cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key server for good?"); err != nil {
 			return err
 		}
 		if err := keydir.Import(moves, guard); err != nil {
 			return err
 		}
-		return cli.Emit(c, keysImportOutput{moves}, func(w words.Printer) { w.Printf("files moved into the key holder: %d\n", len(moves)) })
+		return cli.Emit(c, keysImportOutput{moves}, func(w words.Printer) { w.Printf("files moved into the key server: %d\n", len(moves)) })
 	})
 }

@@ -11,20 +11,20 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
-	"github.com/hutong-project/hutong/node/tools/holder"
+	"github.com/hutong-project/hutong/node/tools/keyserver"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 func keysReport() *cobra.Command {
-	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key holder's keys and marks, and verify its record of key use")
-	socket := c.Flags().String("socket", "", "the key holder's unix socket")
-	dir := c.Flags().String("dir", "", "the directory of a stopped key holder")
+	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key server's keys and marks, and verify its record of key use")
+	socket := c.Flags().String("socket", "", "the key server's unix socket")
+	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
-	show := func(r *keyholder.Report) error {
+	show := func(r *keyclient.Report) error {
 		if err := cli.Emit(c, r, func(w words.Printer) { printKeyReport(w, r) }); err != nil || r.Record.Problem == "" {
 			return err
 		}
@@ -32,13 +32,13 @@ func keysReport() *cobra.Command {
 	}
 	return cli.Does(c, func([]string) error {
 		if *dir != "" {
-			return useHolder(c, stoppedHolder(*dir), func(s *holder.Server) error { return show(s.Report()) })
+			return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error { return show(s.Report()) })
 		}
-		path := cmp.Or(*socket, os.Getenv(keyfile.HolderVariable))
+		path := cmp.Or(*socket, os.Getenv(keyfile.KeyServerVariable))
 		if path == "" {
-			return errors.New("name the key holder with --socket or --dir")
+			return errors.New("name the key server with --socket or --dir")
 		}
-		client := keyholder.New(keyholder.Config{Socket: path})
+		client := keyclient.New(keyclient.Config{Socket: path})
 		defer client.Close()
 		r, err := client.Report()
 		if err != nil {
@@ -48,7 +48,7 @@ func keysReport() *cobra.Command {
 	})
 }
 
-func printKeyReport(w words.Printer, r *keyholder.Report) {
+func printKeyReport(w words.Printer, r *keyclient.Report) {
 	if r.Device != "" {
 		w.Printf("Device: %q\n", r.Device)
 	}
@@ -81,8 +81,8 @@ func printKeyReport(w words.Printer, r *keyholder.Report) {
 }
 
 // withReason adds --dir, --reason and --yes to a command.
-func withReason(c *cobra.Command, question func() string, run func(cfg holder.Config, args []string, reason string) error) *cobra.Command {
-	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key holder")
+func withReason(c *cobra.Command, question func() string, run func(cfg keyserver.Config, args []string, reason string) error) *cobra.Command {
+	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	reason := cli.RequiredFlag(c, "reason", "why; it enters the record of key use")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.Does(c, func(args []string) error {
@@ -92,19 +92,19 @@ func withReason(c *cobra.Command, question func() string, run func(cfg holder.Co
 		if err := cli.Confirm(c, *yes, question()); err != nil {
 			return err
 		}
-		return run(stoppedHolder(*dir), args, *reason)
+		return run(stoppedKeyServer(*dir), args, *reason)
 	})
 }
 
-// stoppedHolder sets no limit on the record, because the service may keep more than the default.
-func stoppedHolder(dir string) holder.Config {
-	return holder.Config{Dir: dir, RecordMiB: math.MaxInt32}
+// stoppedKeyServer sets no limit on the record, because the service may keep more than the default.
+func stoppedKeyServer(dir string) keyserver.Config {
+	return keyserver.Config{Dir: dir, RecordMiB: math.MaxInt32}
 }
 
 func keysRepair() *cobra.Command {
 	c := cli.Command("repair (--reset-mark SERIES | --new-record) --reason TEXT", cobra.NoArgs,
-		"Let a stopped key holder sign a number again, or replace its lost record of key use")
-	c.Long = `--reset-mark forgets the highest number that the key holder has signed in a series, such as head/310000, list/310000 or national.
+		"Let a stopped key server sign a number again, or replace its lost record of key use")
+	c.Long = `--reset-mark forgets the highest number that the key server has signed in a series, such as head/310000, list/310000 or national.
 Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
 
 First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
@@ -118,11 +118,11 @@ If in doubt, ask the coordinator for a new epoch.`
 		}
 		return "Allow a second statement under a signed number?"
 	}
-	return withReason(c, question, func(cfg holder.Config, _ []string, reason string) error {
+	return withReason(c, question, func(cfg keyserver.Config, _ []string, reason string) error {
 		if *fresh {
 			return beginRecord(c, cfg, reason)
 		}
-		return useHolder(c, cfg, func(s *holder.Server) error {
+		return useKeyServer(c, cfg, func(s *keyserver.Server) error {
 			m, err := s.ResetMark(*series, reason)
 			if err != nil {
 				return err
@@ -132,9 +132,9 @@ If in doubt, ask the coordinator for a new epoch.`
 	})
 }
 
-func beginRecord(c *cobra.Command, cfg holder.Config, reason string) error {
+func beginRecord(c *cobra.Command, cfg keyserver.Config, reason string) error {
 	cfg.NewRecord = reason
-	if err := useHolder(c, cfg, func(*holder.Server) error { return nil }); err != nil {
+	if err := useKeyServer(c, cfg, func(*keyserver.Server) error { return nil }); err != nil {
 		return err
 	}
 	return cli.Emitf(c, keysDirOutput{cfg.Dir}, "Began a new record. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
@@ -146,8 +146,8 @@ type keysDestroyOutput struct {
 }
 
 func keysDestroy() *cobra.Command {
-	c := cli.Command("destroy ID|FILE --dir DIR --reason TEXT", cobra.ExactArgs(1), "Make a stopped key holder refuse a key for ever")
-	destroy := func(s *holder.Server, id, reason string) (err error) {
+	c := cli.Command("destroy ID|FILE --dir DIR --reason TEXT", cobra.ExactArgs(1), "Make a stopped key server refuse a key for ever")
+	destroy := func(s *keyserver.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
 			if id, err = keydir.Parse(id, s.Enrol); err != nil {
 				return err
@@ -158,31 +158,31 @@ func keysDestroy() *cobra.Command {
 			return err
 		}
 		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w words.Printer) {
-			w.Printf("This holder now refuses key %s. Repeat this at the other holders, and delete all copies of the key file.\n", k.ID.Short())
+			w.Printf("This key server now refuses key %s. Repeat this at the other key servers, and delete all copies of the key file.\n", k.ID.Short())
 			if k.Origin.Index != 0 {
 				w.Printf("Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)
 			}
 		})
 	}
 	question := func() string { return "Destroy the key? Data that it encrypts becomes unreadable." }
-	return withReason(c, question, func(cfg holder.Config, args []string, reason string) error {
-		return useHolder(c, cfg, func(s *holder.Server) error { return destroy(s, args[0], reason) })
+	return withReason(c, question, func(cfg keyserver.Config, args []string, reason string) error {
+		return useKeyServer(c, cfg, func(s *keyserver.Server) error { return destroy(s, args[0], reason) })
 	})
 }
 
 func keysPassphrase() *cobra.Command {
-	c := cli.Command("passphrase --dir DIR", cobra.NoArgs, "Change a stopped key holder's passphrase: enter the old one, then the new one")
-	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key holder")
+	c := cli.Command("passphrase --dir DIR", cobra.NoArgs, "Change a stopped key server's passphrase: enter the old one, then the new one")
+	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	return cli.Does(c, func([]string) error {
-		return useHolder(c, stoppedHolder(*dir), func(s *holder.Server) error {
-			passphrase, err := enterHolderPassphrase(c, true)
+		return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error {
+			passphrase, err := enterKeyServerPassphrase(c, true)
 			if err == nil {
 				err = s.ChangePassphrase(passphrase)
 			}
 			if err != nil {
 				return err
 			}
-			return cli.Emitf(c, keysDirOutput{*dir}, "Changed the passphrase of %s. Older copies of holder.json keep the old one.\n", *dir)
+			return cli.Emitf(c, keysDirOutput{*dir}, "Changed the passphrase of %s. Older copies of keyserver.json keep the old one.\n", *dir)
 		})
 	})
 }

@@ -80,12 +80,12 @@ func listenPrivately(address, certificate, key string) (net.Listener, error) {
 	return net.Listen("tcp", resolved.String())
 }
 
-// loadTLSPair is tls.LoadX509KeyPair for a key that a holder may have wrapped.
+// loadTLSPair is tls.LoadX509KeyPair for a key that a key server may have wrapped.
 func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 	chain, chainErr := keydir.Read(certificate)
 	private, err := keydir.Read(key)
-	if keyfile.ProtectionOf(private) == keyfile.ByHolder {
-		private, err = keyfile.LoadSecret(key, cli.HolderGuard())
+	if keyfile.ProtectionOf(private) == keyfile.ByKeyServer {
+		private, err = keyfile.LoadSecret(key, cli.KeyServerGuard())
 	}
 	if err := errors.Join(chainErr, err); err != nil {
 		return tls.Certificate{}, err
@@ -191,7 +191,7 @@ func storeCode() *cobra.Command {
 		if config.BaseURL(*url) == nil || config.InClear(*url) {
 			return errors.New("--url: want an https address, or an http address on this machine")
 		}
-		token, err := keyfile.LoadSecret(filepath.Join(*dir, licences.AdminTokenFile), cli.HolderGuard())
+		token, err := keyfile.LoadSecret(filepath.Join(*dir, licences.AdminTokenFile), cli.KeyServerGuard())
 		if err != nil {
 			return keydir.Remedy(err, "hutong store init")
 		}

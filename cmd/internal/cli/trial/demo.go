@@ -27,7 +27,7 @@ All files are in one temporary directory, which is removed at the end.`
 	c.Flags().StringVar(&keep, "documents", "", "directory in which to save valid, revoked and forged credentials to try")
 	c.Flags().BoolVar(&table, "table", false, "print every step with its verdict, reason and delay, and all nodes and tokens")
 	c.Flags().BoolVar(&lines, "json", false, "print every step as one JSON object")
-	c.Flags().BoolVar(&gm, "gm", false, "use TLCP, key holders, certificates, and signed and encrypted files; then tamper with the files")
+	c.Flags().BoolVar(&gm, "gm", false, "use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files")
 	return cli.Does(c, func([]string) error {
 		binary, err := os.Executable()
 		if err != nil {

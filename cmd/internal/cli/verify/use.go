@@ -90,7 +90,7 @@ var profileFlags = []profileFlag{
 		return err
 	}},
 	{"token-file", func(p *profile.Profile, file string) error {
-		text, err := keyfile.Read(file) // a token that a key holder has wrapped stays wrapped
+		text, err := keyfile.Read(file) // a token that a key server has wrapped stays wrapped
 		if p.Token = strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")); err == nil && p.Token == "" {
 			return fmt.Errorf("%s is empty; name a file with an access token", file)
 		}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
@@ -27,7 +27,7 @@ func Create(path, name string, days int, guard keyfile.Guard) (*certs.Certificat
 	if days < 1 || days > 3660 {
 		return nil, fmt.Errorf("a validity of %d days, want 1 to 3660", days)
 	}
-	key, err := keydir.NewKey(KeyFile(path), keyholder.RoleLogin, guard)
+	key, err := keydir.NewKey(KeyFile(path), keyclient.RoleLogin, guard)
 	if err != nil {
 		return nil, err
 	}

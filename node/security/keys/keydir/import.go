@@ -8,50 +8,50 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 )
 
 // OwnPassphrase is the file with the passphrase of the other files in its folder. They belong to a mirror, which has no part in the
-// province's key holder.
+// province's key server.
 const OwnPassphrase = "passphrase.pem"
 
 // roles lists the names that the commands give to key files. The first match wins.
 var roles = []struct {
 	pattern string
 	beside  string // a file that must be in the same directory
-	role    keyholder.Role
+	role    keyclient.Role
 }{
-	{"*-sign-key.pem", "", keyholder.RoleTLCPSign},
-	{"*-encrypt-key.pem", "", keyholder.RoleTLCPEncrypt},
-	{"national-*.pem", "", keyholder.RoleNational},
-	{"key.pem", "signer.json", keyholder.RoleNational},
-	{"key.pem", "node.token", keyholder.RoleSecret},
-	{"root.pem", "", keyholder.RoleRoot},
-	{"list-*.pem", "", keyholder.RoleList},
-	{"cluster-ca.pem", "", keyholder.RoleOfflineSecret},
-	{"https-ca.pem", "", keyholder.RoleOfflineSecret},
-	{OwnPassphrase, "", keyholder.RoleOfflineSecret},
-	{"ca.pem", "", keyholder.RoleCA},
-	{"*-ca.pem", "", keyholder.RoleCA},
-	{"head*.pem", "", keyholder.RoleHead},
-	{"operator*.pem", "", keyholder.RoleOperator},
-	{"encryption*.pem", "", keyholder.RoleEncryption},
-	{"storage*.pem", "", keyholder.RoleStorage},
-	{"secret*.pem", "", keyholder.RoleClusterSecret},
-	{"audit-*.pem", "", keyholder.RoleAudit},
-	{"auditor.pem", "", keyholder.RoleAuditReader},
-	{"config*.pem", "", keyholder.RoleConfig},
-	{"credential.pem", "", keyholder.RoleCredential},
-	{"status*.pem", "credential.pem", keyholder.RoleStatus},
-	{"subject*.pem", "", keyholder.RoleSecret},
-	{"peer*.pem", "", keyholder.RoleSecret},
-	{"cluster-key.pem", "", keyholder.RoleSecret},
-	{"https-key.pem", "", keyholder.RoleSecret},
-	{"*token*", "", keyholder.RoleSecret},
+	{"*-sign-key.pem", "", keyclient.RoleTLCPSign},
+	{"*-encrypt-key.pem", "", keyclient.RoleTLCPEncrypt},
+	{"national-*.pem", "", keyclient.RoleNational},
+	{"key.pem", "signer.json", keyclient.RoleNational},
+	{"key.pem", "node.token", keyclient.RoleSecret},
+	{"root.pem", "", keyclient.RoleRoot},
+	{"list-*.pem", "", keyclient.RoleList},
+	{"cluster-ca.pem", "", keyclient.RoleOfflineSecret},
+	{"https-ca.pem", "", keyclient.RoleOfflineSecret},
+	{OwnPassphrase, "", keyclient.RoleOfflineSecret},
+	{"ca.pem", "", keyclient.RoleCA},
+	{"*-ca.pem", "", keyclient.RoleCA},
+	{"head*.pem", "", keyclient.RoleHead},
+	{"operator*.pem", "", keyclient.RoleOperator},
+	{"encryption*.pem", "", keyclient.RoleEncryption},
+	{"storage*.pem", "", keyclient.RoleStorage},
+	{"secret*.pem", "", keyclient.RoleClusterSecret},
+	{"audit-*.pem", "", keyclient.RoleAudit},
+	{"auditor.pem", "", keyclient.RoleAuditReader},
+	{"config*.pem", "", keyclient.RoleConfig},
+	{"credential.pem", "", keyclient.RoleCredential},
+	{"status*.pem", "credential.pem", keyclient.RoleStatus},
+	{"subject*.pem", "", keyclient.RoleSecret},
+	{"peer*.pem", "", keyclient.RoleSecret},
+	{"cluster-key.pem", "", keyclient.RoleSecret},
+	{"https-key.pem", "", keyclient.RoleSecret},
+	{"*token*", "", keyclient.RoleSecret},
 }
 
-func roleOf(path string) keyholder.Role {
+func roleOf(path string) keyclient.Role {
 	dir, name := filepath.Split(path)
 	for _, r := range roles {
 		if match, _ := filepath.Match(r.pattern, name); match && (r.beside == "" || Exists(filepath.Join(dir, r.beside))) {
@@ -59,21 +59,21 @@ func roleOf(path string) keyholder.Role {
 		}
 	}
 	if filepath.Base(dir) == "subject-keys" { // in a node's data directory
-		return keyholder.RoleSecret
+		return keyclient.RoleSecret
 	}
 	return ""
 }
 
-// A Move is a file that goes into a key holder.
+// A Move is a file that goes into a key server.
 type Move struct {
 	File      string         `json:"file"`
-	Role      keyholder.Role `json:"role"`
+	Role      keyclient.Role `json:"role"`
 	Encrypted bool           `json:"-"` // with a passphrase
 }
 
 // PlanImport lists the files that are not held yet: path itself, or the .pem and token files below it that a passphrase protects. Roles follow
 // from the names. role overrides that for a single file, and is required for one in clear.
-func PlanImport(path string, role keyholder.Role) (moves []Move, err error) {
+func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return nil, err
 	}
@@ -95,9 +95,9 @@ func PlanImport(path string, role keyholder.Role) (moves []Move, err error) {
 		p := keyfile.ProtectionOf(data)
 		m := Move{file, cmp.Or(role, roleOf(file)), p == keyfile.ByPassphrase}
 		switch {
-		case p == keyfile.ByHolder, p == keyfile.InClear && file != path:
+		case p == keyfile.ByKeyServer, p == keyfile.InClear && file != path:
 			return nil
-		case p == keyfile.InClear && role != keyholder.RoleSecret:
+		case p == keyfile.InClear && role != keyclient.RoleSecret:
 			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret", file)
 		case m.Role == "":
 			return fmt.Errorf("the name of %s does not tell its role; import it first, with --role", file)
@@ -109,7 +109,7 @@ func PlanImport(path string, role keyholder.Role) (moves []Move, err error) {
 	return moves, err
 }
 
-// Import replaces the files by ones that guard.Holder protects. It changes nothing until the holder has accepted all of them. After an
+// Import replaces the files by ones that guard.KeyServer protects. It changes nothing until the key server has accepted all of them. After an
 // interruption, each file is in one form or the other and Import can be repeated.
 func Import(moves []Move, guard keyfile.Guard) (err error) {
 	held := make([][]byte, len(moves))
@@ -117,7 +117,7 @@ func Import(moves []Move, guard keyfile.Guard) (err error) {
 		if held[i], err = keyfile.Convert(m.File, m.Role, guard, guard); err != nil {
 			return err
 		}
-		if err := guard.Holder.Check(held[i]); err != nil {
+		if err := guard.KeyServer.Check(held[i]); err != nil {
 			return fmt.Errorf("opening key file %s: %w", m.File, err)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 	"reflect"
 
 	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
@@ -138,7 +138,7 @@ func WriteCertificate(path string, der []byte) error {
 }
 
 // NewKey generates an SM2 key and saves it at path, protected by guard. It fails if the file exists.
-func NewKey(path string, role keyholder.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func NewKey(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
 	key, file, err := guard.Generate(role, path)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/emmansun/gmsm/sm2"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -19,14 +19,14 @@ type Protection string
 const (
 	InClear      Protection = "clear"
 	ByPassphrase Protection = "passphrase"
-	ByHolder     Protection = "holder"
+	ByKeyServer  Protection = "key-server"
 )
 
 // ProtectionOf classifies the content of a file. It does not check that the file can be opened.
 func ProtectionOf(file []byte) Protection {
 	switch {
-	case keyholder.IsFile(file):
-		return ByHolder
+	case keyclient.IsFile(file):
+		return ByKeyServer
 	case bytes.Contains(file, []byte("-----BEGIN "+pemType)), bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isEncrypted(file):
 		return ByPassphrase
 	}
@@ -34,14 +34,14 @@ func ProtectionOf(file []byte) Protection {
 }
 
 // Convert opens the key or Secret at path with from, and returns the content of a file that to protects. It writes nothing. A held file
-// is returned as it is. role matters only to a holder; anything but an SM2 key gets RoleSecret, unless role is RoleOfflineSecret.
-func Convert(path string, role keyholder.Role, from, to Guard) ([]byte, error) {
-	wrapAs := keyholder.RoleSecret
-	if role == keyholder.RoleOfflineSecret {
+// is returned as it is. role matters only to a key server; anything but an SM2 key gets RoleSecret, unless role is RoleOfflineSecret.
+func Convert(path string, role keyclient.Role, from, to Guard) ([]byte, error) {
+	wrapAs := keyclient.RoleSecret
+	if role == keyclient.RoleOfflineSecret {
 		wrapAs = role
 	}
 	switch file, err := Read(path); {
-	case err != nil, ProtectionOf(file) == ByHolder:
+	case err != nil, ProtectionOf(file) == ByKeyServer:
 		return file, err
 	case ProtectionOf(file) == InClear:
 		return to.protectSecret(path, wrapAs, file)
@@ -78,10 +78,10 @@ func Convert(path string, role keyholder.Role, from, to Guard) ([]byte, error) {
 	})
 }
 
-// CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same passphrase. It refuses a key in a holder.
+// CopyForGmSSL writes the SM2 key at path to a new file that GmSSL can read, under the same passphrase. It refuses a key in a key server.
 func CopyForGmSSL(path, out string, passphrase []byte) error {
-	if file, err := Read(path); err == nil && keyholder.IsFile(file) {
-		return fmt.Errorf("%s is in a key holder, which hands out no key", path)
+	if file, err := Read(path); err == nil && keyclient.IsFile(file) {
+		return fmt.Errorf("%s is in a key server, which hands out no key", path)
 	}
 	key, err := LoadSM2(path, Guard{Passphrase: passphrase})
 	if err != nil {

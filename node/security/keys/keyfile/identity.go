@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 )
 
 // ownerPrefix starts the line before the PEM block (RFC 7468, 5.2) that names the node of a peer key.
@@ -21,7 +21,7 @@ func NewIdentity(path, node string, guard Guard) (peer.ID, error) {
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
-	data, err := guard.protectPKCS8(path, keyholder.RoleSecret, private)
+	data, err := guard.protectPKCS8(path, keyclient.RoleSecret, private)
 	if err := save(path, append([]byte(ownerPrefix+node+"\n"), data...), err); err != nil {
 		return "", err
 	}

@@ -1,5 +1,5 @@
 // Package keyfile stores private keys as encrypted PEM that OpenSSL and BouncyCastle can read: PKCS#8 with PBES2, 100,000 rounds of
-// PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key holder, the files have the format of package keyholder instead.
+// PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key server, the files have the format of package keyclient instead.
 //
 // A file that other users can read is rejected. Existing files are never overwritten. Errors contain no keys or passphrases.
 package keyfile
@@ -15,7 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/base/atomicfile"
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -116,7 +116,7 @@ func LoadSM2(path string, guard Guard) (*sm2sig.PrivateKey, error) {
 }
 
 // SaveSM2 stores an SM2 key in a new file.
-func SaveSM2(path string, role keyholder.Role, key *sm2sig.PrivateKey, guard Guard) error {
+func SaveSM2(path string, role keyclient.Role, key *sm2sig.PrivateKey, guard Guard) error {
 	data, err := guard.protectSM2(path, role, key)
 	return save(path, data, err)
 }

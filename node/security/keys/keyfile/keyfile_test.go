@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -17,10 +17,10 @@ func TestSM2RoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(path, keyholder.RoleHead, key, Under("secret")); err != nil {
+	if err := SaveSM2(path, keyclient.RoleHead, key, Under("secret")); err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(path, keyholder.RoleHead, key, Under("secret")); !errors.Is(err, os.ErrExist) {
+	if err := SaveSM2(path, keyclient.RoleHead, key, Under("secret")); !errors.Is(err, os.ErrExist) {
 		t.Errorf("SaveSM2 over a file = %v, want os.ErrExist", err)
 	}
 	again, err := LoadSM2(path, Under("secret"))
@@ -42,7 +42,7 @@ func TestRefusesExposedFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(path, keyholder.RoleHead, key, Under("secret")); err != nil {
+	if err := SaveSM2(path, keyclient.RoleHead, key, Under("secret")); err != nil {
 		t.Fatal(err)
 	}
 	for _, mode := range []os.FileMode{0o640, 0o604, 0o660, 0o644, 0o620} {
@@ -76,7 +76,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := SaveSM2(sm2, keyholder.RoleHead, k, Under("secret")); err != nil {
+	if err := SaveSM2(sm2, keyclient.RoleHead, k, Under("secret")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := LoadIdentity(sm2, "a", Under("secret")); err == nil {

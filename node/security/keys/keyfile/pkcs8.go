@@ -9,13 +9,13 @@ import (
 	"github.com/emmansun/gmsm/pkcs"
 	"github.com/emmansun/gmsm/pkcs8"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 )
 
 const pemType = "ENCRYPTED PRIVATE KEY"
 
 // SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2. role is RoleSecret or RoleOfflineSecret.
-func SaveECDSA(path string, role keyholder.Role, key *ecdsa.PrivateKey, guard Guard) error {
+func SaveECDSA(path string, role keyclient.Role, key *ecdsa.PrivateKey, guard Guard) error {
 	data, err := guard.protectPKCS8(path, role, key)
 	return save(path, data, err)
 }
@@ -27,13 +27,13 @@ func LoadECDSA(path string, guard Guard) (*ecdsa.PrivateKey, error) {
 	})
 }
 
-func (g Guard) protectPKCS8(path string, role keyholder.Role, key any) ([]byte, error) {
-	if g.Holder != nil {
+func (g Guard) protectPKCS8(path string, role keyclient.Role, key any) ([]byte, error) {
+	if g.KeyServer != nil {
 		der, err := x509.MarshalPKCS8PrivateKey(key)
 		if err != nil {
 			return nil, err
 		}
-		return g.Holder.Wrap(role, label(path), der)
+		return g.KeyServer.Wrap(role, label(path), der)
 	}
 	if len(g.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
@@ -46,8 +46,8 @@ func (g Guard) protectPKCS8(path string, role keyholder.Role, key any) ([]byte, 
 // openPKCS8 decodes a key of type K. CBC has no integrity check, so a wrong passphrase looks like a damaged file.
 func openPKCS8[K any](g Guard, algorithm string, data []byte) (none K, err error) {
 	var parsed any
-	if keyholder.IsFile(data) {
-		if data, err = g.Holder.Unwrap(data); err != nil {
+	if keyclient.IsFile(data) {
+		if data, err = g.KeyServer.Unwrap(data); err != nil {
 			return none, err
 		}
 		parsed, err = x509.ParsePKCS8PrivateKey(data)

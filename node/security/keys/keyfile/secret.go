@@ -11,7 +11,7 @@ import (
 
 	"github.com/emmansun/gmsm/pkcs"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -42,7 +42,7 @@ func (s *Secret) Load() ([]byte, error) {
 
 // Open is Load for a file that the caller has read.
 func (s *Secret) Open(file []byte) (content []byte, err error) {
-	if !keyholder.IsFile(file) && !isEncrypted(file) {
+	if !keyclient.IsFile(file) && !isEncrypted(file) {
 		return file, nil
 	}
 	if last := s.last.Load(); last != nil && bytes.Equal(last.file, file) {
@@ -61,37 +61,37 @@ func (s *Secret) Open(file []byte) (content []byte, err error) {
 // LoadSecret reads a Secret once.
 func LoadSecret(path string, guard Guard) ([]byte, error) { return NewSecret(path, guard).Load() }
 
-// SaveSecret stores a Secret in a new file. Without a holder it is in clear.
+// SaveSecret stores a Secret in a new file. Without a key server it is in clear.
 func SaveSecret(path string, content []byte, guard Guard) error {
-	if guard.Holder == nil {
+	if guard.KeyServer == nil {
 		return Write(path, content)
 	}
 	data, err := guard.Encrypt(path, content)
 	return save(path, data, err)
 }
 
-// Encrypt returns the file of a Secret, which the holder or else the passphrase protects. path only names it in the holder's register.
+// Encrypt returns the file of a Secret, which the key server or else the passphrase protects. path only names it in the key server's register.
 func (g Guard) Encrypt(path string, content []byte) ([]byte, error) {
-	return g.protectSecret(path, keyholder.RoleSecret, content)
+	return g.protectSecret(path, keyclient.RoleSecret, content)
 }
 
-// EncryptOffline is Encrypt for a secret that a node's key holder must not open.
+// EncryptOffline is Encrypt for a secret that a node's key server must not open.
 func (g Guard) EncryptOffline(path string, content []byte) ([]byte, error) {
-	return g.protectSecret(path, keyholder.RoleOfflineSecret, content)
+	return g.protectSecret(path, keyclient.RoleOfflineSecret, content)
 }
 
-func (g Guard) protectSecret(path string, role keyholder.Role, content []byte) ([]byte, error) {
-	if g.Holder == nil {
+func (g Guard) protectSecret(path string, role keyclient.Role, content []byte) ([]byte, error) {
+	if g.KeyServer == nil {
 		return g.encrypt(secretType, content)
 	}
-	return g.Holder.Wrap(role, label(path), content)
+	return g.KeyServer.Wrap(role, label(path), content)
 }
 
 func isEncrypted(file []byte) bool { return bytes.HasPrefix(file, []byte("-----BEGIN "+secretType)) }
 
 func (g Guard) decryptSecret(file []byte) ([]byte, error) {
-	if keyholder.IsFile(file) {
-		return g.Holder.Unwrap(file)
+	if keyclient.IsFile(file) {
+		return g.KeyServer.Unwrap(file)
 	}
 	if block, _ := pem.Decode(file); block != nil {
 		if content, ok := decrypt(block, g.Passphrase); ok {

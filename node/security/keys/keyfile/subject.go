@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hutong-project/hutong/node/security/keys/keyholder"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -31,8 +31,8 @@ func SaveSubjectKey(path string, key *statuslog.SubjectKey, guard Guard) error {
 }
 
 func (g Guard) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
-	if g.Holder != nil {
-		return g.Holder.Wrap(keyholder.RoleSecret, label(path), key.Bytes())
+	if g.KeyServer != nil {
+		return g.KeyServer.Wrap(keyclient.RoleSecret, label(path), key.Bytes())
 	}
 	return g.encryptSubjectKey(key)
 }
@@ -47,10 +47,10 @@ func LoadSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
 }
 
 func (g Guard) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
-	if !keyholder.IsFile(data) {
+	if !keyclient.IsFile(data) {
 		return decryptSubjectKey(data, g.Passphrase)
 	}
-	secret, err := g.Holder.Unwrap(data)
+	secret, err := g.KeyServer.Unwrap(data)
 	if err != nil {
 		return nil, err
 	}

@@ -109,7 +109,7 @@ func TestKeys(t *testing.T) {
 	wantRefused(t, "no key", nil, file, ErrKey)
 	wrong := newKeys()
 	copy(wrong.all[0].prefix, file[:checkAt])
-	wantRefused(t, "a holder derives another secret", wrong, file, ErrKey)
+	wantRefused(t, "a key server derives another secret", wrong, file, ErrKey)
 }
 
 // The file was made from the format's page with OpenSSL, through Python's cryptography 48.

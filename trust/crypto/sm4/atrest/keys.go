@@ -50,7 +50,7 @@ type secret struct {
 }
 
 // NewKeys derives the secrets, or returns nil for an empty list. No other function needs the private keys, so a later outage of their
-// holder has no effect. The errors are those of DeriveKey.
+// key server has no effect. The errors are those of DeriveKey.
 func NewKeys(keys ...*sm2sig.PrivateKey) (*Keys, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -105,7 +105,7 @@ func (k *Keys) Check(data []byte) error {
 	return err
 }
 
-// find compares the check value too. A holder that derives a wrong secret therefore causes ErrKey, and the data does not seem damaged.
+// find compares the check value too. A key server that derives a wrong secret therefore causes ErrKey, and the data does not seem damaged.
 func (k *Keys) find(header []byte) (*secret, error) {
 	id, err := KeyOf(header)
 	if err != nil {
@@ -115,7 +115,7 @@ func (k *Keys) find(header []byte) (*secret, error) {
 		if s := &k.all[i]; bytes.HasPrefix(header, s.prefix) {
 			return s, nil
 		} else if bytes.HasPrefix(header, s.prefix[:checkAt]) {
-			return nil, fmt.Errorf("%w: storage key %s now yields another secret; check its holder", ErrKey, id)
+			return nil, fmt.Errorf("%w: storage key %s now yields another secret; check its key server", ErrKey, id)
 		}
 	}
 	return nil, fmt.Errorf("%w: storage key %s", ErrKey, id)

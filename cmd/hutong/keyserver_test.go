@@ -1,0 +1,48 @@
+//go:build integration
+
+package main
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/tools/keyserver"
+)
+
+// TestScriptsWithAKeyServer repeats scripts with a key server and without any passphrase.
+func TestScriptsWithAKeyServer(t *testing.T) {
+	t.Parallel()
+	files := []string{"testdata/import-and-pack.txtar"}
+	for _, name := range []string{
+		"backup", "documents", "encryption-key", "issue", "recover", "rotate", "rotate-head",
+		"stolen-status-key", "storage", "subject-key", "tlcp-request",
+	} {
+		files = append(files, "testdata/script/"+name+".txtar")
+	}
+	testscript.Run(t, testscript.Params{Files: files, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
+		err := setup(env)
+		env.Setenv(keyfile.PassphraseVariable, "")
+		env.Setenv(keyfile.KeyServerVariable, keyservertest.Start(env.T().(testing.TB)).Socket)
+		return err
+	}})
+}
+
+func TestKeyServerProcess(t *testing.T) {
+	mustRun(t, append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"))
+	dir, passphrase := t.TempDir(), []byte(keyservertest.Passphrase)
+	if err := keyserver.Create(dir, passphrase); err != nil {
+		t.Fatal(err)
+	}
+	h := localnet.NewKeyServer("hutong", dir, dir+"/socket", "all", passphrase)
+	for range 2 {
+		if err := errors.Join(h.Start(t.Context()), h.Guard.KeyServer.Ping(), h.Stop()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+// Package keyclient is the client of a key server: a separate process behind a unix socket that uses keys without handing them out
+// (docs/secure/key-holder.md). Package keyserver is the server.
+//
+// Every call returns within its timeout. An absent, slow or wrong key server gives sm2sig.ErrUnavailable. The client verifies signatures and
+// unwrapped secrets. Decrypted messages and derived keys carry only a checksum.
+package keyclient
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient/frame"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// ErrRefused is returned when the key server works but its rules forbid the request. Repeating the request does not help.
+var ErrRefused = errors.New("the key server refuses")
+
+// ErrMarked is the ErrRefused that a Mark causes.
+var ErrMarked = fmt.Errorf("%w", ErrRefused)
+
+const (
+	// DefaultTimeout bounds a call if Config has no timeout.
+	DefaultTimeout = 2 * time.Second
+	perMiB         = 100 * time.Millisecond // added for a long message
+	reportTimeout  = 5 * time.Minute        // the key server reads its whole record
+
+	// Calls in flight. Handshakes have a quota of their own, so that a flood of them cannot block heads.
+	maxCalls      = 32
+	maxHandshakes = 8
+)
+
+// Config configures a Client.
+type Config struct {
+	Socket  string
+	Timeout time.Duration // for one call, including the wait for a connection
+	// Observe may be nil. It is called after each call, concurrently. op is one of a few fixed words, such as "sign".
+	Observe func(op string, took time.Duration, err error)
+}
+
+// A Client talks to one key server. It connects on demand and is safe for concurrent use.
+type Client struct {
+	cfg               Config
+	calls, handshakes chan struct{} // semaphores
+
+	mu     sync.Mutex
+	idle   []*connection
+	closed bool
+}
+
+type connection struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+// New returns a Client without connecting.
+func New(cfg Config) *Client {
+	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
+	return &Client{cfg: cfg, calls: make(chan struct{}, maxCalls), handshakes: make(chan struct{}, maxHandshakes)}
+}
+
+// Close closes the idle connections. Later calls still work, each on a connection of its own.
+func (c *Client) Close() {
+	c.mu.Lock()
+	idle := c.idle
+	c.idle, c.closed = nil, true
+	c.mu.Unlock()
+	for _, conn := range idle {
+		conn.Close()
+	}
+}
+
+// call returns the key server's answer if good accepts it.
+func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) bool) (_ []byte, err error) {
+	start := time.Now()
+	if c.cfg.Observe != nil {
+		defer func() { c.cfg.Observe(request.Code.String(), time.Since(start), err) }()
+	}
+	timeout := c.cfg.Timeout + time.Duration(len(request.Data)>>20)*perMiB
+	if request.Code == frame.Report {
+		timeout = reportTimeout
+	}
+	response, err := c.send(role, request, start.Add(timeout))
+	switch {
+	case err != nil: // %v: a caller must not mistake a missing socket for a missing key file
+		return nil, fmt.Errorf("%w: %v", sm2sig.ErrUnavailable, err)
+	case response.Code == frame.OK && good(response.Data):
+		return response.Data, nil
+	case response.Code == frame.Refused:
+		return nil, fmt.Errorf("%w: %s", ErrRefused, printable(response.Data))
+	case response.Code == frame.Marked:
+		return nil, fmt.Errorf("%w: %s", ErrMarked, printable(response.Data))
+	case response.Code == frame.Failed:
+		return nil, fmt.Errorf("%w: %s", sm2sig.ErrUnavailable, printable(response.Data))
+	case response.Code == frame.BadCiphertext && request.Code == frame.Decrypt:
+		return nil, sm2sig.ErrDecryption
+	}
+	return nil, fmt.Errorf("%w: its answer is wrong", sm2sig.ErrUnavailable)
+}
+
+func printable(reason []byte) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return -1
+	}, string(reason[:min(len(reason), 400)]))
+}
+
+func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame.Frame, error) {
+	slots := c.calls
+	if role.Handshake() {
+		slots = c.handshakes
+	}
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+	case <-time.After(time.Until(deadline)):
+		return frame.Frame{}, os.ErrDeadlineExceeded
+	}
+	// An idle connection may lead to a key server that has stopped since. A repeated request at worst leaves an unused key in the register.
+	if conn := c.takeIdle(); conn != nil {
+		if response, err := c.exchange(conn, request, deadline); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			return response, err
+		}
+	}
+	conn, err := (&net.Dialer{Deadline: deadline}).Dial("unix", c.cfg.Socket)
+	if err != nil {
+		return frame.Frame{}, err
+	}
+	return c.exchange(&connection{conn, bufio.NewReader(conn)}, request, deadline)
+}
+
+// exchange closes conn after a failure, so that a late answer cannot reach another call.
+func (c *Client) exchange(conn *connection, request frame.Frame, deadline time.Time) (response frame.Frame, err error) {
+	if err = cmp.Or(conn.SetDeadline(deadline), frame.Write(conn.Conn, request)); err == nil {
+		response, err = frame.Read(conn.in)
+	}
+	if err != nil || conn.in.Buffered() > 0 || !c.putIdle(conn) {
+		conn.Close()
+	}
+	return response, err
+}
+
+func (c *Client) takeIdle() (conn *connection) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last := len(c.idle) - 1; last >= 0 {
+		conn, c.idle = c.idle[last], c.idle[:last]
+	}
+	return conn
+}
+
+func (c *Client) putIdle(conn *connection) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.idle = append(c.idle, conn)
+	}
+	return !c.closed
+}

@@ -1,0 +1,99 @@
+// Package frame is the encoding between a key server and its clients, and between the key server and hutong-sdf. Frames never leave the
+// machine. A frame is a code byte, two big-endian 32-bit lengths, and the two parts. Each request gets one response.
+package frame
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// Limits in bytes. The longest message is an offline pack of 32 MiB.
+const (
+	MaxKey  = 64 << 10
+	MaxData = 33 << 20
+)
+
+// A Code is an operation or its outcome.
+type Code byte
+
+// The requests, with their Key, their Data → the response's Data.
+const (
+	Ping     Code = iota + 1
+	Report        // → JSON
+	Generate      // role, space and label → key file
+	Import        // the same, private scalar → key file
+	Wrap          // the same, secret → key file
+	Check         // key file
+	Sign          // key file, message → r ‖ s
+	Decrypt       // key file, C1 ‖ C3 ‖ C2 → Checksum ‖ message
+	Derive        // key file, purpose → Checksum ‖ 32 bytes
+	Unwrap        // key file → salt ‖ secret
+	Mark          // -, series → JSON
+)
+
+// The responses. Except with OK, Data is a reason.
+const (
+	OK Code = iota + 0x80
+	Refused
+	BadCiphertext
+	Failed
+	Marked // refused because of a mark
+)
+
+var names = map[Code]string{
+	Ping: "ping", Report: "report", Generate: "generate", Import: "import", Wrap: "wrap",
+	Check: "check", Sign: "sign", Decrypt: "decrypt", Derive: "derive", Unwrap: "unwrap", Mark: "mark",
+}
+
+// String returns the name of a request, or "".
+func (c Code) String() string { return names[c] }
+
+// ErrTooLarge is returned when a part exceeds its limit.
+var ErrTooLarge = errors.New("the key server's message is too large")
+
+// A Frame is a request or a response.
+type Frame struct {
+	Code      Code
+	Key, Data []byte
+}
+
+// Checksum binds a result to the request f. It reveals a damaged or misdirected answer, but not a key server that lies.
+func (f Frame) Checksum(result []byte) []byte {
+	sum := sm3.Sum(f.Key, f.Data, result)
+	return sum[:]
+}
+
+// Write writes f.
+func Write(w io.Writer, f Frame) error {
+	if len(f.Key) > MaxKey || len(f.Data) > MaxData {
+		return ErrTooLarge
+	}
+	header := binary.BigEndian.AppendUint32([]byte{byte(f.Code)}, uint32(len(f.Key)))
+	header = binary.BigEndian.AppendUint32(header, uint32(len(f.Data)))
+	_, err := (&net.Buffers{header, f.Key, f.Data}).WriteTo(w)
+	return err
+}
+
+// Read reads one frame. Its memory grows with the bytes received, whatever the header announces.
+func Read(r io.Reader) (Frame, error) {
+	var header [9]byte
+	if _, err := io.ReadFull(r, header[:]); err != nil {
+		return Frame{}, err
+	}
+	key, data := binary.BigEndian.Uint32(header[1:]), binary.BigEndian.Uint32(header[5:])
+	if key > MaxKey || data > MaxData {
+		return Frame{}, ErrTooLarge
+	}
+	body, err := io.ReadAll(io.LimitReader(r, int64(key+data)))
+	if err != nil {
+		return Frame{}, err
+	}
+	if len(body) != int(key+data) {
+		return Frame{}, io.ErrUnexpectedEOF
+	}
+	return Frame{Code(header[0]), body[:key:key], body[key:]}, nil
+}

@@ -1,0 +1,49 @@
+package keyclient
+
+import "github.com/hutong-project/hutong/trust"
+
+// A Report is one key server's register of keys, its marks, and the result of verifying its record of key use.
+type Report struct {
+	Device string `json:"device,omitzero"` // maker, model and serial number; empty for software
+	Roles  []Role `json:"roles"`
+	Keys   []Key  `json:"keys"` // oldest first
+	Marks  []Mark `json:"marks"`
+	Record Record `json:"record"`
+}
+
+// An Origin says how a key entered a key server. It travels inside the key file, so every key server reports the same.
+type Origin struct {
+	Label    string     `json:"label"`
+	Made     trust.Time `json:"made"`
+	By       string     `json:"by"`                // user@host, as the kernel names the caller
+	Imported bool       `json:"imported,omitzero"` // it existed outside the key server before
+	Index    uint32     `json:"index,omitzero"`    // in the device; 0 if the key server computes with the key
+}
+
+// A Key is an entry of the register. The counts and times are those of one key server.
+type Key struct {
+	ID          trust.KeyID `json:"id"`
+	Role        Role        `json:"role"`
+	Origin      Origin      `json:"origin"`
+	Uses        uint64      `json:"uses"`
+	Failures    uint64      `json:"failures"` // refusals, too
+	LastUsed    trust.Time  `json:"lastUsed,omitzero"`
+	Destroyed   trust.Time  `json:"destroyed,omitzero"`
+	DestroyedBy string      `json:"destroyedBy,omitzero"`
+}
+
+// A Mark is the highest statement of a series that a key server has signed, with any key.
+type Mark struct {
+	Series  string       `json:"series"` // national, list/PROVINCE, head/PROVINCE or audit/LOG
+	Epoch   uint64       `json:"epoch"`
+	Number  uint64       `json:"number"`
+	Payload trust.Digest `json:"payload,omitzero"` // SM3
+}
+
+// A Record describes the record of key use.
+type Record struct {
+	Since   trust.Time   `json:"since"`            // when the record began; older lines may have been deleted
+	Lines   uint64       `json:"lines"`            // retained and verified
+	Last    trust.Digest `json:"last"`             // check value of the last line
+	Problem string       `json:"problem,omitzero"` // empty if the record is intact
+}

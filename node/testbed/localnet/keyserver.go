@@ -1,0 +1,47 @@
+package localnet
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+)
+
+// A KeyServer is a child process that runs `hutong keys serve`. It can be started and stopped repeatedly.
+type KeyServer struct {
+	Socket string        // for keys.server
+	Guard  keyfile.Guard // for the ceremonies
+
+	process Node
+}
+
+// NewKeyServer returns a stopped key server for a directory from keyserver.Create or keyserver.Clone. roles is "node" or "all". The passphrase goes
+// through a pipe. The log is dir + ".log". Both paths must be absolute, and socket at most 103 bytes long.
+func NewKeyServer(binary, dir, socket, roles string, passphrase []byte) *KeyServer {
+	return &KeyServer{
+		Socket: socket, Guard: keyfile.Guard{KeyServer: keyclient.New(keyclient.Config{Socket: socket, Timeout: time.Minute})},
+		process: Node{
+			Name: dir, ConfigFile: dir, Binary: binary, input: string(passphrase) + "\n",
+			Args: []string{"keys", "serve", "--dir", dir, "--socket", socket, "--roles", roles},
+		},
+	}
+}
+
+// Start returns when the key server answers. After an error it is stopped.
+func (h *KeyServer) Start(ctx context.Context) error {
+	if err := h.process.Start(); err != nil {
+		return err
+	}
+	if err := Retry(ctx, h.Socket, time.Minute, func(context.Context) error { return h.Guard.KeyServer.Ping() }, &h.process); err != nil {
+		return errors.Join(err, h.Stop())
+	}
+	return nil
+}
+
+// Stop is like Node.Stop.
+func (h *KeyServer) Stop() error {
+	h.Guard.Close()
+	return h.process.Stop()
+}

@@ -1,4 +1,0 @@
-package holder
-
-// With the real number of rounds, the tests would spend nearly all their time deriving keys.
-func init() { rounds = 10 }

@@ -1,0 +1,184 @@
+package keyserver
+
+import (
+	"cmp"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/hutong-project/hutong/node/base/atomicfile"
+	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+const (
+	masterName = "keyserver.json"
+	recordName = "record"
+
+	maxRounds = 10_000_000
+)
+
+// rounds is the cost of PBKDF2-HMAC-SM3 for a new directory. Only tests change it.
+var rounds = 200_000
+
+// A masterFile contains the master keys, wrapped under a passphrase or by a device.
+type masterFile struct {
+	Version int           `json:"formatVersion"`
+	Device  *sdf.Settings `json:"device,omitzero"`
+	Salt    []byte        `json:"salt,omitzero"`
+	Rounds  int           `json:"rounds,omitzero"`
+	Node    []byte        `json:"node"`             // for keyclient.NodeRoles
+	Offline []byte        `json:"offline,omitzero"` // for the other roles; absent in a clone
+	Unused  bool          `json:"unused,omitzero"`  // a clone that has never served, and so may lack a record
+}
+
+// masters are the master keys in clear, 32 bytes each. offline may be nil.
+type masters struct{ node, offline []byte }
+
+type wrapper interface {
+	Wrap(secret []byte) ([]byte, error)
+	Unwrap(wrapped []byte) ([]byte, error)
+}
+
+type passphraseKey struct{ cipher *sm4.Cipher }
+
+// Wrap implements wrapper.
+func (k passphraseKey) Wrap(secret []byte) ([]byte, error) { return k.cipher.Encrypt(secret, nil), nil }
+
+// Unwrap implements wrapper.
+func (k passphraseKey) Unwrap(wrapped []byte) ([]byte, error) {
+	secret, err := k.cipher.Decrypt(wrapped, nil)
+	if err != nil {
+		return nil, sm2sig.ErrPassphrase
+	}
+	return secret, nil
+}
+
+func random(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.Read(b) // never fails
+	return b
+}
+
+// wrapper also returns the device, if there is one. The caller closes it.
+func (f *masterFile) wrapper(passphrase []byte) (wrapper, *sdf.Device, error) {
+	if len(passphrase) == 0 {
+		return nil, nil, errors.New("the key server's passphrase is empty")
+	}
+	if f.Device != nil {
+		device, err := sdf.New(*f.Device, passphrase)
+		return device, device, err
+	}
+	key, err := pbkdf2.Key(sm3.New, string(passphrase), f.Salt, f.Rounds, sm4.KeySize)
+	if err != nil {
+		return nil, nil, err
+	}
+	return passphraseKey{sm4.New([sm4.KeySize]byte(key))}, nil, nil
+}
+
+func (f *masterFile) unwrap(w wrapper) (m masters, err error) {
+	if m.node, err = w.Unwrap(f.Node); err == nil && f.Offline != nil {
+		m.offline, err = w.Unwrap(f.Offline)
+	}
+	return m, err
+}
+
+// wrap returns the file for m. settings is nil for software.
+func (m masters) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile, error) {
+	f := &masterFile{Version: 1, Device: settings}
+	if settings == nil {
+		f.Salt, f.Rounds = random(16), rounds
+	}
+	w, device, err := f.wrapper(passphrase)
+	if err != nil {
+		return nil, err
+	}
+	if device != nil {
+		defer device.Close()
+	}
+	if f.Node, err = w.Wrap(m.node); err == nil && m.offline != nil {
+		f.Offline, err = w.Wrap(m.offline)
+	}
+	return f, err
+}
+
+func readMaster(path string) (*masterFile, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("%w; `hutong keys init` creates a key server", err)
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
+	f := new(masterFile)
+	if err := cmp.Or(err, strictjson.Unmarshal(data, f)); err != nil {
+		return nil, fmt.Errorf("reading %s: %w", path, err)
+	}
+	if f.Version != 1 || f.Device == nil && (f.Rounds < 1 || f.Rounds > maxRounds) {
+		return nil, fmt.Errorf("reading %s: want version 1 and 1 to %d rounds", path, maxRounds)
+	}
+	return f, nil
+}
+
+func (f *masterFile) write(dir string) error {
+	data, err := strictjson.Marshal(f)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(filepath.Join(dir, masterName), append(data, '\n'), func(path string) error {
+		_, err := readMaster(path)
+		return err
+	})
+}
+
+func (f *masterFile) create(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	lock, err := lockDir(dir)
+	if err != nil {
+		return err
+	}
+	defer unlockDir(lock)
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+		return cmp.Or(err, fmt.Errorf("creating a key server: %s already has files", dir))
+	}
+	return cmp.Or(os.Chmod(dir, 0o700), f.write(dir), atomicfile.SyncDir(filepath.Dir(filepath.Clean(dir))))
+}
+
+// Create makes a software key server with new master keys. dir must be empty or missing.
+func Create(dir string, passphrase []byte) error { return CreateWith(dir, passphrase, nil) }
+
+// CreateWith is like Create. Unless device is nil, the device wraps the master keys and passphrase is its PIN.
+func CreateWith(dir string, passphrase []byte, device *sdf.Settings) error {
+	m := masters{random(32), random(32)}
+	f, err := m.wrap(passphrase, device)
+	if err != nil {
+		return err
+	}
+	if err := f.create(dir); err != nil {
+		return err
+	}
+	record, err := m.openRecord(dir, DefaultRecordMiB)
+	if err != nil {
+		return err
+	}
+	return record.Close()
+}
+
+// Clone makes a node's key server in newDir, with the passphrase or device of dir and a record of its own. It gets only the master key for
+// keyclient.NodeRoles, so it cannot open the files of offline keys.
+func Clone(dir, newDir string) error {
+	f, err := readMaster(filepath.Join(dir, masterName))
+	if err != nil {
+		return err
+	}
+	f.Offline, f.Unused = nil, true
+	return f.create(newDir)
+}

@@ -1,0 +1,136 @@
+package keylog
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/tools/keyserver/policy"
+	"github.com/hutong-project/hutong/trust"
+)
+
+// Limits on what a client can add to the register.
+const (
+	maxKeys  = 4096
+	maxMarks = 1024
+)
+
+// Operations that the state interprets. Any other operation with a Key counts as a use.
+const (
+	OpCreate  = "create"     // this key server generated, imported or wrapped the key
+	OpEnrol   = "enrol"      // another key server with the same master key did
+	OpDestroy = "destroy"    // the key is refused from now on
+	OpReset   = "reset-mark" // Mark is forgotten
+)
+
+// An Entry is one line of the record. It contains no message and no secret.
+type Entry struct {
+	Time    trust.Time        `json:"time"`
+	Op      string            `json:"op"`
+	By      string            `json:"by,omitzero"`
+	Key     trust.KeyID       `json:"key,omitzero"`
+	Role    keyclient.Role    `json:"role,omitzero"`
+	Kind    string            `json:"kind,omitzero"`    // of the statement
+	Input   trust.Digest      `json:"input,omitzero"`   // SM3 of the message, ciphertext or purpose
+	Count   uint64            `json:"count,omitzero"`   // of equal uses that Count merged
+	Failure string            `json:"failure,omitzero"` // a failed operation changes only the key's count of failures
+	Reason  string            `json:"reason,omitzero"`  // as an operator gave it
+	Mark    *keyclient.Mark   `json:"mark,omitzero"`
+	Origin  *keyclient.Origin `json:"origin,omitzero"` // with OpCreate and OpEnrol
+	Start   *start            `json:"start,omitzero"`
+}
+
+// A start is the first line of a file. It makes the earlier files unnecessary for the state.
+type start struct {
+	Previous trust.Digest     `json:"previous,omitzero"` // check value of the line before
+	Since    trust.Time       `json:"since"`
+	Keys     []keyclient.Key  `json:"keys"`
+	Marks    []keyclient.Mark `json:"marks"`
+}
+
+// A Refusal is an error that the key server's rules cause.
+type Refusal struct{ Err error }
+
+// Error implements error.
+func (r Refusal) Error() string { return r.Err.Error() }
+
+// Unwrap returns Err.
+func (r Refusal) Unwrap() error { return r.Err }
+
+var errFull = errors.New("its register is full")
+
+// state is the result of all entries.
+type state struct {
+	since trust.Time
+	keys  map[trust.KeyID]keyclient.Key
+	marks map[string]keyclient.Mark
+}
+
+// admit returns an error if e contradicts earlier entries.
+func (s *state) admit(e *Entry) error {
+	key, known := s.keys[e.Key]
+	switch {
+	case e.Failure != "" || e.Op == OpReset:
+		return nil
+	case key.Destroyed != 0:
+		return fmt.Errorf("key %s was destroyed at %s", e.Key.Short(), key.Destroyed)
+	case known && key.Role != e.Role:
+		return fmt.Errorf("key %s already has the role %s", e.Key.Short(), key.Role)
+	case e.Op == OpCreate && len(s.keys) >= maxKeys:
+		return errFull
+	case e.Mark == nil:
+		return nil
+	}
+	if last, found := s.marks[e.Mark.Series]; found {
+		return policy.Follows(last, *e.Mark)
+	}
+	if len(s.marks) >= maxMarks {
+		return errFull
+	}
+	return nil
+}
+
+func (s *state) apply(e *Entry) {
+	switch {
+	case e.Start != nil:
+		s.since = e.Start.Since
+		for _, k := range e.Start.Keys {
+			s.keys[k.ID] = k
+		}
+		for _, m := range e.Start.Marks {
+			s.marks[m.Series] = m
+		}
+	case e.Mark == nil || e.Failure != "":
+	case e.Op == OpReset:
+		delete(s.marks, e.Mark.Series)
+	default:
+		s.marks[e.Mark.Series] = *e.Mark
+	}
+	key, known := s.keys[e.Key]
+	switch {
+	case !known && e.Origin != nil && e.Failure == "":
+		key = keyclient.Key{ID: e.Key, Role: e.Role, Origin: *e.Origin}
+	case !known || e.Origin != nil:
+		return
+	case e.Failure != "":
+		key.Failures += max(e.Count, 1)
+	case e.Op == OpDestroy:
+		key.Destroyed, key.DestroyedBy = e.Time, e.By
+	default:
+		key.Uses, key.LastUsed = key.Uses+max(e.Count, 1), e.Time
+	}
+	s.keys[e.Key] = key
+}
+
+func (s *state) sorted() ([]keyclient.Key, []keyclient.Mark) {
+	keys := slices.AppendSeq([]keyclient.Key{}, maps.Values(s.keys))
+	slices.SortFunc(keys, func(a, b keyclient.Key) int {
+		return cmp.Or(cmp.Compare(a.Origin.Made, b.Origin.Made), cmp.Compare(a.Origin.Label, b.Origin.Label), slices.Compare(a.ID[:], b.ID[:]))
+	})
+	marks := slices.AppendSeq([]keyclient.Mark{}, maps.Values(s.marks))
+	slices.SortFunc(marks, func(a, b keyclient.Mark) int { return cmp.Compare(a.Series, b.Series) })
+	return keys, marks
+}

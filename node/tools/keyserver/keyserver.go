@@ -1,0 +1,187 @@
+// Package keyserver is the key server: it uses keys for the clients of a unix socket, within the rules of package policy, and records each
+// use (docs/secure/key-holder.md).
+//
+// It stores master keys and its record. Each request brings the key file, which binds the key to its role. No result leaves before the
+// record has admitted it. Destroy, ResetMark and ChangePassphrase cannot be reached through the socket.
+package keyserver
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/tools/keyserver/keylog"
+	"github.com/hutong-project/hutong/node/tools/keyserver/sdf"
+)
+
+const (
+	// DefaultRecordMiB keeps about two million uses.
+	DefaultRecordMiB = 1024
+	fileMiB          = 8
+)
+
+// Config configures a Server.
+type Config struct {
+	Dir        string
+	Passphrase []byte           // or the device's PIN
+	Roles      []keyclient.Role // that clients may use; nil means keyclient.NodeRoles
+	// Indexes are key pairs in the device that new keys may take. No other key server may be given the same ones.
+	Indexes   []uint32
+	RecordMiB int          // bounds the record; at least 16, or 0 for DefaultRecordMiB
+	Logger    *slog.Logger // may be nil
+	NewRecord string       // unless empty, the reason why Open shall replace a missing record
+}
+
+// A Server is an open key server. It is safe for concurrent use.
+type Server struct {
+	cfg     Config
+	lock    *os.File
+	masters masters
+	device  *sdf.Device // nil for software
+	record  *keylog.Log
+
+	rewriting sync.Mutex
+	file      *masterFile // as on the disk
+
+	creating sync.Mutex // so that two new keys cannot take one index
+	keys     sync.Map   // the Context and Encrypted of an authentic file → *key
+	closing  sync.Once
+}
+
+// Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong passphrase, and keylog.ErrDamaged
+// if the marks cannot be trusted.
+func Open(cfg Config) (*Server, error) {
+	cfg.Logger, cfg.RecordMiB = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.RecordMiB, DefaultRecordMiB)
+	if cfg.Roles == nil {
+		cfg.Roles = keyclient.NodeRoles
+	}
+	s := &Server{cfg: cfg}
+	s.cfg.Passphrase = nil
+	if err := s.open(cfg.Passphrase); err != nil {
+		return nil, errors.Join(fmt.Errorf("opening the key server in %s: %w", cfg.Dir, err), s.Close())
+	}
+	return s, nil
+}
+
+func (s *Server) open(passphrase []byte) error {
+	f, err := readMaster(filepath.Join(s.cfg.Dir, masterName))
+	switch {
+	case err != nil:
+		return err
+	case s.cfg.RecordMiB < 2*fileMiB:
+		return fmt.Errorf("a record of %d MiB, want at least %d", s.cfg.RecordMiB, 2*fileMiB)
+	case f.Offline == nil && slices.ContainsFunc(s.cfg.Roles, keyclient.Role.Offline):
+		return errors.New("it is a node's key server and has no master key for offline roles")
+	case f.Device == nil && len(s.cfg.Indexes) > 0:
+		return errors.New("it has no device, so it has no indexes")
+	}
+	if s.lock, err = lockDir(s.cfg.Dir); err != nil {
+		return err
+	}
+	var w wrapper
+	if w, s.device, err = f.wrapper(passphrase); err != nil {
+		return err
+	}
+	if s.masters, err = f.unwrap(w); err != nil {
+		return err
+	}
+	s.file = f
+	return s.openRecord()
+}
+
+// Close releases the record, the device and the directory. Serve must have returned. Later calls do nothing.
+func (s *Server) Close() (err error) {
+	s.closing.Do(func() {
+		if s.record != nil {
+			err = s.record.Close()
+		}
+		if s.device != nil {
+			s.device.Close()
+		}
+		if s.lock != nil {
+			unlockDir(s.lock)
+		}
+	})
+	return err
+}
+
+// Report verifies the record and returns the register. If the device does not answer, Device has the reason.
+func (s *Server) Report() *keyclient.Report {
+	r := &keyclient.Report{Roles: s.cfg.Roles, Record: s.record.Verify()}
+	r.Keys, r.Marks = s.record.Register()
+	if s.device != nil {
+		var err error
+		if r.Device, err = s.device.Info(); err != nil {
+			r.Device = err.Error()
+		}
+	}
+	return r
+}
+
+// Enrol adds the key of a file to the register, unless it is there, and returns its ID.
+func (s *Server) Enrol(file []byte) (string, error) {
+	f, err := keyclient.ParseFile(file)
+	if err != nil {
+		return "", err
+	}
+	_, err = s.decrypt(f, operator())
+	return f.ID.String(), err
+}
+
+// Destroy makes this key server refuse a key for ever, whichever copy of its file is shown. id is the key's ID, or a unique start of it with
+// at least eight digits. Only the vendor's tool can erase a key in a device.
+func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
+	keys, _ := s.record.Register()
+	keys = slices.DeleteFunc(keys, func(k keyclient.Key) bool { return len(id) < 8 || !strings.HasPrefix(k.ID.String(), id) })
+	if len(keys) != 1 {
+		return keyclient.Key{}, fmt.Errorf("%.64q names %d keys of the register, want one; see `hutong keys report`", id, len(keys))
+	}
+	return keys[0], s.record.Append(keylog.Entry{Op: keylog.OpDestroy, By: operator(), Key: keys[0].ID, Role: keys[0].Role, Reason: reason})
+}
+
+// ResetMark forgets the mark of a series and returns it. The next statement of the series may have any number.
+func (s *Server) ResetMark(series, reason string) (keyclient.Mark, error) {
+	if m, found := s.record.Mark(series); found {
+		return m, s.record.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), Mark: &m, Reason: reason})
+	}
+	return keyclient.Mark{}, fmt.Errorf("there is no mark %.40q; see `hutong keys report`", series)
+}
+
+// ChangePassphrase wraps the master keys of a software key server again. Key files stay valid.
+func (s *Server) ChangePassphrase(passphrase []byte) error {
+	if s.device != nil {
+		return errors.New("change a device's PIN with the vendor's tool")
+	}
+	f, err := s.masters.wrap(passphrase, nil)
+	if err != nil {
+		return err
+	}
+	s.rewriting.Lock()
+	defer s.rewriting.Unlock()
+	f.Unused = s.file.Unused
+	if err := f.write(s.cfg.Dir); err != nil {
+		return err
+	}
+	s.file = f
+	return s.record.Append(keylog.Entry{Op: "change-passphrase", By: operator()})
+}
+
+func operator() string { return userName(os.Getuid()) }
+
+func userName(uid int) string {
+	name := strconv.Itoa(uid)
+	if u, err := user.LookupId(name); err == nil {
+		name = u.Username
+	}
+	host, _ := os.Hostname() // empty if unknown
+	return name + "@" + host
+}

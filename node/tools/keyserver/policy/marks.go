@@ -1,0 +1,75 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
+
+// markOf returns nil for a kind without numbers. It uses the verifiers' parser, so both read the same numbers.
+func markOf(kind string, payload []byte) (*keyclient.Mark, error) {
+	mark := func(series string, epoch, number uint64) *keyclient.Mark {
+		return &keyclient.Mark{Series: series, Epoch: epoch, Number: number, Payload: sm3.Sum(payload)}
+	}
+	switch kind {
+	case "head":
+		h, err := head.ReadPayload(payload)
+		if err != nil {
+			return nil, err
+		}
+		return mark("head/"+string(h.Province), h.Epoch, h.Sequence), nil
+	case "trust-list":
+		var l list.List
+		if err := strictjson.Unmarshal(payload, &l); err != nil {
+			return nil, err
+		}
+		if _, err := trust.ParseProvince(string(l.Province)); err != nil {
+			return nil, err
+		}
+		return mark("list/"+string(l.Province), l.Epoch, l.Number), nil
+	case "national-list":
+		var l national.List
+		if err := strictjson.Unmarshal(payload, &l); err != nil {
+			return nil, err
+		}
+		return mark("national", 0, l.Sequence), nil
+	case "audit-signature":
+		var statement struct {
+			Log    string       `json:"log"`
+			Number uint64       `json:"number"`
+			Chain  trust.Digest `json:"chain"`
+		}
+		if err := strictjson.Unmarshal(payload, &statement); err != nil || !logName.MatchString(statement.Log) {
+			return nil, cmp.Or(err, strconv.ErrSyntax)
+		}
+		return mark("audit/"+statement.Log, 0, statement.Number), nil
+	}
+	return nil, nil
+}
+
+// A Conflict is an error that a mark causes.
+type Conflict struct{ error }
+
+// Follows returns a Conflict unless next is higher than last or is the same statement.
+func Follows(last, next keyclient.Mark) (err error) {
+	switch order := cmp.Or(cmp.Compare(next.Epoch, last.Epoch), cmp.Compare(next.Number, last.Number)); {
+	case order < 0:
+		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed", next.Series, next.Epoch, next.Number, last.Epoch, last.Number)
+	case order == 0 && next.Payload != last.Payload:
+		err = fmt.Errorf("%s: it has signed another payload as (%d, %d)", next.Series, next.Epoch, next.Number)
+	default:
+		return nil
+	}
+	return Conflict{fmt.Errorf("%w; if nobody has that statement, stop the key server and run `hutong keys repair --reset-mark %s --dir DIR --reason TEXT`", err, next.Series)}
+}

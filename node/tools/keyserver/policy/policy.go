@@ -1,0 +1,72 @@
+// Package policy decides what a key of each role may sign, decrypt and derive.
+//
+// It recognizes the kind of a statement from the signed bytes, and no message has two kinds. It does not judge whether a statement is
+// true. Its errors never quote a message.
+package policy
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+)
+
+// kinds lists the statements that each role signs. The other roles sign nothing.
+var kinds = map[keyclient.Role][]string{
+	keyclient.RoleNational:   {"national-list", "key-proof-national"},
+	keyclient.RoleRoot:       {"certificate", "crl"},
+	keyclient.RoleList:       {"trust-list", "province-request", "key-proof-list"},
+	keyclient.RoleCA:         {"certificate", "crl", "province-request"},
+	keyclient.RoleHead:       {"head", "receipt", "feed", "offline-pack", "province-request", "key-proof-head"},
+	keyclient.RoleOperator:   {"status-batch", "encrypted-message"},
+	keyclient.RoleCredential: {"code", "seal", "sealed-file", "issuer-request", "certificate-request"},
+	keyclient.RoleStatus:     {"status-batch", "issuer-heartbeat", "issuer-request"},
+	keyclient.RoleTLCPSign:   {"tlcp-server", "tlcp-client", "certificate-request"},
+	keyclient.RoleLogin:      {"http-request", "certificate"}, // its own certificate is self-signed
+	keyclient.RoleAudit:      {"audit-signature"},
+	keyclient.RoleConfig:     {"signed-file", "bundle", "settings"},
+}
+
+// A Statement describes a message without its content.
+type Statement struct {
+	Kind string          // "unknown" if no role signs it
+	Mark *keyclient.Mark // only for heads, trust lists, national lists and audit signatures
+}
+
+// Sign returns an error unless a key of role may sign message. Kind is set in both cases.
+func Sign(role keyclient.Role, message []byte) (s Statement, err error) {
+	kind, payload := recognize(message)
+	if s.Kind = kind; !slices.Contains(kinds[role], kind) {
+		return s, fmt.Errorf("a key of role %s signs no statement of kind %s", role, kind)
+	}
+	if s.Mark, err = markOf(kind, payload); err != nil {
+		return s, fmt.Errorf("the statement of kind %s is malformed", kind)
+	}
+	return s, nil
+}
+
+// Decrypts reports whether role needs an encryption key. A device keeps those apart from its signing keys.
+func Decrypts(role keyclient.Role) bool {
+	return role == keyclient.RoleEncryption || role == keyclient.RoleAuditReader || role == keyclient.RoleTLCPEncrypt
+}
+
+// preMasterSize is the length in bytes of TLCP's pre-master secret (GB/T 38636).
+const preMasterSize = 48
+
+// Decrypt returns an error unless a key of role may decrypt ciphertext.
+func Decrypt(role keyclient.Role, ciphertext []byte) error {
+	if !Decrypts(role) || role == keyclient.RoleTLCPEncrypt && len(ciphertext) != sm2sig.CiphertextOverhead+preMasterSize {
+		return fmt.Errorf("a key of role %s does not decrypt this", role)
+	}
+	return nil
+}
+
+// Derive returns an error unless a key of role may derive a key for purpose.
+func Derive(role keyclient.Role, purpose []byte) error {
+	if role != keyclient.RoleClusterSecret && role != keyclient.RoleStorage || !bytes.HasPrefix(purpose, []byte("hutong/v1/")) || len(purpose) > 256 {
+		return fmt.Errorf("a key of role %s derives no key for this purpose", role)
+	}
+	return nil
+}

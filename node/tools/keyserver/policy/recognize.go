@@ -1,0 +1,166 @@
+package policy
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/fxamacker/cbor/v2"
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/cryptobyte/asn1"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// The kind for each type that a signed format declares. Some of the packages that define these types import the key server's client, so
+// the types are spelled out.
+var (
+	envelopeKinds = map[string]string{
+		"application/vnd.hutong.national-list+json":    "national-list",
+		"application/vnd.hutong.trust-list+json":       "trust-list",
+		"application/vnd.hutong.head+json":             "head",
+		"application/vnd.hutong.batch-receipt+json":    "receipt",
+		"application/vnd.hutong.receipt+json":          "receipt",
+		"application/vnd.hutong.feed+json":             "feed",
+		"application/vnd.hutong.offline-pack+cbor":     "offline-pack",
+		"application/vnd.hutong.province-request+json": "province-request",
+		"application/vnd.hutong.issuer-request+json":   "issuer-request",
+		"application/vnd.hutong.issuer-heartbeat+json": "issuer-heartbeat",
+		"application/vnd.hutong.audit-signature+json":  "audit-signature",
+		"application/vnd.hutong.signed-file+json":      "signed-file",
+		"application/vnd.hutong.bundle+json":           "bundle",
+		"application/vnd.hutong.settings+json":         "settings",
+	}
+	coseKinds = map[string]string{ // the external data repeats the type
+		"application/vnd.hutong.status-batch+cbor": "status-batch",
+		"application/vnd.hutong.qr+cwt":            "code",
+	}
+)
+
+// recognize returns the kind of message and, for an envelope, its payload. TLCP is last, because the peer chooses its first bytes.
+func recognize(message []byte) (kind string, payload []byte) {
+	if kind, payload = envelope(message); kind != "" {
+		return kind, payload
+	}
+	return cmp.Or(keyProof(message), encryptedMessage(message), cose(message), structure(message),
+		httpRequest(message), handshake(message), "unknown"), nil
+}
+
+// envelope reverses dsse.PAE.
+func envelope(message []byte) (kind string, payload []byte) {
+	p := bytes.SplitN(message, []byte(" "), 5)
+	if len(p) != 5 || string(p[0]) != "DSSEv1" || string(p[1]) != strconv.Itoa(len(p[2])) || string(p[3]) != strconv.Itoa(len(p[4])) {
+		return "", nil
+	}
+	return envelopeKinds[string(p[2])], p[4]
+}
+
+func keyProof(message []byte) string {
+	for _, role := range []national.Role{national.RoleNational, national.RoleList, national.RoleHead} {
+		code, found := bytes.CutPrefix(message, national.KeyProofMessage(role, ""))
+		if found && (role == national.RoleNational && len(code) == 0 || role != national.RoleNational && trust.Province(code).Valid()) {
+			return "key-proof-" + string(role)
+		}
+	}
+	return ""
+}
+
+func encryptedMessage(message []byte) string {
+	if !bytes.HasPrefix(message, []byte("hutong/ask/1")) {
+		return ""
+	}
+	if _, err := ask.ReadMessage(slices.Concat(message, make([]byte, sm2sig.RawSize))); err != nil {
+		return ""
+	}
+	return "encrypted-message"
+}
+
+// cose reads a Sig_structure (RFC 9052, 4.4).
+func cose(message []byte) string {
+	var s struct {
+		_                            struct{} `cbor:",toarray"`
+		Context                      string
+		Protected, External, Payload []byte
+	}
+	var header struct {
+		Type string `cbor:"16,keyasint"`
+	}
+	if !bytes.HasPrefix(message, []byte("\x84\x6aSignature1")) || cbor.Unmarshal(message, &s) != nil || strictCBOR.Unmarshal(s.Protected, &header) != nil {
+		return ""
+	}
+	if string(s.External) != header.Type {
+		return ""
+	}
+	return coseKinds[header.Type]
+}
+
+var strictCBOR, _ = cbor.DecOptions{DupMapKey: cbor.DupMapKeyEnforcedAPF}.DecMode() // constant, valid options
+
+// httpRequest recognizes a signature base (RFC 9421, 2.5).
+func httpRequest(message []byte) string {
+	const maxBytes = 16 << 10
+	if len(message) > maxBytes || !bytes.HasPrefix(message, []byte(`"@method": `)) ||
+		!bytes.HasPrefix(message[bytes.LastIndexByte(message, '\n')+1:], []byte(`"@signature-params": (`)) {
+		return ""
+	}
+	return "http-request"
+}
+
+// structures lists the first tags of each DER sequence: TBSCertificate and TBSCertList (RFC 5280), CertificationRequestInfo
+// (RFC 2986), SES_SealInfo and TBS_Sign (GB/T 38540).
+var structures = []struct {
+	kind string
+	tags []asn1.Tag
+}{
+	{"certificate", []asn1.Tag{0xa0, asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE}},
+	{"crl", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.UTCTime}},
+	{"crl", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.GeneralizedTime}},
+	{"certificate-request", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, 0xa0}},
+	{"seal", []asn1.Tag{asn1.SEQUENCE, asn1.IA5String, asn1.SEQUENCE, asn1.SEQUENCE}},
+	{"sealed-file", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.GeneralizedTime, asn1.BIT_STRING, asn1.IA5String}},
+}
+
+func structure(message cryptobyte.String) string {
+	var content cryptobyte.String
+	if !message.ReadASN1(&content, asn1.SEQUENCE) || !message.Empty() {
+		return ""
+	}
+	for _, s := range structures {
+		rest := content
+		if !slices.ContainsFunc(s.tags, func(tag asn1.Tag) bool { return !rest.SkipASN1(tag) }) {
+			return s.kind
+		}
+	}
+	return ""
+}
+
+// handshake recognizes TLCP (GB/T 38636). A client signs the handshake or its digest. A server signs both random values and its
+// encryption certificate.
+func handshake(message cryptobyte.String) string {
+	if len(message) == len(trust.Digest{}) || transcript(message) {
+		return "tlcp-client"
+	}
+	var certificate, content, tbs cryptobyte.String
+	if message.Skip(2*32) && message.ReadUint24LengthPrefixed(&certificate) && message.Empty() &&
+		certificate.ReadASN1(&content, asn1.SEQUENCE) && certificate.Empty() &&
+		content.ReadASN1Element(&tbs, asn1.SEQUENCE) && structure(tbs) == "certificate" {
+		return "tlcp-server"
+	}
+	return ""
+}
+
+// transcript reports whether s is the TLCP messages from ClientHello to ClientKeyExchange, with certificates on both sides.
+func transcript(s cryptobyte.String) bool {
+	for _, want := range []uint8{1, 2, 11, 12, 13, 14, 11, 16} {
+		var kind uint8
+		var body cryptobyte.String
+		if !s.ReadUint8(&kind) || kind != want || !s.ReadUint24LengthPrefixed(&body) {
+			return false
+		}
+	}
+	return s.Empty()
+}

@@ -1,0 +1,175 @@
+// Package sdf uses the keys inside a GM/T 0018 device.
+//
+// The vendor's library runs in child processes of the program hutong-sdf, one session each. The key server therefore stays static, and a
+// library that crashes or hangs costs one call. After any failure, a new process opens the device again.
+package sdf
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient/frame"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm4"
+)
+
+// The requests to hutong-sdf, which reads them from descriptor 3 and answers on descriptor 4. Key is the index as four big-endian bytes.
+// The response is frame.OK, frame.Refused for a wrong PIN, frame.BadCiphertext if a decryption fails, or frame.Failed.
+const (
+	OpOpen          frame.Code = iota + 0x40 // PIN; the first request
+	OpInfo                                   // → maker, model and serial number
+	OpSigningKey                             // → uncompressed point
+	OpEncryptionKey                          // → uncompressed point
+	OpSign                                   // SM3(ZA ‖ M) → r ‖ s
+	OpDecrypt                                // C1 ‖ C3 ‖ C2 → message
+)
+
+// MaxPlaintext is the longest message that a device decrypts, in bytes. Some libraries copy ciphertexts into fixed buffers.
+const MaxPlaintext = 128
+
+// Settings name a device.
+type Settings struct {
+	Program        string `json:"program"`        // absolute path of hutong-sdf
+	Library        string `json:"library"`        // absolute path of the vendor's library
+	MasterIndex    uint32 `json:"masterIndex"`    // of the encryption key that wraps secrets
+	Sessions       int    `json:"sessions"`       // concurrent calls, 1 to 64
+	TimeoutSeconds int    `json:"timeoutSeconds"` // for one call, 1 to 60
+	ShortDecrypt   bool   `json:"shortDecrypt"`   // the vendor's SDF_InternalDecrypt_ECC has no uiAlgID
+}
+
+func (s Settings) check() error {
+	if !filepath.IsAbs(s.Program) || !filepath.IsAbs(s.Library) || s.MasterIndex == 0 ||
+		s.Sessions < 1 || s.Sessions > 64 || s.TimeoutSeconds < 1 || s.TimeoutSeconds > 60 {
+		return errors.New("a device needs absolute paths, a master index from 1, 1 to 64 sessions and a timeout of 1 to 60 seconds")
+	}
+	return nil
+}
+
+var errWrong = errors.New("the device's answer does not match the key")
+
+func request(op frame.Code, index uint32, data []byte) frame.Frame {
+	return frame.Frame{Code: op, Key: binary.BigEndian.AppendUint32(nil, index), Data: data}
+}
+
+// Info returns the device's maker, model and serial number.
+func (d *Device) Info() (info string, err error) {
+	err = d.use(0, func(s *session) error {
+		text, err := s.call(request(OpInfo, 0, nil))
+		info = strings.ToValidUTF8(string(text), "?")
+		return err
+	})
+	return info, err
+}
+
+// Public returns the encryption key or the signing key at index.
+func (d *Device) Public(index uint32, encryption bool) (key *sm2sig.PublicKey, err error) {
+	op := OpSigningKey
+	if encryption {
+		op = OpEncryptionKey
+	}
+	err = d.use(index, func(s *session) error {
+		point, err := s.call(request(op, index, nil))
+		if err == nil {
+			key, err = sm2sig.FromPoint(point)
+		}
+		return err
+	})
+	return key, err
+}
+
+// Sign returns r ‖ s by the signing key at index, after verifying it under public.
+func (d *Device) Sign(index uint32, public *sm2sig.PublicKey, message []byte) ([]byte, error) {
+	var rs []byte
+	e := public.Digest(message)
+	err := d.use(index, func(s *session) (err error) {
+		if rs, err = s.call(request(OpSign, index, e[:])); err == nil && !public.VerifyRaw(message, rs) {
+			return errWrong
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return rs, nil
+}
+
+// Decrypt decrypts C1 ‖ C3 ‖ C2 with the encryption key at index. Vendors' error codes differ, so it returns sm2sig.ErrDecryption only
+// if the same session then decrypts a good ciphertext for public.
+func (d *Device) Decrypt(index uint32, public *sm2sig.PublicKey, ciphertext []byte) (message []byte, err error) {
+	const pointSize = 65
+	size := len(ciphertext) - sm2sig.CiphertextOverhead
+	if size < 1 {
+		return nil, sm2sig.ErrDecryption
+	}
+	if _, err := sm2sig.FromPoint(ciphertext[:pointSize]); err != nil { // a point off the curve could reveal the key
+		return nil, sm2sig.ErrDecryption
+	}
+	if size > MaxPlaintext {
+		return nil, fmt.Errorf("a key in a device decrypts at most %d bytes", MaxPlaintext)
+	}
+	err = d.use(index, func(s *session) (err error) {
+		message, err = s.call(request(OpDecrypt, index, ciphertext))
+		if errors.Is(err, errUndecrypted) {
+			return cmp.Or(s.probe(index, public), sm2sig.ErrDecryption)
+		}
+		if err == nil && len(message) != size {
+			return errWrong
+		}
+		return err
+	})
+	return message, err
+}
+
+func (s *session) probe(index uint32, public *sm2sig.PublicKey) error {
+	want := []byte(rand.Text())
+	ciphertext, err := public.Encrypt(want, sm2sig.C1C3C2)
+	if err != nil {
+		return err
+	}
+	got, err := s.call(request(OpDecrypt, index, ciphertext))
+	if err == nil && !bytes.Equal(got, want) {
+		return errWrong
+	}
+	return err
+}
+
+// Wrap encrypts secret with SM4-GCM under a new key, and that key with SM2 to the master index. It checks that the device can unwrap
+// the result.
+func (d *Device) Wrap(secret []byte) ([]byte, error) {
+	public, err := d.Public(d.settings.MasterIndex, true)
+	if err != nil {
+		return nil, err
+	}
+	var key [sm4.KeySize]byte
+	_, _ = rand.Read(key[:]) // never fails
+	wrapped, err := public.Encrypt(key[:], sm2sig.C1C3C2)
+	if err != nil {
+		return nil, err
+	}
+	wrapped = append(wrapped, sm4.New(key).Encrypt(secret, nil)...)
+	_, err = d.Unwrap(wrapped)
+	return wrapped, err
+}
+
+// Unwrap reverses Wrap.
+func (d *Device) Unwrap(wrapped []byte) ([]byte, error) {
+	const split = sm2sig.CiphertextOverhead + sm4.KeySize
+	if len(wrapped) < split {
+		return nil, sm4.ErrOpen
+	}
+	public, err := d.Public(d.settings.MasterIndex, true)
+	if err != nil {
+		return nil, err
+	}
+	key, err := d.Decrypt(d.settings.MasterIndex, public, wrapped[:split])
+	if err != nil { // %v: the caller's own ciphertext is not at fault
+		return nil, fmt.Errorf("unwrapping with index %d of the device: %v", d.settings.MasterIndex, err)
+	}
+	return sm4.New([sm4.KeySize]byte(key)).Decrypt(wrapped[split:], nil)
+}

@@ -1,0 +1,108 @@
+package keyserver
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hutong-project/hutong/node/security/keys/keyclient/frame"
+	"github.com/hutong-project/hutong/node/tools/keyserver/keylog"
+)
+
+const (
+	socketMode     = 0o660
+	maxSocketPath  = 107 // bytes, unix(7)
+	maxConnections = 512 // a client opens at most 40
+	idleTimeout    = 5 * time.Minute
+	writeTimeout   = 10 * time.Second
+	flushInterval  = time.Second
+)
+
+// Listen creates a socket that the process's user and group may use. It replaces the socket of a key server that has died.
+func Listen(socket string) (net.Listener, error) {
+	if socket == "" || socket[0] == '@' || len(socket) > maxSocketPath { // an abstract socket has no permissions
+		return nil, fmt.Errorf("socket %q, want a path of at most %d bytes", socket, maxSocketPath)
+	}
+	if info, err := os.Lstat(socket); err == nil && info.Mode().Type() == fs.ModeSocket {
+		if conn, err := net.Dial("unix", socket); err == nil {
+			conn.Close()
+		} else if errors.Is(err, syscall.ECONNREFUSED) {
+			_ = os.Remove(socket) // Listen reports a failure
+		}
+	}
+	l, err := (&net.ListenConfig{Control: restrict}).Listen(context.Background(), "unix", socket)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(socket, socketMode); err != nil { // undoes the umask
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// Serve answers requests until ctx ends, and then returns nil. It closes l. It returns keylog.ErrBroken if the disk fails.
+func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	if err := s.requireRecord(); err != nil {
+		return errors.Join(err, l.Close())
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConnections)
+	group.Go(func() error {
+		defer l.Close()
+		return s.flush(ctx)
+	})
+	group.Go(func() error {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				if ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
+					return nil
+				}
+				return err
+			}
+			if !group.TryGo(func() error { s.converse(ctx, conn); return nil }) {
+				conn.Close()
+			}
+		}
+	})
+	return group.Wait()
+}
+
+func (s *Server) flush(ctx context.Context) error {
+	for tick := time.Tick(flushInterval); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick:
+		}
+		if err := s.record.Flush(); errors.Is(err, keylog.ErrBroken) {
+			return err
+		} else if err != nil {
+			s.cfg.Logger.Error("writing the record of key use", "error", err)
+		}
+	}
+}
+
+func (s *Server) converse(ctx context.Context, conn net.Conn) {
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	by, in := userName(peerUID(conn)), bufio.NewReader(conn)
+	for conn.SetReadDeadline(time.Now().Add(idleTimeout)) == nil {
+		request, err := frame.Read(in)
+		if err != nil {
+			return
+		}
+		response := s.respond(request, by)
+		if conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil || frame.Write(conn, response) != nil {
+			return
+		}
+	}
+}

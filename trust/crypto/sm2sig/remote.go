@@ -1,0 +1,77 @@
+package sm2sig
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/emmansun/gmsm/sm2"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// ErrUnavailable is returned when the key server of a key is absent, too slow or answers wrongly. It says nothing about the input, and a
+// later call may succeed.
+var ErrUnavailable = errors.New("the key server is unavailable")
+
+// A Remote uses one private key outside this process. Its methods must be safe for concurrent use and must return in bounded time.
+type Remote interface {
+	// Sign returns r ‖ s for a message, which is not a digest.
+	Sign(message []byte) ([]byte, error)
+	// Decrypt decrypts C1 ‖ C3 ‖ C2. It returns ErrDecryption only if the ciphertext is at fault.
+	Decrypt(ciphertext []byte) ([]byte, error)
+	// DeriveKey returns the same secret for the same key and purpose.
+	DeriveKey(purpose string) ([32]byte, error)
+}
+
+// NewRemote returns a key whose private half stays with remote. Sign verifies each signature before it returns it. The key cannot be exported.
+func NewRemote(public *PublicKey, remote Remote) *PrivateKey {
+	return &PrivateKey{public: public, remote: remote}
+}
+
+// Remote returns the argument of NewRemote, or nil if the key is in this process.
+func (k *PrivateKey) Remote() Remote { return k.remote }
+
+func (k *PrivateKey) signHeld(message []byte) ([]byte, error) {
+	rs, err := k.remote.Sign(message)
+	if err == nil && !k.public.VerifyRaw(message, rs) {
+		err = fmt.Errorf("%w: its signature is invalid", ErrUnavailable)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("signing with key %s: %w", k.public.ID().Short(), err)
+	}
+	return appendDER(nil, (*[RawSize]byte)(rs)), nil
+}
+
+func (k *PrivateKey) decryptHeld(ciphertext []byte, order Order) ([]byte, error) {
+	size := len(ciphertext) - CiphertextOverhead
+	if order == C1C2C3 {
+		c2, c3 := ciphertext[pointSize:pointSize+size], ciphertext[pointSize+size:]
+		ciphertext = append(append(ciphertext[:pointSize:pointSize], c3...), c2...)
+	}
+	message, err := k.remote.Decrypt(ciphertext)
+	if err == nil && len(message) != size {
+		return nil, fmt.Errorf("%w: it decrypted %d bytes, want %d", ErrUnavailable, len(message), size)
+	}
+	return message, err
+}
+
+// Scalar returns the secret as 32 big-endian bytes, so that a key server can wrap it. It fails for a held key.
+func (k *PrivateKey) Scalar() ([]byte, error) {
+	if k == nil || k.key == nil {
+		return nil, errors.New("exporting a private key: it is not in this process")
+	}
+	return k.key.D.FillBytes(make([]byte, 32)), nil
+}
+
+// FromScalar reverses Scalar. The number must be in [1, n−2].
+func FromScalar(scalar []byte) (*PrivateKey, error) {
+	key, err := sm2.NewPrivateKey(scalar)
+	if err != nil {
+		return nil, fmt.Errorf("reading a private key: %w", err)
+	}
+	return newPrivateKey(key)
+}
+
+// Digest returns e = SM3(ZA ‖ message), the value that a device signs (GB/T 32918.2, 6.1).
+func (k *PublicKey) Digest(message []byte) trust.Digest { return sm3.Sum(k.za[:], message) }
