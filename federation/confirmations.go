@@ -47,8 +47,8 @@ func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 	return confirmed
 }
 
-// patience is how long a province may leave all heads unconfirmed before Progress ignores it.
-const patience = time.Minute
+// confirmTimeout is how long a province may leave all heads unconfirmed before Progress ignores it.
+const confirmTimeout = time.Minute
 
 // stillWorking records that the target spent a whole push on fetching and adopting. It keeps taking part: if Progress ignored the
 // provinces that are far behind, writers would have no limit and could keep them behind.
@@ -83,7 +83,7 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 	defer n.pusher.mu.Unlock()
 	for _, code := range admitted.Targets {
 		t := n.pusher.target(code)
-		if (t.owing.IsZero() || time.Since(t.owing) < patience) && slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
+		if (t.owing.IsZero() || time.Since(t.owing) < confirmTimeout) && slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
 			sizes = append(sizes, t.confirmedSize(epoch))
 		}
 	}

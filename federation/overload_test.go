@@ -38,7 +38,7 @@ func TestProgress(t *testing.T) {
 			{"one stalls", func() { stall(zj) }, 2, 3},
 			{"only one confirms", func() { stall(gd) }, 2, 3},
 			{"one is dead", func() { w.cut(sh, zj) }, 4, 2},
-			{"one has stalled for long", func() { later(patience) }, 5, 1},
+			{"one has stalled for long", func() { later(confirmTimeout) }, 5, 1},
 			{"on a follower", func() { home.reg.setLeading(false) }, 0, 0},
 		} {
 			step.change()
@@ -132,11 +132,11 @@ func TestSlowFetchTakesPart(t *testing.T) {
 		later(time.Second)
 		home, slow := w.at[sh], w.at[zj].reg
 		slow.mu.Lock()
-		slow.hold = func(ctx context.Context, _ registry.Update) error { return delay.Sleep(ctx, 3*patience) }
+		slow.hold = func(ctx context.Context, _ registry.Update) error { return delay.Sleep(ctx, 3*confirmTimeout) }
 		slow.mu.Unlock()
 		for i := range uint64(4) {
 			home.reg.cut(leaf(i, 100))
-			later(patience / 2)
+			later(confirmTimeout / 2)
 			h := home.reg.View().Provinces[sh].Head
 			if size, n := home.node.Progress(h.Epoch); size != 0 || n != 1 {
 				t.Errorf("after %d heads: Progress = %d, %d, want 0, 1", i+1, size, n)

@@ -15,13 +15,13 @@ import (
 // A job is one attempt to adopt what one source offers for a province. It is also the Source of that attempt's parts.
 type job struct {
 	*province
-	from      *upstream
-	impatient bool // another source could do the job
+	from           *upstream
+	hasAlternative bool // another source could do the job
 
 	began    time.Time // without the wait for a slot
 	fetching bool      // it has one of upstream.slots
 	waited   time.Duration
-	slow     bool // the source has used up the patience, or had no free slot in time
+	slow     bool // the source has exceeded the timeout, or had no free slot in time
 
 	seen *registry.Province // see held
 
@@ -52,8 +52,8 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 	}
 	if !j.fetching {
 		var turnOver <-chan time.Time
-		if j.impatient {
-			turnOver = time.After(minPatience)
+		if j.hasAlternative {
+			turnOver = time.After(minTimeout)
 		}
 		select {
 		case j.from.slots <- struct{}{}:
@@ -65,11 +65,11 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 			return nil, ctx.Err()
 		}
 	}
-	if !j.impatient {
+	if !j.hasAlternative {
 		return j.from.source.Fetch(ctx, name)
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, j.patience-j.waited, errSlow)
+	ctx, cancel := context.WithTimeoutCause(ctx, j.timeout-j.waited, errSlow)
 	defer cancel()
 	raw, err := j.from.source.Fetch(ctx, name)
 	if j.waited += time.Since(began); err != nil && errors.Is(context.Cause(ctx), errSlow) {
@@ -122,7 +122,7 @@ func (j *job) adopt(ctx context.Context) error {
 		err = j.cfg.Registry.AdoptUpdate(ctx, j.update) // it gives the reason, and records a contradiction
 	default:
 		if err = j.adoptHead(ctx, held); err == nil {
-			j.resetPatience()
+			j.resetTimeout()
 		}
 	}
 	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is adopted after the proof

@@ -20,10 +20,10 @@ const (
 	maxSteps     = 16
 	maxStepBytes = 1 << 20
 
-	// minPatience is how long one of several sources may take to deliver parts before another gets its turn.
-	minPatience = 2 * time.Second
-	// maxPatience bounds how long a source that stalls holds up a province.
-	maxPatience = 4 * time.Minute
+	// minTimeout is how long one of several sources may take to deliver parts before another gets its turn.
+	minTimeout = 2 * time.Second
+	// maxTimeout bounds how long a source that stalls holds up a province.
+	maxTimeout = 4 * time.Minute
 )
 
 // errSlow ends the turn of a source.
@@ -99,8 +99,8 @@ type province struct {
 	progress *Progress
 
 	// Owned by the worker.
-	patience time.Duration              // doubles until a head is adopted, because the link may be slow
-	timeouts backoff.ExponentialBackOff // the next values of patience
+	timeout  time.Duration              // doubles until a head is adopted, because the link may be slow
+	timeouts backoff.ExponentialBackOff // the next values of timeout
 	cuts     map[*upstream]cutReport    // nil before the first
 }
 
@@ -108,14 +108,14 @@ type province struct {
 func (f *Follower) province(code trust.Province) *province {
 	if f.provinces[code] == nil {
 		f.provinces[code] = &province{Follower: f, code: code, wake: make(chan struct{}, 1)}
-		f.provinces[code].resetPatience()
+		f.provinces[code].resetTimeout()
 	}
 	return f.provinces[code]
 }
 
-func (p *province) resetPatience() {
-	p.timeouts = backoff.ExponentialBackOff{InitialInterval: minPatience, MaxInterval: maxPatience, Multiplier: 2}
-	p.patience = p.timeouts.NextBackOff()
+func (p *province) resetTimeout() {
+	p.timeouts = backoff.ExponentialBackOff{InitialInterval: minTimeout, MaxInterval: maxTimeout, Multiplier: 2}
+	p.timeout = p.timeouts.NextBackOff()
 }
 
 // next returns the offer to try next, or nil, and the time until it is due. The caller holds mu.
@@ -161,11 +161,11 @@ func (p *province) work(ctx context.Context, persistent bool) {
 }
 
 // try has the registry adopt the steps of an offer. Only the result of the last counts. The caller holds mu, which try releases meanwhile.
-func (p *province) try(ctx context.Context, o *offer, impatient bool) {
+func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 	steps, bases := o.steps, o.bases
 	o.steps, o.trying = nil, true
 	p.mu.Unlock()
-	j := &job{province: p, from: o.from, impatient: impatient}
+	j := &job{province: p, from: o.from, hasAlternative: hasAlternative}
 	err := j.run(ctx, steps)
 	p.mu.Lock()
 	o.trying, p.progress = false, nil
@@ -186,7 +186,7 @@ func (p *province) try(ctx context.Context, o *offer, impatient bool) {
 		o.retry = retry{}
 	case j.slow:
 		if j.fetching {
-			p.patience = p.timeouts.NextBackOff()
+			p.timeout = p.timeouts.NextBackOff()
 		}
 		return
 	case o.failed(fmt.Errorf("%s: %w", p.code, err), j.began, p.cfg.Clock()) && j.held() != nil: // a source can invent provinces

@@ -15,8 +15,8 @@ import (
 const (
 	// adoptEvery is the interval between attempts to adopt the pinned list, which fail until the cluster has a leader.
 	adoptEvery = 100 * time.Millisecond
-	// adoptPatience is the number of attempts after which a failure is worth a warning.
-	adoptPatience = 100
+	// warnAfterAttempts is the number of attempts after which a failure is worth a warning.
+	warnAfterAttempts = 100
 )
 
 // NationalFeature gives a registry without a national list the pinned one from the directory of the node or mirror.
@@ -38,7 +38,7 @@ func (s *Server) NationalFeature(adopt func(ctx context.Context, chain [][]byte)
 				if err := adopt(ctx, [][]byte{pinned}); err == nil {
 					s.Log.Info("adopted the pinned national list", "file", s.Config.Path(config.NationalFile))
 					break
-				} else if attempt == adoptPatience {
+				} else if attempt == warnAfterAttempts {
 					s.Log.Warn("the pinned national list is not adopted yet", "error", err)
 				}
 				_ = delay.Sleep(ctx, adoptEvery) // the loop checks ctx

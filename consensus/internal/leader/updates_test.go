@@ -53,11 +53,11 @@ func TestUpdateBatcher(t *testing.T) {
 		arrive(1, t.Context())
 		expect(4*updateGap, 1)
 
-		impatient, cancel := context.WithCancel(t.Context())
-		arrive(1, impatient)
+		cancellable, cancel := context.WithCancel(t.Context())
+		arrive(1, cancellable)
 		cancel()
 		expect(-1, 1)
-		if err := c.wait(impatient); !errors.Is(err, state.ErrBusy) {
+		if err := c.wait(cancellable); !errors.Is(err, state.ErrBusy) {
 			t.Errorf("wait with an ended context = %v, want ErrBusy", err)
 		}
 		time.Sleep(2 * updateGap)

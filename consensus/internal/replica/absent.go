@@ -10,20 +10,20 @@ import (
 // absentPoll is the interval at which a delayed error checks whether its member is back.
 const absentPoll = 10 * time.Millisecond
 
-// A patientTransport delays the error of a replication request while the member's heartbeats fail too.
+// A delayingTransport delays the error of a replication request while the member's heartbeats fail too.
 //
 // Raft sleeps longer after each such error, up to 10 s, and nothing ends that sleep. A member that returns would get no entries meanwhile,
 // and could not replace another that fails. A single late error keeps the sleep at 10 ms.
 //
 // It delays nothing for the rest of a term in which a leadership transfer began. Raft refuses all writes until the waiting goroutine has
 // accepted the transfer's request.
-type patientTransport struct {
+type delayingTransport struct {
 	fullTransport
 	of *Replica
 }
 
 // AppendEntries implements raft.Transport.
-func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (t delayingTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
 	heartbeat := isHeartbeat(q)
 	err := t.fullTransport.AppendEntries(id, to, q, r)
 	switch {
@@ -39,7 +39,7 @@ func (t patientTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 }
 
 // awaits reports whether this node leads in a term and has an absent member with that id.
-func (t patientTransport) awaits(id string, term uint64) bool {
+func (t delayingTransport) awaits(id string, term uint64) bool {
 	running := t.of.Raft()
 	if _, absent := t.of.absent.Load(id); !absent || running == nil || t.of.transferTerm.Load() == term {
 		return false

@@ -48,7 +48,7 @@ type Replica struct {
 	verifications atomic.Uint64 // its calls so far
 	accepted      sync.Map      // member id → heartbeatStamp
 
-	// For patientTransport.
+	// For delayingTransport.
 	absent       sync.Map      // has the ids of the members whose last heartbeat failed
 	transferTerm atomic.Uint64 // the last term in which a leadership transfer began
 }
@@ -153,7 +153,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
 	full = stampingTransport{full, r}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, patientTransport{boundedTransport{serialTransport{full}}, r})
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, delayingTransport{boundedTransport{serialTransport{full}}, r})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}

@@ -16,7 +16,7 @@ import (
 // ErrNoNode is returned when a call needs a node and all addresses are mirrors. Nothing was sent.
 var ErrNoNode = errors.New("this call needs a node, and found only mirrors")
 
-// The times of a book, as multiples of Config.Patience.
+// The times of a book, as multiples of Config.ProbeTimeout.
 const (
 	probeLimit = 10 // a probe fails
 	recheckBad = 10 // an address that is stale or down is probed again
@@ -59,11 +59,11 @@ func (a *address) isNode() bool   { return a.self != nil && !a.isMirror() }
 
 // A book knows a client's addresses and chooses among them. Only calls start probes, so an idle client sends nothing.
 type book struct {
-	given    []*address
-	region   string
-	fence    fence
-	patience time.Duration
-	fetch    func(context.Context, *address) (api.AddressList, time.Duration, error)
+	given        []*address
+	region       string
+	fence        fence
+	probeTimeout time.Duration
+	fetch        func(context.Context, *address) (api.AddressList, time.Duration, error)
 
 	mu       sync.Mutex
 	all      []*address // the given ones, then the learnt ones
@@ -75,13 +75,13 @@ type book struct {
 
 // A search is what one call needs, and what it has tried.
 type search struct {
-	to        target
-	start     time.Time
-	tried     []*address
-	patience  time.Duration // Config.Patience, or less if the deadline is near
-	answered  bool          // the call has a response, so it waits only briefly for addresses that were down
-	nodesNext bool          // a mirror lacked data
-	onlyFresh bool          // the call has a decision from an address that is not fresh, and another such address is no better
+	to           target
+	start        time.Time
+	tried        []*address
+	probeTimeout time.Duration // Config.ProbeTimeout, or less if the deadline is near
+	answered     bool          // the call has a response, so it waits only briefly for addresses that were down
+	nodesNext    bool          // a mirror lacked data
+	onlyFresh    bool          // the call has a decision from an address that is not fresh, and another such address is no better
 }
 
 // pick returns the best address that s has not tried. It returns nil and the cause, if there is one, when none is left.
@@ -96,7 +96,7 @@ func (b *book) pick(ctx context.Context, s *search) (*address, error) {
 		case a == nil && !s.onlyFresh && b.expires.Before(now) && len(b.probes) > 0 && !b.fence.empty(): // a list may be on its way
 		case a == nil:
 			return nil, nil
-		case s.answered && a.health == down && now.Sub(entered) > 2*s.patience:
+		case s.answered && a.health == down && now.Sub(entered) > 2*s.probeTimeout:
 			return nil, nil
 		case !a.probing.IsZero():
 		case a.usableFor(s):
@@ -106,7 +106,7 @@ func (b *book) pick(ctx context.Context, s *search) (*address, error) {
 		default: // nothing works, so look again at what failed earlier
 			b.probeFailed(s, now)
 		}
-		if err := b.wait(ctx, s.patience/2); err != nil {
+		if err := b.wait(ctx, s.probeTimeout/2); err != nil {
 			return nil, err
 		}
 	}
@@ -142,7 +142,7 @@ func (b *book) probeFailed(s *search, now time.Time) {
 
 // offers reports whether a may still serve s, as far as the book knows.
 func (b *book) offers(s *search, a *address) bool {
-	if s.onlyFresh && a.health != fresh && time.Since(a.probing) >= s.patience { // no probe runs, or it is late
+	if s.onlyFresh && a.health != fresh && time.Since(a.probing) >= s.probeTimeout { // no probe runs, or it is late
 		return false
 	}
 	return !slices.Contains(s.tried, a) && (s.to == anywhere || !a.isMirror()) && (s.to != firstNode || a == b.first())
@@ -178,7 +178,7 @@ func (b *book) compare(s *search, x, y *address, now time.Time) int {
 
 func (b *book) rank(s *search, a *address, now time.Time) health {
 	switch probing := !a.probing.IsZero(); {
-	case probing && (a.health == down || now.Sub(a.probing) >= s.patience/2):
+	case probing && (a.health == down || now.Sub(a.probing) >= s.probeTimeout/2):
 		return awaited
 	case !probing && !a.usableFor(s):
 		return down

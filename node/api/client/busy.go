@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// busyPatience is how long WhileBusy repeats one request.
-const busyPatience = 5 * time.Minute
+// busyTimeout is how long WhileBusy repeats one request.
+const busyTimeout = 5 * time.Minute
 
 // IsBusy reports whether the node responded with busy or with its rate limit. The request may be repeated unchanged.
 func IsBusy(err error) bool {
@@ -21,7 +21,7 @@ func IsBusy(err error) bool {
 func WhileBusy[T any](ctx context.Context, send func() (T, error)) (T, error) {
 	for start := time.Now(); ; {
 		out, err := send()
-		if !IsBusy(err) || time.Since(start) >= busyPatience {
+		if !IsBusy(err) || time.Since(start) >= busyTimeout {
 			return out, err
 		}
 		select {

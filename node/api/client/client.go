@@ -59,9 +59,9 @@ type Config struct {
 	// Discover makes the client use the province's address list too, but only the addresses in these domains or IP ranges, such as
 	// hutong.zj.example or 10.33.0.0/16. Name only what the province controls. Empty means no discovery.
 	Discover []string
-	// Patience is how long an address may be silent before it is probed, and then how long the probe may take before the call goes to
+	// ProbeTimeout is how long an address may be silent before it is probed, and then how long the probe may take before the call goes to
 	// another address. The default is 500 ms. A failed address is probed again after ten times that.
-	Patience time.Duration
+	ProbeTimeout time.Duration
 }
 
 // A Client calls the nodes and mirrors of one province. It is safe for concurrent use.
@@ -95,7 +95,7 @@ func New(addresses string, cfg Config) (*Client, error) {
 	c := &Client{http: *cfg.HTTP, signer: cfg.Signer}
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // it could lead to a stranger
 	c.book = &book{
-		given: given, all: given, region: cfg.Region, fence: fence, patience: cmp.Or(max(cfg.Patience, 0), defaultPatience), fetch: c.fetchList,
+		given: given, all: given, region: cfg.Region, fence: fence, probeTimeout: cmp.Or(max(cfg.ProbeTimeout, 0), defaultProbeTimeout), fetch: c.fetchList,
 		probes: map[*address]context.CancelFunc{}, changed: make(chan struct{}),
 	}
 	return c, nil

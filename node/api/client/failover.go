@@ -71,12 +71,12 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
-	f := &failover{book: c.book, request: r, search: search{to: r.to, start: time.Now(), patience: c.book.patience}}
+	f := &failover{book: c.book, request: r, search: search{to: r.to, start: time.Now(), probeTimeout: c.book.probeTimeout}}
 	if r.token != "" && r.to == anywhere {
 		f.to = anyNode
 	}
 	if end, ok := ctx.Deadline(); ok {
-		f.patience = min(f.patience, time.Until(end)/8)
+		f.probeTimeout = min(f.probeTimeout, time.Until(end)/8)
 	}
 	return f.run(ctx, try)
 }
@@ -126,7 +126,7 @@ func (f *failover) result(err error) error {
 // goesOn records a failed attempt, and reports whether another address may get the request.
 func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 	if errors.Is(err, errSilent) { // it may be only slow, and gets another turn once its probe returns
-		f.patience *= 2
+		f.probeTimeout *= 2
 		f.book.doubtAll()
 	} else {
 		f.tried = append(f.tried, a)
@@ -176,7 +176,7 @@ func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent
 	})
 	isUnsent := func() bool { return dialled.Load() && !connected.Load() }
 	watching := make(chan struct{})
-	timer := time.AfterFunc(f.patience, func() {
+	timer := time.AfterFunc(f.probeTimeout, func() {
 		defer close(watching)
 		f.watch(ctx, a, func(cause error) {
 			if (f.request.again != ifUnsent || isUnsent()) && f.book.hasOther(&f.search, a) {
@@ -201,8 +201,8 @@ func (f *failover) watch(ctx context.Context, a *address, giveUp func(cause erro
 	if end, ok := ctx.Deadline(); ok {
 		halfTime = time.After((time.Until(end) + f.request.wait) / 2)
 	}
-	for pause := f.patience; ; pause = min(2*pause, 8*f.patience) {
-		if !f.book.responds(ctx, a, f.patience) && ctx.Err() == nil {
+	for pause := f.probeTimeout; ; pause = min(2*pause, 8*f.probeTimeout) {
+		if !f.book.responds(ctx, a, f.probeTimeout) && ctx.Err() == nil {
 			giveUp(errSilent)
 		}
 		select {

@@ -37,7 +37,7 @@ func TestVerifyFailsOver(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
 				a, b, good := newMirror(t), newMirror(t), newMirror(t)
-				cfg := Config{Patience: 5 * hasty}
+				cfg := Config{ProbeTimeout: 5 * hasty}
 				running := near(t, cfg, a, b, good)
 				fail(a)
 				fail(b)
@@ -68,7 +68,7 @@ func TestSlowCallIsNotRepeated(t *testing.T) {
 			}
 			judges(verdict.Valid)(w, r)
 		})
-		if verifies(t, near(t, Config{Patience: 400 * time.Millisecond}, slow, other), verdict.Valid); other.called() != 0 {
+		if verifies(t, near(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other), verdict.Valid); other.called() != 0 {
 			t.Error("a call to a slow node went to another one too")
 		}
 	})
@@ -106,7 +106,7 @@ func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		slow := newNode(t)
 		slow.with(func() { slow.delay = 900 * time.Millisecond })
-		verifies(t, open(t, Config{Patience: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow), verdict.Valid)
+		verifies(t, open(t, Config{ProbeTimeout: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow), verdict.Valid)
 	})
 }
 
@@ -129,7 +129,7 @@ func TestPrefersNearAndFresh(t *testing.T) {
 func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		own, other := newMirror(t), newNode(t)
-		c := near(t, Config{Patience: 10 * hasty}, own, other)
+		c := near(t, Config{ProbeTimeout: 10 * hasty}, own, other)
 		own.with(func() { own.hung = true })
 		eventually(t, c, func() bool { return other.called() > 0 })
 		own.with(func() { own.hung, own.calls = false, nil })
@@ -140,7 +140,7 @@ func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 func TestFreshnessComesWithTheVerdict(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		mirror, node := newMirror(t), newNode(t).does(judges(verdict.Invalid))
-		running := open(t, Config{Patience: time.Second}, mirror, node)
+		running := open(t, Config{ProbeTimeout: time.Second}, mirror, node)
 		verifies(t, running, verdict.Valid)
 		time.Sleep(time.Hour)
 		verifies(t, running, verdict.Valid)
@@ -206,7 +206,7 @@ func TestNoCallFailsWhileOneIsLeft(t *testing.T) {
 		for range 16 {
 			sites = append(sites, newMirror(t))
 		}
-		c := near(t, Config{Patience: 10 * hasty}, sites...)
+		c := near(t, Config{ProbeTimeout: 10 * hasty}, sites...)
 		for i, s := range sites[:15] {
 			var callers sync.WaitGroup
 			for range 8 {

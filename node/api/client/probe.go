@@ -27,7 +27,7 @@ func (b *book) probe(a *address, now time.Time) {
 	if !a.probing.IsZero() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), probeLimit*b.patience)
+	ctx, cancel := context.WithTimeout(context.Background(), probeLimit*b.probeTimeout)
 	a.probing, b.probes[a] = now, cancel
 	go func() {
 		list, trip, err := b.fetch(ctx, a)
@@ -70,9 +70,9 @@ func (b *book) record(a *address, list api.AddressList, trip time.Duration, err 
 func (b *book) set(a *address, h health, err error) {
 	a.health, a.err, a.checked, a.due = h, err, time.Now(), time.Time{}
 	if h != fresh {
-		a.due = a.checked.Add(recheckBad * b.patience)
+		a.due = a.checked.Add(recheckBad * b.probeTimeout)
 	} else if a.given && !b.fence.empty() {
-		a.due = a.checked.Add(relist * b.patience)
+		a.due = a.checked.Add(relist * b.probeTimeout)
 	}
 }
 
@@ -88,7 +88,7 @@ func (b *book) doubtAll() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, a := range b.all {
-		if time.Since(a.checked) > b.patience {
+		if time.Since(a.checked) > b.probeTimeout {
 			a.due = time.Now()
 		}
 	}
@@ -124,6 +124,6 @@ func (b *book) close() {
 		for _, cancel := range b.probes {
 			cancel()
 		}
-		_ = b.wait(context.Background(), b.patience) // this context never ends
+		_ = b.wait(context.Background(), b.probeTimeout) // this context never ends
 	}
 }

@@ -31,9 +31,9 @@ type request struct {
 }
 
 const (
-	defaultTimeout  = 30 * time.Second
-	noTimeout       = -1
-	defaultPatience = 500 * time.Millisecond
+	defaultTimeout      = 30 * time.Second
+	noTimeout           = -1
+	defaultProbeTimeout = 500 * time.Millisecond
 
 	maxResponse = 64 << 20 // bytes, unless the response is streamed
 )

@@ -155,7 +155,7 @@ func notFresh(result verdict.Result) string {
 	return strings.TrimSuffix(strings.TrimSpace(string(verdictJSON(result))), "}") + `,"notFresh":true}`
 }
 
-// unhurried is a Patience that no test uses up, so that a slow machine changes no choice.
+// unhurried is a ProbeTimeout that no test uses up, so that a slow machine changes no choice.
 const unhurried = time.Minute
 
 func open(t *testing.T, cfg Config, sites ...*site) *Client {
@@ -167,8 +167,8 @@ func open(t *testing.T, cfg Config, sites ...*site) *Client {
 }
 
 func openAt(t *testing.T, cfg Config, addresses ...string) *Client {
-	if cfg.Patience == 0 {
-		cfg.Patience = unhurried
+	if cfg.ProbeTimeout == 0 {
+		cfg.ProbeTimeout = unhurried
 	}
 	if network != nil {
 		cfg.HTTP = &http.Client{Transport: &http.Transport{DialContext: network.DialContext}}

@@ -191,7 +191,7 @@ func TestFloodHidesNoWarning(t *testing.T) {
 func TestLastingBacklogIsAWarning(t *testing.T) {
 	x := examination{record: new(record), member: &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}}}
 	var p progress
-	for _, step := range [][2]trust.Time{{1, 0}, {patience, 0}, {2 * patience, 1}, {day, 1}, {2 * day, 2}} {
+	for _, step := range [][2]trust.Time{{1, 0}, {maxBehind, 0}, {2 * maxBehind, 1}, {day, 1}, {2 * day, 2}} {
 		x.now = step[0]
 		if x.noteBacklog(&p); len(x.Warnings) != int(step[1]) {
 			t.Errorf("after %d s: %d warnings, want %d", step[0], len(x.Warnings), step[1])

@@ -33,7 +33,7 @@ const (
 	share = 20
 	burst = 10 * time.Second
 
-	patience  = 15 * 60          // seconds for which the node may be behind a member without a warning
+	maxBehind = 15 * 60          // seconds for which the node may be behind a member without a warning
 	saveEvery = 10 * time.Minute // if only the counts of revocations have changed
 	retry     = time.Minute      // after an error
 )
@@ -174,7 +174,7 @@ func (x *examination) noteBacklog(p *progress) {
 		p.behindSince = 0
 	case p.behindSince == 0:
 		p.behindSince = x.now
-	case x.now > p.behindSince+patience:
+	case x.now > p.behindSince+maxBehind:
 		p.behindSince = x.now + day
 		x.raise(api.ChangeWarning{Kind: api.WarnUnexamined}, phrase.New("it publishes faster than this node examines it, so other warnings come late"))
 	}

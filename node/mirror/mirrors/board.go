@@ -25,8 +25,8 @@ import (
 )
 
 const (
-	// patience is the lag or silence at which a mirror stops being current, in seconds. Mirrors report every ten.
-	patience = 60
+	// maxLag is the lag or silence at which a mirror stops being current, in seconds. Mirrors report every ten.
+	maxLag = 60
 	// saveEvery is how often the reports are written. The file only tells "silent since" from "never heard of" after a restart.
 	saveEvery = time.Minute
 )
@@ -147,9 +147,9 @@ func (b *Board) States() (all []api.AdmittedMirror) {
 		switch {
 		case !heard:
 			m.Standing = api.MirrorNeverHeard
-		case now-m.Heard > patience:
+		case now-m.Heard > maxLag:
 			m.Standing = api.MirrorSilent
-		case m.LagSeconds > patience || m.Lacking > 0:
+		case m.LagSeconds > maxLag || m.Lacking > 0:
 			m.Standing = api.MirrorBehind
 		default:
 			m.Standing = api.MirrorCurrent
@@ -183,7 +183,7 @@ func (b *Board) merge(data []byte) {
 	if json.Unmarshal(data, &theirs) != nil {
 		return
 	}
-	admitted, latest, merged := b.cfg.Admitted(), b.cfg.Now()+patience, map[string]report{}
+	admitted, latest, merged := b.cfg.Admitted(), b.cfg.Now()+maxLag, map[string]report{}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, p := range admitted {

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	pictures = flag.String("pictures", "", "save a screenshot of each audited state in this `directory`")
-	patience = flag.Duration("patience", 45*time.Second, "limit of each wait for the browser")
+	pictures    = flag.String("pictures", "", "save a screenshot of each audited state in this `directory`")
+	waitTimeout = flag.Duration("wait-timeout", 45*time.Second, "limit of each wait for the browser")
 )
 
 // RemoteHost is a name that the browser resolves to 127.0.0.1 but treats as another machine, so plain HTTP is not a secure context.

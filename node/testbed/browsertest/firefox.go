@@ -44,7 +44,7 @@ var firefox = sync.OnceValues(func() (*bidi, error) {
 		return nil, err
 	}
 	stopBrowser = stop
-	ctx, cancel := context.WithTimeout(context.Background(), *patience)
+	ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 	defer cancel()
 	b, err := dialBidi(ctx, address+"/session")
 	if err != nil {
@@ -72,7 +72,7 @@ func openFirefox(t testing.TB, fault func(string)) (window, error) {
 	}
 	profile := made.UserContext
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), *patience)
+		ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 		defer cancel()
 		_ = b.call(ctx, "browser.removeUserContext", object{"userContext": profile}, nil)
 	})

@@ -70,7 +70,7 @@ func (p *Page) takeFaults() (faults []string) {
 // Run runs chromedp actions. Firefox takes only those that firefox.go translates.
 func (p *Page) Run(actions ...chromedp.Action) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.window.context(), *patience)
+	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
 	if err := p.window.run(ctx, actions...); err != nil {
 		p.t.Fatal(err)
@@ -94,7 +94,7 @@ func awaitPromise(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.
 // Wait waits until a JavaScript expression is truthy. The expression may use await, and the page may navigate meanwhile.
 func (p *Page) Wait(expression string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.window.context(), *patience)
+	ctx, cancel := context.WithTimeout(p.window.context(), *waitTimeout)
 	defer cancel()
 	var thrown error
 	err := nodetest.Until(ctx, expression, func() (ok bool, _ error) {

@@ -38,7 +38,7 @@ func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*node
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), *patience)
+	ctx, cancel := context.WithTimeout(t.Context(), *waitTimeout)
 	defer cancel()
 	for _, n := range append(also, n) {
 		if err := nodetest.Until(ctx, "the node accepts the token", func() (bool, error) { return accepts(ctx, n, token) }); err != nil {

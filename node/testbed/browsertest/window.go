@@ -84,7 +84,7 @@ func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err e
 		return "", nil, err
 	}
 	stop = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
-	ctx, cancel := context.WithTimeout(context.Background(), *patience)
+	ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 	defer cancel()
 	var output []byte
 	err = nodetest.Until(ctx, "the browser listens", func() (_ bool, err error) {

@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// patience is how long a healed federation may take to agree. It exceeds libp2p's longest backoff.
-const patience = 10 * time.Minute
+// healTimeout is how long a healed federation may take to agree. It exceeds libp2p's longest backoff.
+const healTimeout = 10 * time.Minute
 
 // A checkpoint is a status log on which all provinces have agreed.
 type checkpoint struct {
@@ -29,8 +29,8 @@ func (w *world) await(obstacle func() string) {
 		if why == "" {
 			return
 		}
-		if time.Since(start) > patience {
-			w.failf("%v after all was healed: %s", patience, why)
+		if time.Since(start) > healTimeout {
+			w.failf("%v after all was healed: %s", healTimeout, why)
 		}
 		time.Sleep(pause)
 	}

@@ -32,15 +32,15 @@ type authority struct {
 	files    *ownfiles.Reader
 }
 
-// patience is how long one request is repeated while the node responds with 429 or 503.
-const patience = 5 * time.Minute
+// retryTimeout is how long one request is repeated while the node responds with 429 or 503.
+const retryTimeout = 5 * time.Minute
 
 // ask repeats a request while the node is busy or not ready. Every request of the connector is safe to repeat.
 func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, error) {
 	for start, first := time.Now(), true; ; first = false {
 		out, err := send()
 		p, refused := errors.AsType[*client.ProblemError](err)
-		if !refused || p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable || time.Since(start) > patience {
+		if !refused || p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable || time.Since(start) > retryTimeout {
 			return out, err
 		}
 		if first {

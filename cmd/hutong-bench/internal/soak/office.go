@@ -142,7 +142,7 @@ func (m *member) callSession(ctx context.Context, method string, cookies []*http
 	for _, c := range cookies {
 		req.AddCookie(c)
 	}
-	resp, err := (&http.Client{Timeout: patience}).Do(req)
+	resp, err := (&http.Client{Timeout: waitTimeout}).Do(req)
 	if err != nil {
 		return false, nil, err
 	}

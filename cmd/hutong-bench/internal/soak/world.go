@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// patience bounds each wait, in real time.
-const patience = 2 * time.Minute
+// waitTimeout bounds each wait, in real time.
+const waitTimeout = 2 * time.Minute
 
 // A world is the federation and what the soak knows to be true of it.
 type world struct {
@@ -106,7 +106,7 @@ func (w *world) retry(ctx context.Context, what string, try func(context.Context
 	for _, s := range w.servers() {
 		nodes = append(nodes, s.Node)
 	}
-	return localnet.Retry(ctx, what, patience, func(ctx context.Context) error {
+	return localnet.Retry(ctx, what, waitTimeout, func(ctx context.Context) error {
 		err := try(ctx)
 		if err != nil {
 			_ = delay.Sleep(ctx, 40*time.Millisecond) // leaves the processor to the nodes

@@ -34,7 +34,7 @@ const unusableLine = () => localVerdict("not-read", "unusable-line",
   { zh: "请每行只放一个证照码。", en: "Put one code on each line." });
 
 // Repeats a request each second while the node is busy.
-async function patiently(request) {
+async function whileBusy(request) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await request();
@@ -49,7 +49,7 @@ async function patiently(request) {
 export function post(path, body, session) {
   const [, kind] = /\.(zip|eml|json|pdf|html?)$/i.exec(body.name ?? "") ?? []; // decides which program shows the file to the clerk
   const address = kind ? `${path}${path.includes("?") ? "&" : "?"}as=${kind}` : path;
-  return patiently(() => api(address, { method: "POST", headers: { ...headers, ...session }, body, timeout }));
+  return whileBusy(() => api(address, { method: "POST", headers: { ...headers, ...session }, body, timeout }));
 }
 
 /** Asks whether a camera's frame shows a code. It throws an APIError. */
@@ -77,7 +77,7 @@ export async function verify(credential) {
 export async function verifyLines(texts) {
   const body = texts.map((credential) => `${JSON.stringify({ credential })}\n`).join("");
   try {
-    const lines = await patiently(async () => {
+    const lines = await whileBusy(async () => {
       const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, body, signal: deadline(timeout) };
       const response = await fetch("../v1/verify/batch", init);
       if (!response.ok) throw new APIError(response.status);

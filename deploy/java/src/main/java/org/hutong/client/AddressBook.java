@@ -17,7 +17,7 @@ final class AddressBook {
     private static final int MAX_LEARNT = 64;
     private static final long LIST_MILLIS = Duration.ofHours(24).toMillis();
     private static final int SAME_TRIP_MILLIS = 5; // within one step the order of the addresses decides, so a client does not hop
-    private static final int PROBE_LIMIT = 10; // these three are multiples of patience
+    private static final int PROBE_LIMIT = 10; // these three are multiples of probeTimeout
     private static final int RECHECK_BAD = 10;
     private static final int RELIST = 60;
     private static final long EPOCH = System.nanoTime();
@@ -32,7 +32,7 @@ final class AddressBook {
         boolean onlyFresh; // the call has a decision from an address that is not fresh, and another such address is no better
     }
 
-    final int patience; // milliseconds
+    final int probeTimeout; // milliseconds
     final Workers workers = new Workers();
     private final String region;
     private final Fence fence;
@@ -43,7 +43,7 @@ final class AddressBook {
     private boolean fromNode; // the source of the learnt addresses
     private long expires = -1; // of the learnt addresses
 
-    AddressBook(String addresses, String region, String discover, int patience) {
+    AddressBook(String addresses, String region, String discover, int probeTimeout) {
         for (String part : addresses.split(",", -1)) {
             boolean mirror = part.trim().startsWith(MIRROR);
             String base = part.trim().substring(mirror ? MIRROR.length() : 0).replaceAll("/+$", "");
@@ -59,7 +59,7 @@ final class AddressBook {
             throw new IllegalArgumentException("region: want six digits such as 330100");
         }
         this.region = region;
-        this.patience = patience;
+        this.probeTimeout = probeTimeout;
         fence = new Fence(discover);
         first = all.values().iterator().next();
         single = all.size() == 1 && fence.isEmpty();
@@ -86,7 +86,7 @@ final class AddressBook {
                 if (!listOnItsWay) {
                     throw new IOException("this call needs a node, and found only mirrors");
                 }
-            } else if (s.answered && a.health == Health.DOWN && now - entered > 2L * patience) {
+            } else if (s.answered && a.health == Health.DOWN && now - entered > 2L * probeTimeout) {
                 break;
             } else if (a.probing < 0 && usable(s, a)) {
                 return a;
@@ -95,13 +95,13 @@ final class AddressBook {
             } else if (a.probing < 0) { // nothing works, so look again at what failed earlier
                 all.values().stream().filter(x -> offers(s, x) && x.checked <= s.start).forEach(this::probe);
             }
-            wait(patience / 2 + 1);
+            wait(probeTimeout / 2 + 1);
         }
         throw new IOException("no address has responded in time");
     }
 
     private boolean offers(Search s, Address a) {
-        if (s.onlyFresh && a.health != Health.FRESH && (a.probing < 0 || now() - a.probing >= patience)) {
+        if (s.onlyFresh && a.health != Health.FRESH && (a.probing < 0 || now() - a.probing >= probeTimeout)) {
             return false;
         }
         return !s.tried.contains(a) && (s.anywhere || !a.isMirror());
@@ -123,7 +123,7 @@ final class AddressBook {
         if (a.probing < 0) {
             return usable(s, a) ? a.health : Health.DOWN;
         }
-        return a.health == Health.DOWN || now - a.probing >= patience / 2 ? Health.AWAITED : a.health;
+        return a.health == Health.DOWN || now - a.probing >= probeTimeout / 2 ? Health.AWAITED : a.health;
     }
 
     /**
@@ -143,7 +143,7 @@ final class AddressBook {
         Request r = new Request("/v1/addresses", "self");
         r.limit = 1 << 20;
         try {
-            Exchange exchange = new Exchange(a.base, r, PROBE_LIMIT * patience);
+            Exchange exchange = new Exchange(a.base, r, PROBE_LIMIT * probeTimeout);
             workers.start(exchange, (list, error) -> probed(a, list, exchange.tripMillis, error));
             a.probing = now();
         } catch (IOException | IllegalArgumentException e) {
@@ -204,15 +204,15 @@ final class AddressBook {
         a.error = error;
         a.checked = now();
         if (health != Health.FRESH) {
-            a.due = a.checked + (long) patience * RECHECK_BAD;
+            a.due = a.checked + (long) probeTimeout * RECHECK_BAD;
         } else {
-            a.due = a.given && !fence.isEmpty() ? a.checked + (long) patience * RELIST : Long.MAX_VALUE;
+            a.due = a.given && !fence.isEmpty() ? a.checked + (long) probeTimeout * RELIST : Long.MAX_VALUE;
         }
     }
 
     /** Has the next choice probe all addresses, because what has silenced one may have silenced others. */
     synchronized void doubtAll() {
-        all.values().stream().filter(a -> a.checked < 0 || now() - a.checked > patience).forEach(a -> a.due = 0);
+        all.values().stream().filter(a -> a.checked < 0 || now() - a.checked > probeTimeout).forEach(a -> a.due = 0);
     }
 
     /** Reports whether a answers a probe within limit milliseconds. A recent answer counts. */

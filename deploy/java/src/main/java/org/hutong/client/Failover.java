@@ -21,7 +21,7 @@ final class Failover {
     private final Request request;
     private final AddressBook.Search search = new AddressBook.Search();
     private final long deadline;
-    private long patience;
+    private long probeTimeout;
 
     private Json fallback; // the best response so far
     private Grade fallbackGrade = Grade.LACKING;
@@ -35,7 +35,7 @@ final class Failover {
         this.request = request;
         search.anywhere = request.anywhere && request.token == null;
         deadline = search.start + Exchange.READ_MILLIS + 1000L * request.waitSeconds;
-        patience = book.patience;
+        probeTimeout = book.probeTimeout;
     }
 
     Json run() throws IOException, InterruptedException {
@@ -130,13 +130,13 @@ final class Failover {
         });
         long halfTime = (AddressBook.now() + deadline + 1000L * request.waitSeconds) / 2;
         try {
-            for (long pause = patience; AddressBook.now() < deadline; pause = Math.min(2 * pause, 8 * patience)) {
+            for (long pause = probeTimeout; AddressBook.now() < deadline; pause = Math.min(2 * pause, 8 * probeTimeout)) {
                 try {
                     return done.get(pause, TimeUnit.MILLISECONDS);
                 } catch (ExecutionException e) {
                     throw (IOException) e.getCause();
                 } catch (TimeoutException e) {
-                    boolean silent = !book.responds(a, patience);
+                    boolean silent = !book.responds(a, probeTimeout);
                     if (!done.isDone() && (silent || AddressBook.now() > halfTime) && book.hasOther(search, a) && mayLeave(exchange)) {
                         giveAnotherTurn(a, silent);
                         break;
@@ -159,7 +159,7 @@ final class Failover {
     private void giveAnotherTurn(Address a, boolean silent) {
         if (silent) {
             search.tried.remove(a);
-            patience *= 2;
+            probeTimeout *= 2;
             book.doubtAll();
         }
     }

@@ -25,7 +25,7 @@ import org.hutong.client.Request.Grade;
  * (docs/integrate/nearest.md). A client with a token then uses only nodes.
  */
 public final class HutongClient implements AutoCloseable {
-    private static final int PATIENCE_MILLIS = 500;
+    private static final int PROBE_TIMEOUT_MILLIS = 500;
     private static final int BUSY_ATTEMPTS = 15;
     private static final int MAX_PAUSE_SECONDS = 10;
     private static final List<String> OLD_STANDINGS = Arrays.asList("stale", "expired", "unavailable");
@@ -51,7 +51,7 @@ public final class HutongClient implements AutoCloseable {
      *     address list names; null for no discovery
      */
     public HutongClient(String addresses, String token, String region, String discover) {
-        this(new AddressBook(addresses, region, discover, PATIENCE_MILLIS), token);
+        this(new AddressBook(addresses, region, discover, PROBE_TIMEOUT_MILLIS), token);
     }
 
     HutongClient(AddressBook book, String token) {

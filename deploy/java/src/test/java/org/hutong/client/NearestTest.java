@@ -28,7 +28,7 @@ final class NearestTest {
 
     public static void main(String[] args) {
         try {
-            choice(); // first, because it has patience with a JVM that is still loading
+            choice(); // first, because it allows time for a JVM that is still loading
             freshness();
             failover();
             repetition();
@@ -50,14 +50,14 @@ final class NearestTest {
         return new Site(true, region, true);
     }
 
-    private static HutongClient open(String addresses, String token, String region, String discover, int patience) {
-        HutongClient client = new HutongClient(new AddressBook(addresses, region, discover, patience), token);
+    private static HutongClient open(String addresses, String token, String region, String discover, int probeTimeout) {
+        HutongClient client = new HutongClient(new AddressBook(addresses, region, discover, probeTimeout), token);
         CLIENTS.add(client);
         return client;
     }
 
-    private static HutongClient open(String token, String region, int patience, Site... sites) {
-        return open(Arrays.stream(sites).map(s -> s.url).collect(Collectors.joining(",")), token, region, null, patience);
+    private static HutongClient open(String token, String region, int probeTimeout, Site... sites) {
+        return open(Arrays.stream(sites).map(s -> s.url).collect(Collectors.joining(",")), token, region, null, probeTimeout);
     }
 
     private static boolean succeeds(Callable<?> call) throws Exception {
