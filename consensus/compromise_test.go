@@ -275,8 +275,8 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		v := *c.leader().View()
 		v.Recovering = &registry.Recovering{}
 		found := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().core.Source(), nil).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
-		if found.Trouble != "" {
-			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Trouble)
+		if found.Problem != "" {
+			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Problem)
 		}
 	})
 }

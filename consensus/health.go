@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	reserveEvery = time.Minute      // how often a released reserve is restored, space permitting
-	troubleLasts = 30 * time.Second // how long a slow operation or a background error is reported
+	reserveEvery       = time.Minute      // how often a released reserve is restored, space permitting
+	problemReportedFor = 30 * time.Second // how long a slow operation or a background error is reported
 )
 
 const remedyState = "this node must not serve: keep its directory for an investigation and replace it by a new node with an empty directory " +
@@ -25,13 +25,13 @@ const remedyState = "this node must not serve: keep its directory for an investi
 
 // Health is the condition of a node. An empty string means that there is no problem.
 type Health struct {
-	Disk    string        // why the disk is in doubt
-	Clock   string        // why the clock is in doubt; the node then signs nothing
-	Apart   string        // why the node does not participate in its cluster
-	Against string        // objections of other members, even if a majority accepts the node
-	Canary  time.Duration // duration of the last or the pending test write
-	Reserve int64         // bytes of disk space in reserve
-	Trouble store.Trouble
+	Disk     string        // why the disk is in doubt
+	Clock    string        // why the clock is in doubt; the node then signs nothing
+	Apart    string        // why the node does not participate in its cluster
+	Against  string        // objections of other members, even if a majority accepts the node
+	Canary   time.Duration // duration of the last or the pending test write
+	Reserve  int64         // bytes of disk space in reserve
+	Problems store.Problems
 
 	Installing *replica.Installing // the snapshot that is being received, or nil
 }
@@ -97,7 +97,7 @@ func (w *watcher) status() Health {
 	s := Health{
 		Disk: w.canary.Doubt(), Against: w.peers.Objections(), Canary: w.canary.Latency(),
 		Clock:   cmp.Or(w.clocks.Contradiction(), w.clocks.Doubt(w.core.Source().View())),
-		Reserve: w.reserved.Load(), Trouble: w.core.Store().Trouble(), Installing: w.core.Snapshots().Installing(),
+		Reserve: w.reserved.Load(), Problems: w.core.Store().Problems(), Installing: w.core.Snapshots().Installing(),
 	}
 	switch {
 	case w.peers.Participates():
@@ -109,13 +109,13 @@ func (w *watcher) status() Health {
 			s.Apart = "this node has not been admitted to its cluster yet: " + absent[0].Text
 		}
 	}
-	switch t := s.Trouble; {
+	switch t := s.Problems; {
 	case s.Disk != "":
 	case t.Stalled:
 		s.Disk = "writes of the state wait for flushes or compactions"
-	case time.Since(t.ErrorAt) < troubleLasts:
+	case time.Since(t.ErrorAt) < problemReportedFor:
 		s.Disk = "background work on the state failed: " + t.LastError
-	case time.Since(t.SlowAt) < troubleLasts:
+	case time.Since(t.SlowAt) < problemReportedFor:
 		s.Disk = "an operation on the state's files took more than five seconds"
 	}
 	return s

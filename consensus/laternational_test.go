@@ -35,7 +35,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		}
 		recovering := *v
 		recovering.Recovering = new(registry.Recovering)
-		if found := c.leader().leader.Recoverer.Evaluate(&recovering, heard); !strings.HasPrefix(found.Trouble, "waiting for 330000") {
+		if found := c.leader().leader.Recoverer.Evaluate(&recovering, heard); !strings.HasPrefix(found.Problem, "waiting for 330000") {
 			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up", found)
 		}
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
@@ -57,7 +57,7 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 		for _, without := range [][]trust.Province{nil, {foreign}} {
 			recovering.Recovering = &registry.Recovering{Without: without}
 			found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
-			if got, want := strings.Contains(found.Trouble, "no longer listed"), without == nil; got != want {
+			if got, want := strings.Contains(found.Problem, "no longer listed"), without == nil; got != want {
 				t.Errorf("Evaluate() without %v = %+v, want to wait for the key: %v", without, found, want)
 			}
 		}
@@ -85,7 +85,7 @@ func TestRecoveryNamesLeavesThatAnEpochCut(t *testing.T) {
 			heard := []Testimony{{Province: foreign, Heads: [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))}}}
 			v.Recovering = &registry.Recovering{Without: row.without}
 			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
-			if strings.Contains(found.Trouble, "has cut published leaves") != row.want {
+			if strings.Contains(found.Problem, "has cut published leaves") != row.want {
 				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v", row.leaves, row.without, found, row.want)
 			}
 		}
@@ -129,7 +129,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		}{{"waiting for 350000, 370000:", down}, {"waiting for 370000:", late}} {
 			c.eventually(step.awaited, func() bool {
 				u := c.leader().View().Recovering
-				return u != nil && strings.HasPrefix(u.Trouble, step.awaited)
+				return u != nil && strings.HasPrefix(u.Problem, step.awaited)
 			})
 			if err := c.follower().Cluster().GiveUp(t.Context(), step.giveUp); err != nil {
 				t.Fatal(err)
@@ -150,10 +150,10 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 		v.Recovering = &registry.Recovering{}
 		s := leader.NewRecoverer(Config{Clock: time.Now}, nil, nil)
 		heard := []Testimony{{Province: foreign, Lagging: true}}
-		if got := s.Evaluate(&v, heard).Trouble; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
+		if got := s.Evaluate(&v, heard).Problem; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
 			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)
 		}
-		if got := s.Evaluate(&v, append([]Testimony{{Province: foreign}}, heard...)).Trouble; got != "" {
+		if got := s.Evaluate(&v, append([]Testimony{{Province: foreign}}, heard...)).Problem; got != "" {
 			t.Errorf("Evaluate(a current and a lagging peer) = %q, want no obstacle", got)
 		}
 	})

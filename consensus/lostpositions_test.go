@@ -49,7 +49,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				}
 				d.eventually("that it says what helps", func() bool {
 					u := m.View().Recovering
-					return u != nil && strings.Contains(u.Trouble, "new epoch")
+					return u != nil && strings.Contains(u.Problem, "new epoch")
 				})
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
@@ -61,7 +61,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				d.newEpoch(own, stands)
 				d.eventually("that it names the loss", func() bool {
 					u := m.View().Recovering
-					return u != nil && strings.Contains(u.Trouble, "has cut published leaves")
+					return u != nil && strings.Contains(u.Problem, "has cut published leaves")
 				})
 				if err := m.Cluster().GiveUp(t.Context(), own); err != nil {
 					t.Fatal(err)

@@ -69,7 +69,7 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				v := m.View()
-				if v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "3 leaves that the national list pins") || v.Provinces[own].Diverged ||
+				if v.Recovering == nil || !strings.Contains(v.Recovering.Problem, "3 leaves that the national list pins") || v.Provinces[own].Diverged ||
 					v.Provinces[own].Log.Size != 1 || v.CheckLog(own, now()) == nil {
 					t.Fatalf("after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status", v.Recovering, v.Provinces[own].Log)
 				}

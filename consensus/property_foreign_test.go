@@ -206,8 +206,8 @@ func (d *driver) unsettle(t *rapid.T) {
 	p, q := d.world.Provinces[own], v.Provinces[own]
 	entry, _ := v.National.Province(own)
 	if v.Recovering != nil || q.List == nil || q.List.Epoch != entry.Epoch || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
-		trouble := fmt.Sprint("trouble ", rapid.IntRange(0, 2).Draw(t, "trouble"))
-		d.propose(&state.StartRecovery{Now: d.tick(t, 0), Trouble: trouble, Stuck: rapid.IntRange(0, 9).Draw(t, "stuck") == 0}, applied)
+		problem := fmt.Sprint("problem ", rapid.IntRange(0, 2).Draw(t, "problem"))
+		d.propose(&state.StartRecovery{Now: d.tick(t, 0), Problem: problem, Stuck: rapid.IntRange(0, 9).Draw(t, "stuck") == 0}, applied)
 		return
 	}
 	published := national.LogState{}
@@ -244,7 +244,7 @@ func (d *driver) takeBack(t *rapid.T) {
 	}
 	q := v.Provinces[own]
 	entry, _ := v.National.Province(own)
-	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Trouble: "asking"}, applied)
+	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Problem: "asking"}, applied)
 	l := consensustest.Must(list.Read(d.lostList))
 	want := applied
 	if d.lost.Epoch != entry.Epoch || q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence {

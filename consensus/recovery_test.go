@@ -297,8 +297,8 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 			}
 		}
 		v := d.follower().View()
-		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Trouble, "waiting for "+string(foreign)) {
-			t.Errorf("while unsettled the head is %d, the log %d, the trouble %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
+		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Problem, "waiting for "+string(foreign)) {
+			t.Errorf("while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
 		}
 		world.mu.Lock()
 		world.silent = false
@@ -387,8 +387,8 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		world.serve(d)
 		m := d.leader()
 		d.eventually("that it is stuck", func() bool { u := m.View().Recovering; return u != nil && u.Stuck })
-		if u := m.View().Recovering; !strings.Contains(u.Trouble, "new epoch") {
-			t.Errorf("trouble = %q, want it to say that a new epoch helps", u.Trouble)
+		if u := m.View().Recovering; !strings.Contains(u.Problem, "new epoch") {
+			t.Errorf("problem = %q, want it to say that a new epoch helps", u.Problem)
 		}
 		time.Sleep(time.Minute)
 		if m.View().Recovering == nil {

@@ -39,14 +39,14 @@ var remedies = map[int]string{
 
 // Health is the condition of a registry.
 type Health struct {
-	Disk    string // why the registry stores nothing now; empty: it does
-	Trouble store.Trouble
-	Size    store.Size
+	Disk     string // why the registry stores nothing now; empty: it does
+	Problems store.Problems
+	Size     store.Size
 }
 
 // Health returns the registry's condition without accessing the disk.
 func (r *Registry) Health() Health {
-	h := Health{Trouble: r.store.Load().Trouble(), Size: r.store.Load().Size()}
+	h := Health{Problems: r.store.Load().Problems(), Size: r.store.Load().Size()}
 	if r.full.Load() {
 		h.Disk = "the disk is nearly full, so the mirror stores no new data"
 	}

@@ -155,7 +155,7 @@ type StartRecovery struct {
 	Now     trust.Time
 	Basis   Basis
 	Head    []byte // validly signed; nil: none
-	Trouble string // why recovery has not finished
+	Problem string // why recovery has not finished
 	Stuck   bool   // recovery needs a new epoch
 }
 

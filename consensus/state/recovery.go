@@ -23,7 +23,7 @@ type recoveryRecord struct {
 	Why             string
 	NoOtherProvince bool
 	Without         []trust.Province
-	Trouble         string
+	Problem         string
 	Stuck           bool
 	From            registry.Extent
 }
@@ -45,7 +45,7 @@ func (r *recovery) load(v *store.View) error {
 	found, err := loadOptional(v, recoveryKey, &u)
 	if found {
 		r.status = &registry.Recovering{
-			Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck, From: u.From,
+			Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Problem: u.Problem, Stuck: u.Stuck, From: u.From,
 		}
 	}
 	if err != nil {
@@ -69,7 +69,7 @@ func (r *recovery) active() bool { return r.status != nil }
 func (r *recovery) set(b *store.Batch, u registry.Recovering) {
 	r.status = &u
 	b.Set(recoveryKey, encode(recoveryRecord{
-		Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Trouble: u.Trouble, Stuck: u.Stuck, From: u.From,
+		Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Problem: u.Problem, Stuck: u.Stuck, From: u.From,
 	}))
 }
 
@@ -118,8 +118,8 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 	if !m.recovery.active() {
 		return nil
 	}
-	if u := *m.recovery.status; !u.Stuck && (u.Trouble != c.Trouble || c.Stuck) {
-		u.Trouble, u.Stuck = c.Trouble, c.Stuck
+	if u := *m.recovery.status; !u.Stuck && (u.Problem != c.Problem || c.Stuck) {
+		u.Problem, u.Stuck = c.Problem, c.Stuck
 		m.recovery.set(b, u)
 	}
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
@@ -177,7 +177,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		return err
 	}
 	if m.recovery.status.Stuck {
-		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Trouble)
+		return trust.Refuse(trust.NotReady, "%s", m.recovery.status.Problem)
 	}
 	if p := m.provinces[m.own]; p != nil && p.missingLog() != nil {
 		return trust.Refuse(trust.NotReady, "the log of %s that the national list pins has not been recovered", p.code)

@@ -154,7 +154,7 @@ groups:
         annotations: {summary: "Less than a fifth of the disk is free.", summary_zh: "磁盘剩余不足五分之一。"}
 
       - alert: HutongAuditLog
-        expr: hutong_auditlog_trouble == 1
+        expr: hutong_auditlog_problem == 1
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "The audit log is failing or was tampered with.", summary_zh: "审计日志出现故障或遭到篡改。"}

@@ -342,7 +342,7 @@ tests:
             exp_annotations: {summary: "A node's key server does not work.", summary_zh: "节点的密钥服务器不能工作。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_auditlog_trouble{job="hutong"}', values: 0x59 1x60}
+      - {series: 'hutong_auditlog_problem{job="hutong"}', values: 0x59 1x60}
       - {series: 'hutong_auditlog_omitted_total{job="hutong"}', values: 5x59 5+9x60}
     alert_rule_test:
       - {alertname: HutongAuditLog, eval_time: 59m}

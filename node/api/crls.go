@@ -33,7 +33,7 @@ type CRLPartition struct {
 func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
 	onlyDeltas := !slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return !a.Delta || a.Complete || a.Error != "" })
 	switch {
-	case onlyDeltas && p.Standing.Troubled():
+	case onlyDeltas && p.Standing.NeedsAttention():
 		return phrase.New("the addresses of anchor %s serve only delta CRLs", p.Anchors[0]),
 			phrase.New("Add the address of the complete CRL with `hutong province anchor change --add-crl`."), true
 	case p.Standing != CRLPartial || slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Pending }):
@@ -77,7 +77,7 @@ const (
 // CRLStandings lists all standings, the worst first.
 var CRLStandings = []CRLStanding{CRLNotLoaded, CRLPastGrace, CRLStale, CRLPartial, CRLFailing, CRLWaiting, CRLFresh, CRLUnneeded}
 
-// Troubled reports whether an operator must act.
-func (s CRLStanding) Troubled() bool {
+// NeedsAttention reports whether an operator must act.
+func (s CRLStanding) NeedsAttention() bool {
 	return s == CRLNotLoaded || s == CRLPastGrace || s == CRLStale || s == CRLPartial || s == CRLFailing
 }

@@ -74,8 +74,8 @@ type AdmittedMirror struct {
 // maxWaiting is how long records of use may wait at a mirror that reports, in seconds.
 const maxWaiting = 3600
 
-// Trouble describes what is wrong with the mirror, for operators. It returns "" if nothing is.
-func (m AdmittedMirror) Trouble() string {
+// Problem describes what is wrong with the mirror, for operators. It returns "" if nothing is.
+func (m AdmittedMirror) Problem() string {
 	switch {
 	case m.Standing == MirrorNeverHeard:
 		return fmt.Sprintf("mirror %s has never reported", m.Name)

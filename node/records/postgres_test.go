@@ -38,7 +38,7 @@ func TestPostgreSQL(t *testing.T) {
 }
 
 // refusing checks that records wait while the database refuses them, and then arrive.
-func refusing(trouble, remedy, message string) func(*testing.T, suite) {
+func refusing(fault, remedy, message string) func(*testing.T, suite) {
 	return func(t *testing.T, s suite) {
 		s.receive(told(zj, one, 1, present()))
 		s.settled().receive(told(zj, one, 2, present()-9*aDay))
@@ -46,7 +46,7 @@ func refusing(trouble, remedy, message string) func(*testing.T, suite) {
 			s.cfg.Database.Close()
 			s.cfg.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
 		}
-		s.sql(trouble)
+		s.sql(fault)
 		reconnect()
 		if err := s.move(t.Context()); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("writing = %v, want %q", err, message)

@@ -142,7 +142,7 @@ type Recovering struct {
 	Why             string
 	NoOtherProvince bool             // an operator stated that no other province has its data
 	Without         []trust.Province // an operator gave up waiting for these provinces
-	Trouble         string           // the obstacle, if one is known
+	Problem         string           // the obstacle, if one is known
 	Stuck           bool             // only a new epoch helps
 	From            Extent           // when it began
 }

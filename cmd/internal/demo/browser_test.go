@@ -77,7 +77,7 @@ func TestFirstMinute(t *testing.T) {
 	phone.Wait(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
 	phone.Audit("demo-phone-english")
 	defer phone.Intercept("*/requests", http.StatusBadGateway, "{}")()
-	phone.WaitText("#trouble", "The demo does not answer")
+	phone.WaitText("#problem", "The demo does not answer")
 	phone.Audit("demo-phone-unanswered")
 }
 

@@ -111,20 +111,20 @@ func (s *Recoverer) step(ctx context.Context, d *state.Reading) time.Duration {
 	}
 	found := s.Evaluate(d.View, responses)
 	mirrors, waiting := s.awaitedMirrors(d.View)
-	found.Trouble = cmp.Or(found.Trouble, waiting)
+	found.Problem = cmp.Or(found.Problem, waiting)
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 	var err error
 	switch {
 	case u.Stuck:
-	case found.Trouble == "" && !hasUnpublishedLeaves(d.View):
+	case found.Problem == "" && !hasUnpublishedLeaves(d.View):
 		finish := &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors, Mirrors: mirrors}
 		if _, err = s.proposer.Commit(ctx, finish); err == nil {
 			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors), "without", u.Without)
 		}
-	case found.Trouble != u.Trouble || found.Stuck || hasUnpublishedLeaves(d.View):
-		_, err = s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Trouble: found.Trouble, Stuck: found.Stuck})
-		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Trouble, "stuck", found.Stuck)
+	case found.Problem != u.Problem || found.Stuck || hasUnpublishedLeaves(d.View):
+		_, err = s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Problem: found.Problem, Stuck: found.Stuck})
+		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Problem, "stuck", found.Stuck)
 	}
 	if err != nil {
 		s.cfg.Logger.Warn("a round of recovery failed", "error", err)
@@ -148,14 +148,14 @@ func hasUnpublishedLeaves(v *registry.View) bool {
 // Findings summarize the responses of one round.
 type Findings struct {
 	Floors  [][]byte // the highest head presented for each province
-	Trouble string   // what blocks the recovery, or ""
+	Problem string   // what blocks the recovery, or ""
 	Stuck   bool
 }
 
 // Evaluate examines the peers' responses. A mere claim delays the cluster no more than its sender's silence would.
 func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f Findings) {
 	if number := LaterNational(v, responses); number > 0 {
-		f.Trouble = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
+		f.Problem = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
 			number, v.National.Sequence)
 		return f
 	}
@@ -170,7 +170,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 				continue
 			}
 			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
-				f.Trouble, f.Stuck = "two own heads conflict, so only a new epoch of the national list helps: "+why, true
+				f.Problem, f.Stuck = "two own heads conflict, so only a new epoch of the national list helps: "+why, true
 				return f
 			}
 			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
@@ -183,7 +183,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 			}
 			err = s.follows(v, h)
 			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.Own {
-				f.Trouble = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
+				f.Problem = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
 				return f
 			}
 			if err == nil && (highest[h.Province] == nil || highest[h.Province].Sequence < h.Sequence) {
@@ -198,15 +198,15 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 		}
 		f.Floors = append(f.Floors, h.Raw)
 		if code == v.Own {
-			f.Trouble = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
+			f.Problem = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
 				h.Sequence, code, h.Log.Size)
 		}
 	}
-	if f.Trouble == "" && !v.Recovering.NoOtherProvince {
-		f.Trouble = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
+	if f.Problem == "" && !v.Recovering.NoOtherProvince {
+		f.Problem = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
 	}
-	if own := v.Provinces[v.Own]; f.Trouble == "" && own != nil && own.MissingLog != nil {
-		f.Trouble = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
+	if own := v.Provinces[v.Own]; f.Problem == "" && own != nil && own.MissingLog != nil {
+		f.Problem = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
 			"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start an epoch from a shorter log", own.MissingLog.Size, own.Log.Size)
 	}
 	return f

@@ -79,7 +79,7 @@ type Store struct {
 	watched vfs.FS    // cfg.FS with reports of slow operations
 	unwatch io.Closer // stops those reports
 
-	troubles troubles
+	problems problemCollector
 
 	frozen *frozenFS // nil unless OpenReadOnly made the Store
 }

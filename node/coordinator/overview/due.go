@@ -35,15 +35,15 @@ func earlier(a, b trust.Time) trust.Time {
 	return a
 }
 
-// membersDue returns one item for each trouble and level, however many members have it.
+// membersDue returns one item for each problem and level, however many members have it.
 func membersDue(members []*member) (all []api.Due) {
-	for _, t := range troubles {
+	for _, t := range problems {
 		for _, level := range levels {
 			d := api.Due{Kind: t.kind, Level: level, Command: t.command}
 			var concerned []*api.Member
 			for _, m := range members {
 				for _, f := range m.findings {
-					if f.trouble == t && f.level == level {
+					if f.problem == t && f.level == level {
 						concerned, d.Members = append(concerned, &m.Member), append(d.Members, m.Province)
 						d.Since, d.Until = earlier(d.Since, f.since), earlier(d.Until, f.until)
 					}

@@ -18,14 +18,14 @@ type member struct {
 	findings []finding
 }
 
-// A finding is one trouble of one member.
+// A finding is one problem of one member.
 type finding struct {
-	*trouble
+	*problem
 	level        api.Level
 	since, until trust.Time
 }
 
-func (m *member) find(t *trouble, since, until trust.Time) {
+func (m *member) find(t *problem, since, until trust.Time) {
 	m.findings = append(m.findings, finding{t, t.level, since, until})
 }
 

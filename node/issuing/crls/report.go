@@ -156,7 +156,7 @@ const maxLabelled = 20
 
 var (
 	partitionsMetric = prometheus.NewDesc("hutong_crl_partitions", "CRLs that the trust list names, by standing. Only the leader reports.", []string{"standing"}, nil)
-	successMetric    = prometheus.NewDesc("hutong_crl_last_success_timestamp_seconds", "Last success at an address of a CRL in trouble, or 0. At most 20 addresses.", []string{"address"}, nil)
+	successMetric    = prometheus.NewDesc("hutong_crl_last_success_timestamp_seconds", "Last success at an address of a CRL with a problem, or 0. At most 20 addresses.", []string{"address"}, nil)
 	nextMetric       = prometheus.NewDesc("hutong_crl_next_update_timestamp_seconds", "Next update of the CRL at such an address, or 0.", []string{"address"}, nil)
 )
 
@@ -181,7 +181,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, p := range all {
 		count[p.Standing]++
 		for _, a := range p.Addresses {
-			if p.Standing.Troubled() && !labelled[a.Address] && len(labelled) < maxLabelled {
+			if p.Standing.NeedsAttention() && !labelled[a.Address] && len(labelled) < maxLabelled {
 				labelled[a.Address] = true
 				out <- prometheus.MustNewConstMetric(successMetric, prometheus.GaugeValue, float64(a.LastSuccess), a.Address)
 				out <- prometheus.MustNewConstMetric(nextMetric, prometheus.GaugeValue, float64(p.NextUpdate), a.Address)

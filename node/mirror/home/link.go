@@ -52,7 +52,7 @@ type Link struct {
 	nodes nodes
 	// keys opens the stored subject keys. Each takes a key derivation, so only a verdict that needs one waits for them.
 	keys    func() (*subjectkeys.Keeper, error)
-	trouble atomic.Pointer[string] // why the last report failed; nil if it did not
+	problem atomic.Pointer[string] // why the last report failed; nil if it did not
 }
 
 // New returns a Link. Mirrors spread over the nodes, because each starts with one at random.
@@ -125,9 +125,9 @@ func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	}
 	switch err = l.callJSON(ctx, mirrors.ReportPath, r, &grant); {
 	case ctx.Err() != nil:
-	case err == nil && l.trouble.Swap(nil) != nil:
+	case err == nil && l.problem.Swap(nil) != nil:
 		l.cfg.Logger.Info("a home node answers again")
-	case err != nil && l.trouble.Swap(new(warning(err))) == nil:
+	case err != nil && l.problem.Swap(new(warning(err))) == nil:
 		l.cfg.Logger.Warn("no home node takes the mirror's report", "error", err)
 	}
 	return grant, err
@@ -140,9 +140,9 @@ func warning(err error) string {
 	return "no home node answers: questions and live codes fail, and records of use wait"
 }
 
-// Warnings describes trouble with the link, for the mirror's operator.
+// Warnings describes problems with the link, for the mirror's operator.
 func (l *Link) Warnings() []string {
-	if text := l.trouble.Load(); text != nil {
+	if text := l.problem.Load(); text != nil {
 		return []string{*text}
 	}
 	return nil

@@ -201,7 +201,7 @@ func TestOutages(t *testing.T) {
 		s.down.Store(false)
 		s.full.Store(false)
 		if pass(time.Minute); len(s.wantProven()) != 3 || l.Warnings() != nil {
-			t.Errorf("after the outages: %+v, want three entries and no trouble", l.State())
+			t.Errorf("after the outages: %+v, want three entries and no problem", l.State())
 		}
 	})
 }

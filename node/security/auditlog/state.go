@@ -23,13 +23,13 @@ func (l *Log) State() State {
 	return s
 }
 
-type trouble struct {
+type problem struct {
 	present       bool
 	kind, warning string
 }
 
-func (s State) troubles() []trouble {
-	return []trouble{
+func (s State) problems() []problem {
+	return []problem{
 		{s.Unwritable, "unwritable", "the audit log cannot be written; this node refuses changes"},
 		{s.Unsigned, "unsigned", "the audit log cannot be signed; it continues unsigned"},
 		{s.Unwitnessed, "unwitnessed", "the checkpoint of the audit log cannot be saved"},
@@ -38,9 +38,9 @@ func (s State) troubles() []trouble {
 	}
 }
 
-// Warnings describes the current troubles for an operator.
+// Warnings describes the current problems for an operator.
 func (l *Log) Warnings() (warnings []string) {
-	for _, t := range l.State().troubles() {
+	for _, t := range l.State().problems() {
 		if t.present {
 			warnings = append(warnings, t.warning)
 		}
@@ -50,7 +50,7 @@ func (l *Log) Warnings() (warnings []string) {
 
 var (
 	lineMetric    = prometheus.NewDesc("hutong_auditlog_line", "Number of the last durable line of the audit log.", nil, nil)
-	troubleMetric = prometheus.NewDesc("hutong_auditlog_trouble", "1 while the audit log has this kind of trouble.", []string{"kind"}, nil)
+	problemMetric = prometheus.NewDesc("hutong_auditlog_problem", "1 while the audit log has this kind of problem.", []string{"kind"}, nil)
 	omittedMetric = prometheus.NewDesc("hutong_auditlog_omitted_total", "Entries that the audit log only counted.", []string{"client"}, nil)
 )
 
@@ -63,11 +63,11 @@ func (l *Log) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(lineMetric, prometheus.GaugeValue, float64(s.Line))
 	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedAnonymous), "anonymous")
 	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedNamed), "named")
-	for _, t := range s.troubles() {
+	for _, t := range s.problems() {
 		var value float64
 		if t.present {
 			value = 1
 		}
-		out <- prometheus.MustNewConstMetric(troubleMetric, prometheus.GaugeValue, value, t.kind)
+		out <- prometheus.MustNewConstMetric(problemMetric, prometheus.GaugeValue, value, t.kind)
 	}
 }

@@ -221,10 +221,10 @@ func recoveryReason(v *registry.View) string {
 	switch u := v.Recovering; {
 	case u == nil:
 		return ""
-	case u.Trouble == "":
+	case u.Problem == "":
 		return u.Why
 	default:
-		return u.Why + "; " + u.Trouble
+		return u.Why + "; " + u.Problem
 	}
 }
 

@@ -96,8 +96,8 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 		}
 	}
 	for _, m := range s.Mirrors {
-		if trouble := m.Trouble(); trouble != "" { // a warning, because this node is well and clients go to another address
-			r.add(Warning, "mirror", trouble, checkMirror)
+		if problem := m.Problem(); problem != "" { // a warning, because this node is well and clients go to another address
+			r.add(Warning, "mirror", problem, checkMirror)
 		}
 	}
 	if own := s.Suspended(); own != nil { // it explains the age of all other provinces, and nothing can be published

@@ -151,11 +151,11 @@ func revoked(v *verdict.Verdict) bool {
 	return v.Result == verdict.Invalid && v.Reasons[0].Code == "credential-revoked"
 }
 
-// phase causes trouble, and waits until each client has asked about every paper several times since.
-func (d *drill) phase(name string, trouble func()) {
+// phase injects a fault, and waits until each client has asked about every paper several times since.
+func (d *drill) phase(name string, fault func()) {
 	d.t.Helper()
 	d.t.Log(name)
-	trouble()
+	fault()
 	for _, calls := range d.calls {
 		want := calls.Load() + int64(10*len(d.papers))
 		d.eventually("the calls of a client", func(context.Context) error {

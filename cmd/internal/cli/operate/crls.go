@@ -61,15 +61,15 @@ func pendingCRLs(state api.CRLs) (n int) {
 }
 
 func crlsFetched(state api.CRLs) error {
-	troubled := 0
+	failing := 0
 	for _, p := range state.Partitions {
-		if p.Standing.Troubled() {
-			troubled++
+		if p.Standing.NeedsAttention() {
+			failing++
 		}
 	}
 	switch {
-	case troubled > 0:
-		return fmt.Errorf("%d of %d CRLs are not current or not complete", troubled, len(state.Partitions))
+	case failing > 0:
+		return fmt.Errorf("%d of %d CRLs are not current or not complete", failing, len(state.Partitions))
 	case state.Leader == "":
 		return errors.New("the leader no longer responds; run the command again")
 	}

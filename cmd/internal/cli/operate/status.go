@@ -131,8 +131,8 @@ func printNode(w words.Printer, n nodeStatus) {
 
 func printMirrors(w words.Printer, all []api.AdmittedMirror) {
 	for _, m := range all {
-		if trouble := m.Trouble(); trouble != "" {
-			cli.Hanging(w, 2, "%s", phrase.Message(trouble))
+		if problem := m.Problem(); problem != "" {
+			cli.Hanging(w, 2, "%s", phrase.Message(problem))
 		} else {
 			w.Printf("  mirror %s is current, lag %d s\n", m.Name, m.LagSeconds)
 		}

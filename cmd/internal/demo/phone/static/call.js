@@ -8,10 +8,10 @@ export async function call(method, path) {
   try {
     const response = await fetch(path, { method });
     if (!response.ok) throw new Error(await response.text());
-    fill($("#trouble"));
+    fill($("#problem"));
     return await response.json();
   } catch (error) {
-    if (!$("#trouble .notice")) fill($("#trouble"), notice("open", t("演示没有应答。它还在运行吗？", "The demo does not answer. Is it still running?")));
+    if (!$("#problem .notice")) fill($("#problem"), notice("open", t("演示没有应答。它还在运行吗？", "The demo does not answer. Is it still running?")));
     throw error;
   }
 }

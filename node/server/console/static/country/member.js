@@ -62,7 +62,7 @@ function authoritySheet({ member, authorities, next }, from) {
     [coverages[a.coverage], heartbeat(a), a.ending ? h("b", date(a.until)) : date(a.until)].map((cell, i) => h("td", { "data-h": heads[i + 2] }, cell)));
   if (authorities.length === 0) return sheet(t("签发机关", "Authorities"), null, nothing(member.trustList ? t("没有签发机关。", "There are none.") : t("本节点没有它的信任清单。", "This node has no trust list of it.")));
   const range = `${count(from + 1)}–${count(from + authorities.length)} / ${count(member.authorities.total)}`;
-  return sheet(t("签发机关", "Authorities"), muted(t("有问题的在上面 · ", "those in trouble first · "), range, next && [" · ", h("a", { href: `#member=${member.province}&from=${next}` }, t("下一页", "Next page"))]),
+  return sheet(t("签发机关", "Authorities"), muted(t("有问题的在上面 · ", "those with problems first · "), range, next && [" · ", h("a", { href: `#member=${member.province}&from=${next}` }, t("下一页", "Next page"))]),
     h("table.stack", columns(...heads), h("tbody", authorities.map(row))));
 }
 

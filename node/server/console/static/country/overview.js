@@ -8,7 +8,7 @@ import { warningSheet } from "./changes.js";
 import { coverage, dataAge, dueSheet, held, trustListEnd } from "./member.js";
 import { get, listNumber, memberLink, muted, part, say, signs } from "./parts.js";
 
-const troubled = (m) => signs[m.level] !== "ok";
+const needsAttention = (m) => signs[m.level] !== "ok";
 
 function draftSheet(d, inForce) {
   const keys = (ids) => ids.length > 0 && ids.map((id) => h("span.mono.key-id", { title: id }, id.slice(0, 16), " "));
@@ -42,7 +42,7 @@ function tile(m) {
   if (!m) return null;
   const href = `#member=${m.province}`;
   const note = m.issued ? duration(m.ageSeconds) : t("没有数据", "no data");
-  if (!troubled(m)) return { href, note, kind: m.local ? "own" : "" };
+  if (!needsAttention(m)) return { href, note, kind: m.local ? "own" : "" };
   return { href, note: say(m.state), sign: signs[m.level], kind: { urgent: "gone", warning: "stale" }[m.level] };
 }
 
@@ -54,11 +54,11 @@ function memberTable({ members, now }) {
     const some = (n) => known(n > 0 ? h("b", count(n)) : muted("0"));
     const cells = [held(m), dataAge(m), m.formatVersion || t("未知", "unknown"), known(count(m.authorities.total)), known(coverage(m.authorities)),
       some(m.authorities.overdue), some(m.authorities.ending), trustListEnd(m, now)];
-    return h(`tr.${troubled(m) ? signs[m.level] : ""}`, h("td", memberLink(m)), h("td", sign(signs[m.level]), " ", say(m.state)),
+    return h(`tr.${needsAttention(m) ? signs[m.level] : ""}`, h("td", memberLink(m)), h("td", sign(signs[m.level]), " ", say(m.state)),
       cells.map((cell, i) => h("td", { "data-h": heads[i + 2] }, cell)));
   };
-  const rows = [...members.filter(troubled), ...members.filter((m) => !troubled(m))].map(row);
-  return sheet(t(`${members.length} 个成员`, `${members.length} members`), muted(t("有问题的在上面", "those in trouble first")),
+  const rows = [...members.filter(needsAttention), ...members.filter((m) => !needsAttention(m))].map(row);
+  return sheet(t(`${members.length} 个成员`, `${members.length} members`), muted(t("有问题的在上面", "those with problems first")),
     scrolling(heads[0], h("table.stack.members", columns(...heads), h("tbody", rows))));
 }
 

@@ -11,17 +11,17 @@ const standings = {
   "not-loaded": t("从未取得", "never fetched"), "past-grace": t("已过宽限期", "past grace"), stale: t("已逾期", "overdue"), failing: t("获取失败", "failing"),
   partial: t("未读全", "partly read"), waiting: t("等待首次获取", "waiting"), fresh: t("及时", "fresh"), unneeded: t("证书已过期", "not needed"),
 };
-const troubled = (p) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(p.standing);
+const needsAttention = (p) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(p.standing);
 const moment = (time) => (time ? `${date(time)} ${clock(time)}` : "—");
 
 function summary(all) {
-  const bad = all.filter(troubled).length;
+  const bad = all.filter(needsAttention).length;
   return bad ? t(`${all.length} 份吊销列表中有 ${bad} 份获取不到`, `${bad} of ${all.length} CRLs cannot be fetched`) : t(`本省获取 ${all.length} 份吊销列表`, `CRLs that the province fetches: ${all.length}`);
 }
 
-/** Returns one task if any CRL is in trouble. The node lists the worst first. */
+/** Returns one task if any CRL has a problem. The node lists the worst first. */
 export function crlTasks({ crls: { partitions } }) {
-  if (!partitions.some(troubled)) return [];
+  if (!partitions.some(needsAttention)) return [];
   const urgent = ["not-loaded", "past-grace"].includes(partitions[0].standing);
   const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.")
     : partitions[0].standing === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。", "Revocations in a delta CRL may be missed. hutong status crls has the remedy.")
@@ -45,7 +45,7 @@ export function crlScreen(refresh) {
   });
   function update({ crls: { leader, partitions } }) {
     redraw(element, crumb(),
-      headline(partitions.some(troubled) ? "open" : "ok", summary(partitions),
+      headline(partitions.some(needsAttention) ? "open" : "ok", summary(partitions),
         leader ? t(`由领导节点 ${leader} 获取。`, `The leader, ${leader}, fetches them.`) : t("领导节点没有响应，获取结果不明。", "The leader is silent, so the results are unknown.")),
       refusal,
       sheet(title, button, scrolling(title, h("table",

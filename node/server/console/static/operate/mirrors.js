@@ -7,8 +7,8 @@ import { clock, date, duration, t } from "../lib/text.js";
 const title = t("镜像节点", "Mirrors");
 const moment = (time) => `${date(time)} ${clock(time)}`;
 
-// Says what is wrong, in the order of api.AdmittedMirror.Trouble.
-function trouble(m) {
+// Says what is wrong, in the order of api.AdmittedMirror.Problem.
+function problem(m) {
   if (m.standing === "silent") return t(`自 ${moment(m.heard)} 起没有报告`, `silent since ${moment(m.heard)}`);
   if (m.lacking > 0) return t(`缺少 ${m.lacking} 个省的数据`, `provinces without data: ${m.lacking}`);
   if (m.standing === "behind") return t(`落后 ${duration(m.lagSeconds)}`, `${duration(m.lagSeconds)} behind`);
@@ -17,24 +17,24 @@ function trouble(m) {
   return "";
 }
 
-/** Returns one task for all mirrors in trouble, and names the first five. A mirror behind a one-way gate never reports, so that is none. */
+/** Returns one task for all mirrors with a problem, and names the first five. A mirror behind a one-way gate never reports, so that is none. */
 export function mirrorTasks({ node: { mirrors = [] } }) {
-  const bad = mirrors.filter(trouble);
+  const bad = mirrors.filter(problem);
   if (bad.length === 0) return [];
-  const named = bad.slice(0, 5).map((m) => m.name + t("：", ": ") + trouble(m)).join(t("；", "; "));
+  const named = bad.slice(0, 5).map((m) => m.name + t("：", ": ") + problem(m)).join(t("；", "; "));
   return [{ title: t(`${bad.length} 个镜像节点需要检查`, `Mirrors to check: ${bad.length}`), text: named + (bad.length > 5 ? " …" : "") }];
 }
 
 function row(m) {
   const never = m.standing === "never-heard";
-  const state = never ? t("从未报告", "never heard of") : trouble(m) || t("正常", "current");
-  return h("tr", h("td", m.name), h("td", m.region), h("td", never || m.standing === "silent" ? "—" : duration(m.lagSeconds)), h("td", trouble(m) ? h("b", state) : state));
+  const state = never ? t("从未报告", "never heard of") : problem(m) || t("正常", "current");
+  return h("tr", h("td", m.name), h("td", m.region), h("td", never || m.standing === "silent" ? "—" : duration(m.lagSeconds)), h("td", problem(m) ? h("b", state) : state));
 }
 
-/** Lists the mirrors, those in trouble first. */
+/** Lists the mirrors, those with problems first. */
 export function mirrorSheet({ node: { mirrors = [] } }) {
   const current = mirrors.filter((m) => m.standing === "current").length;
   return mirrors.length > 0 && sheet(title, h("span.muted", t(`${mirrors.length} 个中 ${current} 个数据及时`, `${current} of ${mirrors.length} keep up`)),
     scrolling(title, h("table", columns(t("名称", "Name"), t("地区", "Region"), t("落后", "Lag"), t("状态", "Standing")),
-      h("tbody", [...mirrors.filter(trouble), ...mirrors.filter((m) => !trouble(m))].map(row)))));
+      h("tbody", [...mirrors.filter(problem), ...mirrors.filter((m) => !problem(m))].map(row)))));
 }

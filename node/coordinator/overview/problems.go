@@ -5,8 +5,8 @@ import (
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-// A trouble is a kind of thing that can be wrong with a member. docs/coordinate/status.md lists the kinds.
-type trouble struct {
+// A problem is a kind of thing that can be wrong with a member. docs/coordinate/status.md lists the kinds.
+type problem struct {
 	kind              string
 	level             api.Level
 	word, title, text phrase.Text // title follows the names of the members
@@ -14,14 +14,14 @@ type trouble struct {
 	command           string // CODE stands for the member
 }
 
-// troubles has all of them. Within a level, this is their order in a response.
-var troubles = []*trouble{
+// problems has all of them. Within a level, this is their order in a response.
+var problems = []*problem{
 	equivocation, rivalList, diverged, compromised, unfitBuild, stale, listExpired, shrunk, olderList, newerList, noData, listEnding, overdue,
 	suspended, ending, oldBuild,
 }
 
-// proven has the troubles that follow from evidence, by its kind.
-var proven = map[string]*trouble{
+// proven has the problems that follow from evidence, by its kind.
+var proven = map[string]*problem{
 	equivocation.kind: equivocation, rivalList.kind: rivalList, diverged.kind: diverged, compromised.kind: compromised,
 	suspended.kind: suspended, shrunk.kind: shrunk,
 }
@@ -34,102 +34,102 @@ const (
 	signOwnList = "hutong province publish"
 )
 
-var equivocation = &trouble{
+var equivocation = &problem{
 	kind: "equivocation", level: api.LevelUrgent, who: coordinator, command: saveProof,
 	word: phrase.New("conflict"), title: phrase.New("contradictory heads were signed"),
 	text: phrase.New("Its credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch."),
 }
 
-var rivalList = &trouble{
+var rivalList = &problem{
 	kind: "rival-list", level: api.LevelUrgent, who: coordinator, command: showMember,
 	word: phrase.New("rival list"), title: phrase.New("another national list with the same number is in force there"),
 	text: phrase.New("Either the national list has forked, or the member's head is false. Ask the member for that list."),
 }
 
-var diverged = &trouble{
+var diverged = &problem{
 	kind: "diverged", level: api.LevelUrgent, who: coordinator, command: newEpoch,
 	word: ambiguous(api.Sentence{ZH: "日志分叉", EN: "diverged"}), title: phrase.New("the status log is not the one that the national list names"),
 	text: phrase.New("Its credentials are indeterminate here. Start an epoch from a log that the member has."),
 }
 
-var compromised = &trouble{
+var compromised = &problem{
 	kind: "compromised", level: api.LevelWarning, who: coordinator, command: "hutong national admit --dir DIR --replace-keys REQUEST.json",
 	word: phrase.New("compromised"), title: phrase.New("suspended because keys were stolen"),
 	text: phrase.New("None of its credentials is valid. Admit its new keys, start a new epoch and readmit it."),
 }
 
-var suspended = &trouble{
+var suspended = &problem{
 	kind: "suspended", level: api.LevelNotice, who: coordinator, command: "hutong national member CODE readmit",
 	word: phrase.New("suspended"), title: phrase.New("suspended"),
 	text: phrase.New("None of its credentials is valid. Readmit it when the cause is removed."),
 }
 
-var unfitBuild = &trouble{
+var unfitBuild = &problem{
 	kind: "unfit-build", level: api.LevelUrgent, who: itsOperator,
 	word: phrase.New("unfit build"), title: phrase.New("a node cannot read the format version in force"),
 	text: phrase.New("Such a node gives no verdicts until it is upgraded."),
 }
 
-var oldBuild = &trouble{
+var oldBuild = &problem{
 	kind: "old-build", level: api.LevelNotice, who: itsOperator,
 	word: phrase.New("older build"), title: phrase.New("a node cannot read the newest format version"),
 	text: phrase.New("Upgrade it before the national list puts that version in force."),
 }
 
-var stale = &trouble{
+var stale = &problem{
 	kind: "stale", level: api.LevelUrgent, who: itsOperator, command: runDoctor,
 	word: phrase.New("stale"), title: phrase.New("no new data arrives"),
 	text: phrase.New("Its credentials are indeterminate, and its new revocations are unknown. Its cluster has stopped, or the link to this node is broken."),
 }
 
-var noData = &trouble{
+var noData = &problem{
 	kind: "no-data", level: api.LevelWarning, who: itsOperator, command: runDoctor,
 	word: phrase.New("no data"), title: phrase.New("no usable trust list and status log have arrived"),
 	text: phrase.New("Its credentials are indeterminate. It must start its nodes, and publish a trust list under its present keys."),
 }
 
-var olderList = &trouble{
+var olderList = &problem{
 	kind: "older-list", level: api.LevelWarning, who: itsOperator, command: runDoctor,
 	word: phrase.New("behind"), title: phrase.New("the newest national list has not arrived"),
 	text: phrase.New("It does not know the latest suspensions, and may accept what the others refuse. A list normally arrives within seconds; otherwise call the member."),
 }
 
-var newerList = &trouble{
+var newerList = &problem{
 	kind: "newer-list", level: api.LevelWarning, who: coordinator, command: showMember,
 	word: phrase.New("ahead"), title: phrase.New("a head names a national list that this node lacks"),
 	text: phrase.New("Its credentials are indeterminate here. If the coordinator has signed no such list, the head is false or the coordinator's keys were stolen."),
 }
 
 // The level of listEnding and listExpired is that of renewal.
-var listEnding = &trouble{
+var listEnding = &problem{
 	kind: "trust-list", who: itsOperator, command: signOwnList,
 	word: phrase.New("list ends"), title: phrase.New("the trust list expires soon"),
 	text: phrase.New("Without a new one, its credentials become indeterminate everywhere."),
 }
 
-var listExpired = &trouble{
+var listExpired = &problem{
 	kind: "trust-list-expired", who: itsOperator, command: signOwnList,
 	word: phrase.New("list expired"), title: phrase.New("the trust list has expired"),
 	text: phrase.New("Its credentials are indeterminate everywhere until it publishes a new one."),
 }
 
-var overdue = &trouble{
+var overdue = &problem{
 	kind: "overdue", level: api.LevelWarning, who: itsOperator, command: showMember,
 	word: ambiguous(api.Sentence{ZH: "机关心跳超时", EN: "overdue"}), title: phrase.New("issuer heartbeats are overdue"),
 	text: phrase.New("Their credentials are indeterminate, because their revocations may be missing."),
 }
 
-var ending = &trouble{
+var ending = &problem{
 	kind: "certificates", level: api.LevelNotice, who: itsOperator, command: showMember,
 	word: phrase.New("certificates"), title: phrase.New("certificates of authorities expire soon or have just expired"),
 	text: phrase.New("An authority cannot issue after its certificate has expired."),
 }
 
-var shrunk = &trouble{
+var shrunk = &problem{
 	kind: "shrunk", level: api.LevelWarning, who: coordinator, command: showMember,
 	word: phrase.New("list shrank"), title: phrase.New("the trust list dropped earlier content"),
 	text: phrase.New("No honest node publishes such a list. Ask the member who signed it."),
 }
 
-// suspect is the trouble of a member with a recent warning about its changes. warningsDue reports it.
-var suspect = &trouble{kind: "changes", level: api.LevelWarning, word: phrase.New("odd change")}
+// suspect is the problem of a member with a recent warning about its changes. warningsDue reports it.
+var suspect = &problem{kind: "changes", level: api.LevelWarning, word: phrase.New("odd change")}

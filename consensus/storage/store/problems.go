@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// Trouble summarizes the problems that Pebble has reported since the Store was opened.
-type Trouble struct {
+// Problems summarizes the problems that Pebble has reported since the Store was opened.
+type Problems struct {
 	BackgroundErrors uint64 // flushes and compactions that failed; they are tried again
 	SlowDisk         uint64 // file operations of more than five seconds
 	Stalls           uint64 // times that writes had to wait for flushes or compactions
@@ -23,20 +23,20 @@ type Trouble struct {
 	SlowAt    time.Time // when the disk was last reported slow
 }
 
-// troubles collects reports. Pebble reports from any goroutine while holding locks, so nothing here may block.
-type troubles struct {
+// problemCollector collects reports. Pebble reports from any goroutine while holding locks, so nothing here may block.
+type problemCollector struct {
 	mu  sync.Mutex
-	now Trouble
+	now Problems
 }
 
-// Trouble returns the problems reported so far.
-func (s *Store) Trouble() Trouble {
-	s.troubles.mu.Lock()
-	defer s.troubles.mu.Unlock()
-	return s.troubles.now
+// Problems returns the problems reported so far.
+func (s *Store) Problems() Problems {
+	s.problems.mu.Lock()
+	defer s.problems.mu.Unlock()
+	return s.problems.now
 }
 
-func (t *troubles) note(f func(*Trouble)) {
+func (t *problemCollector) note(f func(*Problems)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f(&t.now)
@@ -54,7 +54,7 @@ func listenerOf(s *Store) *pebble.EventListener {
 	var damages atomic.Int64
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
-			s.troubles.note(func(t *Trouble) {
+			s.problems.note(func(t *Problems) {
 				t.BackgroundErrors++
 				t.LastError, t.ErrorAt = err.Error(), time.Now()
 			})
@@ -74,13 +74,13 @@ func listenerOf(s *Store) *pebble.EventListener {
 			}
 		},
 		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			s.troubles.note(func(t *Trouble) {
+			s.problems.note(func(t *Problems) {
 				t.Stalls++
 				t.Stalled = true
 			})
 			s.cfg.Logger.Warn("writes of the state are stalled", "reason", info.Reason)
 		},
-		WriteStallEnd: func() { s.troubles.note(func(t *Trouble) { t.Stalled = false }) },
+		WriteStallEnd: func() { s.problems.note(func(t *Problems) { t.Stalled = false }) },
 	}
 }
 
@@ -88,7 +88,7 @@ func listenerOf(s *Store) *pebble.EventListener {
 const slowDisk = 5 * time.Second
 
 func (s *Store) diskSlow(info vfs.DiskSlowInfo) {
-	s.troubles.note(func(t *Trouble) {
+	s.problems.note(func(t *Problems) {
 		t.SlowDisk++
 		t.SlowAt = time.Now()
 	})
