@@ -145,7 +145,7 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 		if batch.Authority != c.Principal.Authority {
 			return none, nil, route.ErrOtherAuthority
 		}
-		c.Trail.NoteEvents(batch.Events)
+		c.Audit.NoteEvents(batch.Events)
 		if err := h.checkRoom(ctx, batch.Authority, batch.Events, batch.Digest, ""); err != nil {
 			return none, nil, err
 		}

@@ -79,7 +79,7 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 	}
 	for i := range ch.stated {
 		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) { // the others have their subject in the entry
-			c.Trail.NoteSubjects(ch.stated[i].Subject)
+			c.Audit.NoteSubjects(ch.stated[i].Subject)
 		}
 	}
 	if conditional {

@@ -22,7 +22,7 @@ func (h *Handler) heartbeat(c *route.Call) error {
 	}
 	after := h.profileOf(h.Source.View(), c.Principal.Authority)
 	if before.Overdue == after.Overdue {
-		c.Trail.Routine()
+		c.Audit.Routine()
 	}
 	return c.WritePrivateJSON(after)
 }

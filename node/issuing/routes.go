@@ -127,26 +127,26 @@ func (h *Handler) Routes() []route.Route {
 func noteBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case *api.StatusRequest:
-		c.Trail.NoteCredential(b.Identifier, b.Handle, trust.Subject{})
+		c.Audit.NoteCredential(b.Identifier, b.Handle, trust.Subject{})
 	case *api.HistoryRequest:
-		c.Trail.NoteNamed(api.Event{Identifier: b.Identifier, Handle: b.Handle, Subject: b.Subject})
+		c.Audit.NoteNamed(api.Event{Identifier: b.Identifier, Handle: b.Handle, Subject: b.Subject})
 	case *api.Events:
 		for _, e := range b.Events {
-			c.Trail.NoteNamed(e)
+			c.Audit.NoteNamed(e)
 		}
 	case api.History:
-		c.Trail.NoteSubjects(b.Subject)
+		c.Audit.NoteSubjects(b.Subject)
 	case *api.CRLImport:
-		c.Trail.Note("document", b.Content.String())
+		c.Audit.Note("document", b.Content.String())
 		for _, r := range b.Receipts {
 			noteBody(c, r)
 		}
 	case api.Receipt:
-		c.Trail.Note("batch", fmt.Sprintf("%d %s", b.Position, b.Digest))
+		c.Audit.Note("batch", fmt.Sprintf("%d %s", b.Position, b.Digest))
 	case api.Proposal:
-		c.Trail.Note("proposal", b.ID.String()+" "+b.Stage)
+		c.Audit.Note("proposal", b.ID.String()+" "+b.Stage)
 		for _, e := range b.Events {
-			c.Trail.NoteSubjects(*e.Subject)
+			c.Audit.NoteSubjects(*e.Subject)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 		return err
 	}
 	if keyed {
-		c.Trail.NoteSubjects(subjects...)
+		c.Audit.NoteSubjects(subjects...)
 	}
 	out, authority := api.CredentialStatus{Province: in.Province, Standing: log.Standing, NotFresh: !h.Fresh(), Overdue: log.Overdue(), Log: route.LogState(log.Province)}, ""
 	if own {

@@ -40,7 +40,7 @@ func Routes(s *route.Shared, records Finder) []route.Route {
 // noteBody implements route.Route.Note.
 func noteBody(c *route.Call, body any) {
 	if b, ok := body.(*api.UsesRequest); ok {
-		c.Trail.NoteCredential(b.Identifier, b.Handle, b.Subject)
+		c.Audit.NoteCredential(b.Identifier, b.Handle, b.Subject)
 	}
 }
 

@@ -85,7 +85,7 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 				return Verifier{}, func() { <-h.cores }, err
 			}
 			reading := h.Source.Reading()
-			return h.verifier(reading, authority, c.Trail), func() { _ = reading.Close(); <-h.cores }, nil
+			return h.verifier(reading, authority, c.Audit), func() { _ = reading.Close(); <-h.cores }, nil
 		},
 	}
 }

@@ -26,7 +26,7 @@ var (
 
 // askHome sends a province's own code to its home in the name of an authority, and returns the verdict on the answer. The home writes the
 // record of use. After an error the code has gone nowhere.
-func (h *Handler) askHome(ctx context.Context, t *route.Trail, authority string, in verdict.Request, scan *verdict.Scan) (*verdict.Verdict, error) {
+func (h *Handler) askHome(ctx context.Context, t *route.AuditEntry, authority string, in verdict.Request, scan *verdict.Scan) (*verdict.Verdict, error) {
 	start, view, code, p := time.Now(), h.Source.View(), scan.Code.Text(), scan.Home.Pattern
 	in.HolderName, in.HolderNumber = names.Tidy(in.HolderName), names.Tidy(in.HolderNumber)
 	kept := strings.Join([]string{in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber}, "\n") // in logs

@@ -23,7 +23,7 @@ func (h *Handler) frame(c *route.Call) error {
 	if err != nil {
 		return route.Malformed("", err)
 	}
-	c.Trail.Routine()
+	c.Audit.Routine()
 	return c.WriteJSON(sighting)
 }
 

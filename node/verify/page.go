@@ -23,7 +23,7 @@ func (h *Handler) page(c *route.Call) error {
 	var shown *disclosure.Showing
 	q.requester, _ = requester(c)
 	q.Disclose, q.then = true, func(v *verdict.Verdict) { shown = disclosure.Show(v, int(number)) }
-	if _, _, err := h.judgeHere(c.R, c.Trail, q); err != nil {
+	if _, _, err := h.judgeHere(c.R, c.Audit, q); err != nil {
 		return err
 	}
 	body, err := strictjson.Marshal(shown)

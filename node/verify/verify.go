@@ -33,7 +33,7 @@ type Verifier struct {
 	requester string  // the authority to name in records of use, if any
 	notFresh  bool    // the server was not fresh when View was taken
 	usage     *route.Usage
-	Trail     *route.Trail // may be nil
+	Audit     *route.AuditEntry // may be nil
 }
 
 // Conclude returns the verdict on c, or on the error from parsing it. Every verdict that needs no other province is made, recorded and counted here.
@@ -53,7 +53,7 @@ func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr
 		}
 	}
 	out.NotFresh = v.notFresh
-	v.Trail.Judged(c, out)
+	v.Audit.Judged(c, out)
 	v.usage.Judged(out.Result, format, time.Since(start))
 	return out
 }
@@ -105,7 +105,7 @@ func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
 // judge parses the credential, unless parseErr is already set, and returns the verdict. It stops work if the client disconnects.
 func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
 	authority, refused := requester(c)
-	v, err := h.JudgeFor(c.R, c.Trail, authority, in, parseErr)
+	v, err := h.JudgeFor(c.R, c.Audit, authority, in, parseErr)
 	if err == nil && refused != nil && v.Candidates != nil { // the token decides whether the code is checked
 		return nil, refused
 	}
@@ -114,7 +114,7 @@ func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*ver
 
 // JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the same slots. requester is the authority to
 // name in records of use and to ask a code's home for, or "". t may be nil.
-func (h *Handler) JudgeFor(r *http.Request, t *route.Trail, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+func (h *Handler) JudgeFor(r *http.Request, t *route.AuditEntry, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
 	v, scan, err := h.judgeHere(r, t, inquiry{Request: in, parseErr: parseErr, requester: requester})
 	if scan != nil {
 		return h.askHome(r.Context(), t, requester, in, scan)
@@ -131,7 +131,7 @@ func (h *Handler) await(ctx context.Context, consistency string, index uint64) e
 }
 
 // judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a reading.
-func (h *Handler) judgeHere(r *http.Request, t *route.Trail, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
+func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
 	in, parseErr := q.Request, q.parseErr
 	if err := h.await(r.Context(), in.Consistency, in.Index); err != nil {
 		return nil, nil, err
@@ -167,9 +167,9 @@ func (h *Handler) judgeHere(r *http.Request, t *route.Trail, q inquiry) (*verdic
 	return out, nil, nil
 }
 
-func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.Trail) Verifier {
+func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.AuditEntry) Verifier {
 	v := h.base
-	v.View, v.Status, v.requester, v.Trail, v.notFresh = reading.View, reading, requester, t, !h.Fresh()
+	v.View, v.Status, v.requester, v.Audit, v.notFresh = reading.View, reading, requester, t, !h.Fresh()
 	return v
 }
 

@@ -128,7 +128,7 @@ func (l *Link) Pass(c *route.Call, body []byte) error {
 
 // relay sends the request of c to a node and calls use with the response. It tries another node only if nothing has been sent, or for a GET.
 func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error) error {
-	c.Trail.Routine() // the node's audit log has the call
+	c.Audit.Routine() // the node's audit log has the call
 	switch {
 	case len(l.nodes.all) == 0:
 		return errNoHome

@@ -71,7 +71,7 @@ func (h handler) report(c *route.Call) error {
 		return err
 	}
 	h.board.Note(c.Principal.Name, &in)
-	c.Trail.Routine()
+	c.Audit.Routine()
 	return h.grant(c, h.board.cfg.View())
 }
 
@@ -97,7 +97,7 @@ func (h handler) uses(c *route.Call) error {
 			return fmt.Errorf("%w: %w", consensus.ErrBusy, err)
 		}
 	}
-	c.Trail.Routine()
+	c.Audit.Routine()
 	return c.WriteJSON(api.KeptUses{Kept: kept})
 }
 

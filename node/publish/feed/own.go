@@ -27,7 +27,7 @@ func (h *handler) own(c *route.Call) error {
 		return err
 	}
 	if len(page.Batches) == 0 { // a connector asks every second
-		c.Trail.Routine()
+		c.Audit.Routine()
 	}
 	return c.WritePrivateJSON(page)
 }

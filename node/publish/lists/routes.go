@@ -64,6 +64,6 @@ func (h *Handler) Routes() []route.Route {
 // noteBody implements route.Route.Note.
 func noteBody(c *route.Call, body any) {
 	if b, ok := body.(api.Adopted); ok {
-		c.Trail.Note("document", b.Digest.String())
+		c.Audit.Note("document", b.Digest.String())
 	}
 }

@@ -58,7 +58,7 @@ func (h handler) publish(c *route.Call) error {
 	}
 	d, err := h.own.Accept(raw)
 	if d != nil {
-		c.Trail.Note("document", d.Digest.String())
+		c.Audit.Note("document", d.Digest.String())
 		// Anybody may send a document that the backup lacks. Only a newly signed one shows that the key directory has seen the restore.
 		if d.Issued >= h.own.Created() {
 			h.renewed.Store(int64(h.compared.Load().held.Restored))
@@ -80,7 +80,7 @@ func (h handler) remove(c *route.Call) error {
 		return errNoEntry
 	}
 	for _, r := range removals {
-		c.Trail.Note("removed", r.Entry)
+		c.Audit.Note("removed", r.Entry)
 	}
 	if err := h.spread(c.R.Context(), err); err != nil {
 		return err

@@ -43,12 +43,12 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 func noteBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case *api.Complaint:
-		c.Trail.Note("identifier", b.Identifier)
+		c.Audit.Note("identifier", b.Identifier)
 	case *api.Decision:
-		c.Trail.Note("identifier", b.Successor)
+		c.Audit.Note("identifier", b.Successor)
 	case api.Objection:
-		c.Trail.Note("objection", b.ID.String()+" "+string(b.State))
-		c.Trail.Note("identifier", b.Claim.Identifier)
+		c.Audit.Note("objection", b.ID.String()+" "+string(b.State))
+		c.Audit.Note("identifier", b.Claim.Identifier)
 	case api.ObjectionPage:
 		for _, o := range b.Objections {
 			noteBody(c, o)

@@ -51,19 +51,19 @@ func noteBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case api.Consents:
 		for _, consent := range b.Consents {
-			c.Trail.Note("identifier", consent.Identifier)
+			c.Audit.Note("identifier", consent.Identifier)
 		}
 	case *api.HolderCodeRequest:
-		c.Trail.Note("identifier", b.Identifier)
-		c.Trail.Note("asker", b.Authority)
-		c.Trail.Note("purpose", b.Purpose)
+		c.Audit.Note("identifier", b.Identifier)
+		c.Audit.Note("asker", b.Authority)
+		c.Audit.Note("purpose", b.Purpose)
 	case *api.ConsentDecision:
-		c.Trail.Note("granted", strconv.FormatBool(b.Granted))
+		c.Audit.Note("granted", strconv.FormatBool(b.Granted))
 	}
 }
 
 // Audited records q and its answer in t, which may be nil. It returns the result of answer, or "try later" without calling it.
-func Audited(t *route.Trail, q ask.Question, answer func() ask.Answer) ask.Answer {
+func Audited(t *route.AuditEntry, q ask.Question, answer func() ask.Answer) ask.Answer {
 	if t == nil {
 		return answer()
 	}
@@ -141,7 +141,7 @@ func (h *handler) checkIdentity(c *route.Call) error {
 
 func (h *handler) send(c *route.Call, q ask.Question) error {
 	q.Authority = identifier.USCC(c.Principal.Asker())
-	a := Audited(c.Trail, q, func() ask.Answer { return h.asker.Ask(c.R.Context(), q) })
+	a := Audited(c.Audit, q, func() ask.Answer { return h.asker.Ask(c.R.Context(), q) })
 	var consent *ask.ConsentState
 	if q.Operation == ask.Consent && a.Outcome == ask.Answered {
 		if consent = new(ask.ConsentState); strictjson.Unmarshal(a.Body, consent) != nil {

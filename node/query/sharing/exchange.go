@@ -125,7 +125,7 @@ func (x *exchange) useToken(token string) bool {
 	client, known := x.cfg.Authenticate(token)
 	if known {
 		x.token, x.client = token, client
-		x.resources.Trail.Identified(client)
+		x.resources.Auditor.Identified(client)
 	}
 	return known
 }
@@ -212,7 +212,7 @@ func (x *exchange) ask(q ask.Question) (ask.Answer, error) {
 		return ask.Answer{}, err
 	}
 	q.Authority = identifier.USCC(x.client.Authority)
-	a := x.resources.Trail.Asked(&q, func() ask.Answer { return x.cfg.Asker.Ask(x.r.Context(), q) })
+	a := x.resources.Auditor.Asked(&q, func() ask.Answer { return x.cfg.Asker.Ask(x.r.Context(), q) })
 	switch {
 	case a.Outcome == ask.Answered:
 		return a, nil

@@ -26,7 +26,7 @@ func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 
 func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
 	return Resources{
-		Trail: auditTrail{c.Trail},
+		Auditor: nodeAuditor{c.Audit},
 		ReadBody: func(limit int64) ([]byte, error) {
 			if limit <= route.MaxSmallBody {
 				return c.ReadBody(nil, limit)
@@ -38,21 +38,21 @@ func resourcesOf(c *route.Call, verifier *verify.Handler) Resources {
 			return body, err
 		},
 		Verify: func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) {
-			return verifier.JudgeFor(c.R.WithContext(ctx), c.Trail, authority, in, nil)
+			return verifier.JudgeFor(c.R.WithContext(ctx), c.Audit, authority, in, nil)
 		},
 	}
 }
 
-// auditTrail implements Trail with the audit log of a node. trail may be nil.
-type auditTrail struct{ trail *route.Trail }
+// nodeAuditor implements Auditor with the audit log of a node. entry may be nil.
+type nodeAuditor struct{ entry *route.AuditEntry }
 
-func (t auditTrail) Identified(client Client) { t.trail.IdentifyClient(client.Name, client.Authority) }
+func (t nodeAuditor) Identified(client Client) { t.entry.IdentifyClient(client.Name, client.Authority) }
 
-func (t auditTrail) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
-	return questions.Audited(t.trail, *q, answer)
+func (t nodeAuditor) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
+	return questions.Audited(t.entry, *q, answer)
 }
 
-func (t auditTrail) Concluded(operation string, status int) {
-	t.trail.Note("sharing", fmt.Sprintf("%s %d", operation, status))
-	t.trail.SetRefused(status != 0)
+func (t nodeAuditor) Concluded(operation string, status int) {
+	t.entry.Note("sharing", fmt.Sprintf("%s %d", operation, status))
+	t.entry.SetRefused(status != 0)
 }

@@ -63,7 +63,7 @@ type Config struct {
 type Resources struct {
 	ReadBody func(limit int64) ([]byte, error)
 	Verify   func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) // nil means not provided
-	Trail    Trail                                                                                     // may be nil
+	Auditor  Auditor                                                                                   // may be nil
 }
 
 // A Handler serves both dialects. It is safe for concurrent use.
@@ -161,8 +161,8 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	defer cancel()
 	w.Header().Set("Cache-Control", "no-store")
 	d, name, run := h.route(r)
-	if resources.Trail == nil {
-		resources.Trail = noTrail{}
+	if resources.Auditor == nil {
+		resources.Auditor = noAuditor{}
 	}
 	x := &exchange{cfg: &h.cfg, links: h.links, r: r.WithContext(ctx), resources: resources, dialect: d}
 	if run == nil {
@@ -179,7 +179,7 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 		h.oddities.WithLabelValues(x.client.Name, oddity).Inc()
 	}
 	code := codeOf(d, err)
-	resources.Trail.Concluded(name, code.Number)
+	resources.Auditor.Concluded(name, code.Number)
 	h.requests.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
 	h.write(w, d, name, code, data)
 }

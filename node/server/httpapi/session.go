@@ -136,7 +136,7 @@ func (h *sessionHandler) signOut(c *route.Call) error {
 
 // store sets the cookie and describes s. The zero session deletes the cookie.
 func (h *sessionHandler) store(c *route.Call, s session.Session) error {
-	c.Trail.Identify(s.Principal)
+	c.Audit.Identify(s.Principal)
 	http.SetCookie(c.W, h.cookie(c.R, "session", s.Ticket))
 	return h.describe(c, s)
 }

@@ -46,7 +46,7 @@ func (h *sessionHandler) finishOIDC(c *route.Call) error {
 	}
 	if err == nil {
 		c.Log.Info("signed in", "account", s.Principal.Name)
-		c.Trail.Identify(s.Principal)
+		c.Audit.Identify(s.Principal)
 		http.SetCookie(c.W, h.cookie(c.R, "session", s.Ticket))
 	}
 	return reportOIDC(c, err)
@@ -66,7 +66,7 @@ func reportOIDC(c *route.Call, err error) error {
 	}
 	cause := string(openid.CauseOf(err))
 	c.Log.Warn("signing in with OpenID Connect", "cause", cause, "error", err) // the log's limiter tells causes apart, but not errors
-	c.Trail.SetRefused(true)
+	c.Audit.SetRefused(true)
 	return seeOther(c, page+cause)
 }
 

@@ -45,12 +45,12 @@ func (h *Handler) reports(c *route.Call) error {
 func (h *Handler) newLink(c *route.Call) error {
 	c.Log.Info("issuing a backup link")
 	ticket := h.cfg.Operations.IssueTicket(c.Standing())
-	c.Trail.NoteTicket(ticket)
+	c.Audit.NoteTicket(ticket)
 	return c.WritePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
 }
 
 func (h *Handler) followLink(c *route.Call) error {
-	c.Trail.NoteTicket(c.R.PathValue("ticket"))
+	c.Audit.NoteTicket(c.R.PathValue("ticket"))
 	c.W.Header().Set("Cache-Control", "no-store")
 	if err := refuseHead(c); err != nil {
 		return err

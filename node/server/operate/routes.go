@@ -196,14 +196,14 @@ func (h *Handler) metrics(c *route.Call) error {
 func noteBody(c *route.Call, body any) {
 	switch b := body.(type) {
 	case *api.MemberChange:
-		c.Trail.Note("member", b.ID)
-		c.Trail.Note("address", b.Address)
-		c.Trail.Note("force", strconv.FormatBool(b.Force))
+		c.Audit.Note("member", b.ID)
+		c.Audit.Note("address", b.Address)
+		c.Audit.Note("force", strconv.FormatBool(b.Force))
 	case *api.Join:
-		c.Trail.Note("member", b.ID)
-		c.Trail.Note("address", b.Address)
-		c.Trail.NoteTicket(route.BearerToken(c.R))
+		c.Audit.Note("member", b.ID)
+		c.Audit.Note("address", b.Address)
+		c.Audit.NoteTicket(route.BearerToken(c.R))
 	case api.JoinToken:
-		c.Trail.NoteTicket(b.Token)
+		c.Audit.NoteTicket(b.Token)
 	}
 }

@@ -38,7 +38,7 @@ type Call struct {
 	Log       *slog.Logger
 	Principal access.Principal // zero unless a policy has checked a token
 	Claim     *Claim           // memory of the body, released when the handler returns; nil if none was claimed
-	Trail     *Trail           // nil without an audit log
+	Audit     *AuditEntry      // nil without an audit log
 
 	tokens access.Authenticator
 	note   func(*Call, any) // see Route.Note
@@ -73,7 +73,7 @@ func (c *Call) ReadJSON(quota *BodyQuota, limit int64, v any) error {
 }
 
 func (c *Call) noteBody(v any) {
-	if c.Trail != nil && c.note != nil {
+	if c.Audit != nil && c.note != nil {
 		c.note(c, v)
 	}
 }

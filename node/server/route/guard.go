@@ -48,7 +48,7 @@ func (g *Guard) record(c *Call, rt *Route) {
 		g.serve(c, rt)
 		return
 	}
-	t := &Trail{ResponseWriter: c.W, guard: g, call: c, class: rt.Audit}
+	t := &AuditEntry{ResponseWriter: c.W, guard: g, call: c, class: rt.Audit}
 	t.entry = auditlog.Entry{Action: rt.Pattern, Address: c.R.RemoteAddr}
 	if token := BearerToken(c.R); token != "" { // open routes do not check it
 		if p, err := c.tokens.Principal(token); err == nil {
@@ -64,7 +64,7 @@ func (g *Guard) record(c *Call, rt *Route) {
 	for _, name := range []string{"id", "province", "number", "position"} {
 		t.Note(name, c.R.PathValue(name))
 	}
-	c.W, c.Trail = t, t
+	c.W, c.Audit = t, t
 	status := http.StatusInternalServerError
 	defer func() { t.conclude(status) }()
 	g.serve(c, rt)
@@ -81,7 +81,7 @@ func (g *Guard) serve(c *Call, rt *Route) {
 	if err := run(c, rt); err != nil {
 		problem := LoggedProblem(c.Log, rt.Pattern, err)
 		g.usage.Failed(problem.Status)
-		c.Trail.Note("problem", problem.Code)
+		c.Audit.Note("problem", problem.Code)
 		WriteProblem(c.W, c.R, problem)
 	}
 }
@@ -98,7 +98,7 @@ func run(c *Call, rt *Route) error {
 	if err := rt.checkQuery(c.R.URL.RawQuery); err != nil {
 		return err
 	}
-	if err := c.Trail.begin(); err != nil {
+	if err := c.Audit.begin(); err != nil {
 		return err
 	}
 	c.note = rt.Note
@@ -107,8 +107,8 @@ func run(c *Call, rt *Route) error {
 
 // Pass passes a call on to a route whose Match accepts it. The policy and the audit class of rt apply.
 func (g *Guard) Pass(c *Call, rt *Route) error {
-	if c.Trail != nil {
-		c.Trail.class, c.Trail.entry.Action = rt.Audit, rt.Pattern
+	if c.Audit != nil {
+		c.Audit.class, c.Audit.entry.Action = rt.Audit, rt.Pattern
 	}
 	return run(c, rt)
 }

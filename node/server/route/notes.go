@@ -15,17 +15,17 @@ import (
 )
 
 // Note names something that the call concerns. The value may be personal data, but no secret.
-func (t *Trail) Note(kind, value string) {
+func (t *AuditEntry) Note(kind, value string) {
 	if t != nil {
 		t.entry.Note(kind, value)
 	}
 }
 
 // NoteTicket links the use of a random secret to its issue.
-func (t *Trail) NoteTicket(secret string) { t.Note("ticket", sm3.Sum([]byte(secret)).Short()) }
+func (t *AuditEntry) NoteTicket(secret string) { t.Note("ticket", sm3.Sum([]byte(secret)).Short()) }
 
 // NoteSubjects notes the subjects that are not zero.
-func (t *Trail) NoteSubjects(subjects ...trust.Subject) {
+func (t *AuditEntry) NoteSubjects(subjects ...trust.Subject) {
 	for _, s := range subjects {
 		if t != nil && !s.IsZero() {
 			t.Note("subject", hex.EncodeToString(s[:]))
@@ -34,14 +34,14 @@ func (t *Trail) NoteSubjects(subjects ...trust.Subject) {
 }
 
 // NoteEvents notes the subjects of events.
-func (t *Trail) NoteEvents(events []statuslog.Event) {
+func (t *AuditEntry) NoteEvents(events []statuslog.Event) {
 	for i := range events {
 		t.NoteSubjects(events[i].Subject)
 	}
 }
 
 // NoteCredential notes a credential by each of its names that is given.
-func (t *Trail) NoteCredential(identifier, handle string, subject trust.Subject) {
+func (t *AuditEntry) NoteCredential(identifier, handle string, subject trust.Subject) {
 	if t != nil {
 		ofHandle, _ := HandleSubject(handle)
 		t.Note("identifier", identifier)
@@ -50,19 +50,19 @@ func (t *Trail) NoteCredential(identifier, handle string, subject trust.Subject)
 }
 
 // NoteNamed notes the credential as the request names it, even if the request is then refused.
-func (t *Trail) NoteNamed(e api.Event) {
+func (t *AuditEntry) NoteNamed(e api.Event) {
 	t.NoteCredential(e.Identifier, e.Handle, *cmp.Or(e.Subject, new(trust.Subject)))
 }
 
 // SetRefused marks or unmarks a refusal that the HTTP status does not show.
-func (t *Trail) SetRefused(refused bool) {
+func (t *AuditEntry) SetRefused(refused bool) {
 	if t != nil {
 		t.entry.Refused = refused
 	}
 }
 
 // IdentifyClient names a caller that the handler has authenticated itself.
-func (t *Trail) IdentifyClient(name, office string) {
+func (t *AuditEntry) IdentifyClient(name, office string) {
 	if t != nil {
 		t.entry.Who, t.entry.Office = name, office
 	}
@@ -70,7 +70,7 @@ func (t *Trail) IdentifyClient(name, office string) {
 
 // Asked records a normalized question and its answer. If the question changes something, the call counts as a change. Asked returns the
 // result of answer, or "try later" without calling it.
-func (t *Trail) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
+func (t *AuditEntry) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
 	if t == nil {
 		return answer()
 	}
@@ -86,11 +86,11 @@ func (t *Trail) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
 }
 
 // Judged records a verdict. The lines of a batch call it concurrently. c may be nil.
-func (t *Trail) Judged(c *credential.Credential, v *verdict.Verdict) {
+func (t *AuditEntry) Judged(c *credential.Credential, v *verdict.Verdict) {
 	if t == nil {
 		return
 	}
-	own := Trail{entry: t.entry}
+	own := AuditEntry{entry: t.entry}
 	own.entry.Outcome, own.entry.About = string(v.Result), nil
 	subject := v.Subject
 	if c != nil {

@@ -24,9 +24,9 @@ type Audit interface {
 // ErrAuditUnavailable is returned when the audit log cannot record a change.
 var ErrAuditUnavailable = Unavailable("audit-unavailable", "The audit log of this node is unavailable; try another node")
 
-// A Trail collects the audit entry of one call. It wraps the response, so that no byte leaves before the entry is recorded. The methods
-// for handlers do nothing on a nil trail.
-type Trail struct {
+// An AuditEntry collects the audit entry of one call. It wraps the response, so that no byte leaves before the entry is recorded. The methods
+// for handlers do nothing on a nil AuditEntry.
+type AuditEntry struct {
 	http.ResponseWriter
 	guard *Guard
 	call  *Call
@@ -39,21 +39,21 @@ type Trail struct {
 }
 
 // Identify names the caller, unless p is zero.
-func (t *Trail) Identify(p access.Principal) {
+func (t *AuditEntry) Identify(p access.Principal) {
 	if t != nil && p.Name != "" {
 		t.entry.Who, t.entry.Role, t.entry.Office = p.Name, cmp.Or(p.Role, access.RoleAuthority), p.Asker()
 	}
 }
 
 // Routine leaves a successful call out of the audit log. It is for calls that a program repeats all day without any effect on a verdict.
-func (t *Trail) Routine() {
+func (t *AuditEntry) Routine() {
 	if t != nil {
 		t.class = AuditNone
 	}
 }
 
 // begin runs between the policy and the handler. The handler must not run if it fails.
-func (t *Trail) begin() error {
+func (t *AuditEntry) begin() error {
 	if t == nil {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (t *Trail) begin() error {
 }
 
 // conclude records the outcome once. If a change may have happened and its entry is not durable, it responds with a problem instead.
-func (t *Trail) conclude(status int) {
+func (t *AuditEntry) conclude(status int) {
 	if t.concluded {
 		return
 	}
@@ -97,14 +97,14 @@ func (t *Trail) conclude(status int) {
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (t *Trail) WriteHeader(status int) {
+func (t *AuditEntry) WriteHeader(status int) {
 	if t.conclude(status); !t.withheld {
 		t.ResponseWriter.WriteHeader(status)
 	}
 }
 
 // Write implements http.ResponseWriter.
-func (t *Trail) Write(b []byte) (int, error) {
+func (t *AuditEntry) Write(b []byte) (int, error) {
 	if t.conclude(http.StatusOK); t.withheld {
 		return 0, auditlog.ErrUnavailable
 	}
@@ -112,4 +112,4 @@ func (t *Trail) Write(b []byte) (int, error) {
 }
 
 // Unwrap serves http.ResponseController.
-func (t *Trail) Unwrap() http.ResponseWriter { return t.ResponseWriter }
+func (t *AuditEntry) Unwrap() http.ResponseWriter { return t.ResponseWriter }

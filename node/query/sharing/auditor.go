@@ -2,8 +2,8 @@ package sharing
 
 import "github.com/hutong-project/hutong/trust/ask"
 
-// A Trail follows one request for the audit log. All calls precede the response.
-type Trail interface {
+// An Auditor follows one request for the audit log. All calls precede the response.
+type Auditor interface {
 	// Identified names the owner of the request's token.
 	Identified(Client)
 	// Asked returns the result of answer, or "try later" without calling it.
@@ -12,8 +12,8 @@ type Trail interface {
 	Concluded(operation string, status int)
 }
 
-type noTrail struct{}
+type noAuditor struct{}
 
-func (noTrail) Identified(Client)                                          {}
-func (noTrail) Asked(_ *ask.Question, answer func() ask.Answer) ask.Answer { return answer() }
-func (noTrail) Concluded(string, int)                                      {}
+func (noAuditor) Identified(Client)                                          {}
+func (noAuditor) Asked(_ *ask.Question, answer func() ask.Answer) ask.Answer { return answer() }
+func (noAuditor) Concluded(string, int)                                      {}
