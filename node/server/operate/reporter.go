@@ -21,8 +21,8 @@ import (
 
 // The calls between the nodes; see docs/formats/cluster-calls.md.
 const (
-	callVitals = "vitals"
-	callTicket = "backup-ticket"
+	callNodeReport = "node-report"
+	callTicket     = "backup-ticket"
 )
 
 // publicationLimit is the longest time that hutong_publication_seconds records.
@@ -58,7 +58,7 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 	r.cfg = cfg
 	return feature.Feature{
 		Step: "setting up the reports", Open: r.open,
-		Calls: []feature.Call{feature.Serve(callVitals, r.serveReport), feature.Serve(callTicket, r.serveTicket)},
+		Calls: []feature.Call{feature.Serve(callNodeReport, r.serveReport), feature.Serve(callTicket, r.serveTicket)},
 		Run: func(ctx context.Context) error {
 			return feature.Together(ctx, r.history.Run, r.timePublications, r.doubts.run)
 		},
@@ -103,7 +103,7 @@ func (r *Reporter) DoubtWarnings() []string { return r.doubts.warnings() }
 func (r *Reporter) Reports(ctx context.Context) Reports {
 	all := Reports{Now: r.host.Now(), Nodes: []Report{r.report()}, Missing: []string{}}
 	ids, responses := r.host.Members.Others(), map[string][]byte{}
-	feature.AskAll(ctx, r.host.Members, callVitals, true, func(id string, response []byte, err error) {
+	feature.AskAll(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
 		if err == nil {
 			responses[id] = response
 		}
