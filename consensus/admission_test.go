@@ -28,8 +28,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// wired is a cluster with real disks, ports and handshakes.
-type wired struct {
+// tcpCluster is a cluster with real disks, ports and handshakes.
+type tcpCluster struct {
 	t       *testing.T
 	ctx     context.Context
 	world   *consensustest.World
@@ -39,10 +39,10 @@ type wired struct {
 	ended map[string]chan error // under mu
 }
 
-func newWired(t *testing.T, ids ...string) *wired {
+func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	w := &wired{t: t, ctx: ctx, world: consensustest.New(), configs: map[string]Config{}, switchboard: switchboard{nodes: wires{}}, ended: map[string]chan error{}}
+	w := &tcpCluster{t: t, ctx: ctx, world: consensustest.New(), configs: map[string]Config{}, switchboard: switchboard{nodes: registriesByID{}}, ended: map[string]chan error{}}
 	var members []Member
 	for _, id := range ids {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
@@ -59,7 +59,7 @@ func newWired(t *testing.T, ids ...string) *wired {
 	return w
 }
 
-func (w *wired) configure(m Member, members []Member) {
+func (w *tcpCluster) configure(m Member, members []Member) {
 	cfg := onDisk(w.t, w.world, filepath.Join(w.t.TempDir(), "node"))
 	cfg.NodeID, cfg.Bind, cfg.Members = m.ID, m.Address, members
 	cfg.OperatorKey = w.world.Provinces[own].OperatorKey()
@@ -67,7 +67,7 @@ func (w *wired) configure(m Member, members []Member) {
 	w.configs[m.ID] = cfg
 }
 
-func (w *wired) start(ids ...string) {
+func (w *tcpCluster) start(ids ...string) {
 	w.t.Helper()
 	for _, id := range ids {
 		var r *Registry
@@ -88,7 +88,7 @@ func (w *wired) start(ids ...string) {
 	}
 }
 
-func (w *wired) stop(id string) {
+func (w *tcpCluster) stop(id string) {
 	w.t.Helper()
 	r := w.take(id)
 	if r == nil {
@@ -99,7 +99,7 @@ func (w *wired) stop(id string) {
 	}
 }
 
-func (w *wired) leader() *Registry {
+func (w *tcpCluster) leader() *Registry {
 	w.t.Helper()
 	w.mu.Lock()
 	nodes := maps.Clone(w.nodes)
@@ -107,7 +107,7 @@ func (w *wired) leader() *Registry {
 	return nodes[leaderOf(w.t, w.ctx, nodes)]
 }
 
-func (w *wired) until(what string, done func() bool) {
+func (w *tcpCluster) until(what string, done func() bool) {
 	w.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -121,7 +121,7 @@ func (w *wired) until(what string, done func() bool) {
 }
 
 // begin publishes the first lists.
-func (w *wired) begin() {
+func (w *tcpCluster) begin() {
 	w.t.Helper()
 	w.until("the national list is adopted", func() bool { return w.leader().AdoptNational(w.ctx, w.world.Raws()) == nil })
 	list := w.world.Provinces[own].NextList(nil).Raw
@@ -129,7 +129,7 @@ func (w *wired) begin() {
 }
 
 // append appends a batch.
-func (w *wired) append(number uint64, event statuslog.Event) {
+func (w *tcpCluster) append(number uint64, event statuslog.Event) {
 	w.t.Helper()
 	batch := w.world.Provinces[own].Batch(number, event)
 	if err := insist(w.ctx, func() error { _, err := w.leader().AppendBatch(w.ctx, batch); return err }); err != nil {
@@ -138,7 +138,7 @@ func (w *wired) append(number uint64, event statuslog.Event) {
 }
 
 // wantStop waits until a node has stopped itself, with a code.
-func (w *wired) wantStop(id string, code int) {
+func (w *tcpCluster) wantStop(id string, code int) {
 	w.t.Helper()
 	select {
 	case err := <-w.ended[id]:
@@ -153,7 +153,7 @@ func (w *wired) wantStop(id string, code int) {
 }
 
 // wantApart waits until a node stays apart for the given reason.
-func (w *wired) wantApart(id, why string) {
+func (w *tcpCluster) wantApart(id, why string) {
 	w.t.Helper()
 	w.until(id+" stays apart", func() bool {
 		select {
@@ -165,14 +165,14 @@ func (w *wired) wantApart(id, why string) {
 	})
 }
 
-func (w *wired) wipe(id string) {
+func (w *tcpCluster) wipe(id string) {
 	w.t.Helper()
 	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil }) // a last test write may come in between
 }
 
 // No node participates before all founders have met. An absent founder could not distinguish the original directories from later ones.
 func TestFoundingNodesMeetFirst(t *testing.T) {
-	w := newWired(t, "n1", "n2", "n3")
+	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2")
 	w.until("n1 and n2 have met", func() bool {
 		return len(identity(w.nodes["n1"]).Met) == 1 && len(identity(w.nodes["n2"]).Met) == 1
@@ -202,7 +202,7 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 		roll time.Duration
 	}{{"registered", 50 * time.Millisecond}, {"only noted", time.Hour}} {
 		t.Run(test.name, func(t *testing.T) {
-			w := newWired(t, "n1", "n2", "n3")
+			w := newTCPCluster(t, "n1", "n2", "n3")
 			for id, cfg := range w.configs {
 				cfg.RollCall = test.roll
 				w.configs[id] = cfg
@@ -232,7 +232,7 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 
 // A wiped node has no vote and no leader while the nodes that know it are unreachable.
 func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
-	w := newWired(t, "n1", "n2")
+	w := newTCPCluster(t, "n1", "n2")
 	w.start("n1", "n2")
 	w.begin()
 	w.stop("n1")
@@ -249,7 +249,7 @@ func TestWipedNodeAloneDoesNotParticipate(t *testing.T) {
 
 // A joining node is registered before it participates, and is rejected after a wipe. A removed node stops, also after a restart.
 func TestJoinedNodeWipedAndRemoved(t *testing.T) {
-	w := newWired(t, "n1", "n2", "n3")
+	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
 	w.begin()
 	m := Member{ID: "n4", Address: freeports.Address()}
@@ -294,7 +294,7 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 
 // A copy of a data directory at another address stops, and the original continues.
 func TestCopiedDirectoryStops(t *testing.T) {
-	w := newWired(t, "n1", "n2", "n3")
+	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
 	w.begin()
 	w.stop("n3")
@@ -324,7 +324,7 @@ func TestCopiedDirectoryStops(t *testing.T) {
 
 // If a copy claims the original's address, as with one name for two machines, both stop.
 func TestTwinsAtOneAddressStop(t *testing.T) {
-	w := newWired(t, "n1", "n2", "n3")
+	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
 	w.begin()
 	w.stop("n3")
@@ -358,7 +358,7 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 
 // The port opens before Raft starts. Calls must be rejected until then, because their handlers use Raft.
 func TestNoCallsBeforeRaftRuns(t *testing.T) {
-	w := newWired(t, "n1", "n2")
+	w := newTCPCluster(t, "n1", "n2")
 	w.start("n1", "n2")
 	one, two := w.nodes["n1"], w.nodes["n2"]
 	w.until("both take part", func() bool { return one.peers.Participates() && two.peers.Participates() })
@@ -387,7 +387,7 @@ func identity(r *Registry) datadir.Identity {
 
 // A data directory is registered only if its node confirms it. Otherwise one member could lock out another.
 func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
-	w := newWired(t, "n1", "n2", "n3")
+	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
 	w.begin()
 	leader := w.leader()
@@ -413,7 +413,7 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 
 // A node of build 7ef8cff uses protocol 1. It gets a rejection that it can decode and log, and the new node logs it too.
 func TestOldNodeIsRejected(t *testing.T) {
-	w, log := newWired(t, "n1", "n2"), newMessages()
+	w, log := newTCPCluster(t, "n1", "n2"), newMessages()
 	cfg := w.configs["n1"]
 	cfg.Logger = slog.New(log)
 	w.configs["n1"] = cfg

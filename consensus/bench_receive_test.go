@@ -121,6 +121,6 @@ func oneOnDisk(b *testing.B, w *consensustest.World) *Registry {
 	b.Cleanup(func() { r.Close() })
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
-	leaderOf(b, ctx, wires{cfg.NodeID: r})
+	leaderOf(b, ctx, registriesByID{cfg.NodeID: r})
 	return r
 }

@@ -98,7 +98,7 @@ func readFrame(r io.Reader, v any) error {
 // objection until another accepts it.
 func TestOneMemberStopsNoNode(t *testing.T) {
 	for _, says := range []uint8{answerRemoved, answerTwin, answerElsewhere, answerWiped} {
-		w := newWired(t, "n1", "n2", "n3")
+		w := newTCPCluster(t, "n1", "n2", "n3")
 		l := &liar{id: "n3"}
 		l.answer.Store(&handshakeResult{Answer: answerNoted})
 		l.serve(t, w.configs["n3"].Bind)

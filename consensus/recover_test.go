@@ -22,9 +22,9 @@ import (
 )
 
 // recovered stops all nodes of a cluster of three and returns the configuration of n3, the one that is left.
-func recovered(t *testing.T) (*wired, Config) {
+func recovered(t *testing.T) (*tcpCluster, Config) {
 	t.Helper()
-	w := newWired(t, "n1", "n2", "n3")
+	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
 	w.begin()
 	for number := range uint64(3) {
@@ -37,13 +37,13 @@ func recovered(t *testing.T) (*wired, Config) {
 	return w, w.configs["n3"]
 }
 
-func (w *wired) view(id string) *registry.View {
+func (w *tcpCluster) view(id string) *registry.View {
 	d := w.nodes[id].Reading()
 	defer d.Close()
 	return d.View
 }
 
-func (w *wired) logSize(id string) uint64 {
+func (w *tcpCluster) logSize(id string) uint64 {
 	if p := w.view(id).Provinces[own]; p != nil {
 		return p.Log.Size
 	}

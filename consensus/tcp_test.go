@@ -16,13 +16,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// wires are the registries of one process.
-type wires map[string]*Registry
+// registriesByID are the registries of one process.
+type registriesByID map[string]*Registry
 
 // A switchboard tracks the running registries of a test.
 type switchboard struct {
 	mu    sync.Mutex
-	nodes wires // the writer may read it without mu
+	nodes registriesByID // the writer may read it without mu
 }
 
 func (b *switchboard) put(id string, r *Registry) {
@@ -115,7 +115,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 
 func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *switchboard) {
 	t.Helper()
-	configs, board := map[string]Config{}, &switchboard{nodes: wires{}}
+	configs, board := map[string]Config{}, &switchboard{nodes: registriesByID{}}
 	var members []Member
 	for _, id := range []string{"n1", "n2", "n3"} {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
@@ -135,7 +135,7 @@ func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *swi
 	return configs, board
 }
 
-func leaderOf(t testing.TB, ctx context.Context, nodes wires) string {
+func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -156,7 +156,7 @@ func leaderOf(t testing.TB, ctx context.Context, nodes wires) string {
 // Three nodes with TLS elect a leader, write, and accept the old leader again.
 func TestThreeNodesOverTLS(t *testing.T) {
 	w, ca := consensustest.New(), consensustest.NewCA()
-	board := &switchboard{nodes: wires{}}
+	board := &switchboard{nodes: registriesByID{}}
 	nodes := board.nodes
 	var members []Member
 	for _, id := range []string{"n1", "n2", "n3"} {

@@ -47,7 +47,7 @@ func TestNothingInClear(t *testing.T) {
 	}
 	t.Run("gm", func(t *testing.T) {
 		r := record(t, true)
-		r.checkWires(t)
+		r.checkConnections(t)
 		held, others := r.addKeys(t)
 		if held == 0 || others != nil {
 			t.Errorf("%d key files are held, and these are not: %v", held, others)
@@ -126,12 +126,12 @@ func (r *recording) inStreams() (found []string) {
 	return found
 }
 
-// checkWires requires TLCP of each stream, and a suite on each kind of wire.
-func (r *recording) checkWires(t *testing.T) {
-	wires := map[string]string{r.visit.storeAddress: "store"}
+// checkConnections requires TLCP of each stream, and a suite on each kind of connection.
+func (r *recording) checkConnections(t *testing.T) {
+	connections := map[string]string{r.visit.storeAddress: "store"}
 	for _, n := range r.Nodes() {
 		c := &n.Config
-		maps.Copy(wires, map[string]string{
+		maps.Copy(connections, map[string]string{
 			c.Self().Address: "cluster", c.Federation.Listen: "federation", c.API.Listen: "api", c.API.Console.Listen: "console",
 		})
 	}
@@ -140,11 +140,11 @@ func (r *recording) checkWires(t *testing.T) {
 		if err := s.checkTLCP(); err != nil {
 			t.Errorf("stream %s: %v", number, err)
 		}
-		var wire string
+		var connection string
 		for port := range s.sent {
-			wire = cmp.Or(wire, wires[net.JoinHostPort("127.0.0.1", port)])
+			connection = cmp.Or(connection, connections[net.JoinHostPort("127.0.0.1", port)])
 		}
-		counts[wire+" "+cmp.Or(suites[s.suite], "unanswered")]++
+		counts[connection+" "+cmp.Or(suites[s.suite], "unanswered")]++
 	}
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%4d streams: %s", counts[kind], kind)

@@ -86,7 +86,7 @@ func (g *gm) run(ctx context.Context, env []string, args ...string) (string, err
 func (g *gm) addKeys(m *member) error {
 	_, tokenErr := access.Remove(m.TokensFile(), "operator")
 	err := errors.Join(
-		tokenErr, os.Remove(m.path(profile.File)), m.SetTLCP(province.Wires(), nil, m.own.guard, time.Now()), m.SetSignedConfiguration(true),
+		tokenErr, os.Remove(m.path(profile.File)), m.SetTLCP(province.Connections(), nil, m.own.guard, time.Now()), m.SetSignedConfiguration(true),
 	)
 	// A handshake shows the certificates in clear, so they name posts.
 	if err := errors.Join(err, m.issuePair(counterPair, "counter"), m.issuePair(operatorPair, "operator")); err != nil {

@@ -97,7 +97,7 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	take()
 	enable := func() error {
 		p := trusttest.Must(province.Load(dir))
-		trusttest.Must(0, p.SetTLCP([]province.Wire{province.FederationWire}, nil, guard, now.Std()))
+		trusttest.Must(0, p.SetTLCP([]province.Connection{province.FederationConnection}, nil, guard, now.Std()))
 		_, err := p.Pack(guard, now.Std(), nil)
 		return err
 	}

@@ -65,7 +65,7 @@ func (c *issuer) createCAs() error {
 		return keydir.Write(c.p.path(file), ca.PEM())
 	}
 	err := cmp.Or(create(clusterCA, &c.cluster, clustertls.NewAuthority), create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority))
-	if err == nil && len(c.p.TLCPWires) > 0 && !keydir.Exists(c.p.path(TLCPCAFile)) {
+	if err == nil && len(c.p.TLCPConnections) > 0 && !keydir.Exists(c.p.path(TLCPCAFile)) {
 		_, err = c.private()
 	}
 	return err
@@ -116,7 +116,7 @@ func (c *issuer) certifyAll(machines []machine, renew bool) error {
 		if m.https {
 			g.Go(func() error { return c.certifyHTTPS(m, renew) })
 		}
-		if m.mirror == nil && !c.p.uses(ClusterWire) {
+		if m.mirror == nil && !c.p.uses(ClusterConnection) {
 			g.Go(func() error { return c.certifyMember(m, renew) })
 		}
 		for file, subject := range c.p.pairsOf(m) {
@@ -216,16 +216,16 @@ func covers(certificate interface{ VerifyHostname(string) error }, hosts []strin
 func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
 	pairs := map[string]tlcpcert.Subject{}
 	if m.tlcp {
-		pairs[APIWire.Pair()] = tlcpcert.Subject{Name: m.id, Hosts: p.hostsOf(m)}
+		pairs[APIConnection.Pair()] = tlcpcert.Subject{Name: m.id, Hosts: p.hostsOf(m)}
 	}
-	if m.mirror != nil && p.uses(APIWire) {
+	if m.mirror != nil && p.uses(APIConnection) {
 		pairs[config.MirrorPair] = tlcpcert.Subject{Name: m.id, Client: true}
 	}
-	if m.mirror == nil && p.uses(ClusterWire) {
-		pairs[ClusterWire.Pair()] = tlcpnodes.Subject(p.Code, m.id)
+	if m.mirror == nil && p.uses(ClusterConnection) {
+		pairs[ClusterConnection.Pair()] = tlcpnodes.Subject(p.Code, m.id)
 	}
-	if m.mirror == nil && p.uses(FederationWire) && p.National != nil {
-		pairs[FederationWire.Pair()] = tlcpnodes.Subject(p.Code, m.id)
+	if m.mirror == nil && p.uses(FederationConnection) && p.National != nil {
+		pairs[FederationConnection.Pair()] = tlcpnodes.Subject(p.Code, m.id)
 	}
 	return pairs
 }
@@ -237,7 +237,7 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 	if whole && !renew && covers(old, subject.Hosts) {
 		return nil
 	}
-	if name == FederationWire.Pair() {
+	if name == FederationConnection.Pair() {
 		open = c.federation
 	}
 	ca, err := open()

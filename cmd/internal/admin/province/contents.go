@@ -48,13 +48,13 @@ func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 		own(name, stem+"-sign-key.pem", stem+"-encrypt-key.pem")
 	}
 	switch {
-	case m.mirror != nil && p.uses(APIWire):
+	case m.mirror != nil && p.uses(APIConnection):
 		sources[config.UpstreamCA], sources[config.TLCPCA] = TLCPCAFile, TLCPCAFile
 	case m.mirror != nil && !p.PlainHTTP:
 		sources[config.UpstreamCA] = HTTPSCAFile
 	case m.mirror == nil:
 		sources[config.PeerKey] = peerFile(m.index, p.Nodes[m.index].PeerKeys)
-		if !p.uses(ClusterWire) {
+		if !p.uses(ClusterConnection) {
 			own(config.ClusterCertificate, config.ClusterKey)
 			sources[config.ClusterCA] = clusterCA
 		}

@@ -32,7 +32,7 @@ type Options struct {
 	Authority     string   // the operator's 统一社会信用代码, under which its CA is listed; default: Code
 	Allow         []string // address ranges of the clients, for settings.yaml
 
-	TLCP                           []Wire
+	TLCP                           []Connection
 	PlainHTTP, SignedConfiguration bool
 }
 
@@ -102,14 +102,14 @@ func (o Options) state() (*State, error) {
 	}
 	s := &State{
 		Version: 1, Code: o.Code, NameZH: zh, NameEN: en, Authority: o.Authority, ClusterID: newClusterID(), Founding: len(o.Nodes),
-		TLCPWires: union(o.TLCP, nil), PlainHTTP: o.PlainHTTP, SignedConfiguration: o.SignedConfiguration,
+		TLCPConnections: union(o.TLCP, nil), PlainHTTP: o.PlainHTTP, SignedConfiguration: o.SignedConfiguration,
 	}
 	for _, r := range o.Allow {
 		if _, err := netip.ParsePrefix(r); err != nil {
 			return nil, fmt.Errorf("--allow %.60q: want an address range such as 10.31.0.0/16", r)
 		}
 	}
-	if err := checkWires(o.TLCP); err != nil {
+	if err := checkConnections(o.TLCP); err != nil {
 		return nil, err
 	}
 	if s.Authority == "" {

@@ -117,7 +117,7 @@ func (p *Province) ServerCA() (string, error) { return p.serverCA(p.dir) }
 
 func (s *State) serverCA(dir string) (string, error) {
 	file := HTTPSCAFile
-	if s.uses(APIWire) {
+	if s.uses(APIConnection) {
 		file = TLCPCAFile
 	} else if s.PlainHTTP {
 		return "", nil

@@ -43,7 +43,7 @@ func (m machine) owner() string {
 func (s *State) nodeMachines() (all []machine) {
 	for i, n := range s.current() {
 		all = append(all, machine{
-			name: nodeName(i), id: n.ID, index: i, Addresses: n.Addresses, tlcp: s.uses(APIWire), https: !s.uses(APIWire) && !s.PlainHTTP,
+			name: nodeName(i), id: n.ID, index: i, Addresses: n.Addresses, tlcp: s.uses(APIConnection), https: !s.uses(APIConnection) && !s.PlainHTTP,
 		})
 	}
 	return all
@@ -54,7 +54,7 @@ func (s *State) mirrorMachine(who access.Principal) machine {
 	m := machine{name: who.Name, id: who.Name, mirror: &who}
 	u, _ := url.Parse(cmp.Or(who.Address, "http://"+config.MirrorListen)) // CheckMirror has checked it
 	secure := u.Scheme == "https"
-	m.Host, m.tlcp, m.https = u.Hostname(), secure && s.uses(APIWire), secure && !s.uses(APIWire)
+	m.Host, m.tlcp, m.https = u.Hostname(), secure && s.uses(APIConnection), secure && !s.uses(APIConnection)
 	m.API, _ = strconv.Atoi(cmp.Or(u.Port(), map[bool]string{false: "80", true: "443"}[secure]))
 	if ip, _ := netip.ParseAddr(m.Host); !ip.IsLoopback() && m.Host != "localhost" {
 		m.Listen = "0.0.0.0" // the address may be that of a gateway
@@ -132,10 +132,10 @@ func (s *State) configureNode(c *config.Config, m machine) {
 	if m.Listen != "" && m.ClusterHost == "" {
 		c.Cluster.Listen = m.listenOn(m.Raft)
 	}
-	if s.uses(ClusterWire) {
+	if s.uses(ClusterConnection) {
 		c.Cluster.TLCP = new(tlcpcert.Paths)
 	}
-	if s.uses(FederationWire) {
+	if s.uses(FederationConnection) {
 		c.Federation.TLCP = new(tlcpcert.Paths)
 	}
 }

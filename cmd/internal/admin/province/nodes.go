@@ -120,7 +120,7 @@ func (a Addresses) Member() string {
 
 // URL returns the address of a node's HTTP interface.
 func (s *State) URL(n Node) string {
-	if s.PlainHTTP && !s.uses(APIWire) {
+	if s.PlainHTTP && !s.uses(APIConnection) {
 		return "http://" + n.hostPort(n.API)
 	}
 	return "https://" + n.hostPort(n.API)

@@ -65,11 +65,11 @@ type State struct {
 
 	AuditReaders []string `json:"auditReaders"` // as audit.readers
 
-	TLCPWires           []Wire    `json:"tlcpWires,omitzero"`           // the connections that use TLCP
-	Hosts               []string  `json:"hosts,omitzero"`               // further names in the nodes' certificates for HTTP, such as a load balancer's
-	PlainHTTP           bool      `json:"plainHttp,omitzero"`           // the nodes serve HTTP in clear, unless they use TLCP for it
-	SignedConfiguration bool      `json:"signedConfiguration,omitzero"` // each node.yaml is signed
-	Placement           Placement `json:"placement,omitzero"`
+	TLCPConnections     []Connection `json:"tlcpConnections,omitzero"`     // the connections that use TLCP
+	Hosts               []string     `json:"hosts,omitzero"`               // further names in the nodes' certificates for HTTP, such as a load balancer's
+	PlainHTTP           bool         `json:"plainHttp,omitzero"`           // the nodes serve HTTP in clear, unless they use TLCP for it
+	SignedConfiguration bool         `json:"signedConfiguration,omitzero"` // each node.yaml is signed
+	Placement           Placement    `json:"placement,omitzero"`
 
 	Serial uint64 `json:"serial,omitzero"` // of the newest bundles; zero before the first
 	// Pin is the digest of the national list that the cluster starts from. It is part of the cluster's identity.

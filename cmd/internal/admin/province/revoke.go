@@ -76,7 +76,7 @@ func (t TLCP) knownCertificates() (all []*certs.Certificate, _ error) {
 func (t TLCP) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 	return func(yield func(string, *tlcp.Peer) bool) {
 		for _, m := range t.p.nodeMachines() {
-			for _, w := range t.p.TLCPWires {
+			for _, w := range t.p.TLCPConnections {
 				if pair, err := tlcpcert.ReadPair(t.p.path(m.file(w.Pair()))); err == nil && !yield(m.id, pair) {
 					return
 				}

@@ -11,20 +11,22 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
-// A Wire is a kind of connection that can use TLCP.
-type Wire = config.Connection
+// A Connection is a kind of connection that can use TLCP.
+type Connection = config.Connection
 
-// The wires.
+// The kinds of connection.
 const (
-	ClusterWire    = config.ClusterConnection
-	FederationWire = config.FederationConnection
-	APIWire        = config.APIConnection // includes the console
+	ClusterConnection    = config.ClusterConnection
+	FederationConnection = config.FederationConnection
+	APIConnection        = config.APIConnection // includes the console
 )
 
-// Wires returns all wires.
-func Wires() []Wire { return []Wire{ClusterWire, FederationWire, APIWire} }
+// Connections returns all kinds of connection.
+func Connections() []Connection {
+	return []Connection{ClusterConnection, FederationConnection, APIConnection}
+}
 
-func (s *State) uses(w Wire) bool { return slices.Contains(s.TLCPWires, w) }
+func (s *State) uses(w Connection) bool { return slices.Contains(s.TLCPConnections, w) }
 
 // TLCP manages the certificate pairs of the province's clients and servers.
 type TLCP struct{ p *Province }
@@ -32,22 +34,22 @@ type TLCP struct{ p *Province }
 // TLCP returns the part that manages pairs.
 func (p *Province) TLCP() TLCP { return TLCP{p} }
 
-// SetTLCP makes exactly the wires use TLCP; the others use TLS, and the federation Noise alone. hosts are further names of the HTTP
+// SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation Noise alone. hosts are further names of the HTTP
 // interface, such as a load balancer's, and add to the earlier ones. Call Pack afterwards, which issues the pairs.
-func (p *Province) SetTLCP(wires []Wire, hosts []string, guard keyfile.Guard, now time.Time) error {
-	if err := cmp.Or(checkWires(wires), checkNames(hosts), p.checkGuard(guard)); err != nil {
+func (p *Province) SetTLCP(connections []Connection, hosts []string, guard keyfile.Guard, now time.Time) error {
+	if err := cmp.Or(checkConnections(connections), checkNames(hosts), p.checkGuard(guard)); err != nil {
 		return err
 	}
-	if p.uses(APIWire) && !slices.Contains(wires, APIWire) && p.PlainHTTP {
+	if p.uses(APIConnection) && !slices.Contains(connections, APIConnection) && p.PlainHTTP {
 		return errors.New("without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`")
 	}
-	if len(wires) > 0 {
+	if len(connections) > 0 {
 		if _, err := p.TLCP().privateCA(guard, now); err != nil {
 			return err
 		}
 	}
 	return p.change(func(s *State) error {
-		s.TLCPWires, s.Hosts = union(wires, nil), union(s.Hosts, hosts)
+		s.TLCPConnections, s.Hosts = union(connections, nil), union(s.Hosts, hosts)
 		return nil
 	})
 }
@@ -73,9 +75,9 @@ func union[T cmp.Ordered](a, b []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-func checkWires(wires []Wire) error {
-	if slices.ContainsFunc(wires, func(w Wire) bool { return !slices.Contains(Wires(), w) }) {
-		return fmt.Errorf("wires %.20q, want one or more of %q", wires, Wires())
+func checkConnections(connections []Connection) error {
+	if slices.ContainsFunc(connections, func(w Connection) bool { return !slices.Contains(Connections(), w) }) {
+		return fmt.Errorf("connections %.20q, want one or more of %q", connections, Connections())
 	}
 	return nil
 }

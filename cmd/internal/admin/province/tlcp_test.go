@@ -20,12 +20,12 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 1))})
 	w.join()
 	c := w.province
-	if err := c.SetTLCP([]province.Wire{province.APIWire}, nil, keyfile.Under("wrong"), now.Std()); err == nil {
+	if err := c.SetTLCP([]province.Connection{province.APIConnection}, nil, keyfile.Under("wrong"), now.Std()); err == nil {
 		t.Fatal("SetTLCP() accepts a wrong passphrase")
 	}
-	trusttest.Must(0, c.SetTLCP(province.Wires(), []string{"front.example"}, guard, now.Std()))
-	w.write(province.FederationWire.CA(), trusttest.Must(c.ServerCA()))
-	trusttest.Must(0, c.SetTLCP(province.Wires(), nil, guard, now.Std()))
+	trusttest.Must(0, c.SetTLCP(province.Connections(), []string{"front.example"}, guard, now.Std()))
+	w.write(province.FederationConnection.CA(), trusttest.Must(c.ServerCA()))
+	trusttest.Must(0, c.SetTLCP(province.Connections(), nil, guard, now.Std()))
 
 	w.addNode("")
 	w.install()
@@ -33,7 +33,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := w.installed("node-2")
-	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationWire.CA() || cfg.API.Console.Listen != "10.0.0.9:8202" {
+	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CA() || cfg.API.Console.Listen != "10.0.0.9:8202" {
 		t.Errorf("the new node has %+v and %+v, want the first one's CA and its own address", cfg.Federation.TLCP, cfg.API.Console)
 	}
 	if opened, err := node.Check(cfg); !opened || err != nil {
@@ -55,7 +55,7 @@ func TestPairsFollowTheNodes(t *testing.T) {
 		t.Error("Renew() must replace all but the pair of the outside CA")
 	}
 
-	trusttest.Must(0, c.SetTLCP([]province.Wire{province.APIWire}, nil, guard, now.Std()))
+	trusttest.Must(0, c.SetTLCP([]province.Connection{province.APIConnection}, nil, guard, now.Std()))
 	if cfg = w.installed("node-2"); cfg.Cluster.TLS == nil || cfg.Federation.TLCP != nil || cfg.API.TLCP == nil {
 		t.Errorf("the configuration is %+v, want TLCP for HTTP alone", cfg)
 	}

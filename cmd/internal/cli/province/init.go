@@ -22,7 +22,7 @@ type provinceInitOutput struct {
 }
 
 func provinceInit() *cobra.Command {
-	var hosts, listen, wires []string
+	var hosts, listen, connections []string
 	var n, base int
 	var o province.Options
 	c := cli.Command("init CODE --host A,B,C --allow RANGE", cobra.ExactArgs(1), "Create a province's key directory, its nodes and its request to be admitted")
@@ -38,7 +38,7 @@ Without --host, three nodes run on this machine.`
 	f.IntVar(&o.ListKeys, "list-keys", 1, "number of keys for trust lists")
 	f.IntVar(&o.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
 	f.StringVar(&o.Authority, "authority", "", "the operator's unified social credit code, under which its CA is listed (default: the province's code)")
-	f.StringSliceVar(&wires, "tlcp", nil, "speak only TLCP (GB/T 38636) on these connections")
+	f.StringSliceVar(&connections, "tlcp", nil, "speak only TLCP (GB/T 38636) on these connections")
 	c.Flag("tlcp").NoOptDefVal = "cluster,federation,api"
 	f.BoolVar(&o.SignedConfiguration, "signed-configuration", false, "sign each node.yaml; a node then needs its pin to start")
 	f.BoolVar(&o.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
@@ -58,8 +58,8 @@ Without --host, three nodes run on this machine.`
 			return err
 		}
 		o.Code = trust.Province(args[0])
-		for _, wire := range wires {
-			o.TLCP = append(o.TLCP, province.Wire(wire))
+		for _, connection := range connections {
+			o.TLCP = append(o.TLCP, province.Connection(connection))
 		}
 		guard, err := cli.NewGuard(c)
 		if err != nil {

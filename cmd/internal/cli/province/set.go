@@ -22,14 +22,14 @@ import (
 
 // A setter is one run of set, with the flags of all topics.
 type setter struct {
-	c             *cobra.Command
-	p             *province.Province
-	id            string // of a code
-	off           bool
-	above         uint32
-	types, fields []string
-	wires, hosts  []string
-	patternOf     func(id string) (pattern.Pattern, error)
+	c                  *cobra.Command
+	p                  *province.Province
+	id                 string // of a code
+	off                bool
+	above              uint32
+	types, fields      []string
+	connections, hosts []string
+	patternOf          func(id string) (pattern.Pattern, error)
 }
 
 // A topic is something that set changes.
@@ -46,7 +46,7 @@ var topics = []topic{
 	{"counter", []string{"type", "field"}, []string{"field"}, (*setter).counter},
 	{"open", []string{"type"}, nil, (*setter).open},
 	{"code", []string{"name", "start", "no-start", "end", "length", "alphabet", "kind"}, []string{"name", "length", "alphabet", "kind"}, (*setter).code},
-	{"tlcp", []string{"wires", "host"}, nil, (*setter).tlcp},
+	{"tlcp", []string{"connections", "host"}, nil, (*setter).tlcp},
 	{"signed-configuration", nil, nil, func(s *setter) error {
 		return s.nodes(func(keyfile.Guard) error { return s.p.SetSignedConfiguration(!s.off) })
 	}},
@@ -69,7 +69,7 @@ code ID --name NAME (--start TEXT | --no-start) --length N --alphabet A --kind l
 
 Protections of the nodes, which take effect with new bundles:
 
-tlcp [--wires LIST] [--host NAME]: these connections, and no others, use TLCP.
+tlcp [--connections LIST] [--host NAME]: these connections, and no others, use TLCP.
 
 signed-configuration: a node starts only with a signed node.yaml.
 
@@ -79,7 +79,7 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 	c.Flags().StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated for complete")
 	c.Flags().StringArrayVar(&s.fields, "field", nil, "name of a field as the credential spells it; may be repeated, and replaces the earlier choice")
 	s.patternOf = cli.PatternFlags(c)
-	c.Flags().StringSliceVar(&s.wires, "wires", nil, "connections that use TLCP: api, cluster or federation (default: all)")
+	c.Flags().StringSliceVar(&s.connections, "connections", nil, "connections that use TLCP: api, cluster or federation (default: all)")
 	c.Flags().StringSliceVar(&s.hosts, "host", nil, "further names or addresses under which clients reach the nodes by TLCP")
 	names := flagNames(c)
 	for _, name := range names { // each topic has its own required flags
@@ -224,12 +224,12 @@ func (s *setter) nodes(change func(keyfile.Guard) error) error {
 }
 
 func (s *setter) tlcp() error {
-	var wires []province.Wire
-	for _, name := range s.wires {
-		wires = append(wires, province.Wire(name))
+	var connections []province.Connection
+	for _, name := range s.connections {
+		connections = append(connections, province.Connection(name))
 	}
-	if len(wires) == 0 && !s.off {
-		wires = province.Wires()
+	if len(connections) == 0 && !s.off {
+		connections = province.Connections()
 	}
-	return s.nodes(func(guard keyfile.Guard) error { return s.p.SetTLCP(wires, s.hosts, guard, time.Now()) })
+	return s.nodes(func(guard keyfile.Guard) error { return s.p.SetTLCP(connections, s.hosts, guard, time.Now()) })
 }
