@@ -132,7 +132,7 @@ func collectStatus(emit emitFunc, v *registry.View, p *registry.Province) {
 		return
 	}
 	emit("province_admitted", bit(e.Status == national.Admitted), string(p.Code))
-	if held, _ := v.Holds(p); held > 0 && e.Status == national.Admitted {
+	if held, _ := v.CompareNationalList(p); held > 0 && e.Status == national.Admitted {
 		emit("national_list_lag", float64(v.National.Sequence-min(held, v.National.Sequence)), string(p.Code))
 	}
 	if p.Code == v.Own && e.Status != national.Admitted {
@@ -228,7 +228,7 @@ func collectProvince(emit emitFunc, n *national.Document, p *registry.Province, 
 		emit("list_number", float64(p.List.Number), code)
 		emit("anchors", float64(p.List.Counting), code)
 		if p.Local { // only its own operator can mend a list
-			emit("anchors_refused", float64(len(p.List.ToMend(n, trust.TimeOf(now)))), code)
+			emit("anchors_refused", float64(len(p.List.NeedCorrection(n, trust.TimeOf(now)))), code)
 		}
 	}
 	emit("log_size", float64(p.Log.Size), code)

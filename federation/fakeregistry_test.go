@@ -254,7 +254,7 @@ func (r *fakeRegistry) AdoptUpdate(ctx context.Context, u registry.Update) error
 		if err := read.CheckSigned(held.Entry); err != nil {
 			return err
 		}
-		evaluated = list.Evaluate(read, held.Entry, r.view.National.Roots).Held()
+		evaluated = list.Evaluate(read, held.Entry, r.view.National.Roots).Indexed()
 	}
 	if evaluated == nil || evaluated.Digest != doc.TrustList.Digest {
 		return trust.Refuse(trust.DigestMismatch, "trust list")
@@ -429,7 +429,7 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	edit(&l)
 	doc := must(list.Read(must(l.Sign(key(string(r.own) + " list")))))
 	r.lists[doc.Digest] = doc.Raw
-	evaluated := list.Evaluate(doc, held.Entry, r.view.National.Roots).Held()
+	evaluated := list.Evaluate(doc, held.Entry, r.view.National.Roots).Indexed()
 	r.change(r.own, func(p *registry.Province) { p.List = evaluated })
 }
 

@@ -22,7 +22,7 @@ func (w *world) names(at, c trust.Province, ids ...peer.ID) {
 		l.Peers = append(l.Peers, national.Peer{ID: id.String()})
 	}
 	doc := must(list.Read(must(l.Sign(key(string(c) + " list")))))
-	w.at[at].reg.change(c, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Held() })
+	w.at[at].reg.change(c, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Indexed() })
 }
 
 func idOf(name string) peer.ID { return must(peer.IDFromPublicKey(identityOf(name).GetPublic())) }
@@ -67,7 +67,7 @@ func TestListWithRevokedKeysAdmitsNobody(t *testing.T) {
 	for _, code := range w.order {
 		w.at[sh].reg.change(code, func(p *registry.Province) {
 			raw := must(p.List.Evaluated().List.Sign(key("a key that is listed no longer")))
-			p.List = (&list.Evaluated{Document: must(list.Read(raw))}).Held()
+			p.List = (&list.Evaluated{Document: must(list.Read(raw))}).Indexed()
 		})
 	}
 	for _, test := range []struct {

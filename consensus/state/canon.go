@@ -59,7 +59,7 @@ func (c canon) anchors(l *storedList) canon {
 		return c.flag(false)
 	}
 	f := &l.Findings
-	return c.flag(true).number(f.Version).digest(f.Grounds).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
+	return c.flag(true).number(f.Version).digest(f.InputDigest).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
 }
 
 // sumOfBatch returns the digest of a parsed batch that follows the digest before. It hashes in pieces, to avoid a copy of all events.

@@ -43,14 +43,14 @@ type NewList struct {
 
 // storedList is a trust list in force, with its facts.
 type storedList struct {
-	*list.Held
+	*list.Indexed
 	facts      *Facts
 	compressed []byte // see CompressList
 }
 
 func newStoredList(compressed []byte, f *Facts, roots []*certs.Certificate) *storedList {
 	source := list.Source{Read: func() ([]byte, error) { return DecompressList(compressed) }, Keep: newBlocks}
-	return &storedList{list.Hold(source, &f.Summary, &f.Findings, roots), f, compressed}
+	return &storedList{list.NewIndexed(source, &f.Summary, &f.Findings, roots), f, compressed}
 }
 
 // put writes a list and its facts.
@@ -86,7 +86,7 @@ func CheckFacts(stored, again *Facts) error {
 	if string(encode(stored.Summary)) != string(encode(again.Summary)) || string(stored.Signers) != string(again.Signers) {
 		return fmt.Errorf("the stored facts do not match the list")
 	}
-	if stored.Findings.Grounds != again.Findings.Grounds {
+	if stored.Findings.InputDigest != again.Findings.InputDigest {
 		return fmt.Errorf("it was evaluated under another national list")
 	}
 	return stored.Findings.Check(&again.Findings)

@@ -81,7 +81,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	apply(change, Moved)
 	change.Findings[0].List = doc.Digest
 	v := apply(change, Applied)
-	if got := v.Provinces[own].List; got.Grounds != again.Findings.Grounds || got.Counting != again.Findings.Counting || got.Refused == 0 {
+	if got := v.Provinces[own].List; got.InputDigest != again.Findings.InputDigest || got.Counting != again.Findings.Counting || got.Refused == 0 {
 		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew", got.Counting, got.Refused, again.Findings.Counting, again.Findings.Refused)
 	}
 	change.Before = first.Digest

@@ -142,12 +142,12 @@ func listsUnder(r store.Reader, provinces []*province, n *national.Document, fou
 				return nil, err
 			}
 		}
-		grounds := list.Grounds(entry, n.Roots)
-		if held == nil || grounds == held.Grounds {
+		grounds := list.InputDigest(entry, n.Roots)
+		if held == nil || grounds == held.InputDigest {
 			continue
 		}
 		at := slices.IndexFunc(found, func(f NewFindings) bool {
-			return f.Province == code && f.List == held.Digest && f.Findings.Grounds == grounds
+			return f.Province == code && f.List == held.Digest && f.Findings.InputDigest == grounds
 		})
 		if at < 0 {
 			return nil, errMoved

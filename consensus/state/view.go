@@ -41,7 +41,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	q.Code, q.Entry, q.Head = p.code, p.entry, p.head
 	q.List, q.ListKeysRevoked = nil, false
 	if p.list != nil {
-		q.List, q.ListKeysRevoked = p.list.Held, p.list.ListKeysRevoked
+		q.List, q.ListKeysRevoked = p.list.Indexed, p.list.ListKeysRevoked
 	}
 	q.Local, q.OwnHeartbeats, q.LastBatches = p.local, p.heartbeats.times, nil
 	if p.local {

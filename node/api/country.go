@@ -73,9 +73,9 @@ type Member struct {
 	// NationalList is the number of the list that its newest head names; 0 without a head.
 	NationalList uint64 `json:"nationalList"`
 	// Holds compares that list with the node's: same, older, newer, rival (same number, other content) or unknown.
-	Holds      registry.Holding `json:"holds"`
-	Issued     trust.Time       `json:"issued,omitzero"` // of its newest head; absent without one
-	AgeSeconds int64            `json:"ageSeconds"`      // of that head
+	Holds      registry.ListComparison `json:"holds"`
+	Issued     trust.Time              `json:"issued,omitzero"` // of its newest head; absent without one
+	AgeSeconds int64                   `json:"ageSeconds"`      // of that head
 	// FormatVersion is the newest version that all its nodes that were heard from can read; 0 if unknown.
 	FormatVersion uint64 `json:"formatVersion"`
 

@@ -41,8 +41,8 @@ type FederationProvince struct {
 	LastErrorAt  trust.Time        `json:"lastErrorAt,omitzero"`
 
 	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
-	NationalList uint64           `json:"nationalList"`
-	Holds        registry.Holding `json:"holds"`
+	NationalList uint64                  `json:"nationalList"`
+	Holds        registry.ListComparison `json:"holds"`
 
 	// FormatVersion is the newest version that all nodes of the province have announced support for; 0 if none has announced one.
 	FormatVersion uint64 `json:"formatVersion"`

@@ -130,8 +130,8 @@ type ProvinceState struct {
 	Overdue    []OverdueAuthority `json:"overdue,omitzero"` // only if Local
 
 	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
-	NationalList uint64           `json:"nationalList"`
-	Holds        registry.Holding `json:"holds"`
+	NationalList uint64                  `json:"nationalList"`
+	Holds        registry.ListComparison `json:"holds"`
 
 	StatusSince  trust.Time `json:"statusSince,omitzero"`  // absent while it is admitted, like the next two
 	StatusReason string     `json:"statusReason,omitzero"` // in the coordinator's words

@@ -49,7 +49,7 @@ func newScene() *scene {
 		source := list.Source{Read: func() ([]byte, error) { return d.Raw, nil }, Cache: list.NewCache(1)}
 		s.view.Provinces[code] = &registry.Province{
 			Code: code, Entry: entry, Local: code == own, Head: p.NextHead(start, nil),
-			List: list.Hold(source, d.Summary(), new(list.Survey(d, entry, n.Roots)), n.Roots),
+			List: list.NewIndexed(source, d.Summary(), new(list.FindLazily(d, entry, n.Roots)), n.Roots),
 		}
 	}
 	s.config.Node = s

@@ -28,9 +28,9 @@ func (h *Handler) frame(c *route.Call) error {
 }
 
 // sight releases the slot, so that a slow client does not hold it.
-func (h *Handler) sight(ctx context.Context, frame []byte) (formats.Sighting, error) {
+func (h *Handler) sight(ctx context.Context, frame []byte) (formats.Detection, error) {
 	defer h.files.Release()
 	ctx, cancel := context.WithTimeout(ctx, maxJudging)
 	defer cancel()
-	return formats.Sight(frame, budget.New(verdict.MaxWork, ctx.Done()))
+	return formats.Detect(frame, budget.New(verdict.MaxWork, ctx.Done()))
 }

@@ -55,7 +55,7 @@ func TestFrame(t *testing.T) {
 		{"after the refusals", empty, http.StatusOK, "none"},
 	} {
 		response := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify/frame", Kind: "image/jpeg", Body: c.body})
-		var got formats.Sighting
+		var got formats.Detection
 		if response.Code == http.StatusOK {
 			apitest.Read(t, response, &got)
 		}

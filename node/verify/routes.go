@@ -84,7 +84,7 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "POST /v1/verify/frame", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.frame,
-			ZH: "查看摄像头的一帧中有没有二维码", EN: "Tell whether a camera's frame shows a code", Media: "image/jpeg", Out: formats.Sighting{},
+			ZH: "查看摄像头的一帧中有没有二维码", EN: "Tell whether a camera's frame shows a code", Media: "image/jpeg", Out: formats.Detection{},
 		},
 		{
 			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.batch,

@@ -10,7 +10,7 @@ const (
 	Unknown     = "unknown"
 )
 
-// Barred reports whether a status says that the licence is not in force.
-func Barred(status string) bool {
+// NotInForce reports whether a status says that the licence is not in force.
+func NotInForce(status string) bool {
 	return status == NotYetValid || status == Suspended || status == Expired || status == Revoked
 }

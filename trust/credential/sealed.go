@@ -92,20 +92,20 @@ type KeyUse struct {
 	Stamped     trust.Time // of a trusted time stamp on the document's signature; 0 if it has none
 }
 
-// A Standing says whether the key of a KeyUse could sign. Package verdict decides it.
-type Standing int
+// A KeyStatus says whether the key of a KeyUse could sign. Package verdict decides it.
+type KeyStatus int
 
 // The standings, from best to worst.
 const (
-	Good      Standing = iota
-	Unusual            // the certificate had expired or is for another use, but the list names that very certificate
-	Undecided          // no anchor covers it, or its status is unknown
-	Lapsed             // the certificate was not in force, or is for another use
-	Barred             // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
+	Good      KeyStatus = iota
+	Unusual             // the certificate had expired or is for another use, but the list names that very certificate
+	Undecided           // no anchor covers it, or its status is unknown
+	Lapsed              // the certificate was not in force, or is for another use
+	Barred              // the certificate or a CA above it was revoked, the key stolen, or the anchor withdrawn
 )
 
 // OfMaker returns the finding for a seal's maker with this standing, or "".
-func (s Standing) OfMaker() SealCode {
+func (s KeyStatus) OfMaker() SealCode {
 	return [...]SealCode{Unusual: SealMakerUnusual, Undecided: SealUndecided, Lapsed: SealMakerLapse, Barred: SealMakerRevoked}[s]
 }
 
@@ -114,8 +114,8 @@ type SealTrust struct {
 	Now  trust.Time
 	Skew trust.Time // how many seconds a signing time may be ahead of Now
 
-	// Standing judges the key of a seal's maker or of a further signer, and gives a detail. If it is nil, every key is Undecided.
-	Standing func(KeyUse) (_ Standing, detail string)
+	// KeyStatus judges the key of a seal's maker or of a further signer, and gives a detail. If it is nil, every key is Undecided.
+	KeyStatus func(KeyUse) (_ KeyStatus, detail string)
 
 	Checks *certs.SignatureCache // optional
 	RSA    bool                  // the national list grants the province certs.RS256

@@ -48,7 +48,7 @@ func (p *Province) Signers(c *credential.Credential) iter.Seq[*list.Anchored] {
 func (p *Province) Candidates(s Search) []*list.Anchored {
 	c := s.Credential
 	found := slices.Collect(p.Signers(c))
-	for a := range p.vouching(s).Anchors() {
+	for a := range p.coveringCAs(s).Anchors() {
 		if names(c, a) && !Signs(a, c) && slices.Contains(s.Issuers, a.Certificate.Subject()) {
 			found = append(found, a)
 		}
@@ -60,7 +60,7 @@ func (p *Province) Candidates(s Search) []*list.Anchored {
 // verifier parse a whole list. That includes anchors whose hint only has the same term. In a surveyed list, a number above limit may be
 // too high.
 func (p *Province) CountCandidates(s Search, limit int) int {
-	return p.vouching(s).Or(p.hinted(s.Credential).Marked(list.Direct)).Count(limit)
+	return p.coveringCAs(s).Or(p.hinted(s.Credential).Marked(list.Direct)).Count(limit)
 }
 
 // names reports whether c names a, or no anchor.
@@ -81,13 +81,13 @@ func (p *Province) hinted(c *credential.Credential) list.Selection {
 	return p.List.Select()
 }
 
-// vouching selects the CAs of s.
-func (p *Province) vouching(s Search) list.Selection {
+// coveringCAs selects the CAs of s.
+func (p *Province) coveringCAs(s Search) list.Selection {
 	terms := make([]list.Term, len(s.Issuers))
 	for i, name := range s.Issuers {
 		terms[i] = list.ByName(name)
 	}
-	cas := p.List.Select(terms...).Marked(list.Vouching)
+	cas := p.List.Select(terms...).Marked(list.CoveringCA)
 	if id := s.Credential.Anchor; id != "" && len(terms) > 0 {
 		return cas.And(p.List.Select(list.ByID(id)))
 	}
@@ -101,7 +101,7 @@ func (p *Province) Anchor(id string) *list.Anchored {
 
 // Signs reports whether a may have signed c directly: a covers its own certificate, which matches c's key hint.
 func Signs(a *list.Anchored, c *credential.Credential) bool {
-	return HintFits(c, a.Certificate) && a.SpeaksFor(a.Certificate)
+	return HintFits(c, a.Certificate) && a.Covers(a.Certificate)
 }
 
 // HintFits reports whether signer matches all bytes of c's key hint. A credential without a hint matches any signer.

@@ -25,5 +25,5 @@ func (v *View) Closed(home trust.Province, credentialType string) bool {
 		return false
 	}
 	p := v.Provinces[home]
-	return !p.Counts() || !slices.Contains(p.List.Rest().OpenedTypes, credentialType)
+	return !p.Counts() || !slices.Contains(p.List.WithoutAnchors().OpenedTypes, credentialType)
 }

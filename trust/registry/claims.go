@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// Homes returns the provinces that may speak about an authority. The home is the province in the authority's code if the national list
+// Homes returns the provinces whose lists are authoritative for an authority. The home is the province in the authority's code if the national list
 // has it. Otherwise, as for central bodies, it is every province that is granted the authority. v must have a national list.
 func (v *View) Homes(authority string) (homes []trust.Province) {
 	if code, placed := identifier.Home(authority); placed {
@@ -42,10 +42,10 @@ func (p *Province) Known(text string) iter.Seq[*list.Anchored] {
 func goesBy(a *list.Anchored, text string) bool {
 	c := a.Certificate
 	return text != "" && (a.Authority == text || a.Name == text || slices.Contains(a.Subjects, text) ||
-		a.SpeaksFor(c) && (c.OrganizationCode() == text || c.SubjectDigest().String() == text))
+		a.Covers(c) && (c.OrganizationCode() == text || c.SubjectDigest().String() == text))
 }
 
 // Complete reports whether p states that its list has all its issuers of a credential type, and may grant that type. p must count.
 func (p *Province) Complete(credentialType string) bool {
-	return slices.Contains(p.List.Rest().CompleteTypes, credentialType) && p.Entry.MayGrant(credentialType)
+	return slices.Contains(p.List.WithoutAnchors().CompleteTypes, credentialType) && p.Entry.MayGrant(credentialType)
 }

@@ -12,25 +12,25 @@ import (
 
 // An index keeps what verdicts derive from one trust list. Each part is filled on first use.
 type index struct {
-	of     *list.Held
+	of     *list.Indexed
 	checks certs.SignatureCache // signatures verified under this list
 	series sync.Map             // *Partition without anchors, by partitionID
 	keys   sync.Map             // ListedKey, by the KeyID of a certificate
 
-	cas        func() map[certs.Name]namesakes
+	cas        func() map[certs.Name]sameNameCAs
 	partitions func() partitions
 	points     func() map[partitionID]partitionID
 }
 
-func newIndex(l *list.Held) *index {
+func newIndex(l *list.Indexed) *index {
 	x := &index{of: l}
 	x.cas, x.partitions = sync.OnceValue(x.findCAs), sync.OnceValue(x.findPartitions)
 	x.points = sync.OnceValue(x.findPoints)
 	return x
 }
 
-// namesakes are the keys of the CAs with one name.
-type namesakes struct {
+// sameNameCAs has the keys of the CAs with one name.
+type sameNameCAs struct {
 	certificates []*certs.Certificate // one of each key
 	crls         []trust.Subject      // the status subjects of their CRLs
 }
@@ -39,21 +39,21 @@ type namesakes struct {
 const maxKeys = 32
 
 // findCAs includes the CAs of refused anchors, because a CRL outlives the entry under which it was imported.
-func (x *index) findCAs() map[certs.Name]namesakes {
-	all := map[certs.Name]namesakes{}
+func (x *index) findCAs() map[certs.Name]sameNameCAs {
+	all := map[certs.Name]sameNameCAs{}
 	for _, ca := range x.of.CAs() {
 		known := all[ca.Subject()]
 		if subject := statuslog.CRLSubject(ca, nil); len(known.crls) < maxKeys && !slices.Contains(known.crls, subject) {
-			all[ca.Subject()] = namesakes{append(known.certificates, ca), append(known.crls, subject)}
+			all[ca.Subject()] = sameNameCAs{append(known.certificates, ca), append(known.crls, subject)}
 		}
 	}
 	return all
 }
 
 // named returns the CAs with a name. x may be nil.
-func (x *index) named(name certs.Name) namesakes {
+func (x *index) named(name certs.Name) sameNameCAs {
 	if x == nil || !x.of.MayHaveCA(name) {
-		return namesakes{}
+		return sameNameCAs{}
 	}
 	return x.cas()[name]
 }

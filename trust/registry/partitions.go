@@ -11,7 +11,7 @@ import (
 )
 
 // A Partition is a CRL whose addresses a trust list names (docs/formats/crl.md). Nobody can tell whether such a CRL is complete, so it
-// speaks only for the certificates that name it. The certificates identify it, and the addresses only say where to look. It is read-only.
+// applies only to the certificates that name it. The certificates identify it, and the addresses only say where to look. It is read-only.
 type Partition struct {
 	CA        certs.Name
 	Point     crladdress.Point // all its points, joined

@@ -19,7 +19,7 @@ func (v *View) Patterns() pattern.Set {
 		}
 		m := pattern.Member{Province: entry.Code, Grants: entry.CodeStarts}
 		if p := v.Provinces[entry.Code]; p.Counts() && p.List.Epoch == entry.Epoch && p.Equivocation == nil {
-			m.Patterns = p.List.Rest().Codes
+			m.Patterns = p.List.WithoutAnchors().Codes
 			m.Serves = entry.Status == national.Admitted && v.Split == ""
 		}
 		set.Members = append(set.Members, m)

@@ -44,13 +44,13 @@ func headOf(code trust.Province, issued trust.Time) *head.Document {
 }
 
 // evaluated is a list with these anchors, whose certificates are all national roots.
-func evaluated(code trust.Province, anchors ...list.Anchor) *list.Held {
+func evaluated(code trust.Province, anchors ...list.Anchor) *list.Indexed {
 	l := list.List{Province: code, NextUpdate: now + day, Anchors: anchors}
 	var roots []*certs.Certificate
 	for _, a := range anchors {
 		roots = append(roots, must(certs.Parse(a.Certificate)))
 	}
-	return list.Evaluate(&list.Document{List: l}, entry(code), roots).Held()
+	return list.Evaluate(&list.Document{List: l}, entry(code), roots).Indexed()
 }
 
 func anchorOf(id string, der []byte) list.Anchor {
@@ -236,7 +236,7 @@ func TestChainedCA(t *testing.T) {
 	a := anchorOf("ca", must(certs.Issue(rand.Reader, template, caKey.Public(), root, rootKey)))
 	a.Subjects = []string{"11310000000000000X"}
 	chained := entry(here)
-	p := &registry.Province{Code: here, Entry: chained, Head: headOf(here, now), List: list.Evaluate(&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}}, chained, []*certs.Certificate{root}).Held()}
+	p := &registry.Province{Code: here, Entry: chained, Head: headOf(here, now), List: list.Evaluate(&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}}, chained, []*certs.Certificate{root}).Indexed()}
 	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
 	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
 		t.Errorf("Candidates of a credential without a chain = %v, want none", ids(got))

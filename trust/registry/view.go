@@ -65,7 +65,7 @@ func (f Fork) Contests(n *national.Document) bool {
 type Province struct {
 	Code  trust.Province
 	Entry *national.Province // its entry in the View's national list
-	List  *list.Held         // the adopted trust list; nil: never had one
+	List  *list.Indexed      // the adopted trust list; nil: never had one
 	// ListKeysRevoked is true if too few signers of List are still listed. A new cluster would reject the list, so it does not count here
 	// either.
 	ListKeysRevoked bool

@@ -148,7 +148,7 @@ func creditCode(c *certs.Certificate) string {
 
 // belongsTo reports whether the carried certificate has the owner of a's, or one that a covers.
 func (c *claim) belongsTo(a *list.Anchored) bool {
-	if a.SpeaksFor(c.leaf) || c.code == a.Authority {
+	if a.Covers(c.leaf) || c.code == a.Authority {
 		return true
 	}
 	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || c.code != "" && c.code == creditCode(a.Certificate))

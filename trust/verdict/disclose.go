@@ -43,7 +43,7 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	id := licenceIdentifier(c)
 	d.Intact, d.Identified = true, id != ""
 	if v.Result != Invalid && v.Outcome(StepGrant) == Passed && !view.Closed(v.Issuer.Province, c.Type) { // offline, the status of a genuine licence is often unknown
-		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.Rest().CounterFieldsOf(c.Type))
+		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.WithoutAnchors().CounterFieldsOf(c.Type))
 	}
 	if !in.Disclose || in.CauseOnly && len(c.CopyCauses) == 0 {
 		return

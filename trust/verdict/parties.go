@@ -20,7 +20,7 @@ import (
 //
 // The anchor needs its grant at the time of issue, because a seal is often older than the list. The issuer's signature covers the party's,
 // so it proves that this existed at the time of issue.
-func (j *judgement) partyStanding(issuer *signer, k credential.KeyUse) (best credential.Standing, detail string) {
+func (j *judgement) partyStanding(issuer *signer, k credential.KeyUse) (best credential.KeyStatus, detail string) {
 	c, role, use := k.Certificate, list.RoleIssuer, j.issuersSigning(issuer)
 	use.at, use.undated, use.existed = k.At, false, min(j.issued, cmp.Or(k.Stamped, j.issued))
 	if k.Part == credential.MadeSeal {
@@ -67,7 +67,7 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 }
 
 // standingUnder returns the worst finding of couldSign about the party s. The events of its own and of the issuer's authority count.
-func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.Standing, detail string) {
+func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.KeyStatus, detail string) {
 	s, found := s.at(j.view.National, use.at), newVerdict(j.in)
 	j.couldSign(found, &keyUse{
 		signing: use, role: role, entry: &s.anchor.Anchor, path: s.path, carried: s.carried,
@@ -96,7 +96,7 @@ func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing
 func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
 		for a := range p.List.Select(list.Covering(c)...).Marked(role.Mark()).Anchors() {
-			if a.SpeaksFor(c) && !yield(a) {
+			if a.Covers(c) && !yield(a) {
 				return
 			}
 		}

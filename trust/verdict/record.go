@@ -82,11 +82,11 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 // With returns the status of the licence, given the one that its store reports. It is active only if neither contradicts that.
 func (s RecordStatus) With(stored string) string {
 	switch {
-	case ask.Barred(s.Status):
+	case ask.NotInForce(s.Status):
 		return s.Status
 	case s.Status == ask.Active && (stored == ask.Suspended || stored == ask.Revoked): // one of the two is outdated
 		return ask.Unknown
-	case ask.Barred(stored):
+	case ask.NotInForce(stored):
 		return stored
 	case stored == ask.Active && s.Status != ask.Unknown:
 		return ask.Active

@@ -42,7 +42,7 @@ func (j *judgement) stamped(s *signer) *judgement {
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
 		Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks(), RSA: s.province.Entry.MayUse(certs.RS256),
-		Standing: func(k credential.KeyUse) (credential.Standing, string) { return j.partyStanding(s, k) },
+		KeyStatus: func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStanding(s, k) },
 		TimeStamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 			return j.timeStamper(s, at, named)
 		},

@@ -105,7 +105,7 @@ func (s *signerSearch) run() (found []signer, why Code, detail string) {
 		}
 		switch {
 		case len(path) < 2:
-		case !a.SpeaksFor(leaf):
+		case !a.Covers(leaf):
 			notListed = true
 		default:
 			below := len(path) - 1

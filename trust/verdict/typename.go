@@ -40,7 +40,7 @@ func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 		return
 	}
 	c, name := v.Credential, TypeName(face)
-	if other, poses := n.PosesAs(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
+	if other, poses := n.NameCollision(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
 		v.report(NamedAsOtherType, "it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type))
 		return
 	}
@@ -61,7 +61,7 @@ func nameShown(n *national.Document, licences []ask.Shown) {
 	for i := range licences {
 		l := &licences[i]
 		t, found := n.Types().Find(l.Type)
-		if _, poses := n.PosesAs(l.Type, l.TypeName); found || poses {
+		if _, poses := n.NameCollision(l.Type, l.TypeName); found || poses {
 			l.TypeName = t.NameZH
 		}
 		l.TypeNameEN = t.NameEN

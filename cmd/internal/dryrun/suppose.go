@@ -48,7 +48,7 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 			s.list = evaluated
 		}
 		provinces[entry.Code] = &registry.Province{
-			Code: entry.Code, Entry: entry, List: evaluated.Held(),
+			Code: entry.Code, Entry: entry, List: evaluated.Indexed(),
 			Head: &head.Document{Head: head.Head{Province: entry.Code, Epoch: entry.Epoch, Issued: now}},
 		}
 	}
@@ -158,11 +158,11 @@ func (w watchedSeals) WithLater(c *credential.Credential, i int) *credential.Cre
 }
 
 func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFinding {
-	if t.Standing == nil { // no anchor covers the issuer
+	if t.KeyStatus == nil { // no anchor covers the issuer
 		return w.Sealed.CheckSeals(t)
 	}
-	standing, stamper := t.Standing, t.TimeStamper
-	t.Standing = func(k credential.KeyUse) (credential.Standing, string) {
+	standing, stamper := t.KeyStatus, t.TimeStamper
+	t.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
 		*w.seen = append(*w.seen, k.Certificate)
 		return standing(k)
 	}
@@ -187,7 +187,7 @@ func (s *supposition) exercise(used map[string]bool, findings []finding) {
 	}
 	for _, a := range s.list.Anchors {
 		for _, c := range helpers {
-			used[a.ID] = used[a.ID] || a.SpeaksFor(c)
+			used[a.ID] = used[a.ID] || a.Covers(c)
 		}
 		if used[a.ID] {
 			for _, c := range a.Path[1:] {

@@ -34,7 +34,7 @@ func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.
 	case <-ctx.Done():
 		return list.Findings{}, fmt.Errorf("%w: another trust list is being evaluated: %v", state.ErrBusy, ctx.Err())
 	}
-	this := findingsKey{d.Digest, list.Grounds(entry, n.Roots)}
+	this := findingsKey{d.Digest, list.InputDigest(entry, n.Roots)}
 	if f, known := e.known[this]; known {
 		f.ListKeysRevoked = d.CheckKeys(entry) != nil // copies of one list differ in their signatures
 		return f, nil
@@ -112,7 +112,7 @@ func (a *Adopter) newFindings(ctx context.Context, d *state.Reading, n *national
 			if doc, err = state.PinnedList(d.Store(), entry); err != nil {
 				return nil, err
 			}
-		case held != nil && held.Grounds != list.Grounds(entry, n.Roots):
+		case held != nil && held.InputDigest != list.InputDigest(entry, n.Roots):
 			if doc, err = list.Read(held.Raw()); err != nil {
 				return nil, fmt.Errorf("reading the trust list of %s: %v", code, cmp.Or(held.Damage(), err))
 			}

@@ -53,7 +53,7 @@ func (a *Adopter) verifyLeaves(d *state.Reading, p *registry.Province, h *head.D
 // A pinnedList is the verified trust list that a head pins: the stored one, or one that came with the head.
 type pinnedList struct {
 	Digest  trust.Digest
-	held    *list.Held
+	held    *list.Indexed
 	brought *list.Document
 }
 

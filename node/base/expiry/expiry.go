@@ -103,7 +103,7 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 const reportExpiredFor = 30 * 24 * 60 * 60
 
 // firstAnchor returns the deadline of the authority whose newest certificate expires first, or nil.
-func firstAnchor(l *list.Held, now trust.Time) *Deadline {
+func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 	signers := list.RoleIssuer.Mark() | list.RoleCopyMaker.Mark()
 	onDuty := func(a *list.Anchored) bool { return a.Status == list.Granted && a.MayIssueSomething() }
 	a := list.First(l.Marked(signers).Ending(now-reportExpiredFor, math.MaxInt64), func(a *list.Anchored) bool {

@@ -68,7 +68,7 @@ func TestSurvey(t *testing.T) {
 	v := registry.View{National: n, Provinces: map[trust.Province]*registry.Province{}}
 	editions := map[trust.Province]edition{}
 	hold := func(p *trusttest.Province, change func(*list.List)) {
-		held := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).Held()
+		held := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).Indexed()
 		v.Provinces[p.Entry.Code] = &registry.Province{Code: p.Entry.Code, Entry: &p.Entry, List: held, Head: p.NextHead(w.Now(), nil)}
 		editions[p.Entry.Code] = editionOf(held)
 	}
@@ -113,7 +113,7 @@ func BenchmarkIssuedTypes(b *testing.B) {
 	for i := range 62_000 / 34 {
 		p.AddAuthority(trusttest.Grant{ID: fmt.Sprintf("a%04d", i), Types: []string{fmt.Sprintf("11990000000000001G%03d", i%500)}})
 	}
-	held := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).Held()
+	held := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).Indexed()
 	for b.Loop() {
 		if types, err := issuedTypes(held); len(types) != 500 {
 			b.Fatal(len(types), err)

@@ -16,7 +16,7 @@ type edition struct {
 	refused string // ids, separated by spaces
 }
 
-func editionOf(h *list.Held) edition {
+func editionOf(h *list.Indexed) edition {
 	var ids []string
 	for _, r := range h.Refusals() {
 		ids = append(ids, r.ID)
@@ -26,7 +26,7 @@ func editionOf(h *list.Held) edition {
 
 // issuedTypes returns the types of the granted issuers that count, in ascending order. It reads the whole list, but parses no
 // certificate and leaves the cache of anchors alone. The node has checked the list, so a lenient parser suffices.
-func issuedTypes(h *list.Held) ([]string, error) {
+func issuedTypes(h *list.Indexed) ([]string, error) {
 	var envelope struct {
 		Payload []byte `json:"payload"`
 	}

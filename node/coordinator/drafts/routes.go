@@ -82,7 +82,7 @@ func (h handler) post(c *route.Call) error {
 func describe(d *draft.Draft) api.NationalDraft {
 	return api.NationalDraft{
 		Number: d.Sequence, Digest: d.Digest, Previous: d.Previous, Issued: d.Issued, Emergency: d.Emergency(),
-		Changes: sentences(d.Changes()), Warnings: sentences(national.Dangers(d.Before, d.Document)),
+		Changes: sentences(d.Changes()), Warnings: sentences(national.DangerousChanges(d.Before, d.Document)),
 		Signed: d.Signed, Unsigned: append([]trust.KeyID{}, d.Unsigned...), Missing: d.Missing(),
 	}
 }

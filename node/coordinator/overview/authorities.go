@@ -108,8 +108,8 @@ func (l *labels) read(p *registry.Province, page []authority) (all []label) {
 		l.of = map[trust.Province]*listLabels{}
 	}
 	known := l.of[p.Code]
-	if known == nil || known.list != p.List.Digest || known.grounds != p.List.Grounds {
-		known = &listLabels{p.List.Digest, p.List.Grounds, map[list.Term]label{}}
+	if known == nil || known.list != p.List.Digest || known.grounds != p.List.InputDigest {
+		known = &listLabels{p.List.Digest, p.List.InputDigest, map[list.Term]label{}}
 		l.of[p.Code] = known
 	}
 	for _, a := range page {

@@ -97,7 +97,7 @@ func summary(c *api.Country) api.Sentence {
 			continue
 		}
 		admitted, authorities = admitted+1, authorities+m.Authorities.Total
-		if m.Holds == registry.HoldsSame {
+		if m.Holds == registry.ListSame {
 			holding++
 		}
 	}

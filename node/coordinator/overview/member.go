@@ -34,7 +34,7 @@ func examine(v *registry.View, p *registry.Province, format uint64, now trust.Ti
 		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN},
 		Local: p.Local, Standing: v.Standing(p.Code, now), FormatVersion: format,
 	}}
-	m.NationalList, m.Holds = v.Holds(p)
+	m.NationalList, m.Holds = v.CompareNationalList(p)
 	if p.Head != nil {
 		m.Issued, m.AgeSeconds = p.Head.Issued, max(0, int64(now-p.Head.Issued))
 	}
@@ -86,9 +86,9 @@ func (m *member) examineData(v *registry.View, p *registry.Province, now trust.T
 		}
 	}
 	switch m.Holds {
-	case registry.HoldsOlder:
+	case registry.ListOlder:
 		m.find(olderList, 0, 0)
-	case registry.HoldsNewer:
+	case registry.ListNewer:
 		m.find(newerList, 0, 0)
 	default:
 	}
@@ -147,7 +147,7 @@ func exclusion(e *national.Province) api.MemberEvidence {
 }
 
 // evidenceOf returns the facts against p. If it is not admitted, that comes first.
-func evidenceOf(p *registry.Province, holds registry.Holding) (all []api.MemberEvidence) {
+func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.MemberEvidence) {
 	add := func(kind string, text api.Sentence) { all = append(all, api.MemberEvidence{Kind: kind, Text: text}) }
 	if p.Entry.Status != national.Admitted {
 		all = append(all, exclusion(p.Entry))
@@ -155,7 +155,7 @@ func evidenceOf(p *registry.Province, holds registry.Holding) (all []api.MemberE
 	if e := p.Equivocation; e != nil {
 		add(equivocation.kind, words.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)))
 	}
-	if holds == registry.HoldsRival {
+	if holds == registry.ListRival {
 		ref := p.Head.NationalList
 		add(rivalList.kind, words.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()))
 	}

@@ -44,12 +44,12 @@ func Open(r *consensus.Reading, now trust.Time) (*Log, error) {
 }
 
 // Delivered verifies a CRL from an authority: see revocation.CheckDelivered.
-func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.Intake, error) {
+func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.CheckedCRL, error) {
 	return revocation.CheckDelivered(crl, l.reading.View.National, l.Province, authority, l, l.now, l.skew)
 }
 
 // Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched and Intake.ServedAt.
-func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition, address string) (*revocation.Intake, error) {
+func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition, address string) (*revocation.CheckedCRL, error) {
 	in, err := revocation.CheckFetched(crl, l.reading.View.National, l.Province, part, l, l.now, l.skew)
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition, address string) 
 
 // Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it with a new Log until the plan is
 // complete. The crl event is last, so after an error or a crash the same CRL appends the rest.
-func (l *Log) Import(ctx context.Context, to Appender, in *revocation.Intake, limit int) (*revocation.Plan, []consensus.Receipt, error) {
+func (l *Log) Import(ctx context.Context, to Appender, in *revocation.CheckedCRL, limit int) (*revocation.Plan, []consensus.Receipt, error) {
 	p, err := in.Plan(l, limit)
 	if err != nil {
 		return nil, nil, err

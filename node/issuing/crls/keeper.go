@@ -73,7 +73,7 @@ type keeper struct {
 	importing sync.Mutex    // two addresses of one CRL would append its events twice
 
 	// Owned by run.
-	list *list.Held
+	list *list.Indexed
 	jobs []*job // of list
 
 	mu       sync.Mutex
@@ -124,7 +124,7 @@ func (k *keeper) wakeUp() {
 
 // plan derives the jobs from the trust list, and forgets the attempts for other targets. A node that does not lead has no jobs.
 func (k *keeper) plan() {
-	var held *list.Held
+	var held *list.Indexed
 	view := k.host.Registry.View()
 	own := view.Provinces[view.Own]
 	if own != nil && k.leading() {

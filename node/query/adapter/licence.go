@@ -59,7 +59,7 @@ func (l *Licence) Check() error {
 		return broken("identifier, localNumber, authority", "a number and its issuer")
 	case stated != "" && (l.Identifier == "" || identifier.Canonical(stated) != names[0]):
 		return broken("fields.certificateIdentifier", "the same as identifier")
-	case l.Status != ask.Active && l.Status != ask.Unknown && !ask.Barred(l.Status):
+	case l.Status != ask.Active && l.Status != ask.Unknown && !ask.NotInForce(l.Status):
 		return broken("status", "active, not-yet-valid, suspended, expired, revoked or unknown")
 	case len(l.Holders) == 0 || len(l.Holders) > MaxHolders || slices.ContainsFunc(l.Holders, func(h ask.Holder) bool { return h.Name+h.Number == "" || h.Check() != nil }):
 		return broken("holders", "1 to 64, each with a name or a number")

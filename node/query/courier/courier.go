@@ -155,7 +155,7 @@ func (c *Courier) lists(view *registry.View, from, to trust.Province) (asker, ho
 		if age := view.Age(code, trust.TimeOf(c.cfg.Clock())); entry.Status != national.Admitted || age.Freshness > registry.Stale {
 			return nil, nil, trust.Refuse(trust.NotReady, "%s is %s and its data is %s", code, entry.Status, age.Freshness)
 		}
-		both[i] = p.List.Rest()
+		both[i] = p.List.WithoutAnchors()
 	}
 	return both[0], both[1], nil
 }

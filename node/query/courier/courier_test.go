@@ -38,7 +38,7 @@ func newWorld() *world {
 		l := p.NextList(func(l *list.List) { l.EncryptionKey = p.EncryptionKey().Public() })
 		h := p.NextHead(keys.Now(), nil)
 		view.Provinces[code] = &registry.Province{
-			Code: code, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, nil).Held(), Head: h, Log: registry.LogInfo{Root: h.Log.Root},
+			Code: code, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, nil).Indexed(), Head: h, Log: registry.LogInfo{Root: h.Log.Root},
 		}
 		w.couriers[code] = New(Config{
 			Own: code, Cipher: ask.NewCipher(code, p.OperatorKey(), p.EncryptionKey()), View: func() *registry.View { return w.view },

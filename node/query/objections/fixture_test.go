@@ -66,7 +66,7 @@ func newWorld(t testing.TB) *world {
 	code := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}}).Code
 	n, l := nation.NextNational(nil), p.NextList(func(l *list.List) { l.SubjectKeyDigest = w.key.Digest() })
 	w.view = registry.New(registry.View{Own: guangdong, National: n, Provinces: map[trust.Province]*registry.Province{
-		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Held(), Head: p.NextHead(w.now, nil)},
+		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(w.now, nil)},
 	}})
 	w.police, w.home, w.away = Caller{code, code}, w.newProvince(guangdong), w.newProvince(shanghai)
 	w.claim = api.Complaint{Identifier: w.version(1), Item: "certificateHolderName", Ground: "姓名应为示例甲"}

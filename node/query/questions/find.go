@@ -66,7 +66,7 @@ func (in *inquiry) has(id string) bool {
 
 func (in *inquiry) findInDialect(ctx context.Context, s *limitedStore, credentialType string, holder ask.Holder) (all []ask.Found, _ error) {
 	a, err := in.askDialect(ctx, s, ask.Question{Operation: ask.Search, Type: credentialType, Holder: holder})
-	if len(a.Found) == 0 && ask.Barred(a.Status) {
+	if len(a.Found) == 0 && ask.NotInForce(a.Status) {
 		return nil, errNotInForce
 	}
 	for i, f := range a.Found {

@@ -69,7 +69,7 @@ func newFixture(t testing.TB) *fixture {
 		l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 	})
 	f.view = registry.New(registry.View{Own: guangdong, National: n, Provinces: map[trust.Province]*registry.Province{
-		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Held(), Head: p.NextHead(f.now, nil)},
+		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(f.now, nil)},
 	}})
 	f.id = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A1", 1)).Text()
 	f.other = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A2", 1)).Text()

@@ -56,10 +56,10 @@ func (in *inquiry) fields(ctx context.Context, c logged) (ask.Answer, error) {
 		err = nil
 	}
 	status := c.With(a.Status)
-	if err == nil && status == ask.Unknown && (c.Status == ask.Unknown || ask.Barred(a.Status)) {
+	if err == nil && status == ask.Unknown && (c.Status == ask.Unknown || ask.NotInForce(a.Status)) {
 		err = errUnclear // existing clients see no status, and take fields for a credential in force
 	}
-	if err == nil && len(a.Fields) == 0 && !ask.Barred(status) {
+	if err == nil && len(a.Fields) == 0 && !ask.NotInForce(status) {
 		err = errStoreAnswer
 	}
 	return ask.Answer{Outcome: ask.Answered, Status: status, Fields: maps.Clone(a.Fields)}, err
@@ -134,9 +134,9 @@ func (in *inquiry) identity(ctx context.Context) (ask.Answer, error) {
 			return ask.CannotTell, "", nil
 		case err != nil:
 			return "", "", err
-		case c.record != nil && !ask.Barred(a.Status):
+		case c.record != nil && !ask.NotInForce(a.Status):
 			return c.record.HeldBy(in.q.Holder), "", nil
-		case ask.Barred(a.Status):
+		case ask.NotInForce(a.Status):
 			return ask.CannotTell, "", nil
 		}
 		holders := holdersIn(a.Fields)
@@ -174,7 +174,7 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 		if slices.Index(rank, match) >= slices.Index(rank, best.Match) {
 			best.Match, best.Status = match, status
 		}
-		if match == ask.Same && !ask.Barred(status) {
+		if match == ask.Same && !ask.NotInForce(status) {
 			break
 		}
 	}

@@ -55,7 +55,7 @@ func TestTheHolderOpensAClosedType(t *testing.T) {
 // mark puts a type into the catalogue, and into the opened types of the home's trust list if opened is set.
 func (f *fixture) mark(credentialType string, sensitive, opened bool) {
 	f.view.National.Catalogue = national.Catalogue{{Code: credentialType, NameZH: "示例证", Sensitive: sensitive}}
-	rest := f.view.Provinces[guangdong].List.Rest()
+	rest := f.view.Provinces[guangdong].List.WithoutAnchors()
 	if rest.OpenedTypes = nil; opened {
 		rest.OpenedTypes = []string{credentialType}
 	}

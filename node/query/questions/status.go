@@ -22,7 +22,7 @@ type logged struct {
 	lacking error            // why the adapter has not
 }
 
-func (c logged) barred() bool { return ask.Barred(c.Status) }
+func (c logged) barred() bool { return ask.NotInForce(c.Status) }
 
 // concern looks up a credential in the status log and adds it to the concerns.
 func (in *inquiry) concern(ctx context.Context, id string) error {

@@ -195,7 +195,7 @@ func (in *inquiry) askStore(ctx context.Context, c logged, q ask.Question) (a as
 	case ask.Compare:
 		a.Match = l.Compare(q.Holder, q.Fields)
 	case ask.Copy:
-		if ask.Barred(l.Status) {
+		if ask.NotInForce(l.Status) {
 			return ask.Answer{}, errNotInForce
 		} else if l.Identifier == "" { // no asker could check the copy
 			return ask.Answer{}, errNoSuchCall
@@ -249,7 +249,7 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == ask.TryLater {
 			return logged{}, err
 		}
-		if l.Status == ask.Active || ask.Barred(a.Status) {
+		if l.Status == ask.Active || ask.NotInForce(a.Status) {
 			l.Status = cmp.Or(a.Status, ask.Unknown) // some stores deny that a revoked licence exists
 		}
 	default:
@@ -263,7 +263,7 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 		if kept == nil || slices.ContainsFunc(l.Names(), other) || !slices.ContainsFunc(l.Holders, same) {
 			return logged{}, errStoreAnswer
 		}
-		if l.Status != ask.Active && !ask.Barred(kept.Status) {
+		if l.Status != ask.Active && !ask.NotInForce(kept.Status) {
 			kept.Status = l.Status
 		}
 		l = kept

@@ -135,7 +135,7 @@ func healthyView(now trust.Time) registry.View {
 	for _, code := range []trust.Province{"310000", "330000", "440000"} {
 		h := &head.Document{}
 		h.Head = head.Head{Province: code, Sequence: 1, Issued: now, NationalList: head.NationalRef{Sequence: 1}}
-		l := (&list.Evaluated{Document: &list.Document{List: list.List{Province: code, Number: 1, NextUpdate: now + 86400}}}).Held()
+		l := (&list.Evaluated{Document: &list.Document{List: list.List{Province: code, Number: 1, NextUpdate: now + 86400}}}).Indexed()
 		v.Provinces[code] = &registry.Province{
 			Code: code, Entry: &national.Province{Code: code, Status: national.Admitted}, Head: h, List: l, Local: code == v.Own,
 		}

@@ -37,10 +37,10 @@ type Keeper struct {
 	registry Registry
 	log      *slog.Logger
 	open     func(budget int64) (*sm2sig.Tables, error)
-	lists    map[trust.Province]*list.Held // the lists whose keys are registered; owned by Run
-	tested   bool                          // the self-test has run; owned by Run
-	loaded   chan struct{}                 // notifies Run that a list has loaded keys
-	changed  chan struct{}                 // notifies Run of a new budget
+	lists    map[trust.Province]*list.Indexed // the lists whose keys are registered; owned by Run
+	tested   bool                             // the self-test has run; owned by Run
+	loaded   chan struct{}                    // notifies Run that a list has loaded keys
+	changed  chan struct{}                    // notifies Run of a new budget
 
 	mu     sync.Mutex
 	budget int64
@@ -139,7 +139,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 // follow registers the keys that v's lists have in memory, unless k.lists has those lists.
 func (k *Keeper) follow(v *registry.View) {
-	lists := make(map[trust.Province]*list.Held, len(v.Provinces))
+	lists := make(map[trust.Province]*list.Indexed, len(v.Provinces))
 	for code, p := range v.Provinces {
 		if p != nil && p.List != nil {
 			lists[code] = p.List

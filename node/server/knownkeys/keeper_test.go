@@ -64,7 +64,7 @@ func (f *fake) set(v *registry.View) {
 	f.changed = make(chan struct{})
 }
 
-func view(lists map[trust.Province]*list.Held) *registry.View {
+func view(lists map[trust.Province]*list.Indexed) *registry.View {
 	v := registry.View{Own: here, Provinces: map[trust.Province]*registry.Province{"440000": {Code: "440000"}}}
 	for code, l := range lists {
 		v.Provinces[code] = &registry.Province{Code: code, List: l}
@@ -73,7 +73,7 @@ func view(lists map[trust.Province]*list.Held) *registry.View {
 }
 
 // held is a stored list with an anchor for each key.
-func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Held {
+func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Indexed {
 	l := list.List{Version: list.FormatVersion, Province: code, Epoch: 1, Number: 1, Issued: now, NextUpdate: now + 1000}
 	var roots []*certs.Certificate // each anchor is a single signer
 	for i, key := range keys {
@@ -90,7 +90,7 @@ func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Held {
 }
 
 // use verifies n signatures under the key of an anchor.
-func use(t *testing.T, l *list.Held, id string, key *sm2sig.PrivateKey, n int) {
+func use(t *testing.T, l *list.Indexed, id string, key *sm2sig.PrivateKey, n int) {
 	t.Helper()
 	a, rs := (&registry.Province{List: l}).Anchor(id), must(key.SignRaw([]byte("m")))
 	time.Sleep(loadPause) // of the bubble
@@ -129,7 +129,7 @@ func TestKeeperFollowsTheLists(t *testing.T) {
 		}
 		check("no lists", 0, 0)
 		home, other := held(here, all[0], all[1]), held(they, all[2], all[3], all[4])
-		v := view(map[trust.Province]*list.Held{here: home, they: other})
+		v := view(map[trust.Province]*list.Indexed{here: home, they: other})
 		v.Provinces[here].Entry = &national.Province{HeadKeys: []national.Key{{Key: keys(1)[0].Public()}}}
 		f.set(v)
 		check("lists that nobody uses, and a head key", 1, 0)
@@ -147,7 +147,7 @@ func TestKeeperFollowsTheLists(t *testing.T) {
 			t.Error("the key that is used has no table, want one in place of another's")
 		}
 
-		f.set(view(map[trust.Province]*list.Held{here: home}))
+		f.set(view(map[trust.Province]*list.Indexed{here: home}))
 		check("a list that went", 2, 1)
 		f.set(view(nil))
 		check("all lists gone", 0, 0)
@@ -177,7 +177,7 @@ func TestKeeperOff(t *testing.T) {
 			k := newKeeper(f, c.budget, log, c.open)
 			key := keys(1)[0]
 			l := held(here, key)
-			f.set(view(map[trust.Province]*list.Held{here: l}))
+			f.set(view(map[trust.Province]*list.Indexed{here: l}))
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error)
 			go func() { ended <- k.Run(ctx) }()
@@ -201,7 +201,7 @@ func TestSwitch(t *testing.T) {
 		k := New(f, 0, slog.New(slog.DiscardHandler))
 		all := keys(3)
 		l := held(here, all...)
-		f.set(view(map[trust.Province]*list.Held{here: l}))
+		f.set(view(map[trust.Province]*list.Indexed{here: l}))
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- k.Run(ctx) }()

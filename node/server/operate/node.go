@@ -188,7 +188,7 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 		state.List, state.ListDigest, state.Anchors = l.Number, l.Digest, int(l.Counting)
 		state.Refused = refusedOf(v, p, now)
 	}
-	state.NationalList, state.Holds = v.Holds(p)
+	state.NationalList, state.Holds = v.CompareNationalList(p)
 	state.Diverged, state.Shrunk = p.Diverged, p.Shrunk
 	if p.Equivocation != nil {
 		state.Evidence = p.Equivocation.Why
@@ -216,7 +216,7 @@ func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAut
 func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused []api.RefusedAnchor) {
 	var anchors []list.RefusedAnchor
 	if p.Local {
-		anchors = p.List.ToMend(v.National, now)
+		anchors = p.List.NeedCorrection(v.National, now)
 	} else if p.List.Refused > 0 {
 		anchors = p.List.Refusals()
 	}

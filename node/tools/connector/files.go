@@ -220,7 +220,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if s.Licence == nil {
 			e.Licence = &licence
 		} else if *s.Licence != licence {
-			if before := new(v.historyOf(statuslog.KindCredential, *s.Licence)).state(); !statement.Binds(before.Status) && !v.boundByLocal(before) {
+			if before := new(v.historyOf(statuslog.KindCredential, *s.Licence)).state(); !statement.KeepsLinks(before.Status) && !v.boundByLocal(before) {
 				e.Licence = &licence
 			}
 		}

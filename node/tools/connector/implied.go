@@ -91,7 +91,7 @@ func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 		return true, r.links
 	}
 	e, _ := r.event(h.subject, 0) // the parser has checked the links
-	reaches, corrects := statement.Reaches(e, r.version, h.other, s)
+	reaches, corrects := statement.AppliesToLocalName(e, r.version, h.other, s)
 	if corrects != nil && !r.flaw.hidesStatus() {
 		links = fmt.Sprintf("  %d/%d", corrects.Position, corrects.Index)
 	}
@@ -185,7 +185,7 @@ func (v *view) pin(r *row, h history) *statuslog.Event {
 
 // boundByLocal reports whether a licence in state s is linked to a local name whose status its files would lose with that link.
 func (v *view) boundByLocal(s statuslog.State) bool {
-	return s.Licence != nil && statement.BindsLocal(new(v.historyOf(statuslog.KindCredential, *s.Licence)).state())
+	return s.Licence != nil && statement.KeepsLocalLink(new(v.historyOf(statuslog.KindCredential, *s.Licence)).state())
 }
 
 // overruled returns the line in the report for a row that a person's end is about to contradict, or 0.

@@ -64,7 +64,7 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 			l.EarlierSubjectKeys = append(l.EarlierSubjectKeys, k.Digest())
 		}
 	}
-	p := &registry.Province{Code: there, List: (&list.Evaluated{Document: &list.Document{List: l}}).Held()}
+	p := &registry.Province{Code: there, List: (&list.Evaluated{Document: &list.Document{List: l}}).Indexed()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.view = registry.New(registry.View{Own: here, National: &national.Document{}, Provinces: map[trust.Province]*registry.Province{there: p, here: {Code: here}}})

@@ -12,27 +12,27 @@ import (
 // MaxFrame is the size limit of a camera's frame, in bytes. The console's frames have a tenth to a third of it.
 const MaxFrame = 1 << 20
 
-// A Sighting says whether a frame of a live camera is worth a verdict. It says nothing about a credential.
-type Sighting struct {
+// A Detection says whether a frame of a live camera is worth a verdict. It says nothing about a credential.
+type Detection struct {
 	Codes string `json:"codes"` // none; one, which Read can judge or explain; or several credentials
 }
 
-// Sight looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none. Refusals: TooLarge, Malformed.
-func Sight(frame []byte, b *budget.Budget) (Sighting, error) {
+// Detect looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none. Refusals: TooLarge, Malformed.
+func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	if len(frame) > MaxFrame {
-		return Sighting{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d", len(frame), MaxFrame)
+		return Detection{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d", len(frame), MaxFrame)
 	}
 	if photo.Kind(frame) != photo.JPEG {
-		return Sighting{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")
+		return Detection{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")
 	}
 	switch _, err := readImage(frame, b); {
 	case err == nil, errors.As(err, new(credential.ManyForeign)): // a verdict tells a province's own code from a shop's
-		return Sighting{"one"}, nil
+		return Detection{"one"}, nil
 	case errors.Is(err, credential.ErrManyCodes):
-		return Sighting{"several"}, nil
+		return Detection{"several"}, nil
 	case errors.Is(err, credential.ErrNoCode) || b.Err() != nil:
-		return Sighting{"none"}, nil
+		return Detection{"none"}, nil
 	default:
-		return Sighting{}, err
+		return Detection{}, err
 	}
 }

@@ -111,7 +111,7 @@ func TestCacheComparesBytes(t *testing.T) {
 	if data, _ := p.File("/" + fontFile); !bytes.Equal(data, other) || len(knownFiles(p)) > 0 {
 		t.Error("another file was taken for the known one")
 	}
-	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, Standing: ofdtest.WhileInForce})
+	found := c.Sealed.CheckSeals(credential.SealTrust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
 	if !slices.ContainsFunc(found, func(f credential.SealFinding) bool { return f.Code == credential.ContentAltered }) {
 		t.Errorf("CheckSeals = %v, want %s", found, credential.ContentAltered)
 	}

@@ -141,7 +141,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			var r *ofd.Report
 			if err == nil {
 				checkStreamed(t, data, p)
-				r, err = p.Verify(sealcheck.Trust{Now: longAfter, Standing: ofdtest.WhileInForce, Signers: pinned})
+				r, err = p.Verify(sealcheck.Trust{Now: longAfter, KeyStatus: ofdtest.WhileInForce, Signers: pinned})
 			}
 			if err != nil && (f.Verdict == "unsigned" || f.Verdict == "tampered") {
 				t.Logf("rejected, which is no pass: %v", err)

@@ -83,7 +83,7 @@ func withSum(want uint32) []byte {
 
 // sealTrust returns a SealTrust that accepts the keys of a test's authority.
 func sealTrust(*ofdtest.Authority) credential.SealTrust {
-	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, Standing: ofdtest.WhileInForce}
+	return credential.SealTrust{Now: ofdtest.Now, Skew: 60, KeyStatus: ofdtest.WhileInForce}
 }
 
 func signedBy(h ofdtest.Holder) func(*credential.Credential) bool {

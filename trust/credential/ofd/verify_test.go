@@ -36,13 +36,13 @@ func value(t testing.TB, a *ofdtest.Authority, form string) ofdtest.Value {
 }
 
 func trusting(a *ofdtest.Authority) sealcheck.Trust {
-	underCA := func(k credential.KeyUse) (credential.Standing, string) {
+	underCA := func(k credential.KeyUse) (credential.KeyStatus, string) {
 		if !k.Certificate.VerifiesUnder(a.CA.Certificate) {
 			return credential.Undecided, "another CA"
 		}
 		return ofdtest.WhileInForce(k)
 	}
-	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, Standing: underCA, Signers: []*certs.Certificate{a.Signer.Certificate}}
+	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, KeyStatus: underCA, Signers: []*certs.Certificate{a.Signer.Certificate}}
 }
 
 func verify(t testing.TB, file []byte, trust sealcheck.Trust) *ofd.Report {
@@ -141,9 +141,9 @@ func TestFlow(t *testing.T) {
 		return with(func(v *ofdtest.Value) { v.Seal = s.Make(t) })
 	}
 	// standing gives one key of the document a standing, if it is asked about the right time.
-	standing := func(of ofdtest.Holder, at trust.Time, is credential.Standing) func(*sealcheck.Trust) {
+	standing := func(of ofdtest.Holder, at trust.Time, is credential.KeyStatus) func(*sealcheck.Trust) {
 		return func(tr *sealcheck.Trust) {
-			tr.Standing = func(k credential.KeyUse) (credential.Standing, string) {
+			tr.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
 				if k.Certificate.Digest() == of.Certificate.Digest() && k.At == at {
 					return is, ""
 				}
@@ -181,7 +181,7 @@ func TestFlow(t *testing.T) {
 		{name: "signer barred", s: with(nothing), trust: standing(a.Signer, ofdtest.Signed, credential.Barred), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeKeyBarred},
 		{name: "signer lapsed", s: with(nothing), trust: standing(a.Signer, ofdtest.Signed, credential.Lapsed), step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeKeyLapsed},
 		{name: "maker barred", s: seal(ofdtest.Seal{Created: ofdtest.Begin + day}), trust: standing(a.Maker, ofdtest.Begin+day, credential.Barred), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeKeyBarred},
-		{name: "nobody judges keys", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.Standing = nil }, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeKeyUndecided},
+		{name: "nobody judges keys", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.KeyStatus = nil }, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeKeyUndecided},
 		{name: "seal forged", s: seal(ofdtest.Seal{Forge: true}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeMakerInvalid},
 		{name: "seal dated before its maker", s: seal(ofdtest.Seal{Created: ofdtest.Begin - day}), step: sealcheck.StepSealMaker, want: sealcheck.Passed},
 		{name: "seal not yet valid", s: seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError + 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},

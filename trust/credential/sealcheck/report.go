@@ -54,7 +54,7 @@ const (
 	CodeAlgorithm            Code = "algorithm-unsupported"
 	CodeSignerUnknown        Code = "signer-unknown"        // no embedded certificate, and none of Trust.Signers matches
 	CodeCertificate          Code = "certificate-malformed" // a certificate cannot be read
-	CodeKeyUnusual           Code = "key-unusual"           // this and the next three: see credential.Standing
+	CodeKeyUnusual           Code = "key-unusual"           // this and the next three: see credential.KeyStatus
 	CodeKeyUndecided         Code = "key-undecided"
 	CodeKeyLapsed            Code = "key-lapsed"
 	CodeKeyBarred            Code = "key-barred"

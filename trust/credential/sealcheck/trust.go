@@ -17,8 +17,8 @@ type Trust struct {
 	// Signers are candidates for signatures without an embedded certificate. Only the first 128 are tried.
 	Signers []*certs.Certificate
 
-	// Standing and TimeStamper are those of credential.SealTrust. This package judges no key itself.
-	Standing    func(credential.KeyUse) (credential.Standing, string)
+	// KeyStatus and TimeStamper are those of credential.SealTrust. This package judges no key itself.
+	KeyStatus   func(credential.KeyUse) (credential.KeyStatus, string)
 	TimeStamper func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate
 
 	RSA bool // signers and time-stamping authorities may use certs.RS256
@@ -48,8 +48,8 @@ func (t *Trust) checkSigner(s *Signature) {
 	t.checkKey(s, StepSigner, credential.KeyUse{Part: credential.SignedToo, Certificate: s.Signer, At: s.SigningTime})
 }
 
-// standings has the check for each credential.Standing.
-var standings = [...]Check{
+// keyChecks has the check for each credential.KeyStatus.
+var keyChecks = [...]Check{
 	credential.Good:      {},
 	credential.Unusual:   {Code: CodeKeyUnusual},
 	credential.Undecided: {Outcome: Unknown, Code: CodeKeyUndecided},
@@ -59,9 +59,9 @@ var standings = [...]Check{
 
 // checkKey records the standing of a signer's or a maker's key.
 func (t *Trust) checkKey(s *Signature, step Step, use credential.KeyUse) {
-	standing, detail := credential.Undecided, "no trust list is given"
-	if use.Stamped = s.Stamped; t.Standing != nil {
-		standing, detail = t.Standing(use)
+	status, detail := credential.Undecided, "no trust list is given"
+	if use.Stamped = s.Stamped; t.KeyStatus != nil {
+		status, detail = t.KeyStatus(use)
 	}
-	s.Record(step, standings[standing].Outcome, standings[standing].Code, detail)
+	s.Record(step, keyChecks[status].Outcome, keyChecks[status].Code, detail)
 }

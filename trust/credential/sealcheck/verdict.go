@@ -93,7 +93,7 @@ func Seals(all ...*Signature) (seals []credential.Seal) {
 
 // TrustOf converts the trusted input of a verdict.
 func TrustOf(t credential.SealTrust) Trust {
-	return Trust{Now: t.Now, Skew: t.Skew, Standing: t.Standing, TimeStamper: t.TimeStamper, Checks: t.Checks, RSA: t.RSA}
+	return Trust{Now: t.Now, Skew: t.Skew, KeyStatus: t.KeyStatus, TimeStamper: t.TimeStamper, Checks: t.Checks, RSA: t.RSA}
 }
 
 // checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.
@@ -139,7 +139,7 @@ var lapses = []Code{
 // sealCode maps a check of the issuer's signature to a finding for the verdict, or to "" if there is nothing to report.
 func sealCode(c Check) credential.SealCode {
 	maker := c.Step == StepSealMaker || c.Step == StepSealSigner || c.Step == StepSealTime
-	standing := slices.IndexFunc(standings[:], func(of Check) bool { return of.Code == c.Code })
+	status := slices.IndexFunc(keyChecks[:], func(of Check) bool { return of.Code == c.Code })
 	switch {
 	case c.Code == CodeStamped:
 		return credential.TimeStamped
@@ -151,8 +151,8 @@ func sealCode(c Check) credential.SealCode {
 		return credential.SealEndedLater
 	case c.Code == CodeZoneUnclear:
 		return credential.TimeZoneUnclear
-	case standing > 0:
-		return credential.Standing(standing).OfMaker()
+	case status > 0:
+		return credential.KeyStatus(status).OfMaker()
 	case c.Outcome == Passed:
 		return ""
 	case c.Outcome == Unknown && maker:

@@ -9,7 +9,7 @@ import (
 // maxCached is the capacity of a SignatureCache in entries, about 300 KiB.
 const maxCached = 2048
 
-// A SignatureCache caches valid signatures on certificates and seals, which recur in every credential of an issuer.
+// A SignatureCache caches valid signatures on certificates and seals, which recur in every credential of an issuing authority.
 //
 // An entry records only that a key signed certain bytes, which no trust list or status can change. Callers check dates, grants,
 // revocation and key ownership every time. Even so, a cache is discarded with its trust list (see registry.Province). Invalid

@@ -173,9 +173,9 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 	return nil
 }
 
-// ErrNotCRLSigner is returned when the issuer may not sign CRLs. An issuer with keyUsage needs cRLSign, and one without must be a CA.
+// ErrNotCRLSigner is returned when the CRL issuer may not sign CRLs. An issuer with keyUsage needs cRLSign, and one without must be a CA.
 // Some CAs sign CRLs with a separate key that has a non-CA certificate.
-var ErrNotCRLSigner = errors.New("issuer may not sign CRLs")
+var ErrNotCRLSigner = errors.New("the CRL issuer may not sign CRLs")
 
 // CheckSignatureFrom checks that ca is the CRL's named issuer, may sign CRLs, and made the signature. It does not check time or
 // revocation. The errors are ErrIssuerName, ErrNotCRLSigner, ErrCriticalExtension, ErrAlgorithm and ErrSignature.

@@ -5,19 +5,19 @@ import (
 	"fmt"
 )
 
-// Errors about the issuer of a certificate.
+// Errors about a certificate issuer.
 var (
 	// ErrNotCA is returned when the supposed issuer may not sign certificates: basicConstraints without cA, or a
 	// keyUsage extension without keyCertSign.
-	ErrNotCA = errors.New("issuer may not sign certificates")
+	ErrNotCA = errors.New("the certificate issuer may not sign certificates")
 	// ErrPathLength is returned when a path violates a CA's path length constraint. It wraps ErrNotCA.
 	ErrPathLength = fmt.Errorf("%w: path length constraint exceeded", ErrNotCA)
 	// ErrSignature is returned when the signature is invalid, or its algorithm does not match the issuer's key.
-	ErrSignature = errors.New("signature does not verify under the issuer's key")
+	ErrSignature = errors.New("signature does not verify under the key of the certificate issuer or CRL issuer")
 	// ErrAlgorithm is returned when the signature's algorithm is not accepted, such as SHA-1.
-	ErrAlgorithm = errors.New("the issuer's signature has an algorithm that is not accepted, so it was not checked")
+	ErrAlgorithm = errors.New("the signature of the certificate issuer or CRL issuer has an algorithm that is not accepted, so it was not checked")
 	// ErrIssuerName is returned when the certificate names another issuer.
-	ErrIssuerName = errors.New("issuer name does not match")
+	ErrIssuerName = errors.New("X.509 issuer name does not match")
 )
 
 // allows checks the rules that apply to every certificate in a path, including the leaf.

@@ -79,7 +79,7 @@ func Issue(rand io.Reader, t Template, public *sm2sig.PublicKey, issuer *Certifi
 	case !issuer.CA || issuer.KeyUsagePresent && issuer.KeyUsage&KeyCertSign == 0:
 		err = ErrNotCA
 	case issuer.key.sm2 == nil || issuer.key.sm2.ID() != issuerKey.Public().ID():
-		err = errors.New("the signing key is not the one in the issuer's certificate")
+		err = errors.New("the signing key is not the one in the CA's certificate")
 	case t.CA && issuer.PathLen == 0:
 		err = fmt.Errorf("%w for a CA: its path length is 0", ErrNotCA)
 	}

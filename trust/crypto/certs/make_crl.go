@@ -25,7 +25,7 @@ type CRLTemplate struct {
 // MakeCRL creates a signed CRL for tools and tests. It does not validate t, so it can create CRLs that ParseCRL rejects.
 func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte, error) {
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
-		return nil, errors.New("making a CRL: the signing key is not the one in the issuer's certificate")
+		return nil, errors.New("making a CRL: the signing key is not the one in the CA's certificate")
 	}
 	extensions := [][]byte{encodeExtension(idCE(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID)))}
 	if t.Number != nil {

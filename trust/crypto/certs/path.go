@@ -21,9 +21,9 @@ var (
 
 // PathOptions are the requirements on a path.
 type PathOptions struct {
-	At     trust.Time // all certificates must be in force at this time; zero skips the check
-	Use    Use        // all certificates must allow this use
-	Issuer bool       // the first certificate acts as an issuer: if it is a CA, it counts against path lengths
+	At                       trust.Time // all certificates must be in force at this time; zero skips the check
+	Use                      Use        // all certificates must allow this use
+	FirstIsCertificateIssuer bool       // the first certificate acts as an issuer: if it is a CA, it counts against path lengths
 	// Renewed allows the path to start at any certificate with the same name and key.
 	Renewed bool
 	Avoid   func(*Certificate) bool // if not nil, the path has no certificate for which it returns true
@@ -78,7 +78,7 @@ func (s *search) begin(c *Certificate) (first []*step, root *step) {
 		return nil, nil
 	}
 	own := &step{certificate: c}
-	if s.options.Issuer && c.CA && !c.selfIssued() {
+	if s.options.FirstIsCertificateIssuer && c.CA && !c.selfIssued() {
 		own.cas = 1
 	}
 	if s.pool.roots[c.digest] {
@@ -145,7 +145,7 @@ func (s *search) climb(below *step, by *issuer) (above []*step, root *step) {
 	return above, nil
 }
 
-var errNoRoot = errors.New("its issuer's own issuer is not among the roots")
+var errNoRoot = errors.New("its chain of certificate issuers does not reach a root")
 
 // CheckPath checks the constraints of a path that was assembled from verified segments. It does not verify signatures.
 func CheckPath(path []*Certificate, a PathOptions) error {
@@ -161,7 +161,7 @@ func CheckPath(path []*Certificate, a PathOptions) error {
 		if err != nil {
 			return fmt.Errorf("%w: certificate %d: %w", ErrNoPath, i+1, err)
 		}
-		if (i > 0 || a.Issuer && c.CA) && !c.selfIssued() {
+		if (i > 0 || a.FirstIsCertificateIssuer && c.CA) && !c.selfIssued() {
 			cas++
 		}
 	}

@@ -59,10 +59,10 @@ func TestPathLength(t *testing.T) {
 		wants bool
 	}{
 		{"a CA below length 0", under.Certificate, certs.PathOptions{}, true}, // the leaf does not count
-		{"a CA below length 0, to issue", under.Certificate, certs.PathOptions{Issuer: true}, false},
+		{"a CA below length 0, to issue", under.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, false},
 		{"an end entity below that", under.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, false},
-		{"an end entity, to issue", sub.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{Issuer: true}, true},
-		{"the CA's new key", selfIssued.Certificate, certs.PathOptions{Issuer: true}, true},
+		{"an end entity, to issue", sub.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, true},
+		{"the CA's new key", selfIssued.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, true},
 		{"an end entity under the CA's new key", selfIssued.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, true},
 	} {
 		path, err := pool.Path(c.of, c.ask, nil)
@@ -129,7 +129,7 @@ func TestManyRenewals(t *testing.T) {
 	}
 	pool, work := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many), budget.New(2*300*(budget.Signature+budget.Element), nil)
 	for _, c := range many {
-		if _, err := pool.Path(c, certs.PathOptions{Issuer: true}, work); !errors.Is(err, certs.ErrNoPath) {
+		if _, err := pool.Path(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work); !errors.Is(err, certs.ErrNoPath) {
 			t.Fatalf("Path = %v, want ErrNoPath within two signatures a certificate", err)
 		}
 	}

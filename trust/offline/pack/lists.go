@@ -81,7 +81,7 @@ type index struct {
 
 // indexName covers all that an index depends on. A node cannot plant an index: the only part with this digest is the input of this hash.
 func indexName(part Ref, entry *national.Province, n *national.Document) trust.Digest {
-	grounds := list.Grounds(entry, n.Roots)
+	grounds := list.InputDigest(entry, n.Roots)
 	return sm3.Sum([]byte("index"), []byte{list.FindingsVersion}, part.Digest[:], grounds[:], binary.BigEndian.AppendUint64(nil, entry.Epoch))
 }
 
@@ -103,7 +103,7 @@ func (v *Verified) indexOf(part Ref, entry *national.Province) (*index, error) {
 	if err := d.CheckSigned(entry); err != nil {
 		return nil, err
 	}
-	x := &index{Name: name, Summary: *d.Summary(), Findings: list.Survey(d, entry, v.national.Roots)}
+	x := &index{Name: name, Summary: *d.Summary(), Findings: list.FindLazily(d, entry, v.national.Roots)}
 	if stored, err = encode(x); err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func readIndex(stored []byte) *index {
 }
 
 // hold returns the trust list of p. It reads the part when an anchor is needed.
-func (v *Verified) hold(p *province) *list.Held {
+func (v *Verified) hold(p *province) *list.Indexed {
 	source := list.Source{Read: func() ([]byte, error) { return load(v.store, p.List, readListPart) }}
-	return list.Hold(source, &p.index.Summary, &p.index.Findings, v.national.Roots)
+	return list.NewIndexed(source, &p.index.Summary, &p.index.Findings, v.national.Roots)
 }

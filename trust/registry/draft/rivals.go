@@ -18,9 +18,9 @@ func Compare(a, b *national.Document) int {
 // list for each number prevent a fork.
 func Majority(l *national.List) bool { return 2*l.Threshold > len(l.Keys) }
 
-// Defeated reports whether d, which follows before, can never be completed: so many keys are lost or have signed later rivals that the
+// CannotComplete reports whether d, which follows before, can never be completed: so many keys are lost or have signed later rivals that the
 // others miss the threshold. That holds only if no signer goes back to an earlier list.
-func Defeated(d, before *national.Document, drafts []*Draft, lost []trust.KeyID) bool {
+func CannotComplete(d, before *national.Document, drafts []*Draft, lost []trust.KeyID) bool {
 	gone := slices.Clone(lost)
 	for _, rival := range drafts {
 		if rival.Previous == d.Previous && Compare(rival.Document, d) > 0 {

@@ -68,10 +68,10 @@ func (d *Document) checkAbove(prev *Document) error {
 }
 
 // checkRise counts a started second as a whole one, because times have no fractions (docs/decisions/0002).
-func (d *Document) checkRise(floor uint64, since trust.Time) error {
+func (d *Document) checkRise(previous uint64, since trust.Time) error {
 	seconds := uint64(max(0, d.Issued-since)) + 1
-	if rise := d.Sequence - floor; rise > RisePerSecond*seconds {
-		return trust.Refuse(trust.FastForward, "head %d of %s is %d above %d, want at most %d in %d s", d.Sequence, d.Province, rise, floor, RisePerSecond*seconds, seconds)
+	if rise := d.Sequence - previous; rise > RisePerSecond*seconds {
+		return trust.Refuse(trust.FastForward, "head %d of %s is %d above %d, want at most %d in %d s", d.Sequence, d.Province, rise, previous, RisePerSecond*seconds, seconds)
 	}
 	return nil
 }

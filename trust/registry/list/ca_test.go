@@ -45,7 +45,7 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 	if len(e.Anchors) != 3 || len(e.Refused) != 1 || e.Refused[0].Code != trust.Contradiction {
 		t.Errorf("Evaluate() refuses %+v, want only the end entity with the role ca", e.Refused)
 	}
-	if a := e.Anchors[0]; a.SpeaksFor(a.Certificate) {
+	if a := e.Anchors[0]; a.Covers(a.Certificate) {
 		t.Error("a ca covers its own certificate")
 	}
 }
@@ -68,12 +68,12 @@ func TestToMendOmitsWithdrawnAnchorsAndIsCached(t *testing.T) {
 	a := &l.Anchors[0]
 	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 	a.Status, a.Since = list.Withdrawn, start
-	held, n := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Held(), &national.Document{}
-	got := held.ToMend(n, start)
+	held, n := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Indexed(), &national.Document{}
+	got := held.NeedCorrection(n, start)
 	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {
-		t.Fatalf("ToMend() = %+v, want only anchor %s", got, l.Anchors[1].ID)
+		t.Fatalf("NeedCorrection() = %+v, want only anchor %s", got, l.Anchors[1].ID)
 	}
-	if again := held.ToMend(n, start); &again[0] != &got[0] {
-		t.Error("ToMend() examined the list again")
+	if again := held.NeedCorrection(n, start); &again[0] != &got[0] {
+		t.Error("NeedCorrection() examined the list again")
 	}
 }

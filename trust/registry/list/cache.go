@@ -17,7 +17,7 @@ type Cache struct {
 
 // A cached names a parsed anchor. It does not keep a replaced list in memory.
 type cached struct {
-	list weak.Pointer[Held]
+	list weak.Pointer[Indexed]
 	at   uint32
 	size int
 }

@@ -54,8 +54,8 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 			t.Errorf("%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained", c.File, len(got.Anchors), got.Refused)
 			continue
 		}
-		if got.Anchors[0].SpeaksFor(must(certs.Parse(pkiOnce().leaf))) {
-			t.Errorf("%s: SpeaksFor() with empty subjects = true, want false", c.File)
+		if got.Anchors[0].Covers(must(certs.Parse(pkiOnce().leaf))) {
+			t.Errorf("%s: Covers() with empty subjects = true, want false", c.File)
 		}
 	}
 	if tried == 0 {

@@ -37,7 +37,7 @@ type Anchored struct {
 	Path        []*certs.Certificate // the certificate first, a national root last; the certificate alone if it is a root
 
 	pool       *certs.Pool // frozen; see poolOf
-	unverified bool        // see Survey; such an anchor never leaves this package
+	unverified bool        // see FindLazily; such an anchor never leaves this package
 	subjects   map[string]bool
 }
 
@@ -76,7 +76,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 			between = append(between, c)
 		}
 	}
-	pool, seen := certs.NewPool(roots, between), witnesses{}
+	pool, seen := certs.NewPool(roots, between), deferrals{}
 	if lazily {
 		seen = newWitnesses(parsed, roots, between, work)
 	}
@@ -94,7 +94,7 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 		path, waits := []*certs.Certificate{parsed[i]}, seen.canWait(parsed[i])
 		if !waits {
 			var err error
-			if path, err = pool.Path(parsed[i], certs.PathOptions{Issuer: true}, work); err != nil {
+			if path, err = pool.Path(parsed[i], certs.PathOptions{FirstIsCertificateIssuer: true}, work); err != nil {
 				code := trust.NotChained
 				if errors.Is(err, budget.ErrSpent) {
 					code = trust.TooCostly
@@ -164,15 +164,15 @@ func mayUse(entry *national.Province, c *certs.Certificate) bool {
 // may sign, whatever its usages say.
 func (a *Anchored) SingleSigner() bool { return len(a.Path) == 1 && !a.Certificate.CA }
 
-// Vouches reports whether a is a CA that covers end entities.
-func (a *Anchored) Vouches() bool { return a.Certificate.CA && len(a.Subjects) > 0 }
+// CoversEndEntities reports whether a is a CA that covers end entities.
+func (a *Anchored) CoversEndEntities() bool { return a.Certificate.CA && len(a.Subjects) > 0 }
 
-// SpeaksFor reports whether the anchor covers the end-entity certificate leaf. It does if it is that certificate, or if it is a CA
-// whose subjects contain the leaf's organization code or the SM3 of its subject name. SpeaksFor does not check that the CA issued the
+// Covers reports whether the anchor covers the end-entity certificate leaf. It does if it is that certificate, or if it is a CA
+// whose subjects contain the leaf's organization code or the SM3 of its subject name. Covers does not check that the CA issued the
 // leaf.
 //
 // A CA covers its own certificate only if it is named in subjects. It never covers another CA. RoleCA covers nothing.
-func (a *Anchored) SpeaksFor(leaf *certs.Certificate) bool {
+func (a *Anchored) Covers(leaf *certs.Certificate) bool {
 	if a.HasRole(RoleCA) {
 		return false
 	}

@@ -163,8 +163,8 @@ func TestSpeaksFor(t *testing.T) {
 		{"end entity itself", leaf, own, true},
 		{"end entity for another", leaf, listed, false},
 	} {
-		if got := test.a.SpeaksFor(test.leaf); got != test.want {
-			t.Errorf("%s: SpeaksFor() = %v, want %v", test.name, got, test.want)
+		if got := test.a.Covers(test.leaf); got != test.want {
+			t.Errorf("%s: Covers() = %v, want %v", test.name, got, test.want)
 		}
 	}
 }

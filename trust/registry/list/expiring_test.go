@@ -20,10 +20,10 @@ func TestExpiring(t *testing.T) {
 			first = min(first, c.NotAfter)
 		}
 	}
-	if got := e.Held().Expiring(first); len(got) != 0 {
+	if got := e.Indexed().Expiring(first); len(got) != 0 {
 		t.Errorf("Expiring(the last second) = %d anchors, want none: it is still in force", len(got))
 	}
-	got := e.Held().Expiring(first + 1)
+	got := e.Indexed().Expiring(first + 1)
 	if len(got) == 0 {
 		t.Fatal("Expiring(a second later) = no anchor, want the first that ends")
 	}
@@ -33,7 +33,7 @@ func TestExpiring(t *testing.T) {
 		a.Status, a.Since = list.Withdrawn, a.Since+1
 	}
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
-	if got := e.Held().Expiring(first + 1); len(got) != 0 {
+	if got := e.Indexed().Expiring(first + 1); len(got) != 0 {
 		t.Errorf("Expiring(of withdrawn anchors) = %d, want none", len(got))
 	}
 }

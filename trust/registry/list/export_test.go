@@ -21,7 +21,7 @@ func SurveyWithin(d *Document, entry *national.Province, roots []*certs.Certific
 }
 
 // Unverified counts the signatures that h's findings leave open.
-func (h *Held) Unverified() (n int) {
+func (h *Indexed) Unverified() (n int) {
 	for _, outcome := range h.table().Of {
 		if outcome == unverified {
 			n++
@@ -31,7 +31,7 @@ func (h *Held) Unverified() (n int) {
 }
 
 // Cached counts the parsed anchors of h.
-func (h *Held) Cached() (n int) {
+func (h *Indexed) Cached() (n int) {
 	for at := range h.table().slots {
 		if h.opened.slots[at].Load() != nil {
 			n++
@@ -41,7 +41,7 @@ func (h *Held) Cached() (n int) {
 }
 
 // Collide gives the anchor at a position another term, as a collision of the hash would.
-func (h *Held) Collide(at int, t Term) {
+func (h *Indexed) Collide(at int, t Term) {
 	x := &h.table().index
 	t |= Term(at)
 	i := sort.Search(len(x.terms)/termSize, func(i int) bool { return x.term(i) >= t })

@@ -24,7 +24,7 @@ const FindingsVersion = 2
 type Findings struct {
 	_               struct{}     `cbor:",toarray"`
 	Version         uint64       // FindingsVersion
-	Grounds         trust.Digest // see the function Grounds
+	InputDigest     trust.Digest // see the function InputDigest
 	ListKeysRevoked bool         // too few of the keys that signed the list are listed
 	Counting        uint64       // how many anchors count
 	Refused         uint64       // and how many do not
@@ -54,7 +54,7 @@ func (e *Evaluated) findings(entry *national.Province) Findings {
 	}
 	o, parsed := e.outcomes()
 	return Findings{
-		Version: FindingsVersion, Grounds: Grounds(entry, e.roots), ListKeysRevoked: e.CheckKeys(entry) != nil,
+		Version: FindingsVersion, InputDigest: InputDigest(entry, e.roots), ListKeysRevoked: e.CheckKeys(entry) != nil,
 		Counting: uint64(len(e.Anchors)), Refused: uint64(len(e.Refused)),
 		Outcomes: bytes.Clone(appendIndex(o.encode(), &e.List, parsed, spans, text)), // without spare capacity
 	}
@@ -80,9 +80,9 @@ func (f Findings) WithIndexOf(earlier *Findings) Findings {
 	return f
 }
 
-// Grounds returns a digest of the parts of a national list on which a province's findings depend. They stay valid while it is
+// InputDigest returns a digest of the parts of a national list on which a province's findings depend. They stay valid while it is
 // unchanged.
-func Grounds(entry *national.Province, roots []*certs.Certificate) trust.Digest {
+func InputDigest(entry *national.Province, roots []*certs.Certificate) trust.Digest {
 	grounds := struct {
 		Code        trust.Province
 		Keys        []trust.KeyID

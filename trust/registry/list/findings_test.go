@@ -25,7 +25,7 @@ func sameAs(t *testing.T, name string, d *list.Document, e *national.Province, r
 	if again := list.Find(d, e, roots); !reflect.DeepEqual(f, again) {
 		t.Errorf("%s: Find() twice gives different findings", name)
 	}
-	held := list.Hold(reading(d.Raw), d.Summary(), &f, roots)
+	held := list.NewIndexed(reading(d.Raw), d.Summary(), &f, roots)
 	got := held.Evaluated()
 	if err := held.Damage(); err != nil {
 		t.Fatalf("%s: the list cannot be read from its findings: %v", name, err)
@@ -41,7 +41,7 @@ func sameAs(t *testing.T, name string, d *list.Document, e *national.Province, r
 // shown returns the parts of an evaluated list that verdicts use.
 func shown(e *list.Evaluated) (lines []string) {
 	for _, a := range e.Anchors {
-		line := fmt.Sprint(a.ID, a.Province, a.SpeaksFor(a.Certificate), a.Subjects)
+		line := fmt.Sprint(a.ID, a.Province, a.Covers(a.Certificate), a.Subjects)
 		for _, c := range a.Path {
 			line += " " + c.Digest().Short()
 		}
@@ -53,10 +53,10 @@ func shown(e *list.Evaluated) (lines []string) {
 	return lines
 }
 
-// Grounds changes exactly when a relevant part of the national list changes.
+// InputDigest changes exactly when a relevant part of the national list changes.
 func TestGrounds(t *testing.T) {
 	roots := []*certs.Certificate{root()}
-	before := list.Grounds(entry(), roots)
+	before := list.InputDigest(entry(), roots)
 	for name, change := range map[string]func(*national.Province){
 		"types":       func(e *national.Province) { e.Types = []string{"112*"} },
 		"authorities": func(e *national.Province) { e.Authorities = []string{"11330000*"} },
@@ -66,17 +66,17 @@ func TestGrounds(t *testing.T) {
 		"code":        func(e *national.Province) { e.Code = "330000" },
 	} {
 		e := entry()
-		if change(e); list.Grounds(e, roots) == before {
-			t.Errorf("Grounds() is the same with another %s", name)
+		if change(e); list.InputDigest(e, roots) == before {
+			t.Errorf("InputDigest() is the same with another %s", name)
 		}
 	}
-	if list.Grounds(entry(), nil) == before {
-		t.Error("Grounds() is the same with other roots")
+	if list.InputDigest(entry(), nil) == before {
+		t.Error("InputDigest() is the same with other roots")
 	}
 	e := entry()
 	e.NameEN, e.Peers, e.Status, e.Epoch, e.HeadKeys = "x", nil, national.Suspended, 9, nil
-	if list.Grounds(e, roots) != before {
-		t.Error("Grounds() changed with what no finding rests on")
+	if list.InputDigest(e, roots) != before {
+		t.Error("InputDigest() changed with what no finding rests on")
 	}
 }
 
@@ -86,10 +86,10 @@ func TestHeldListThatIsDamaged(t *testing.T) {
 	f := list.Find(d, entry(), []*certs.Certificate{root()})
 	other := f
 	other.Outcomes = f.Outcomes[:len(f.Outcomes)-1]
-	for name, held := range map[string]*list.Held{
-		"another text": list.Hold(reading([]byte("{}")), d.Summary(), &f, []*certs.Certificate{root()}),
-		"no roots":     list.Hold(reading(d.Raw), d.Summary(), &f, nil),
-		"cut findings": list.Hold(reading(d.Raw), d.Summary(), &other, []*certs.Certificate{root()}),
+	for name, held := range map[string]*list.Indexed{
+		"another text": list.NewIndexed(reading([]byte("{}")), d.Summary(), &f, []*certs.Certificate{root()}),
+		"no roots":     list.NewIndexed(reading(d.Raw), d.Summary(), &f, nil),
+		"cut findings": list.NewIndexed(reading(d.Raw), d.Summary(), &other, []*certs.Certificate{root()}),
 	} {
 		if err := held.Damage(); err != nil {
 			t.Errorf("%s: Damage() = %v before anybody asked for anchors", name, err)

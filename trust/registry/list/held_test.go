@@ -34,14 +34,14 @@ func TestSurveyKeepsTheBudget(t *testing.T) {
 func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 	s, reads := newSample(t, 1), 0
 	f := list.Find(s.doc, s.entry, s.roots)
-	p := &registry.Province{List: list.Hold(list.Source{Read: func() ([]byte, error) { reads++; return s.doc.Raw, nil }}, s.doc.Summary(), &f, s.roots)}
+	p := &registry.Province{List: list.NewIndexed(list.Source{Read: func() ([]byte, error) { reads++; return s.doc.Raw, nil }}, s.doc.Summary(), &f, s.roots)}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 	unknown := &credential.Credential{KID: []byte("12345678")}
 	p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}})
 	p.Refused(unknown, nil)
 	p.CAs("nobody")
 	p.HasAuthority("nobody")
-	if n := p.CountCandidates(registry.Search{Credential: &credential.Credential{}}, 1); n < 2 || p.List.Rest().SupplyPoints == nil || reads > 0 {
+	if n := p.CountCandidates(registry.Search{Credential: &credential.Credential{}}, 1); n < 2 || p.List.WithoutAnchors().SupplyPoints == nil || reads > 0 {
 		t.Errorf("%d candidates, and the list was read %d times; want several, and never", n, reads)
 	}
 	for _, a := range list.Evaluate(s.doc, s.entry, s.roots).Anchors[:2] {
@@ -58,7 +58,7 @@ func TestDamageAfterFirstUse(t *testing.T) {
 	f, source := list.Find(s.doc, s.entry, s.roots), reading(s.doc.Raw)
 	var kept []byte
 	source.Keep = func(payload []byte) io.ReaderAt { kept = payload; return bytes.NewReader(payload) }
-	p := &registry.Province{List: list.Hold(source, s.doc.Summary(), &f, s.roots)}
+	p := &registry.Province{List: list.NewIndexed(source, s.doc.Summary(), &f, s.roots)}
 	all := list.Evaluate(s.doc, s.entry, s.roots).Anchors
 	if p.Anchor(all[0].ID) == nil {
 		t.Fatal("the intact list lacks its first anchor")
@@ -100,12 +100,12 @@ func TestFindingsWithoutIndex(t *testing.T) {
 // No stored findings make a search panic.
 func FuzzFindings(f *testing.F) {
 	d, roots := signed(f, list1(), 0, 1), []*certs.Certificate{root()}
-	good := list.Survey(d, entry(), roots)
+	good := list.FindLazily(d, entry(), roots)
 	f.Add(good.Outcomes)
 	f.Fuzz(func(_ *testing.T, outcomes []byte) {
 		found := good
 		found.Outcomes = outcomes
-		h := list.Hold(reading(d.Raw), d.Summary(), &found, roots)
+		h := list.NewIndexed(reading(d.Raw), d.Summary(), &found, roots)
 		for a := range h.Marked(math.MaxUint16).Or(h.Select(list.ByID("leaf"))).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
 			a.PathAt(&national.Document{}, start+2000*day, true)
 		}
@@ -116,8 +116,8 @@ func FuzzFindings(f *testing.F) {
 	})
 }
 
-func (s *sample) hold(f list.Findings, cache *list.Cache) *list.Held {
+func (s *sample) hold(f list.Findings, cache *list.Cache) *list.Indexed {
 	source := reading(s.doc.Raw)
 	source.Cache = cache
-	return list.Hold(source, s.doc.Summary(), &f, s.roots)
+	return list.NewIndexed(source, s.doc.Summary(), &f, s.roots)
 }

@@ -15,8 +15,8 @@ type Issuer struct {
 }
 
 // Issuers returns the authorities that may issue, in ascending order of Term. It reads only the index, in time proportional to the number of
-// anchors. Two authorities with the same Term, a hash of 43 bits, are taken for one. Anchors that Survey has left open are omitted. h may be nil.
-func (h *Held) Issuers() []Issuer {
+// anchors. Two authorities with the same Term, a hash of 43 bits, are taken for one. Anchors that FindLazily has left open are omitted. h may be nil.
+func (h *Indexed) Issuers() []Issuer {
 	t := h.table()
 	if t == nil {
 		return nil
@@ -44,7 +44,7 @@ func (h *Held) Issuers() []Issuer {
 
 // Longest returns the anchor that lasts longest of one of h's Issuers, or nil if the list is damaged. It parses no certificate and leaves
 // the cache as it is.
-func (h *Held) Longest(is Issuer) *Anchor {
+func (h *Indexed) Longest(is Issuer) *Anchor {
 	t := h.table()
 	if t == nil {
 		return nil

@@ -25,8 +25,8 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 	unverified, forged, tiny := 0, 0, list.NewCache(1)
 	for seed := range uint64(18) {
 		s := newSample(t, seed)
-		e, found, surveyed := list.Evaluate(s.doc, s.entry, s.roots), list.Find(s.doc, s.entry, s.roots), list.Survey(s.doc, s.entry, s.roots)
-		helds := map[string]*list.Held{"stored": s.hold(found, nil), "surveyed": s.hold(surveyed, nil)}
+		e, found, surveyed := list.Evaluate(s.doc, s.entry, s.roots), list.Find(s.doc, s.entry, s.roots), list.FindLazily(s.doc, s.entry, s.roots)
+		helds := map[string]*list.Indexed{"stored": s.hold(found, nil), "surveyed": s.hold(surveyed, nil)}
 		if seed < 2 {
 			helds["stored, room for one"] = s.hold(found, tiny)
 		}
@@ -117,7 +117,7 @@ func (c comparison) lists() {
 		}
 	}
 	c.same("CAs", digests(h.CAs()), digests(cas))
-	c.exactly("Direct", h.Marked(list.Direct), func(a *list.Anchored) bool { return a.SpeaksFor(a.Certificate) })
+	c.exactly("Direct", h.Marked(list.Direct), func(a *list.Anchored) bool { return a.Covers(a.Certificate) })
 	c.exactly("seal makers", h.Marked(list.RoleSealMaker.Mark()).ListedBy(start-10*day), func(a *list.Anchored) bool {
 		status, _, _ := a.StatusAt(start - 10*day)
 		return a.HasRole(list.RoleSealMaker) && status != ""
@@ -135,7 +135,7 @@ func (c comparison) texts() {
 	for _, text := range slices.Concat(sampleCodes, []string{"", "office 1", "bureau", c.sample.certificates[20].SubjectDigest().String()}) {
 		c.same("Known "+text, idsWhere(slices.Collect(c.p.Known(text)), nil), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
 			texts := append([]string{a.Authority, a.Name}, a.Subjects...)
-			if a.SpeaksFor(a.Certificate) {
+			if a.Covers(a.Certificate) {
 				texts = append(texts, a.Certificate.OrganizationCode(), a.Certificate.SubjectDigest().String())
 			}
 			return a.HasRole(list.RoleIssuer) && text != "" && slices.Contains(texts, text)
@@ -156,7 +156,7 @@ func (c comparison) texts() {
 func (c comparison) certificates() {
 	h, partitions := c.p.List, c.p.Partitions()
 	for _, x := range c.sample.certificates {
-		c.finds("Covering", h.Select(list.Covering(x)...), func(a *list.Anchored) bool { return a.SpeaksFor(x) })
+		c.finds("Covering", h.Select(list.Covering(x)...), func(a *list.Anchored) bool { return a.Covers(x) })
 		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Or(h.Below(x.SameSerial)), func(a *list.Anchored) bool {
 			return slices.ContainsFunc(a.Path, x.SameSerial)
 		})
@@ -175,7 +175,7 @@ func (c comparison) certificates() {
 
 func (c comparison) candidates(carried *certs.Certificate, cred *credential.Credential) {
 	signs := func(a *list.Anchored) bool {
-		return a.SpeaksFor(a.Certificate) && registry.HintFits(cred, a.Certificate)
+		return a.Covers(a.Certificate) && registry.HintFits(cred, a.Certificate)
 	}
 	want := append(idsWhere(c.e.Anchors, signs), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
 		return a.Certificate.CA && len(a.Subjects) > 0 && a.Certificate.Subject() == carried.Issuer() && !signs(a)

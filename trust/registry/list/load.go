@@ -34,12 +34,12 @@ type item struct {
 // authorities are the CAs of a list. They are few, and stay in memory once an anchor has been used.
 type authorities struct {
 	chains [][]*certs.Certificate // see outcomes.Chains
-	all    []*certs.Certificate   // see Held.CAs
+	all    []*certs.Certificate   // see Indexed.CAs
 	pool   *certs.Pool
 }
 
 // table returns the decoded findings. It returns nil if h is nil or damaged.
-func (h *Held) table() *table {
+func (h *Indexed) table() *table {
 	if h == nil {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (f *Findings) open() (*table, error) {
 }
 
 // payload reads the envelope and checks that it has the list of the findings.
-func (h *Held) payload() (io.ReaderAt, error) {
+func (h *Indexed) payload() (io.ReaderAt, error) {
 	raw, err := h.source.Read()
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (h *Held) payload() (io.ReaderAt, error) {
 }
 
 // entry parses the JSON of one anchor.
-func (h *Held) entry(t *table, at uint32) (*Anchor, error) {
+func (h *Indexed) entry(t *table, at uint32) (*Anchor, error) {
 	payload, err := h.text()
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (h *Held) entry(t *table, at uint32) (*Anchor, error) {
 }
 
 // authorities returns the CAs. A damaged list has none.
-func (h *Held) authorities() *authorities {
+func (h *Indexed) authorities() *authorities {
 	if t := h.table(); t != nil {
 		h.chaining.Do(func() {
 			cas, err := t.authorities(h.roots, func(at uint32) (*certs.Certificate, error) {
@@ -164,7 +164,7 @@ func (o *outcomes) authorities(roots []*certs.Certificate, parse func(at uint32)
 }
 
 // item returns the anchor at a position, from the cache if possible. h.table must have returned a table before.
-func (h *Held) item(at uint32) *item {
+func (h *Indexed) item(at uint32) *item {
 	slot := &h.opened.slots[at]
 	if x := slot.Load(); x != nil {
 		if !x.used.Load() {
@@ -182,7 +182,7 @@ func (h *Held) item(at uint32) *item {
 }
 
 // parse loads an anchor without the cache.
-func (h *Held) parse(at uint32) *item {
+func (h *Indexed) parse(at uint32) *item {
 	a, err := h.entry(h.opened, at)
 	if h.note(err); err != nil {
 		return new(item)
@@ -191,7 +191,7 @@ func (h *Held) parse(at uint32) *item {
 }
 
 // restore rebuilds the result of Evaluate for one anchor.
-func (h *Held) restore(at uint32, a *Anchor) *item {
+func (h *Indexed) restore(at uint32, a *Anchor) *item {
 	t, cas := h.opened, h.authorities()
 	c, unparsable := certs.Parse(a.Certificate)
 	refuse := func(code trust.RefusalCode, detail string) *item {

@@ -27,7 +27,7 @@ type outcomes struct {
 // The outcomes of anchors without a chain.
 const (
 	refused    = -1
-	unverified = -2 // see Survey
+	unverified = -2 // see FindLazily
 )
 
 // A chain is the CAs of a path: all of it, except for an end entity at its start.

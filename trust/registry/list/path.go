@@ -53,7 +53,7 @@ func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*cer
 	if _, ok := certs.AllInForce(a.Path, t); ok && !slices.ContainsFunc(a.Path, n.Replaced) || a.pool == nil {
 		return a.Path
 	}
-	options := certs.PathOptions{At: t, Issuer: true, Renewed: above}
+	options := certs.PathOptions{At: t, FirstIsCertificateIssuer: true, Renewed: above}
 	if len(a.Path) > 1 {
 		options.SignedBy = a.Path[1]
 	}

@@ -14,13 +14,13 @@ import (
 
 // reports caches what operators ask about a list again and again. It keeps no certificates.
 type reports struct {
-	refusing sync.Once
-	refusals []RefusedAnchor
-	toMend   atomic.Pointer[mending]
+	refusing    sync.Once
+	refusals    []RefusedAnchor
+	corrections atomic.Pointer[correctionCache]
 }
 
-// A mending is the result of ToMend under one national list in one hour. Time matters only when a CA's renewal starts or ends.
-type mending struct {
+// A correctionCache is the result of NeedCorrection under one national list in one hour. Time matters only when a CA's renewal starts or ends.
+type correctionCache struct {
 	national trust.Digest
 	hour     trust.Time
 	anchors  []RefusedAnchor
@@ -31,7 +31,7 @@ func (r *RefusedAnchor) brief() RefusedAnchor {
 }
 
 // walk visits the anchors whose outcome may fit, and leaves the cache as it is.
-func (h *Held) walk(mayFit func(outcome int32) bool, visit func(*item)) {
+func (h *Indexed) walk(mayFit func(outcome int32) bool, visit func(*item)) {
 	t := h.table()
 	for at := 0; t != nil && at < len(t.Of) && h.Damage() == nil; at++ {
 		if !mayFit(t.Of[at]) {
@@ -46,7 +46,7 @@ func (h *Held) walk(mayFit func(outcome int32) bool, visit func(*item)) {
 }
 
 // Refusals returns the anchors that do not count, without Certificate and Entry. The result is cached and must not be modified.
-func (h *Held) Refusals() []RefusedAnchor {
+func (h *Indexed) Refusals() []RefusedAnchor {
 	h.refusing.Do(func() {
 		h.walk(func(n int32) bool { return n < 0 }, func(x *item) {
 			if x.refused != nil {
@@ -57,15 +57,15 @@ func (h *Held) Refusals() []RefusedAnchor {
 	return h.refusals
 }
 
-// ToMend returns the anchors that the province's operator must correct or withdraw, without Certificate and Entry: those that are
+// NeedCorrection returns the anchors that the province's operator must correct or withdraw, without Certificate and Entry: those that are
 // refused, and those that Evaluated.Revoked names under n, which may be nil. It omits withdrawn anchors, because no list can remove them.
 // The result is cached and must not be modified.
-func (h *Held) ToMend(n *national.Document, now trust.Time) []RefusedAnchor {
+func (h *Indexed) NeedCorrection(n *national.Document, now trust.Time) []RefusedAnchor {
 	if n == nil || h.Refused == 0 && len(n.RevokedCertificates) == 0 {
 		return nil
 	}
 	hour := now / 3600
-	if m := h.toMend.Load(); m != nil && m.national == n.Digest && m.hour == hour {
+	if m := h.corrections.Load(); m != nil && m.national == n.Digest && m.hour == hour {
 		return m.anchors
 	}
 	var anchors, revoked []RefusedAnchor
@@ -81,7 +81,7 @@ func (h *Held) ToMend(n *national.Document, now trust.Time) []RefusedAnchor {
 		}
 	})
 	anchors = append(anchors, revoked...)
-	h.toMend.Store(&mending{n.Digest, hour, anchors})
+	h.corrections.Store(&correctionCache{n.Digest, hour, anchors})
 	return anchors
 }
 
@@ -97,7 +97,7 @@ func (a *Anchored) watched(issued trust.Time) bool {
 // Expiring returns, in list order, the granted anchors with a certificate in their path that expires before by. Signatures made before
 // the expiry remain valid. It omits anchors that were renewed, and those that are listed only for old credentials: their own certificate
 // had expired ExpiryWarning before the list was issued.
-func (h *Held) Expiring(by trust.Time) (ending []*Anchored) {
+func (h *Indexed) Expiring(by trust.Time) (ending []*Anchored) {
 	for a := range h.Marked(Watched).Ending(math.MinInt64, by) {
 		lasting := h.Select(ByAuthority(a.Authority)).Marked(Watched).Ending(by, math.MaxInt64)
 		if First(lasting, func(next *Anchored) bool { return next.Authority == a.Authority && a.renewedBy(next) }) == nil {

@@ -36,7 +36,7 @@ func (a *Anchored) checkRole(role Role) error {
 		use = certs.StampTime
 	case c.CA && len(a.Subjects) > 0: // it does not sign itself
 		return certs.CheckPath(a.Path, certs.PathOptions{Use: use})
-	case !a.SpeaksFor(c):
+	case !a.Covers(c):
 		return errors.New("it is a CA's, and the anchor names no subject")
 	}
 	if first := a.GrantedSince(); first > c.NotAfter && role != RoleSealMaker {

@@ -12,12 +12,12 @@ import (
 // A Selection is a set of anchors of one list. Making and narrowing it reads only the index. Its iterators load one anchor at a time, in
 // list order. A Selection may have anchors that were not asked for, so callers check each one that they get.
 type Selection struct {
-	of *Held
+	of *Indexed
 	at []uint32 // ascending positions
 }
 
 // Select returns the anchors that have any of the terms. h may be nil.
-func (h *Held) Select(terms ...Term) Selection {
+func (h *Indexed) Select(terms ...Term) Selection {
 	s := Selection{of: h}
 	if t := h.table(); t != nil {
 		for _, term := range terms {
@@ -32,7 +32,7 @@ func (h *Held) Select(terms ...Term) Selection {
 }
 
 // Marked returns the anchors that have any of the marks. h may be nil.
-func (h *Held) Marked(m Marks) Selection {
+func (h *Indexed) Marked(m Marks) Selection {
 	s := Selection{of: h}
 	if h.HasMarked(m) {
 		for at, marks := range h.table().marks {
@@ -45,13 +45,13 @@ func (h *Held) Marked(m Marks) Selection {
 }
 
 // HasMarked reports in constant time whether Marked would find an anchor.
-func (h *Held) HasMarked(m Marks) bool {
+func (h *Indexed) HasMarked(m Marks) bool {
 	t := h.table()
 	return t != nil && t.anyMarks&m != 0
 }
 
 // Below returns the anchors that may have a CA in their path for which is holds. It loads the list's CAs.
-func (h *Held) Below(is func(*certs.Certificate) bool) Selection {
+func (h *Indexed) Below(is func(*certs.Certificate) bool) Selection {
 	s, t, cas := Selection{of: h}, h.table(), h.authorities()
 	if t == nil || !slices.ContainsFunc(cas.all, is) {
 		return s
@@ -96,7 +96,7 @@ func (s Selection) Or(other Selection) Selection {
 	return Selection{s.of, slices.Compact(all)}
 }
 
-// Count returns how many of the anchors count. It loads only those whose signature Survey has left open, and only until it has found more
+// Count returns how many of the anchors count. It loads only those whose signature FindLazily has left open, and only until it has found more
 // than enough. It takes the remaining ones to count.
 func (s Selection) Count(enough int) int {
 	t, sure, open := s.of.table(), 0, 0

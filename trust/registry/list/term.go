@@ -73,7 +73,7 @@ func ByCRLAddress(ca certs.Name, point crladdress.Point) Term {
 	return termOf(10, string(ca), string(point))
 }
 
-// Covering finds the anchors for which SpeaksFor(c) may hold.
+// Covering finds the anchors for which Covers(c) may hold.
 func Covering(c *certs.Certificate) []Term {
 	return []Term{ByCertificate(c.Digest()), ByText(c.OrganizationCode()), ByText(c.SubjectDigest().String())}
 }
@@ -116,8 +116,8 @@ type Marks uint16
 
 // The marks.
 const (
-	Direct      Marks = 1 << iota // it speaks for its own certificate
-	Vouching                      // it is a CA with subjects
+	Direct      Marks = 1 << iota // it covers its own certificate
+	CoveringCA                    // it is a CA with subjects
 	WithCRLs                      // it names addresses of CRLs
 	Uncovered                     // it is granted, and the status log does not cover it
 	Watched                       // Expiring may name it
@@ -150,8 +150,8 @@ func (a *Anchor) marks(c *certs.Certificate, l *List) (m Marks) {
 		}
 	}
 	x := anchored(a, l.Province, []*certs.Certificate{c})
-	set(Direct, x.SpeaksFor(c))
-	set(Vouching, x.Vouches())
+	set(Direct, x.Covers(c))
+	set(CoveringCA, x.CoversEndEntities())
 	set(WithCRLs, len(a.CRLs) > 0)
 	set(Uncovered, a.Status == Granted && a.StatusCoverage.Kind == CoverageNone)
 	set(Stolen, !a.CompromisedSince.IsZero())

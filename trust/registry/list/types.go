@@ -53,7 +53,7 @@ type Role string
 
 // The roles of an anchor.
 const (
-	RoleCA        Role = "ca" // an intermediate CA: it links other anchors to a national root, and vouches for nobody
+	RoleCA        Role = "ca" // an intermediate CA: it links other anchors to a national root, and covers no signer
 	RoleIssuer    Role = "issuer"
 	RoleCopyMaker Role = "copyMaker" // seals annotated copies of its authority's credentials, and nothing else
 	RoleSealMaker Role = "sealMaker"

@@ -133,9 +133,9 @@ func (d *Document) Types() Catalogue {
 	return d.Catalogue
 }
 
-// PosesAs returns the catalogue's type with this name if the type code has another name or none. A licence that calls itself so would pass
+// NameCollision returns the catalogue's type with this name if the type code has another name or none. A licence that calls itself so would pass
 // for that type. Spaces, the case of ASCII letters and a leading 中华人民共和国 do not matter. d may be nil.
-func (d *Document) PosesAs(code, name string) (other CredentialType, poses bool) {
+func (d *Document) NameCollision(code, name string) (other CredentialType, poses bool) {
 	own, _ := d.Types().Find(code)
 	if len(d.Types()) == 0 || name == "" || name == own.NameZH {
 		return other, false

@@ -76,7 +76,7 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 	if got := national.Diff(nil, &large.List); len(got) != 21 || !strings.Contains(text(got), "980 more") {
 		t.Errorf("Diff of an import = %s, want 20 types and a count", text(got))
 	}
-	if got := national.Dangers(nil, large); len(got) != 1 || !strings.Contains(text(got), large.Catalogue[999].NameZH) {
+	if got := national.DangerousChanges(nil, large); len(got) != 1 || !strings.Contains(text(got), large.Catalogue[999].NameZH) {
 		t.Errorf("Dangers of an import = %s, want the sensitive type", text(got))
 	}
 	changed := with(slices.Clone(large.Catalogue[1:]))
@@ -85,11 +85,11 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 		t.Errorf("Diff = %s, want three changes", text(got))
 	}
 	for _, want := range []string{"stop being sensitive", "→ 居民身份证", "leave the catalogue"} {
-		if got := text(national.Dangers(large, changed)); !strings.Contains(got, want) {
+		if got := text(national.DangerousChanges(large, changed)); !strings.Contains(got, want) {
 			t.Errorf("Dangers = %s, want %q", got, want)
 		}
 	}
-	if got := national.Dangers(large, large); got != nil {
+	if got := national.DangerousChanges(large, large); got != nil {
 		t.Errorf("Dangers without a change = %s", text(got))
 	}
 }

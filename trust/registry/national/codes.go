@@ -8,9 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-// Rivals returns the other members that have a start which overlaps this one (see pattern.Overlap). pattern.Ministries stands for
+// Overlapping returns the other members that have a start which overlaps this one (see pattern.Overlap). pattern.Ministries stands for
 // OutsideCodes too.
-func (l *List) Rivals(member trust.Province, start string) (rivals []trust.Province) {
+func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.Province) {
 	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.Outside) bool { return pattern.Overlap(o.Pattern.Start, start) }) {
 		rivals = append(rivals, pattern.Ministries)
 	}
@@ -26,7 +26,7 @@ func (l *List) Rivals(member trust.Province, start string) (rivals []trust.Provi
 // kept them from another member.
 func codeDangers(old, new *Document) (lines []phrase.Text) {
 	passes := func(member trust.Province, start string) {
-		for _, rival := range new.Rivals(member, start) {
+		for _, rival := range new.Overlapping(member, start) {
 			lines = append(lines, phrase.New("DANGEROUS: %s no longer claims %s, so %s may be sent them", member, pattern.DescribeStart(start), rival))
 		}
 	}
@@ -44,7 +44,7 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 				lines = append(lines, phrase.New("DANGEROUS: %s will be sent %s from every counter. Whoever has a live code can pass for its holder",
 					p.Code, pattern.DescribeStart(g.Start)))
 			}
-			for _, rival := range new.Rivals(p.Code, g.Start) {
+			for _, rival := range new.Overlapping(p.Code, g.Start) {
 				lines = append(lines, phrase.New("DANGEROUS: %s competes with %s for %s. The longer start wins; between equal ones the clerk chooses",
 					p.Code, rival, pattern.DescribeStart(g.Start)))
 			}

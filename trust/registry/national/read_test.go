@@ -206,7 +206,7 @@ func FuzzPayload(f *testing.F) {
 
 // Those who sign the list learn that a new root is a single signer.
 func TestSingleSignerAmongRoots(t *testing.T) {
-	lines := national.Dangers(nil, &national.Document{Roots: []*certs.Certificate{must(certs.Parse(endEntity()))}})
+	lines := national.DangerousChanges(nil, &national.Document{Roots: []*certs.Certificate{must(certs.Parse(endEntity()))}})
 	if len(lines) != 1 || !strings.Contains(lines[0].Format, "single signer") {
 		t.Errorf("Dangers() = %v, want one line about a single signer", lines)
 	}

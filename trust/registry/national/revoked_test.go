@@ -73,14 +73,14 @@ func TestDangers(t *testing.T) {
 	} {
 		l := revoking()
 		c.change(&l.RevokedCertificates[0].Entries[0])
-		if got := trusttest.English(national.Dangers(old, signed(t, l))); len(got) != c.want {
+		if got := trusttest.English(national.DangerousChanges(old, signed(t, l))); len(got) != c.want {
 			t.Errorf("Dangers(%s) = %q, want %d lines", name, got, c.want)
 		}
 	}
-	if got := national.Dangers(signed(t, list1()), old); len(got) != 1 {
+	if got := national.DangerousChanges(signed(t, list1()), old); len(got) != 1 {
 		t.Errorf("Dangers(two new revocations) = %q, want 1 line", trusttest.English(got))
 	}
-	if got := national.Dangers(old, signed(t, list1())); len(got) != 2 {
+	if got := national.DangerousChanges(old, signed(t, list1())); len(got) != 2 {
 		t.Errorf("Dangers(no revocations) = %q, want 2 lines", trusttest.English(got))
 	}
 }

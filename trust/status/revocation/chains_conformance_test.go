@@ -61,7 +61,7 @@ func (c *chainCase) answer() error {
 	// Any certificate that chains to the same roots may sign CRLs under its name.
 	anchors := []*list.Anchored{{Anchor: list.Anchor{Authority: police}, Path: path}}
 	for _, ca := range others {
-		if above, err := pool.Path(ca, certs.PathOptions{At: c.at, Issuer: true}, nil); err == nil {
+		if above, err := pool.Path(ca, certs.PathOptions{At: c.at, FirstIsCertificateIssuer: true}, nil); err == nil {
 			anchors = append(anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: above})
 		}
 	}

@@ -18,8 +18,8 @@ import (
 // CheckDelivered is Check for a CRL that an authority of p delivers. A CRL that names a partition of p's trust list joins the series of
 // the fetched ones. One that names nothing might be any partition, so an authority whose CRLs are fetched may not deliver it
 // (Contradiction).
-func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
-	in := &Intake{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions()}
+func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
+	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions()}
 	for _, part := range in.listed {
 		own := slices.ContainsFunc(part.Anchors, func(a *list.Anchored) bool { return a.Authority == authority })
 		switch {
@@ -35,14 +35,14 @@ func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, 
 
 // CheckFetched is Check for a CRL from an address of a partition of p. Any listed key of the CA may have signed it. A CRL that
 // evidently is not that of the partition is a Contradiction.
-func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, part *registry.Partition, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, part *registry.Partition, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
 	switch {
 	case crl.Issuer() != part.CA:
-		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer did not issue the certificate of anchor %s", part.Anchors[0].ID)
+		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the CRL issuer did not issue the certificate of anchor %s", part.Anchors[0].ID)
 	case !part.Covers(crl):
 		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another partition than the certificate of anchor %s names", part.Anchors[0].ID)
 	}
-	in := &Intake{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions(), partition: part}
+	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions(), partition: part}
 	if _, err := in.check(n, statuslog.CRLAuthority, log, now, skew); err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, pa
 
 // ServedAt makes the import of a fetched CRL record, once, that address serves complete CRLs: see registry.Log.MissesDelta. That also
 // counts for an LDAP base above address that the certificates name.
-func (in *Intake) ServedAt(address string, log Log) error {
+func (in *CheckedCRL) ServedAt(address string, log Log) error {
 	if in.CRL.Delta {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (in *Intake) ServedAt(address string, log Log) error {
 
 // checkKeepsRevoked recognizes another partition that has no name: it lacks an anchor that this series has revoked. A CA must keep the
 // entry until the certificate expires (RFC 5280, 3.3).
-func (in *Intake) checkKeepsRevoked(log Log) error {
+func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 	if in.Again || in.CRL.Scope.Named || in.CRL.Delta {
 		return nil
 	}
@@ -103,7 +103,7 @@ func lists(crl *certs.CRL, c *certs.Certificate) bool {
 }
 
 // covers reports whether the CRL is known to be complete for the certificate with subject s.
-func (in *Intake) covers(s trust.Subject) bool {
+func (in *CheckedCRL) covers(s trust.Subject) bool {
 	issued := func(c *certs.Certificate) bool {
 		return statuslog.CertificateSubject(in.CRL.Issuer(), c.SerialDER) == s
 	}
@@ -115,7 +115,7 @@ func (in *Intake) covers(s trust.Subject) bool {
 
 // inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors from a series that is not fetched.
 // Otherwise the first address of an anchor would make the hold last forever.
-func (in *Intake) inherits(hold *statuslog.Entry) bool {
+func (in *CheckedCRL) inherits(hold *statuslog.Entry) bool {
 	if in.partition == nil || hold.Recorded >= in.CRL.ThisUpdate || !in.covers(hold.Subject) {
 		return false
 	}

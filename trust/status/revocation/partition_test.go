@@ -28,7 +28,7 @@ func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 		l.Anchors = append(l.Anchors, a)
 	}
 	entry := &national.Province{Code: "310000", Algorithms: []string{"SM2"}}
-	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).Held()}
+	p := &registry.Province{List: list.Evaluate(&list.Document{List: l}, entry, []*certs.Certificate{w.ca}).Indexed()}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{entry.Code: p}})
 	return p
 }
@@ -41,7 +41,7 @@ func (w *world) named(uri string, more []byte, entries ...certs.RevokedEntry) *c
 	return w.make(t)
 }
 
-func (w *world) apply(in *revocation.Intake, err error) *revocation.Plan {
+func (w *world) apply(in *revocation.CheckedCRL, err error) *revocation.Plan {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)

@@ -27,7 +27,7 @@ var errFull = errors.New("the plan is full")
 // is complete. The crl event is last; it completes the import and excludes older CRLs. Errors come from log.
 //
 // A delta CRL only adds. Its removeFromCRL waits for the next complete CRL, which lifts the hold by omitting it.
-func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
+func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	p := &Plan{}
 	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
 	for e := range in.CRL.Entries() {
@@ -62,7 +62,7 @@ func (in *Intake) Plan(log Log, limit int) (*Plan, error) {
 }
 
 // liftOmitted adds the events that lift the holds and doubts that are not listed. It returns errFull if they exceed limit.
-func (in *Intake) liftOmitted(p *Plan, log Log, listed map[trust.Subject]bool, limit int) error {
+func (in *CheckedCRL) liftOmitted(p *Plan, log Log, listed map[trust.Subject]bool, limit int) error {
 	return log.Certificates(func(s trust.Subject, entries []statuslog.Entry) error {
 		if listed[s] || !in.liftable(s, entries) {
 			return nil
@@ -76,7 +76,7 @@ func (in *Intake) liftOmitted(p *Plan, log Log, listed map[trust.Subject]bool, l
 }
 
 // eventFor converts a CRL entry to an event.
-func (in *Intake) eventFor(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
+func (in *CheckedCRL) eventFor(subject trust.Subject, e *certs.RevokedEntry) statuslog.Event {
 	if e.Reason == certs.RemoveFromCRL {
 		return in.lift(subject)
 	}
@@ -87,7 +87,7 @@ func (in *Intake) eventFor(subject trust.Subject, e *certs.RevokedEntry) statusl
 }
 
 // since returns the earliest of the revocation date, the invalidity date and the CRL's thisUpdate.
-func (in *Intake) since(e *certs.RevokedEntry) trust.Time {
+func (in *CheckedCRL) since(e *certs.RevokedEntry) trust.Time {
 	since := min(e.Revoked, in.CRL.ThisUpdate)
 	if !e.Invalid.IsZero() {
 		since = min(since, e.Invalid)
@@ -98,7 +98,7 @@ func (in *Intake) since(e *certs.RevokedEntry) trust.Time {
 	return since
 }
 
-func (in *Intake) lift(subject trust.Subject) statuslog.Event {
+func (in *CheckedCRL) lift(subject trust.Subject) statuslog.Event {
 	return statuslog.Event{
 		Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusValid,
 		Effective: in.CRL.ThisUpdate, SourceCode: certs.RemoveFromCRL.String(), Reason: in.tag,
@@ -152,7 +152,7 @@ func (p *Plan) add(e statuslog.Event, c change) {
 
 // compare returns the event to append and its effect. A final status never improves: the earlier date wins, and 吊销 overrides all
 // others.
-func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
+func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) (statuslog.Event, change) {
 	have := statuslog.Fold(entries, in.at)
 	switch {
 	case event.Status == statuslog.StatusValid:
@@ -193,14 +193,14 @@ func (in *Intake) compare(event statuslog.Event, entries []statuslog.Entry) (sta
 }
 
 // onHold reports whether a CRL of this series put the certificate on hold, or the series inherits the hold.
-func (in *Intake) onHold(entries []statuslog.Entry) bool {
+func (in *CheckedCRL) onHold(entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	return have.Status == statuslog.StatusSuspended && (in.supersedes(have.Entry) || in.inherits(have.Entry))
 }
 
 // liftable reports whether the CRL makes the certificate valid by omitting it: it is on hold, or in doubt and covered by this CRL. A
 // thief of the operator's key chooses the tag, so a CRL also settles doubts about the listed certificates that it covers, under any tag.
-func (in *Intake) liftable(s trust.Subject, entries []statuslog.Entry) bool {
+func (in *CheckedCRL) liftable(s trust.Subject, entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
 	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate { // an older CRL cannot know of it
 		return in.onHold(entries)

@@ -126,7 +126,7 @@ func (w *world) make(t certs.CRLTemplate) *certs.CRL {
 	return c
 }
 
-func (w *world) check(c *certs.CRL) (*revocation.Intake, error) {
+func (w *world) check(c *certs.CRL) (*revocation.CheckedCRL, error) {
 	return revocation.Check(c, &national.Document{}, w.anchors, police, w.log, now, skew)
 }
 

@@ -165,7 +165,7 @@ func (x *expansion) link(i int, s *Statement, licence trust.Subject, own statusl
 		if err != nil {
 			return err
 		}
-		if Binds(before.Status) {
+		if KeepsLinks(before.Status) {
 			return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", before.Status)
 		}
 		if err := x.checkUnbound(before); err != nil {
@@ -197,7 +197,7 @@ func (x *expansion) checkUnbound(licence statuslog.State) error {
 		return nil
 	}
 	local, err := x.log.State(*licence.Licence)
-	if err == nil && BindsLocal(local) {
+	if err == nil && KeepsLocalLink(local) {
 		return trust.Refuse(trust.Contradiction, "the file belongs to another licence, which is %s", local.Status)
 	}
 	return err
@@ -216,7 +216,7 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 		return err
 	}
 	e, reaches := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}, false
-	if reaches, e.Corrects = Reaches(s.Event, version, own, state); !reaches {
+	if reaches, e.Corrects = AppliesToLocalName(s.Event, version, own, state); !reaches {
 		return nil
 	}
 	changes := s.Kind == statuslog.KindCredential

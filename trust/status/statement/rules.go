@@ -91,11 +91,11 @@ func versionOf(local statuslog.State) (version int) {
 	return version
 }
 
-// Reaches reports whether a new event about a version also belongs under its local name. own and local are the states under both names.
+// AppliesToLocalName reports whether a new event about a version also belongs under its local name. own and local are the states under both names.
 //
 // Versions may share a local name, which then follows the highest. If it has a final status from a lower version, or from this one and e is a
 // correction that ends its final status, the event under the local name must reverse that status, and corrects names it.
-func Reaches(e statuslog.Event, version int, own, local statuslog.State) (reaches bool, corrects *statuslog.EventRef) {
+func AppliesToLocalName(e statuslog.Event, version int, own, local statuslog.State) (reaches bool, corrects *statuslog.EventRef) {
 	switch earlier := versionOf(local); {
 	case e.Status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded && e.Corrects == nil, earlier > version:
 		return false, nil
@@ -130,14 +130,16 @@ func IsPin(e *statuslog.Entry) bool {
 	return e.Effective == statuslog.FirstEffective && e.SourceCode == fromFile
 }
 
-// Binds reports whether the files of a licence with a status must stay linked to it. A link to another licence would lift the status.
-func Binds(status statuslog.Status) bool {
+// KeepsLinks reports whether the files of a licence with a status must stay linked to it. A link to another licence would lift the status.
+func KeepsLinks(status statuslog.Status) bool {
 	return adverse(status) && status != statuslog.StatusSuperseded && status != statuslog.StatusOther
 }
 
-// BindsLocal is Binds for the state of the local name to which a 证照标识 is linked. The copy of an event about some 证照标识 binds nothing,
+// KeepsLocalLink is KeepsLinks for the state of the local name to which a 证照标识 is linked. The copy of an event about some 证照标识 binds nothing,
 // because the files do not have that status.
-func BindsLocal(local statuslog.State) bool { return Binds(local.Status) && !OfVersion(*local.Entry) }
+func KeepsLocalLink(local statuslog.State) bool {
+	return KeepsLinks(local.Status) && !OfVersion(*local.Entry)
+}
 
 func adverse(s statuslog.Status) bool { return s != 0 && s != statuslog.StatusValid }
 

@@ -1,6 +1,6 @@
 package statuslog
 
-// Adverse reports whether e speaks against a credential, a file, a certificate or a seal. Only such events are kept as void entries.
+// Adverse reports whether e states a status against a credential, a file, a certificate or a seal. Only such events are kept as void entries.
 func (e *Event) Adverse() bool {
 	return (e.Kind == KindCredential || e.Kind == KindFile || e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status != StatusValid
 }

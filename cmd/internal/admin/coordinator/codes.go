@@ -18,7 +18,7 @@ func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bo
 		return err
 	}
 	drafted := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
-	if rivals := drafted.Rivals(code, g.Start); len(rivals) > 0 && g.Start != "" && !shared {
+	if rivals := drafted.Overlapping(code, g.Start); len(rivals) > 0 && g.Start != "" && !shared {
 		return trust.Refuse(trust.OverClaim, "the start overlaps one of %s, whose codes %s could be sent; if both really use it, add --shared", rivals[0], code)
 	}
 	e := *old

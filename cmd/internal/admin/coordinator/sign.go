@@ -78,7 +78,7 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 		old = &last.List
 	}
 	p := &signing.Preview{Title: phrase.New("national list %d", d.Sequence), NextUpdate: d.NextUpdate, Changes: national.Diff(old, &d.List)}
-	p.Warnings = national.Dangers(last, d)
+	p.Warnings = national.DangerousChanges(last, d)
 	if last != nil && d.NextUpdate < last.NextUpdate {
 		p.Warnings = append(p.Warnings, phrase.New("It expires sooner than the list before it."))
 	}

@@ -130,7 +130,7 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 	if listed != nil {
 		r.takeTerms(listed)
 	}
-	path, err := x.pool.Path(r.Certificate, certs.PathOptions{Issuer: true}, budget.New(budget.Second, nil))
+	path, err := x.pool.Path(r.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, budget.New(budget.Second, nil))
 	if r.Chained = err == nil; !r.Chained {
 		r.remark("cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`, with --single for this certificate alone", r.Certificate.IssuerText)
 	}

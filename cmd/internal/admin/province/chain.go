@@ -74,7 +74,7 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 // importWithCAs saves i, and those of others that it needs and the draft lacks.
 func (l *TrustList) importWithCAs(i ImportedAnchor, others []*certs.Certificate, now trust.Time) ([]Imported, error) {
 	anchors := []ImportedAnchor{i}
-	path, _ := l.Pool(others).Path(i.Certificate, certs.PathOptions{Issuer: true}, nil) // PlanImport reports a missing path
+	path, _ := l.Pool(others).Path(i.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, nil) // PlanImport reports a missing path
 	for n := 1; n < len(path)-1; n++ {
 		if !slices.ContainsFunc(l.Draft.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, path[n].Raw) }) {
 			anchors = append(anchors, l.CAAnchor(path[n]))

@@ -63,7 +63,7 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 			problems[a.ID] = err.Error()
 		}
 	}
-	for _, a := range evaluated.Held().Expiring(now.Add(list.ExpiryWarning)) {
+	for _, a := range evaluated.Indexed().Expiring(now.Add(list.ExpiryWarning)) {
 		expiring[a.ID] = true
 	}
 	complete, _ := l.ToPublish() // nil if no list is complete

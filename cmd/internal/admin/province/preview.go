@@ -63,7 +63,7 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 			warn("anchor %s has the stolen key of anchor %s, so the theft applies to it too", a.ID, with)
 		}
 	}
-	expiring := evaluated.Held().Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
+	expiring := evaluated.Indexed().Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
 	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int { return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter) })
 	for i, a := range expiring {
 		if i == fewExpiring {

@@ -150,7 +150,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	if issuer.Certificate.KeyID() != a.CredentialKey.ID() || issuer.StatusKeys[0].Key.ID() != a.StatusKey.ID() {
 		t.Error("the anchor has other keys than the request")
 	}
-	if ca := e.Anchors[0]; len(ca.Subjects) != 0 || ca.IssuesType(licence) || ca.SpeaksFor(issuer.Certificate) {
+	if ca := e.Anchors[0]; len(ca.Subjects) != 0 || ca.IssuesType(licence) || ca.Covers(issuer.Certificate) {
 		t.Errorf("the CA's anchor = %+v, want one that speaks for nobody", ca.Anchor)
 	}
 }

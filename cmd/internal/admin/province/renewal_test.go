@@ -26,10 +26,10 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		}
 		roots := []*certs.Certificate{trusttest.Must(certs.Parse(c.Draft.Roots[0])), trusttest.Must(certs.Parse(c.Draft.Roots[1]))}
 		pool, old := certs.NewPool(roots, []*certs.Certificate{renewed}), trusttest.Must(certs.Parse(first))
-		if _, err := pool.Path(old, certs.PathOptions{At: now, Issuer: true}, nil); err != nil {
+		if _, err := pool.Path(old, certs.PathOptions{At: now, FirstIsCertificateIssuer: true}, nil); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}
-		if _, err := pool.Path(old, certs.PathOptions{At: now + 14*year, Issuer: true, Renewed: true}, nil); err != nil {
+		if _, err := pool.Path(old, certs.PathOptions{At: now + 14*year, FirstIsCertificateIssuer: true, Renewed: true}, nil); err != nil {
 			t.Errorf("Path(the renewal of the old CA, after 14 years) = %v", err)
 		}
 	}

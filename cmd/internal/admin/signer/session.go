@@ -278,7 +278,7 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 	for _, e := range own {
 		switch {
 		case e.Previous != d.Previous || e.Digest == d.Digest:
-		case draft.Compare(d, e.Document) > 0 && draft.Defeated(e.Document, before, s.Waiting, s.lost(before)):
+		case draft.Compare(d, e.Document) > 0 && draft.CannotComplete(e.Document, before, s.Waiting, s.lost(before)):
 			if !s.Abandon { // a stolen key could take part in the defeat, and then complete that list all the same
 				return trust.Refuse(trust.Equivocation, "this key has signed another national list %d, with digest %s, which the other keys have given up; if their owners confirm that by telephone, add --abandon",
 					e.Sequence, e.Digest.Short())

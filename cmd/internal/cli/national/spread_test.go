@@ -16,7 +16,7 @@ func TestAwaitSpread(t *testing.T) {
 	behind := api.Member{Province: "330000", Issued: 1, NationalList: 1}
 	has, rival, suspended := behind, behind, behind
 	has.NationalList, suspended.Standing = 2, registry.StandingSuspended
-	rival.NationalList, rival.Holds = 2, registry.HoldsRival
+	rival.NationalList, rival.Holds = 2, registry.ListRival
 	for name, test := range map[string]struct {
 		later api.Member // replaces behind after a second
 		err   error

@@ -107,7 +107,7 @@ func known(ok bool, value any) any {
 
 // heldList returns the number of the member's national list, with a mark unless it is the node's.
 func heldList(m api.Member) any {
-	if m.Holds != registry.HoldsSame {
+	if m.Holds != registry.ListSame {
 		return known(m.NationalList > 0, fmt.Sprint(m.NationalList, "!"))
 	}
 	return m.NationalList

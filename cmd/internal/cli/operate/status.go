@@ -108,7 +108,7 @@ func printNode(w words.Printer, n nodeStatus) {
 		for _, r := range p.Refused {
 			cli.Hanging(w, 2, "%s: anchor %s is rejected: %s: %s", p.Province, r.ID, r.Code, phrase.Message(r.Detail))
 		}
-		if p.Holds == registry.HoldsOlder && p.Admitted() {
+		if p.Holds == registry.ListOlder && p.Admitted() {
 			cli.Hanging(w, 2, "%s: %s", p.Province, phrase.New("it still has national list %d", p.NationalList))
 		}
 		if p.Evidence != "" {

@@ -83,7 +83,7 @@ func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 	if p.FormatVersion > 0 && p.FormatVersion < newest {
 		lines = append(lines, phrase.New("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
 	}
-	if p.Holds == registry.HoldsOlder && p.Status == string(national.Admitted) {
+	if p.Holds == registry.ListOlder && p.Status == string(national.Admitted) {
 		lines = append(lines, phrase.New("it still has national list %d", p.NationalList))
 	}
 	if p.Equivocation != "" {

@@ -26,7 +26,7 @@ func TestSealedDocumentVerifies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, Standing: ofdtest.WhileInForce})
+		r, err := p.Verify(sealcheck.Trust{Now: ofdtest.Now, KeyStatus: ofdtest.WhileInForce})
 		if err != nil || r.Outcome() != want || len(r.Signatures[0].Defects) > 0 {
 			t.Errorf("Verify = %+v, %v, want %v without defects", r, err, want)
 		}

@@ -24,8 +24,8 @@ type Log interface {
 	Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error
 }
 
-// An Intake is a CRL that passed Check and may be imported.
-type Intake struct {
+// A CheckedCRL is a CRL that passed Check and may be imported.
+type CheckedCRL struct {
 	CRL *certs.CRL
 	CA  *certs.Certificate // that signed it
 	// Again is true if the log shows that this CRL was already imported.
@@ -45,12 +45,12 @@ type Intake struct {
 // Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it, and n must not revoke
 // that CA or one above it. It must be current at now and at least as new as the last import from that CA by any authority.
 // Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback, Equivocation. Other errors come from log.
-func Check(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
-	return (&Intake{CRL: crl, anchors: anchors}).check(n, authority, log, now, skew)
+func Check(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
+	return (&CheckedCRL{CRL: crl, anchors: anchors}).check(n, authority, log, now, skew)
 }
 
 // check completes in and returns it. The authority statuslog.CRLAuthority is the province itself.
-func (in *Intake) check(n *national.Document, authority string, log Log, now trust.Time, skew time.Duration) (*Intake, error) {
+func (in *CheckedCRL) check(n *national.Document, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
 	crl, anchors := in.CRL, in.anchors
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
 		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead", crl.ThisUpdate, now, skew)
@@ -95,7 +95,7 @@ func lastCRL(log Log, s trust.Subject) (*statuslog.Event, error) {
 }
 
 // findClosing checks that the CRL may follow the last one of its kind, and sets Again, closing and outdated.
-func (in *Intake) findClosing(log Log) error {
+func (in *CheckedCRL) findClosing(log Log) error {
 	own := in.Event()
 	last, err := lastCRL(log, own.Subject)
 	if last != nil {
@@ -121,7 +121,7 @@ func (in *Intake) findClosing(log Log) error {
 
 // note adds a copy of the CRL's event under another subject, unless the log has one of the time since or later. The copy has no number,
 // and comes first, so that no verdict sees the CRL without it.
-func (in *Intake) note(log Log, s trust.Subject, since trust.Time) error {
+func (in *CheckedCRL) note(log Log, s trust.Subject, since trust.Time) error {
 	last, err := lastCRL(log, s)
 	if err == nil && (last == nil || last.Effective < since) {
 		e := in.Event()
@@ -133,10 +133,10 @@ func (in *Intake) note(log Log, s trust.Subject, since trust.Time) error {
 
 // Done reports whether a Plan would be empty, as far as that is known without one. The same delta CRL is planned again, because a
 // complete CRL that came late may have lifted a hold that the delta renews.
-func (in *Intake) Done() bool { return len(in.closing) == 0 && !in.CRL.Delta }
+func (in *CheckedCRL) Done() bool { return len(in.closing) == 0 && !in.CRL.Delta }
 
-// checkCAName rejects a CA if another key has its name closer to the root. A certificate's subject in the log names its issuer but not
-// the issuer's key, so the owner of a subordinate CA could otherwise create a namesake and revoke the certificates of the real CA.
+// checkCAName rejects a CA if another key has its name closer to the root. A certificate's subject in the log names its certificate issuer but not
+// that CA's key, so the owner of a subordinate CA could otherwise create a CA of the same name and revoke the certificates of the real CA.
 func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 	own, other := math.MaxInt, math.MaxInt // least number of CAs with other names above the key
 	for _, a := range anchors {
@@ -153,7 +153,7 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 		}
 	}
 	if other < own {
-		return trust.Refuse(trust.UnknownAuthority, "CRL: a CA with another key has the name of its issuer and is closer to the root")
+		return trust.Refuse(trust.UnknownAuthority, "CRL: a CA with another key has the name of the CRL issuer and is closer to the root")
 	}
 	return nil
 }
@@ -207,13 +207,13 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 		return nil, trust.Refuse(trust.BadSignature, "CRL: under the certificate of its CA: %v", why)
 	}
 	if authority == statuslog.CRLAuthority {
-		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the trust list lacks the certificate of its issuer")
+		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the trust list lacks the certificate of the CRL issuer")
 	}
-	return nil, trust.Refuse(trust.UnknownAuthority, "CRL: its issuer is not a CA in the path of an anchor of authority %.40q", authority)
+	return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the CRL issuer is not a CA in the path of an anchor of authority %.40q", authority)
 }
 
 // Event returns the event that records the import.
-func (in *Intake) Event() statuslog.Event {
+func (in *CheckedCRL) Event() statuslog.Event {
 	crl, number, subject, reason := in.CRL, in.CRL.Number, in.series, "SM3 "+in.CRL.Content().String()
 	if crl.Delta {
 		subject = statuslog.DeltaSubject(in.series)
@@ -248,7 +248,7 @@ func tagOf(series trust.Subject) string { return fmt.Sprintf("CRL %x", series[:8
 const byDelta = " delta "
 
 // reason returns the reason text of the CRL's certificate events.
-func (in *Intake) reason() string {
+func (in *CheckedCRL) reason() string {
 	if in.CRL.Delta {
 		return in.tag + byDelta + in.CRL.ThisUpdate.String()
 	}
@@ -257,7 +257,7 @@ func (in *Intake) reason() string {
 
 // supersedes reports whether e is from the CRL's series, and the CA knew of it when it issued the CRL. A complete CRL may arrive after a
 // newer delta, and then says nothing about that delta's entries.
-func (in *Intake) supersedes(e *statuslog.Entry) bool {
+func (in *CheckedCRL) supersedes(e *statuslog.Entry) bool {
 	tag, text, fromDelta := strings.Cut(e.Reason, byDelta)
 	issued, err := trust.ParseTime(text)
 	return tag == in.tag && (!fromDelta || err == nil && issued < in.CRL.ThisUpdate)

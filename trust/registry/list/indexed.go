@@ -13,9 +13,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// A Held is an adopted trust list with its summary and findings. It parses an anchor when a Selection yields it, and keeps it in a Cache
+// An Indexed is an adopted trust list with its summary and findings. It parses an anchor when a Selection yields it, and keeps it in a Cache
 // (docs/decisions/0114). It is safe for concurrent use.
-type Held struct {
+type Indexed struct {
 	Summary
 	Findings
 
@@ -33,12 +33,12 @@ type Held struct {
 
 	mu    sync.Mutex // held while the whole list is loaded
 	whole weak.Pointer[Evaluated]
-	fixed *Evaluated // set by Evaluated.Held
+	fixed *Evaluated // set by Evaluated.Indexed
 
 	reports
 }
 
-// A Source says where a Held finds its list.
+// A Source says where an Indexed finds its list.
 type Source struct {
 	// Read returns the envelope. It is called when the first anchor is needed, and by Raw and Evaluated.
 	Read func() ([]byte, error)
@@ -48,23 +48,23 @@ type Source struct {
 	Cache *Cache
 }
 
-// Hold returns a Held for a list that was evaluated earlier. It reads nothing. s and f must come from a trusted source. roots are the
+// NewIndexed returns an Indexed for a list that was evaluated earlier. It reads nothing. s and f must come from a trusted source. roots are the
 // national roots that the findings are based on.
-func Hold(from Source, s *Summary, f *Findings, roots []*certs.Certificate) *Held {
+func NewIndexed(from Source, s *Summary, f *Findings, roots []*certs.Certificate) *Indexed {
 	if from.Cache == nil {
 		from.Cache = shared
 	}
-	h := &Held{Summary: *s, Findings: *f, source: from, roots: roots}
+	h := &Indexed{Summary: *s, Findings: *f, source: from, roots: roots}
 	h.text = sync.OnceValues(h.payload)
 	return h
 }
 
-// Held returns e as a Held whose anchors all stay in memory.
-func (e *Evaluated) Held() *Held {
+// Indexed returns e as an Indexed whose anchors all stay in memory.
+func (e *Evaluated) Indexed() *Indexed {
 	o, parsed := e.outcomes()
 	f := Findings{Version: FindingsVersion, Counting: uint64(len(e.Anchors)), Refused: uint64(len(e.Refused))}
 	f.Outcomes = appendIndex(o.encode(), &e.List, parsed, make([]strictjson.Span, len(parsed)), nil)
-	h := Hold(Source{Read: func() ([]byte, error) { return e.Raw, nil }}, e.Summary(), &f, e.roots)
+	h := NewIndexed(Source{Read: func() ([]byte, error) { return e.Raw, nil }}, e.Summary(), &f, e.roots)
 	h.fixed = e
 	h.resting.Do(func() { h.rest.Store(&e.List) })
 	if t := h.table(); t != nil {
@@ -80,8 +80,8 @@ func (e *Evaluated) Held() *Held {
 	return h
 }
 
-// Rest returns the list, possibly without its anchors. The caller must not modify it.
-func (h *Held) Rest() *List {
+// WithoutAnchors returns the list, possibly without its anchors. The caller must not modify it.
+func (h *Indexed) WithoutAnchors() *List {
 	h.resting.Do(func() {
 		l := &List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}
 		if t := h.table(); t != nil {
@@ -94,8 +94,8 @@ func (h *Held) Rest() *List {
 }
 
 // Part returns the list with the anchors of one authority, whether they count or not. That suffices to verify its status batches.
-func (h *Held) Part(authority string) *List {
-	l := *h.Rest()
+func (h *Indexed) Part(authority string) *List {
+	l := *h.WithoutAnchors()
 	l.Anchors = nil
 	for a := range h.Select(ByAuthority(authority)).Entries() {
 		if a.Authority == authority {
@@ -107,10 +107,10 @@ func (h *Held) Part(authority string) *List {
 
 // CAs returns the distinct CA certificates in the paths of the anchors that count, in order of appearance, and then those of the other
 // anchors. The caller must not modify them.
-func (h *Held) CAs() []*certs.Certificate { return h.authorities().all }
+func (h *Indexed) CAs() []*certs.Certificate { return h.authorities().all }
 
 // MayHaveCA returns false if none of CAs has this name. It loads nothing. h may be nil.
-func (h *Held) MayHaveCA(name certs.Name) bool {
+func (h *Indexed) MayHaveCA(name certs.Name) bool {
 	t := h.table()
 	if t == nil {
 		return false
@@ -121,7 +121,7 @@ func (h *Held) MayHaveCA(name certs.Name) bool {
 
 // Evaluated returns the whole list, which takes about 70 µs and 7 KB for each anchor. It is kept only while a caller refers to it, so
 // nothing that runs for each request or in a loop may call this. If loading fails, the result has no anchors (see Damage).
-func (h *Held) Evaluated() *Evaluated {
+func (h *Indexed) Evaluated() *Evaluated {
 	if h.fixed != nil {
 		return h.fixed
 	}
@@ -138,7 +138,7 @@ func (h *Held) Evaluated() *Evaluated {
 	return e
 }
 
-func (h *Held) restoreAll() *Evaluated {
+func (h *Indexed) restoreAll() *Evaluated {
 	t := h.table()
 	if t == nil {
 		return nil
@@ -162,7 +162,7 @@ func (h *Held) restoreAll() *Evaluated {
 }
 
 // Raw reads the envelope as transmitted, and does not keep it. It returns nil if that fails.
-func (h *Held) Raw() []byte {
+func (h *Indexed) Raw() []byte {
 	raw, err := h.source.Read()
 	if h.note(err); err != nil {
 		return nil
@@ -171,7 +171,7 @@ func (h *Held) Raw() []byte {
 }
 
 // note records the first error of loading. err may be nil.
-func (h *Held) note(err error) {
+func (h *Indexed) note(err error) {
 	if err != nil {
 		h.damage.CompareAndSwap(nil, new(fmt.Errorf("loading the stored trust list %d of %s: %w", h.Number, h.Province, err)))
 	}
@@ -179,7 +179,7 @@ func (h *Held) note(err error) {
 
 // Damage returns the first error from loading a part of the list, or nil. The list was parsed before adoption, so an error means corrupt
 // memory or disk. A damaged list does not count, and yields no further anchor.
-func (h *Held) Damage() error {
+func (h *Indexed) Damage() error {
 	if err := h.damage.Load(); err != nil {
 		return *err
 	}
@@ -187,7 +187,7 @@ func (h *Held) Damage() error {
 }
 
 // Keys returns the SM2 keys of the certificates and status signers that are in memory. Some may be nil or repeated.
-func (h *Held) Keys() (keys []*sm2sig.PublicKey) {
+func (h *Indexed) Keys() (keys []*sm2sig.PublicKey) {
 	if l := h.rest.Load(); l != nil {
 		keys = (&List{OperatorStatusKeys: l.OperatorStatusKeys}).StatusSigners()
 	}
@@ -212,9 +212,9 @@ func (h *Held) Keys() (keys []*sm2sig.PublicKey) {
 }
 
 // Watch makes h send to more, without blocking, whenever Keys may have grown. It replaces an earlier channel.
-func (h *Held) Watch(more chan<- struct{}) { h.watcher.Store(&more) }
+func (h *Indexed) Watch(more chan<- struct{}) { h.watcher.Store(&more) }
 
-func (h *Held) loaded() {
+func (h *Indexed) loaded() {
 	if more := h.watcher.Load(); more != nil {
 		select {
 		case *more <- struct{}{}:
