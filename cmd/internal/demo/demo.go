@@ -1,7 +1,7 @@
 // Package demo runs a whole federation for about a minute: a national coordinator that signs with two of three keys, three provinces of
 // three nodes each, their issuing authorities, a licence store, a mirror, and a few credentials.
 //
-// The demo uses the same ceremonies as the commands. Each node is a separate process with its own data directory, and all requests use
+// The demo uses the same functions as the commands. Each node is a separate process with its own data directory, and all requests use
 // HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
 // With Options.Serve, package phone plays the holder's phone.
 // Options.GM adds all that the cryptography assessment (密评) requires: see docs/demo-gm.md.

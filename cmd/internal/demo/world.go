@@ -46,7 +46,7 @@ const (
 	typeTitle    = "11100000MB03271699001" // 不动产权证
 )
 
-// A world is a federation in one directory. It is created by the same ceremonies that the commands use.
+// A world is a federation in one directory. It is created by the same functions that the commands use.
 type world struct {
 	localnet.Federation
 	passphrase  string // of all key files or key servers

@@ -12,7 +12,7 @@ import (
 // A KeyServer is a child process that runs `hutong keys serve`. It can be started and stopped repeatedly.
 type KeyServer struct {
 	Socket string        // for keys.server
-	Guard  keyfile.Guard // for the ceremonies
+	Guard  keyfile.Guard // for the commands that use a key directory
 
 	process Node
 }

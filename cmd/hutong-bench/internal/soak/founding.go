@@ -33,7 +33,7 @@ const (
 
 var codes = []trust.Province{"310000", "330000", "440000", "510000", "610000"}
 
-// found creates and starts the federation on day 0, with the ceremonies that the commands use.
+// found creates and starts the federation on day 0, with the functions that the commands use.
 func (w *world) found(ctx context.Context) (err error) {
 	if err := w.clock.setBack(w.Days); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Package founding performs the ceremonies of a federation on one machine, where one program holds all keys and carries the files from
+// Package founding creates a federation on one machine, where one program holds all keys and carries the files from
 // role to role. The demo and the soak use it. Tests that need no key files start from a World instead: see package nodetest.
 //
 // The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList; Deliver to each province; Install and
@@ -30,7 +30,7 @@ type Coordinator struct {
 	now   func() trust.Time
 }
 
-// CreateCoordinator creates a coordinator in dir. now is the clock of its ceremonies and of those of its provinces.
+// CreateCoordinator creates a coordinator in dir. now is the clock with which it and its provinces sign.
 func CreateCoordinator(dir string, guard keyfile.Guard, o coordinator.Options, now func() trust.Time) (*Coordinator, error) {
 	c, err := coordinator.Create(dir, guard, o, now())
 	if err != nil {
