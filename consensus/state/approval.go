@@ -86,7 +86,7 @@ func VoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.Final() }
 
 // checkNoVoidFinal refuses events about a subject that has a VoidFinal entry.
 func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []statuslog.Event) error {
-	notCounting := p.log.tally.notCounting
+	notCounting := p.log.leafCount.notCounting
 	if len(notCounting) == 0 && p.log.cut == 0 {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (p *province) historyOf(b *store.Batch, authority string, events []statuslo
 	for _, e := range events {
 		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 		err := b.ScanBack(lower, upper, func(key, _ []byte) error {
-			last, ok, err := readEvent(b, p.code, key, p.log.tally.notCounting.Has)
+			last, ok, err := readEvent(b, p.code, key, p.log.leafCount.notCounting.Has)
 			if !ok || last.Subject != e.Subject || last.Authority != authority {
 				return err
 			}

@@ -69,7 +69,7 @@ func (p *province) checkBatch(s *statuslog.SignedBatch, now trust.Time, skew tim
 	if s.Province != p.code {
 		return trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s", s.Province, p.code)
 	}
-	counter, err := p.log.tally.counting()
+	counter, err := p.log.leafCount.counting()
 	if err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (p *province) checkCRLs(b *store.Batch, s *statuslog.SignedBatch) error {
 		}
 		before, known := last[next.Subject]
 		if !known {
-			logged, err := lastCRL(b, p.code, next.Subject, p.log.tally.notCounting.Has)
+			logged, err := lastCRL(b, p.code, next.Subject, p.log.leafCount.notCounting.Has)
 			if err != nil {
 				return err
 			}

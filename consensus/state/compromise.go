@@ -90,7 +90,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	if err := dropUnadopted(b, p); err != nil {
 		return err
 	}
-	p.log.tally.facts = nil // no list lets the removed leaves count
+	p.log.leafCount.facts = nil // no list lets the removed leaves count
 	if err := cutLog(b, p, c.Log, own); err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 		b.Delete(store.HeadKey(p.code))
 	}
 	if p.list != nil && p.list.Digest == c.TrustList {
-		p.log.tally.facts = p.list.facts
+		p.log.leafCount.facts = p.list.facts
 	} else {
 		p.list, p.shrunk, p.keeper, p.keyDropped = nil, "", trust.Digest{}, false
 		b.Delete(store.FactsKey(p.code))
@@ -159,8 +159,8 @@ func restorePinned(b *store.Batch, p *province) error {
 	if p.entry == nil || !p.entry.InCompromisedEpoch() || p.list == nil {
 		return nil
 	}
-	if !p.log.tally.under(p.list.Digest) {
-		p.log.tally.facts = p.list.facts
+	if !p.log.leafCount.under(p.list.Digest) {
+		p.log.leafCount.facts = p.list.facts
 		if err := p.log.recount(b); err != nil {
 			return err
 		}

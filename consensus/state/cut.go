@@ -86,7 +86,7 @@ func keepCut(b *store.Batch, l *statusLog, from uint64) (err error) {
 		if err != nil {
 			return err
 		}
-		counts := l.tally.facts != nil && !l.tally.notCounting.Has(leaf.Position) // after a compromise, no later lift counts
+		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position) // after a compromise, no later lift counts
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			h := history{e.Authority, e.Kind, e.Subject}
 			if n := lengths[h]; n > statuslog.MaxHistory || n == statuslog.MaxHistory && !e.Adverse() {

@@ -44,13 +44,13 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"evidence": func(p *province) {
 			p.evidence = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
 		},
-		"tally": func(p *province) { p.log.tally.sum = Digest{7} },
+		"leafCount": func(p *province) { p.log.leafCount.sum = Digest{7} },
 	}
 	other := map[string]string{
 		"log": "its fields are listed here", "local": "it follows from the entry", "facts": "those of the list",
-		"counter":     "it follows from the list, the log and the tally's sum",
+		"counter":     "it follows from the list, the log and the leaf count's sum",
 		"last":        "the same",
-		"notCounting": "the tally's sum covers it", "saved": "when to keep the counter for the next start",
+		"notCounting": "the leaf count's sum covers it", "saved": "when to keep the counter for the next start",
 		"headEntry": "which entry that was is no decision", "pendingEntry": "the same",
 		"heartbeats": "the next head has the issuer heartbeats, and the outcome of one shows the generation",
 		"cut":        "it follows from the national lists and the logs that they cut",
@@ -60,7 +60,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 	before := func() *province { p := newProvince("310000"); p.log.staged = longer(); return p }
 	plain := before().summary(nil).sum()
 	var fields []reflect.StructField
-	for _, part := range []any{province{}, statusLog{}, tally{}} {
+	for _, part := range []any{province{}, statusLog{}, leafCount{}} {
 		fields = append(fields, reflect.VisibleFields(reflect.TypeOf(part))...)
 	}
 	for _, f := range fields {

@@ -38,7 +38,7 @@ type NewList struct {
 	Shrunk     string       // describes what it omits from Keeper
 	Keeper     trust.Digest // the last list that omitted nothing; zero if Shrunk is empty
 	KeyDropped bool         // it omits a subject key of Keeper
-	Counted    *Counted     // the tally under the new list; nil: apply counts the log
+	Counted    *Counted     // the leaf count under the new list; nil: apply counts the log
 }
 
 // storedList is a trust list in force, with its facts.

@@ -24,7 +24,7 @@ type RecordHeartbeat struct {
 // heartbeats has the issuer heartbeats of the own province's authorities. The digest of decisions covers them through the heads.
 type heartbeats struct {
 	facts     *Facts                   // of the trust list that times belongs to; nil: none
-	uncounted Digest                   // tally.sum under that list
+	uncounted Digest                   // leafCount.sum under that list
 	times     []registry.OwnHeartbeats // one for each heartbeat interval. Views share it, so it is never modified
 	lost      bool                     // the current entry may have removed batches from the log
 }
@@ -57,7 +57,7 @@ func (p *province) listFacts() *Facts {
 }
 
 func (p *province) loadHeartbeats(r store.Reader) error {
-	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.tally.sum}
+	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.leafCount.sum}
 	for _, interval := range p.heartbeats.intervals() {
 		var s heartbeatRecord
 		if err := loadInto(r, heartbeatKey(interval.Authority), &s); err != nil {
@@ -114,7 +114,7 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 	if hb.Province != p.code {
 		return 0, trust.Refuse(trust.ForeignProvince, "issuer heartbeat of %s, this is the registry of %s", hb.Province, p.code)
 	}
-	counter, err := p.log.tally.counting()
+	counter, err := p.log.leafCount.counting()
 	if err != nil {
 		return 0, err
 	}
@@ -141,7 +141,7 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 // changes of an authority, its heartbeats stop counting and a new generation starts.
 func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 	old := p.heartbeats
-	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.tally.sum, times: old.times}
+	p.heartbeats = heartbeats{facts: p.listFacts(), uncounted: p.log.leafCount.sum, times: old.times}
 	if !old.lost && old.facts == p.heartbeats.facts {
 		return nil
 	}

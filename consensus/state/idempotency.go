@@ -139,7 +139,7 @@ func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []
 			return trust.Refuse(trust.Malformed, "an idempotency key occurs twice in a batch")
 		}
 		keys[part.Key] = true
-		before, err := priorResult(b, l.db(), l.tally.notCounting, s.Authority, part.Key)
+		before, err := priorResult(b, l.db(), l.leafCount.notCounting, s.Authority, part.Key)
 		if err != nil {
 			return err
 		}

@@ -79,7 +79,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	}
 }
 
-// A restart reads only the leaves after the tally's last checkpoint. It ignores a damaged checkpoint.
+// A restart reads only the leaves after the leaf count's last checkpoint. It ignores a damaged checkpoint.
 func TestRestartCountsFewLeaves(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 2)

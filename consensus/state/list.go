@@ -73,7 +73,7 @@ func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*cert
 	p.shrunk, p.keeper, p.keyDropped = n.Shrunk, n.Keeper, n.KeyDropped
 	p.list = newStoredList(raw, &n.Facts, roots)
 	p.list.put(b)
-	p.log.tally.facts, p.dirty = &n.Facts, true
+	p.log.leafCount.facts, p.dirty = &n.Facts, true
 	if err := p.log.restoreCount(b, n.Counted); err != nil {
 		return err
 	}

@@ -9,13 +9,13 @@ import (
 
 // A statusLog is the in-memory state of one province's log. It knows nothing of heads, epochs or the national list.
 type statusLog struct {
-	code     trust.Province
-	tree     *statuslog.Tree
-	end      logEnd
-	given    uint64 // positions below it are never assigned again; end may be higher
-	diverged bool   // the national list names a log state that this cluster's own log lacks; see also missingLog
-	tally    tally
-	cut      uint64 // number of events in the table of cut events
+	code      trust.Province
+	tree      *statuslog.Tree
+	end       logEnd
+	given     uint64 // positions below it are never assigned again; end may be higher
+	diverged  bool   // the national list names a log state that this cluster's own log lacks; see also missingLog
+	leafCount leafCount
+	cut       uint64 // number of events in the table of cut events
 
 	staged     *statuslog.Tree // tree plus the leaves that no adopted head pins yet; nil: there are none
 	stagedEnd  logEnd
@@ -86,7 +86,7 @@ func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, position ui
 	l.tree.AppendNoting(raw, l.db().putNodes(b))
 	l.end = endAfter(leaf)
 	k := markOf(s, leaf.Position, verified)
-	return receipt(index, leaf, s), l.tally.add(&k)
+	return receipt(index, leaf, s), l.leafCount.add(&k)
 }
 
 // truncate deletes the leaves from index size on. There must be at least one.

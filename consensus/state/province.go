@@ -131,7 +131,7 @@ func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Docu
 	if raw == nil || facts == nil || facts.Summary.Digest != digest || n == nil {
 		return fmt.Errorf("the database lacks trust list %s or its facts", digest.Short())
 	}
-	p.list, p.log.tally.facts = newStoredList(raw, facts, n.Roots), facts
+	p.list, p.log.leafCount.facts = newStoredList(raw, facts, n.Roots), facts
 	return nil
 }
 

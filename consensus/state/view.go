@@ -45,14 +45,14 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	}
 	q.Local, q.OwnHeartbeats, q.LastBatches = p.local, p.heartbeats.times, nil
 	if p.local {
-		q.LastBatches = p.log.tally.lastNumbers()
+		q.LastBatches = p.log.leafCount.lastNumbers()
 	}
 	q.Log = registry.LogInfo{Size: state.Size, Root: state.Root, End: p.log.nextPosition()}
 	q.Staged = registry.LogInfo{}
 	if p.log.staged != nil {
 		q.Staged = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
-	q.Equivocation, q.NotCounting, q.Cut = p.evidence, p.log.tally.notCounting, p.log.cut
+	q.Equivocation, q.NotCounting, q.Cut = p.evidence, p.log.leafCount.notCounting, p.log.cut
 	q.MissingLog = p.missingLog()
 	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged && q.MissingLog == nil, p.shrunk, p.keyDropped, p.headEntry
 	q.BelowFloor = p.floor != nil && p.floor.Epoch == p.epoch && (p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.floor.Sequence)

@@ -37,9 +37,9 @@ func excluded(code int, format string, args ...any) error {
 // errApart is returned for the traffic of a node that stays apart.
 var errApart = errors.New("this node does not participate in its cluster")
 
-// tally evaluates the results of a roll call. It returns the exit code on which a majority of the voters agrees, or else whether the node
+// countVotes evaluates the results of a roll call. It returns the exit code on which a majority of the voters agrees, or else whether the node
 // stays apart. Members that are unreachable or undecided abstain.
-func tally(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
+func countVotes(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
 	accepting, excluding := 0, map[int]int{}
 	for _, id := range voters {
 		if res, ok := results[id]; id == self || ok && res.Status.accepts() {
@@ -71,7 +71,7 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 	if len(voters) == 0 { // no leader has contacted this node yet
 		voters = replica.IDs(n.cfg.Servers())
 	}
-	code, apart := tally(n.cfg.NodeID, voters, results)
+	code, apart := countVotes(n.cfg.NodeID, voters, results)
 	if code == replica.ExitWiped && n.cfg.Data.Identity().Admitted {
 		apart = true // this directory was admitted, so the others must come from an earlier cluster with the same identity
 	} else if code != 0 {

@@ -9,7 +9,7 @@ import (
 )
 
 // Only a majority of the voters stops a node. An excluded node participates only if a majority, including itself, accepts it.
-func TestTally(t *testing.T) {
+func TestCountVotes(t *testing.T) {
 	const yes, no, twin, elsewhere, later, silent = statusAccepted, statusRemoved, statusTwin, statusElsewhere, statusLater, 99
 	for _, test := range []struct {
 		name    string
@@ -40,12 +40,12 @@ func TestTally(t *testing.T) {
 				answers[id] = result{Status: a}
 			}
 		}
-		if stop, apart := tally("n1", voters, answers); stop != test.stop || apart != test.apart {
-			t.Errorf("%s: tally() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
+		if stop, apart := countVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
+			t.Errorf("%s: countVotes() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
 		}
 		answers["n9"] = result{Status: no} // non-voters are ignored
-		if stop, apart := tally("n1", voters, answers); stop != test.stop || apart != test.apart {
-			t.Errorf("%s, and a node without a vote excludes: tally() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
+		if stop, apart := countVotes("n1", voters, answers); stop != test.stop || apart != test.apart {
+			t.Errorf("%s, and a node without a vote excludes: countVotes() = %d, %v, want %d, %v", test.name, stop, apart, test.stop, test.apart)
 		}
 	}
 }

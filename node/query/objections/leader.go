@@ -97,7 +97,7 @@ func (s *Service) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundEvery)
 	defer cancel()
 	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings().KeepDays, 180)) * 24 * time.Hour)
-	counts, credentials := tally{}, map[string][]*record{}
+	counts, credentials := objectionCounts{}, map[string][]*record{}
 	var expired, outdated []*record
 	refused := map[[2]string][]*record{} // by province and filer
 	err := s.storage.scan(ctx, func(r *record) {
@@ -152,16 +152,16 @@ func (s *Service) maintain(ctx context.Context) error {
 
 const sideHome, sideFiling = "home", "filing"
 
-// A tally counts objections by side and condition.
-type tally map[[2]string]float64
+// objectionCounts counts objections by side and condition.
+type objectionCounts map[[2]string]float64
 
-func (t tally) add(side, condition string, applies bool) {
+func (t objectionCounts) add(side, condition string, applies bool) {
 	if applies {
 		t[[2]string{side, condition}]++
 	}
 }
 
-func (s *Service) publish(t tally) {
+func (s *Service) publish(t objectionCounts) {
 	for _, side := range []string{sideHome, sideFiling} {
 		for _, condition := range []string{"open", "overdue", "mark-pending", "old-key", "unreadable"} {
 			s.counts.WithLabelValues(side, condition).Set(t[[2]string{side, condition}])

@@ -92,7 +92,7 @@ func (w *world) write(n *member, q request, out any) response {
 	if parts := strings.Split(route, "/"); len(parts) > 4 {
 		route = strings.Join(append(parts[:3], "{id}", parts[4]), "/")
 	}
-	w.tally.add("writes", route, r.String())
+	w.outcomes.add("writes", route, r.String())
 	w.notef("%s at %s: %s %s", q.route, n.name, r, r.problem.Detail)
 	return r
 }

@@ -132,7 +132,7 @@ func (w *world) changeTable(l *licence) {
 	steps := []func(){change, change, change}
 	if w.chance("rebuilt", 25) { // one machine has both, and chance would rarely lose them at the right time
 		steps = []func(){func() { write("valid") }, func() { write("suspended") }, func() { restore(); loseState() }}
-		w.tally.add("operations", "rebuilt connector", "run")
+		w.outcomes.add("operations", "rebuilt connector", "run")
 	}
 	for _, step := range steps {
 		time.Sleep(time.Second) // rows differ in their times
@@ -155,19 +155,19 @@ func (w *world) pass(a *authority, dir string) {
 	w.notef("the connector of %s at %s: %+v, %v", a.ID, n.name, out, err)
 	switch {
 	case errors.Is(err, connector.ErrUnmapped):
-		w.tally.add("operations", "pass of a connector", "refused")
+		w.outcomes.add("operations", "pass of a connector", "refused")
 		for l, row := range t.rows {
 			if row.Status == "gibberish" { // or no pass would ever succeed
 				t.rows[l] = model.Row{Status: "suspended", Changed: int64(now())}
 			}
 		}
 	case err != nil:
-		w.tally.add("operations", "pass of a connector", "interrupted")
+		w.outcomes.add("operations", "pass of a connector", "interrupted")
 	case out.Hold != nil:
-		w.tally.add("operations", "pass of a connector", "held")
+		w.outcomes.add("operations", "pass of a connector", "held")
 		check(connector.Confirm(dir, out.Hold.Code))
 	default:
-		w.tally.add("operations", "pass of a connector", "complete")
+		w.outcomes.add("operations", "pass of a connector", "complete")
 		for l := range t.rows {
 			t.seen[l] = true
 		}

@@ -47,7 +47,7 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			checkOnce(t)
 			rapid.Check(t, func(r *rapid.T) {
-				w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+				w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
 				if failure := w.live(t, func() { w.loseRevocation(history) }); failure != nil {
 					t.Error(failure)
 				}

@@ -108,20 +108,20 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 			var statements []model.Statement
 			visits := where(all, func(v *visit) bool { return v.node == n })
 			for _, v := range visits {
-				w.tally.add("doors", v.door.name, v.Says.String())
+				w.outcomes.add("doors", v.door.name, v.Says.String())
 				if n.mirror != nil {
-					w.tally.add("doors of mirrors", v.door.name, v.Says.String())
+					w.outcomes.add("doors of mirrors", v.door.name, v.Says.String())
 				}
-				w.tally.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
+				w.outcomes.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
 				if l.truth.File {
-					w.tally.add("doors, about a PDF", v.door.name, v.Says.String())
+					w.outcomes.add("doors, about a PDF", v.door.name, v.Says.String())
 				}
 				for _, c := range v.cases() {
-					w.tally.add("cases", c, v.Says.String())
+					w.outcomes.add("cases", c, v.Says.String())
 				}
 				statements = append(statements, v.Statement)
 				if kind := l.truth.Outsider; kind != 0 {
-					w.tally.add("outsiders", outsiders[kind], v.Says.String())
+					w.outcomes.add("outsiders", outsiders[kind], v.Says.String())
 				}
 			}
 			err := w.truth.Check(n.truth, l.truth, statements, int64(now()))
@@ -160,7 +160,7 @@ func (w *world) visitAll(l *licence, doors []*door, turn int) (all []*visit) {
 	return all
 }
 
-// cases returns the names under which the tally counts the answer.
+// cases returns the names under which the answer is counted.
 func (v *visit) cases() (names []string) {
 	l := v.licence
 	var end int64

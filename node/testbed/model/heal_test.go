@@ -87,7 +87,7 @@ func (w *world) newEpochAfterKeyChange(p *province) {
 			longest = log
 		}
 	}
-	w.tally.add("operations", "new epoch after a restore and a change of keys", "run")
+	w.outcomes.add("operations", "new epoch after a restore and a change of keys", "run")
 	w.signEpoch(p, national.LogState{Size: longest.Size, Root: longest.Root})
 	p.checkpoints = nil
 }
@@ -99,7 +99,7 @@ func (w *world) giveUpCutLeaves(n *member) {
 	}) {
 		w.truth.Lose(f)
 	}
-	w.tally.add("operations", "give up the leaves that an epoch cut", "run")
+	w.outcomes.add("operations", "give up the leaves that an epoch cut", "run")
 	w.write(n, request{route: "POST /v1/cluster/give-up", token: n.home.operatorToken, body: object{"province": n.home.Code}}, nil)
 }
 

@@ -37,7 +37,7 @@ var requiredCases = map[string][]model.Answer{
 // TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
 func TestModel(t *testing.T) {
 	checkOnce(t)
-	counts, start := new(tally), time.Now()
+	counts, start := new(outcomes), time.Now()
 	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
 	for seed := cmp.Or(*firstSeed, uint64(rand.Uint32())); counts.steps < *totalSteps; seed++ {
 		runHistory(t, counts, seed, *length)
@@ -72,7 +72,7 @@ func TestModel(t *testing.T) {
 func TestRemovedTokenStaysRemoved(t *testing.T) {
 	checkOnce(t)
 	rapid.Check(t, func(r *rapid.T) {
-		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
 		failure := w.live(t, func() {
 			p := w.provinces[0]
 			w.issueUnder(where(p.anchors, func(a *anchor) bool { return a.authority.Operated })[0], true, false)
@@ -87,8 +87,8 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 			heal()
 			w.expect(w.recent[0])
 		})
-		if failure != nil || w.tally.counts[refusedRevocations] == 0 {
-			t.Errorf("the history ends with %v after%s", failure, w.tally)
+		if failure != nil || w.outcomes.counts[refusedRevocations] == 0 {
+			t.Errorf("the history ends with %v after%s", failure, w.outcomes)
 		}
 	})
 }
@@ -98,7 +98,7 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 func TestRestoreUndoesNoDecision(t *testing.T) {
 	checkOnce(t)
 	rapid.Check(t, func(r *rapid.T) {
-		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
 		if failure := w.live(t, w.loseDecisions); failure != nil {
 			t.Error(failure)
 		}

@@ -20,7 +20,7 @@ import (
 func TestSuspendedProvinceKeepsALostEvent(t *testing.T) {
 	checkOnce(t)
 	rapid.Check(t, func(r *rapid.T) {
-		w := &world{rapid: r, tally: new(tally), log: slog.New(slog.DiscardHandler)}
+		w := &world{rapid: r, outcomes: new(outcomes), log: slog.New(slog.DiscardHandler)}
 		if failure := w.live(t, w.loseEventDuringSuspension); failure != nil {
 			t.Error(failure)
 		}

@@ -139,7 +139,7 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 				return ""
 			}
 			if w.restored == n.home && time.Since(start) > time.Minute && w.missedMirrors(n.home) {
-				w.tally.add("operations", "renew a mirror after a restore", "run")
+				w.outcomes.add("operations", "renew a mirror after a restore", "run")
 				w.renew(n)
 				start = time.Now()
 			}
@@ -200,7 +200,7 @@ func (w *world) lostDoubt(visits []*visit) *visit {
 	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.inDoubt && slices.Contains(w.mirrors[0].home.nodes, v.node) }) {
 		return nil
 	}
-	w.tally.add("doors of mirrors", "the upstream has a doubt", "checked")
+	w.outcomes.add("doors of mirrors", "the upstream has a doubt", "checked")
 	for _, v := range visits {
 		if v.node.mirror != nil && v.node.mirror.current && v.door.source == ownState && v.Says == model.Valid {
 			return v

@@ -125,15 +125,15 @@ func checkOnce(t *testing.T) {
 // TestShortHistory is a sample of TestModel, with a seed that its default run does not reach.
 func TestShortHistory(t *testing.T) {
 	checkOnce(t)
-	runHistory(t, new(tally), 1000, 30)
+	runHistory(t, new(outcomes), 1000, 30)
 }
 
 // runHistory runs one random history of the given number of steps.
-func runHistory(t *testing.T, counts *tally, seed uint64, steps int) {
+func runHistory(t *testing.T, counts *outcomes, seed uint64, steps int) {
 	check(flag.Set("rapid.seed", fmt.Sprint(seed)))
 	rapid.Check(t, func(r *rapid.T) {
 		// Goroutines and timers of the nodes are not deterministic, so a failure is reported as it happened instead of being shrunk.
-		w := &world{rapid: r, tally: counts, log: slog.New(slog.DiscardHandler)}
+		w := &world{rapid: r, outcomes: counts, log: slog.New(slog.DiscardHandler)}
 		if failure := w.live(t, func() { w.run(steps) }); failure != nil {
 			t.Errorf("the history with -seed %d -length %d:\n%s\nfails at step %d of the run: %v", seed, steps, strings.Join(w.history, "\n"), counts.steps, failure)
 		}
@@ -213,7 +213,7 @@ func (w *world) run(steps int) {
 	w.issueFile()
 	w.issuePDF()
 	for step := 1; step <= steps; step++ {
-		w.tally.steps++
+		w.outcomes.steps++
 		w.step(step, urn)
 	}
 	w.heal()
@@ -228,7 +228,7 @@ func (w *world) step(number int, urn []operation) {
 		o, lines := pick(w, "operation", urn), len(w.history)
 		w.notef("STEP %d: %s", number, o.name)
 		if o.run(w) {
-			w.tally.add("operations", o.name, "run")
+			w.outcomes.add("operations", o.name, "run")
 			w.calm = w.calm && o.name == "heal"
 			break
 		}
@@ -303,20 +303,20 @@ func (w *world) touchProvince(p *province) {
 	}
 }
 
-// A tally counts outcomes by table and row.
-type tally struct {
+// outcomes counts outcomes by table and row.
+type outcomes struct {
 	steps  int
 	counts map[[3]string]int
 }
 
-func (t *tally) add(table, row, outcome string) {
+func (t *outcomes) add(table, row, outcome string) {
 	if t.counts == nil {
 		t.counts = map[[3]string]int{}
 	}
 	t.counts[[3]string{table, row, outcome}]++
 }
 
-func (t *tally) String() string {
+func (t *outcomes) String() string {
 	var b strings.Builder
 	var last [3]string
 	for _, key := range slices.SortedFunc(maps.Keys(t.counts), func(x, y [3]string) int { return slices.Compare(x[:], y[:]) }) {

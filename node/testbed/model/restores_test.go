@@ -76,13 +76,13 @@ func (w *world) checkLoss(p *province) {
 		if got.Stage == "pending" || got.Stage == "approved" {
 			w.failf("a proposal from before the restore is %s at %s: %s", got.Stage, n.name, describe(old.stated))
 		}
-		w.tally.add("after a restore", "proposal", "not open")
+		w.outcomes.add("after a restore", "proposal", "not open")
 	}
 	for _, old := range p.loss.passes {
 		if old.use(n) {
 			w.failf("%s accepts a %s from before the restore", n.name, old.name)
 		}
-		w.tally.add("after a restore", old.name, "refused")
+		w.outcomes.add("after a restore", old.name, "refused")
 	}
 	if !p.loss.seen {
 		p.loss.seen = true

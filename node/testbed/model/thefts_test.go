@@ -29,7 +29,7 @@ func (w *world) steal(l *licence) {
 	time.Sleep(time.Second)
 	if a.stolen = true; a.twin != nil {
 		a, a.twin.stolen = a.twin, true
-		w.tally.add("operations", "theft of a shared key", "run")
+		w.outcomes.add("operations", "theft of a shared key", "run")
 	}
 	w.touch(w.forge(l))
 	w.notef("a thief has the key of %s, and makes %s", a.id, w.recent[0])

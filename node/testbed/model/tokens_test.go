@@ -66,7 +66,7 @@ func (w *world) tryRemovedTokens(p *province) {
 				w.failf("%s accepts removed token %d again: %s", n.name, i, r)
 			}
 			if old.knows[n] && refused {
-				w.tally.add("removed tokens", "revocations", "refused")
+				w.outcomes.add("removed tokens", "revocations", "refused")
 			}
 			old.knows[n] = old.knows[n] || refused
 		}

@@ -43,11 +43,11 @@ const (
 // A world is a federation of real nodes together with its model. It lives in one synctest bubble.
 type world struct {
 	*trusttest.World
-	truth   model.World
-	rapid   *rapid.T
-	tally   *tally
-	log     *slog.Logger
-	history []string
+	truth    model.World
+	rapid    *rapid.T
+	outcomes *outcomes
+	log      *slog.Logger
+	history  []string
 
 	network *memnet.Network
 	client  *http.Transport

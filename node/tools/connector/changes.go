@@ -99,7 +99,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 
 // guardChanges returns the change that must wait for a person, or nil. Its code depends only on the rows, so it outlasts an interruption.
 func (c *Connector) guardChanges(in *reading, each func(func(*row, *statuslog.Event, Problem) error) error) (*Hold, error) {
-	var t tally
+	var t pendingCounts
 	var encoded []byte
 	sum := sm3.New()
 	err := each(func(r *row, e *statuslog.Event, p Problem) error {

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A tally counts the pending rows that the guard has not cleared.
-type tally struct {
+// pendingCounts counts the pending rows that the guard has not cleared.
+type pendingCounts struct {
 	Counts
 	implied   int    // of Adverse, the rows that other rows imply
 	later     int    // of Adverse, the rows that the guard sees for the first time
@@ -46,7 +46,7 @@ func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 	return effectOf(r, e)
 }
 
-func (t *tally) add(r *row, does effect, problem Problem, a *Allowance) {
+func (t *pendingCounts) add(r *row, does effect, problem Problem, a *Allowance) {
 	before := *t
 	if does.adverse && !a.clearsAdverse(r.since) {
 		if t.Adverse++; r.implied() {
@@ -88,7 +88,7 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 	} else if code == c.unnamedCode(pass) {
 		s.Excused = max(s.Excused, pass)
 	}
-	var t tally
+	var t pendingCounts
 	for r := range v.rows(tablePending) {
 		if r.since > s.Cleared && !r.forgotten(trust.TimeOf(now)) {
 			e, problem := decide(r, v.history(r), trust.TimeOf(now))

@@ -47,8 +47,8 @@ const (
 	frozenReads  = 4                  // queued at a frozen node
 )
 
-// A tally records the injected faults and how the nodes recovered.
-type tally struct {
+// faultStats records the injected faults and how the nodes recovered.
+type faultStats struct {
 	pending sync.WaitGroup // reads at frozen nodes, and observers of restarted nodes
 	first   atomic.Int64   // time of the first fault; math.MaxInt64 before it
 
@@ -61,7 +61,7 @@ type tally struct {
 type injector struct {
 	*cluster
 	history     *history
-	tally       *tally
+	faultStats  *faultStats
 	rng         *rand.Rand
 	pause, last int // longest pause between faults and longest duration of a fault, in milliseconds
 }
@@ -93,12 +93,12 @@ func (t *injector) victim(ctx context.Context) (n *node, leads bool) {
 }
 
 func (t *injector) count(kind fault, onLeader bool) {
-	t.tally.first.CompareAndSwap(math.MaxInt64, int64(t.history.now()))
-	t.tally.mu.Lock()
-	defer t.tally.mu.Unlock()
-	t.tally.report.Faults[string(kind)]++
+	t.faultStats.first.CompareAndSwap(math.MaxInt64, int64(t.history.now()))
+	t.faultStats.mu.Lock()
+	defer t.faultStats.mu.Unlock()
+	t.faultStats.report.Faults[string(kind)]++
 	if onLeader {
-		t.tally.report.OnLeader++
+		t.faultStats.report.OnLeader++
 	}
 }
 
@@ -149,7 +149,7 @@ func (t *injector) freeze(ctx context.Context, n *node, leads bool) error {
 	for range frozenReads {
 		r := t.history.beginRead(n, newHandle())
 		r.linear = true
-		t.tally.pending.Go(func() {
+		t.faultStats.pending.Go(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), callWithin)
 			defer cancel()
 			if t.history.finishRead(ctx, n, &r, client.Linearizable()) != nil {
@@ -181,19 +181,19 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 		return err
 	}
 	boot, start := n.boot(), time.Now()
-	t.tally.pending.Go(func() {
+	t.faultStats.pending.Go(func() {
 		poll(ctx, 2*time.Millisecond, math.MaxInt64, func() bool { return n.boot() != boot || n.Ready(ctx) == nil })
 		took := time.Since(start)
 		p, _, err := n.ProvinceState(ctx, code)
 		if err != nil || n.boot() != boot {
 			return
 		}
-		t.tally.mu.Lock()
-		defer t.tally.mu.Unlock()
+		t.faultStats.mu.Lock()
+		defer t.faultStats.mu.Unlock()
 		if p.Log.Size < shown {
-			t.tally.stale = append(t.tally.stale, fmt.Errorf("node %s, start %d, was ready with %d batches; it had shown %d", n.Name, boot, p.Log.Size, shown))
+			t.faultStats.stale = append(t.faultStats.stale, fmt.Errorf("node %s, start %d, was ready with %d batches; it had shown %d", n.Name, boot, p.Log.Size, shown))
 		}
-		t.tally.report.Recovered = max(t.tally.report.Recovered, took)
+		t.faultStats.report.Recovered = max(t.faultStats.report.Recovered, took)
 	})
 	return nil
 }

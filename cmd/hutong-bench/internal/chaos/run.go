@@ -129,7 +129,7 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 
 // play records a history on the running cluster, stops the cluster and checks the history.
 func (c *cluster) play(ctx context.Context, o Options, h *history, report *Report) (e finalLog, err error) {
-	t := &tally{report: report}
+	t := &faultStats{report: report}
 	t.first.Store(math.MaxInt64)
 	err = c.drive(ctx, o, h, t)
 	report.add(h)
@@ -154,7 +154,7 @@ func (c *cluster) play(ctx context.Context, o Options, h *history, report *Repor
 }
 
 // acknowledged counts the writes acknowledged before and after the first fault.
-func (t *tally) acknowledged(h *history) (before, after int) {
+func (t *faultStats) acknowledged(h *history) (before, after int) {
 	total := h.acknowledged(h.now())
 	before = h.acknowledged(time.Duration(t.first.Load()))
 	return before, total - before
@@ -169,7 +169,7 @@ func checkLoad(before, after int) error {
 }
 
 // drive runs the clients: first alone, then with faults, and then alone again.
-func (c *cluster) drive(ctx context.Context, o Options, h *history, t *tally) error {
+func (c *cluster) drive(ctx context.Context, o Options, h *history, t *faultStats) error {
 	load, stopLoad := context.WithCancel(ctx)
 	var clients sync.WaitGroup
 	shared := &workload{cluster: c, history: h}
@@ -196,7 +196,7 @@ func (c *cluster) drive(ctx context.Context, o Options, h *history, t *tally) er
 }
 
 // inject runs the injectors for o.For, or longer if a slow machine has acknowledged too few writes by then.
-func (c *cluster) inject(ctx context.Context, o Options, h *history, t *tally) error {
+func (c *cluster) inject(ctx context.Context, o Options, h *history, t *faultStats) error {
 	ctx, cancel := context.WithCancel(ctx)
 	group, ctx := errgroup.WithContext(ctx)
 	pause, last := 900, 1800

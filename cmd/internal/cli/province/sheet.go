@@ -99,7 +99,7 @@ func reportBadRows(w words.Printer, rows []*enrol.Row) error {
 
 // printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants and warnings.
 func printPlan(w words.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
-	roles, types, hosts := tally{}, tally{}, tally{}
+	roles, types, hosts := anchorCounts{}, anchorCounts{}, anchorCounts{}
 	noInterval := 0
 	for _, r := range plan.Results {
 		if !r.New {
@@ -138,11 +138,11 @@ func printPlan(w words.Printer, catalogue national.Catalogue, plan *province.Imp
 	}
 }
 
-// A tally counts anchors by some property.
-type tally map[string]int
+// anchorCounts counts anchors by some property.
+type anchorCounts map[string]int
 
 // text lists the rarest values first, because a mistake is more likely there.
-func (t tally) text() phrase.Text {
+func (t anchorCounts) text() phrase.Text {
 	const shown = 12
 	values := slices.SortedFunc(maps.Keys(t), func(a, b string) int { return cmp.Or(t[a]-t[b], strings.Compare(a, b)) })
 	if len(values) == 0 {

@@ -22,7 +22,7 @@ const (
 // A drawing is the work on one page.
 type drawing struct {
 	*Document
-	*tally
+	*pageTotals
 	own resources // of the page and its templates
 }
 
@@ -31,8 +31,8 @@ func (d *drawing) resource(kind, id string) *node {
 	return d.use(cmp.Or(d.own[resourceID{kind, id}], d.shared[resourceID{kind, id}]))
 }
 
-// A tally is what a page has so far, including the pages inside its seals.
-type tally struct {
+// pageTotals is what a page has so far, including the pages inside its seals.
+type pageTotals struct {
 	paper                               extent
 	omitted                             map[Omission]bool
 	shown                               map[*Image]bool
@@ -40,9 +40,9 @@ type tally struct {
 	tooDeep                             bool
 }
 
-func (t *tally) omit(o Omission) { t.omitted[o] = true }
+func (t *pageTotals) omit(o Omission) { t.omitted[o] = true }
 
-func (t *tally) tooLarge() bool {
+func (t *pageTotals) tooLarge() bool {
 	return t.marks > maxMarks || t.segments > maxSegments || t.pixels > MaxPixels || t.imageBytes > maxImageBytes || t.tooDeep
 }
 
@@ -64,7 +64,7 @@ func (d *Document) Page(n int) (*Page, error) {
 	if n < 1 || n > len(d.pages) {
 		return nil, trust.Refuse(trust.Malformed, "page %d, want 1 to %d", n, len(d.pages))
 	}
-	w := &drawing{d, &tally{omitted: map[Omission]bool{}, shown: map[*Image]bool{}}, resources{}}
+	w := &drawing{d, &pageTotals{omitted: map[Omission]bool{}, shown: map[*Image]bool{}}, resources{}}
 	entry := d.pages[n-1]
 	content, area, err := w.sheet(entry)
 	if err != nil {

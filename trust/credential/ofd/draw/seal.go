@@ -66,7 +66,7 @@ func (d *drawing) impression(s *stamp, m Matrix) []Mark {
 	if s.document == nil {
 		return nil
 	}
-	inner, entry := &drawing{s.document, d.tally, resources{}}, s.document.pages[0]
+	inner, entry := &drawing{s.document, d.pageTotals, resources{}}, s.document.pages[0]
 	content, area, err := inner.sheet(entry)
 	if err != nil {
 		return nil

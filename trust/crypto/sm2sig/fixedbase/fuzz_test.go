@@ -51,7 +51,7 @@ func FuzzAgainstLibrary(f *testing.F) {
 			return
 		}
 		e, der, valid := fuzzCase(t, k, int(mode)%fuzzModes, x, y, z)
-		if got := new(tally).agree(t, k, e, der, neighbour); valid && !got {
+		if got := new(outcomeCounts).agree(t, k, e, der, neighbour); valid && !got {
 			t.Fatalf("a signature made to be valid is not: e = %x, %x under %x", e, der, k.point)
 		}
 	})

@@ -67,7 +67,7 @@ func pointAt(x *big.Int) bigPoint {
 // where r = x − n.
 func TestXAboveOrder(t *testing.T) {
 	neighbour := goodCheck(t)
-	var n tally
+	var n outcomeCounts
 	s, u := number(sampleS), number(sampleR)
 	for _, base := range []*big.Int{big.NewInt(0), bigN, new(big.Int).Sub(new(big.Int).Sub(bigP, bigN), big.NewInt(30)), new(big.Int).Sub(bigP, big.NewInt(60))} {
 		found := 0

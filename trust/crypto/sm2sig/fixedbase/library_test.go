@@ -83,12 +83,12 @@ func derOf(r, s *big.Int) []byte {
 	return der
 }
 
-// A tally counts outcomes.
-type tally struct{ valid, invalid, undecided, batchUndecided int }
+// outcomeCounts counts outcomes.
+type outcomeCounts struct{ valid, invalid, undecided, batchUndecided int }
 
 // agree compares one signature with the library, using each of the key's tables and a batch whose valid neighbours must be unaffected.
 // It returns the library's result.
-func (n *tally) agree(t testing.TB, k *known, e [32]byte, der []byte, neighbour Check) bool {
+func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, neighbour Check) bool {
 	t.Helper()
 	want := k.library(t, e, der)
 	sig, ok := ParseDER(der)

@@ -26,7 +26,7 @@ var windows = []int{2, 3, 4, 5, 6, 7, 8, 10}
 func TestSampleOfTheStandard(t *testing.T) {
 	k := newKnown(t, number(sampleD), windows...)
 	neighbour := goodCheck(t)
-	var n tally
+	var n outcomeCounts
 	if !n.agree(t, k, digest(number(sampleE)), derOf(number(sampleR), number(sampleS)), neighbour) {
 		t.Error("the library does not verify the sample")
 	}
@@ -38,7 +38,7 @@ func TestSampleOfTheStandard(t *testing.T) {
 // TestAgainstLibrary compares random signatures, good and broken, under random keys.
 func TestAgainstLibrary(t *testing.T) {
 	neighbour := goodCheck(t)
-	var n tally
+	var n outcomeCounts
 	for i := range 24 {
 		k := newKnown(t, new(big.Int).Add(below(new(big.Int).Sub(bigN, big.NewInt(1))), big.NewInt(1)), windows[i%len(windows)])
 		for range 20 {
@@ -66,7 +66,7 @@ func TestAgainstLibrary(t *testing.T) {
 func TestEdgesOfTheOrder(t *testing.T) {
 	k := newKnown(t, number(sampleD), 4, KeyWindow)
 	neighbour := goodCheck(t)
-	var n tally
+	var n outcomeCounts
 	values := []*big.Int{}
 	for _, base := range []*big.Int{new(big.Int), new(big.Int).Rsh(bigN, 1), bigN, bigP, montgomery, new(big.Int).Sub(bigP, bigN)} {
 		for d := int64(-3); d <= 3; d++ {
@@ -94,7 +94,7 @@ func TestEdgesOfTheOrder(t *testing.T) {
 // TestProvoked uses keys near G to force equal and opposite points. Every outcome must be correct or Undecided.
 func TestProvoked(t *testing.T) {
 	neighbour := goodCheck(t)
-	var n tally
+	var n outcomeCounts
 	for _, d := range fuzzKeys {
 		k := newKnown(t, number(d), fuzzWindows...)
 		inverse := new(big.Int).ModInverse(k.d, bigN)
@@ -118,7 +118,7 @@ func TestProvoked(t *testing.T) {
 func TestInfinity(t *testing.T) {
 	k := newKnown(t, number(sampleD), 4, KeyWindow)
 	neighbour := goodCheck(t)
-	var n tally
+	var n outcomeCounts
 	for range 50 {
 		s := below(bigN)
 		u := mod(new(big.Int).Mul(new(big.Int).Sub(bigN, s), new(big.Int).ModInverse(k.d, bigN)), bigN)

@@ -14,9 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A tally tracks which leaves of a log count under one trust list.
-type tally struct {
-	facts       *Facts             // of the trust list; nil: there is none, and the tally stays empty
+// A leafCount tracks which leaves of a log count under one trust list.
+type leafCount struct {
+	facts       *Facts             // of the trust list; nil: there is none, and the leaf count stays empty
 	counter     *statuslog.Counter // created on first use, because many logs are empty and lists are long
 	last        map[string]uint64  // initial state of counter
 	notCounting registry.Uncounted // append-only: views share its prefixes
@@ -25,7 +25,7 @@ type tally struct {
 }
 
 // counting returns the counter. facts must be set.
-func (t *tally) counting() (*statuslog.Counter, error) {
+func (t *leafCount) counting() (*statuslog.Counter, error) {
 	if t.counter == nil {
 		s := new(list.Signers)
 		if err := decode(t.facts.Signers, s); err != nil {
@@ -37,7 +37,7 @@ func (t *tally) counting() (*statuslog.Counter, error) {
 }
 
 // add counts the next leaf of the log.
-func (t *tally) add(k *mark) error {
+func (t *leafCount) add(k *mark) error {
 	if t.facts == nil {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (t *tally) add(k *mark) error {
 }
 
 // addStored counts the stored leaves at [from, to).
-func (t *tally) addStored(r store.Reader, db logStore, from, to uint64) error {
+func (t *leafCount) addStored(r store.Reader, db logStore, from, to uint64) error {
 	if t.facts == nil {
 		return nil
 	}
@@ -67,11 +67,11 @@ func (t *tally) addStored(r store.Reader, db logStore, from, to uint64) error {
 }
 
 // under reports whether t counts under the trust list with this digest.
-func (t *tally) under(list trust.Digest) bool {
+func (t *leafCount) under(list trust.Digest) bool {
 	return t.facts != nil && t.facts.Summary.Digest == list
 }
 
-// Counted is the serialized tally of a log under a trust list. The leader computes it for a new list, so that apply need not scan the
+// Counted is the serialized leaf count of a log under a trust list. The leader computes it for a new list, so that apply need not scan the
 // log.
 type Counted struct {
 	_     struct{} `cbor:",toarray"`
@@ -100,7 +100,7 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	if p.Log.Size == 0 {
 		return nil, nil
 	}
-	t := tally{facts: f}
+	t := leafCount{facts: f}
 	added := make(map[uint64]bool, len(verified))
 	for _, index := range verified {
 		added[index] = true
@@ -116,7 +116,7 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 }
 
 // lastNumbers returns the number of each authority's last counting batch, or nil if there is none. The caller must not modify it.
-func (t *tally) lastNumbers() map[string]uint64 {
+func (t *leafCount) lastNumbers() map[string]uint64 {
 	numbers := t.last
 	if t.counter != nil {
 		numbers = t.counter.Last()
@@ -127,8 +127,8 @@ func (t *tally) lastNumbers() map[string]uint64 {
 	return numbers
 }
 
-// export serializes a tally that covers size leaves. It returns nil if too many do not count.
-func (t *tally) export(size uint64, root trust.Digest) *Counted {
+// export serializes a leaf count that covers size leaves. It returns nil if too many do not count.
+func (t *leafCount) export(size uint64, root trust.Digest) *Counted {
 	c := &Counted{Size: size, Root: root, Sum: t.sum, Count: uint64(len(t.notCounting))}
 	numbers := t.lastNumbers()
 	for _, authority := range slices.Sorted(maps.Keys(numbers)) {
@@ -187,7 +187,7 @@ func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 	return nil
 }
 
-// restoreCount sets the tally from c, which may be nil, and counts the remaining leaves.
+// restoreCount sets the leaf count from c, which may be nil, and counts the remaining leaves.
 func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
 	if c == nil {
 		return l.recount(r)
@@ -196,37 +196,37 @@ func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
 	if err != nil {
 		return err
 	}
-	l.tally = tally{facts: l.tally.facts, notCounting: not, sum: c.Sum, last: make(map[string]uint64, len(c.Last))}
+	l.leafCount = leafCount{facts: l.leafCount.facts, notCounting: not, sum: c.Sum, last: make(map[string]uint64, len(c.Last))}
 	for _, n := range c.Last {
-		l.tally.last[n.Authority] = n.Number
+		l.leafCount.last[n.Authority] = n.Number
 	}
 	return l.countFrom(r, c.Size)
 }
 
-// countStep is the number of leaves between checkpoints of a tally. A restart counts fewer than that, in about 15 ms.
+// countStep is the number of leaves between checkpoints of a leaf count. A restart counts fewer than that, in about 15 ms.
 const countStep = 1 << 14
 
-// countCheckpoint is a tally that is stored for the next restart.
+// countCheckpoint is a leaf count that is stored for the next restart.
 type countCheckpoint struct {
 	_       struct{} `cbor:",toarray"`
 	List    trust.Digest
 	Counted Counted
 }
 
-// checkpointCount stores the tally if a checkpoint is due. All leaves must be counted.
+// checkpointCount stores the leaf count if a checkpoint is due. All leaves must be counted.
 func (l *statusLog) checkpointCount(b *store.Batch) {
-	if l.tally.facts == nil || l.tree.Size() < l.tally.saved+countStep {
+	if l.leafCount.facts == nil || l.tree.Size() < l.leafCount.saved+countStep {
 		return
 	}
-	l.tally.saved = l.tree.Size()
-	if c := l.tally.export(l.tally.saved, l.tree.Root()); c != nil {
-		value := encode(countCheckpoint{List: l.tally.facts.Summary.Digest, Counted: *c})
+	l.leafCount.saved = l.tree.Size()
+	if c := l.leafCount.export(l.leafCount.saved, l.tree.Root()); c != nil {
+		value := encode(countCheckpoint{List: l.leafCount.facts.Summary.Digest, Counted: *c})
 		sum := sha256.Sum256(value)
 		b.Set(store.CountKey(l.code), append(value, sum[:]...))
 	}
 }
 
-// loadCount rebuilds the tally after a restart. It uses the checkpoint if that is intact and matches log and list.
+// loadCount rebuilds the leaf count after a restart. It uses the checkpoint if that is intact and matches log and list.
 func (l *statusLog) loadCount(v store.Reader) error {
 	raw, err := v.Load(store.CountKey(l.code))
 	if err != nil {
@@ -235,23 +235,23 @@ func (l *statusLog) loadCount(v store.Reader) error {
 	var k countCheckpoint
 	at := len(raw) - sha256.Size
 	if at < 0 || sha256.Sum256(raw[:at]) != [sha256.Size]byte(raw[at:]) || decode(raw[:at], &k) != nil ||
-		!l.tally.under(k.List) || l.checkCounted(v, &k.Counted) != nil {
+		!l.leafCount.under(k.List) || l.checkCounted(v, &k.Counted) != nil {
 		return l.recount(v)
 	}
 	if err := l.restoreCount(v, &k.Counted); err != nil {
 		return err
 	}
-	l.tally.saved = k.Counted.Size
+	l.leafCount.saved = k.Counted.Size
 	return nil
 }
 
 // recount counts all leaves again from their marks.
 func (l *statusLog) recount(r store.Reader) error {
-	l.tally = tally{facts: l.tally.facts}
+	l.leafCount = leafCount{facts: l.leafCount.facts}
 	return l.countFrom(r, 0)
 }
 
 func (l *statusLog) countFrom(r store.Reader, from uint64) error {
 	l.dirty = true
-	return l.tally.addStored(r, l.db(), from, l.tree.Size())
+	return l.leafCount.addStored(r, l.db(), from, l.tree.Size())
 }
