@@ -10,7 +10,7 @@ province: "320000"
 node: suzhou                 # its name in the log and in /v1/node
 
 mirror:
-  home:                      # nodes of the province, for questions, live codes and records of use
+  home:                      # nodes of the province, for queries, live codes and records of use
     - https://node-1.js.example:8100
     - https://node-2.js.example:8100
   # upstreams: [/gate/in]    # followed all at once: nodes, mirrors, or directories with their files; default: home

@@ -22,19 +22,19 @@ federation:
 records:                             # records of use: docs/integrate/records.md
   off: false                         # true keeps none
   keep: 4320h                        # of verdicts: 180 days
-  keepQuestions: 26304h              # of questions, with the fields and copies given out: three years
+  keepQueries: 26304h              # of queries, with the fields and copies given out: three years
   postgres: postgres://hutong@db.example/records?sslmode=verify-full&passfile=/etc/hutong/pgpass   # without a password
 
 services:                            # answers about this province's credentials: docs/integrate/services.md
   identityType: 11990000000000001G001   # the credential type that identity checks use
-  openTypes: [11100000000019713D001]    # any asker may ask their status and compare them by identifier; default: none
-  missesPerPerson: 10                # failed comparisons per hour and asking province
-  missesPerAsker: 300
-  offices:                           # names of own askers on their copies; default: the name in the trust list
+  openTypes: [11100000000019713D001]    # any requester may ask their status and compare them by identifier; default: none
+  missesPerPerson: 10                # failed comparisons per hour and requesting province
+  missesPerRequester: 300
+  offices:                           # names of own requesters on their copies; default: the name in the trust list
     11310000002420164J: 示例区政务服务中心
   rights:                            # allowed without the holder's code
     - province: "310000"
-      authority: 11310000002420164J      # or "*" for all askers of that province
+      authority: 11310000002420164J      # or "*" for all requesters of that province
       operations: [search, info, copy]   # also status, compare, identity
       types: [11990000000000001G001]     # default: all
       law: 个人信息保护法第三十四条

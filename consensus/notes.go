@@ -7,7 +7,7 @@ import (
 )
 
 // ClaimNote stores a note unless it has expired or has another value. The call is idempotent. It needs no access token, because
-// questions of other provinces cause it. Refusals: Malformed, NotReady, state.Conflict.
+// queries of other provinces cause it. Refusals: Malformed, NotReady, state.Conflict.
 func (r *Registry) ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error {
 	return r.write(ctx, state.ClaimNote{Key: key, Value: value})
 }
@@ -17,7 +17,7 @@ func (r *Registry) CountNotes(ctx context.Context, keys []state.NoteKey) error {
 	return r.write(ctx, state.CountNotes{Keys: keys})
 }
 
-// PutObjection stores or deletes an objection. The call is idempotent. It needs no access token, because questions of other provinces
+// PutObjection stores or deletes an objection. The call is idempotent. It needs no access token, because queries of other provinces
 // cause it. Refusals: Malformed, NotReady, state.Conflict, state.QuotaUsed.
 func (r *Registry) PutObjection(ctx context.Context, put *state.PutObjection) error {
 	return r.write(ctx, *put)

@@ -36,7 +36,7 @@ var requests = []request{
 	define[state.DecideProposal](23, decidingOfficer, idempotent, onAdopter((*adopt.Adopter).DecideProposal)),
 	define[statuslog.Heartbeat](25, authorityOfHeartbeat, idempotent, onAdopter((*adopt.Adopter).RecordHeartbeat)),
 
-	// Questions of other provinces cause these, so there is no access token. A repeated CountNotes counts twice, which is accepted.
+	// Queries of other provinces cause these, so there is no access token. A repeated CountNotes counts twice, which is accepted.
 	define[state.ClaimNote](30, anyMember, idempotent, onAdopter((*adopt.Adopter).ClaimNote)),
 	define[state.CountNotes](31, anyMember, idempotent, onAdopter((*adopt.Adopter).CountNotes)),
 	define[state.PutObjection](32, anyMember, idempotent, onAdopter((*adopt.Adopter).PutObjection)),

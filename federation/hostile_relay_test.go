@@ -81,7 +81,7 @@ func relayRows() []hostileRow {
 			})
 			x.pinUnknownList()
 		})(refusedWith(trust.TooLarge)),
-		row("a question that is not even read", func(x *hostile) {
+		row("a query that is not even read", func(x *hostile) {
 			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(network.Stream) {})
 			x.pinUnknownList()
 			if x.w.at[sh].counted("heads_total", "outcome=retry") == 0 {

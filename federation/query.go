@@ -2,85 +2,56 @@ package federation
 
 import (
 	"context"
-	"slices"
-	"sync"
-	"sync/atomic"
+	"errors"
+	"fmt"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
-
+	"github.com/hutong-project/hutong/federation/transport"
+	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// A Testimony is the response of another province's peer to QueryHeads.
-type Testimony struct {
-	Province trust.Province
-	Heads    [][]byte // envelopes of heads that this cluster lacks; unverified
-	Lagging  bool     // the peer did not vouch that it has all heads of its cluster
-}
-
-// QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx ends. If connected is false, it also
-// tries the other peers of each province until one responds that does not lag. The responses are processed in the background like any
-// exchange. It also has the own log fetched, if the national list pins more of it than the cluster has.
-func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony) {
-	n.exchanger.fetcher.recoverPinned()
-	var mu sync.Mutex
-	slots := semaphore.NewWeighted(parallelExchanges)
-	query := func(code trust.Province, id peer.ID) bool {
-		if slots.Acquire(ctx, 1) != nil {
-			return false
-		}
-		defer slots.Release(1)
-		reply, err := n.exchanger.exchangeWith(ctx, id)
+// ServeQueries passes encrypted queries to answer, concurrently. The peer speaks for the query's sender; answer checks everything
+// else. If answer fails, the peer receives only the code of the refusal, or NotReady.
+func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query.Message, error)) {
+	transport.Handle(n.net, wire.QueryProtocol, func(ctx context.Context, from transport.Caller, r *wire.QueryRequest) (wire.Message, error) {
+		request, err := query.ReadMessage(r.Query)
 		if err != nil {
-			return false
+			return nil, err
 		}
-		n.net.Go(func() { n.exchanger.process(n.net.Context(), id, &reply.Summary, reply.Heads) })
-		mu.Lock()
-		defer mu.Unlock()
-		all = append(all, Testimony{Province: code, Heads: enveloped(reply.Heads), Lagging: !reply.Current})
-		return reply.Current
-	}
-	var group sync.WaitGroup
-	for _, code := range n.net.Admitted().Targets {
-		group.Go(func() {
-			var asked errgroup.Group
-			asked.SetLimit(2) // the stalling peers of one province must not take all slots
-			var current atomic.Bool
-			live := n.net.ConnectedOf(code)
-			for _, id := range live {
-				asked.Go(func() error {
-					if query(code, id) {
-						current.Store(true)
-					}
-					return nil
-				})
-			}
-			_ = asked.Wait()
-			if connected || current.Load() {
-				return
-			}
-			for _, id := range n.net.PeersOf(code) {
-				if !slices.Contains(live, id) && query(code, id) {
-					return
-				}
-			}
-		})
-	}
-	group.Wait() // every stream ends with ctx
-	return all
+		if !n.net.Admitted().SpeaksFor(from.ID, request.From) {
+			return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer", request.From)
+		}
+		reply, err := answer(ctx, request)
+		if err == nil {
+			return &wire.QueryResponse{Answer: reply.Raw}, wire.Reserve(from.Scope, len(reply.Raw))
+		}
+		if refusal, ok := trust.AsRefusal(err); ok {
+			return &wire.QueryResponse{Refusal: refusal.Code}, nil
+		}
+		return &wire.QueryResponse{Refusal: trust.NotReady}, nil
+	})
 }
 
-// enveloped converts compact heads to envelopes. It leaves unreadable ones for the caller to reject.
-func enveloped(heads [][]byte) [][]byte {
-	all := make([][]byte, len(heads))
-	for i, compact := range heads {
-		all[i] = compact
-		if doc, err := head.ReadCompact(compact); err == nil {
-			all[i] = doc.Raw
+// SendQuery sends a query to one node of its home province, and returns the unverified answer. turn
+// selects the first node to try. A query can spend a holder's code, so the next node is tried only if no stream could be opened.
+func (n *Node) SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error) {
+	if entry, _ := lookup(n.cfg.Registry, request.To); entry == nil {
+		return nil, trust.Refuse(trust.UnknownProvince, "the national list has no province %s", request.To)
+	}
+	var response wire.QueryResponse
+	err := fmt.Errorf("%s has no admitted peer", request.To)
+	for _, id := range n.net.InTurn(request.To, turn) {
+		err = n.net.Request(ctx, id, wire.QueryProtocol, &wire.QueryRequest{Query: request.Raw}, &response)
+		if !errors.Is(err, transport.ErrNoStream) || ctx.Err() != nil {
+			break
 		}
 	}
-	return all
+	if err != nil {
+		return nil, fmt.Errorf("asking %s: %w", request.To, err)
+	}
+	if response.Refusal != "" {
+		return nil, trust.Refuse(response.Refusal, "a node of %s refused the query", request.To)
+	}
+	return query.ReadMessage(response.Answer)
 }

@@ -2,74 +2,48 @@ package federation
 
 import (
 	"context"
-	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// Peers report the heads that this cluster lacks. During recovery its own head is fetched like a foreign one.
-func TestQueryHeads(t *testing.T) {
+func encryptedQuery(from, home trust.Province) *query.Message {
+	key := trusttest.NewKey()
+	q := &query.Query{ID: query.NewID(), Time: 1, From: from, Home: home, Operation: query.Status}
+	return trusttest.Must(query.NewCipher(from, key).EncryptQuery(q, &list.List{Province: home, EncryptionKey: key.Public()}))
+}
+
+func TestQueries(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
-		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10))
-		later(time.Second)
-		lost := w.at[sh].reg.View().Provinces[sh].Head
-		var handed []registry.Update
-		w.at[sh].reg.mu.Lock()
-		w.at[sh].reg.hold = func(_ context.Context, u registry.Update) error {
-			handed = append(handed, u)
-			return errors.New("not yet") // else the first answer could be adopted before the second peer is asked
-		}
-		w.at[sh].reg.change(sh, func(p *registry.Province) { p.Head, p.Log = nil, registry.LogInfo{} })
-		view := *w.at[sh].reg.view
-		view.Recovering = &registry.Recovering{Why: "a test"}
-		w.at[sh].reg.view = registry.New(view)
-		w.at[sh].reg.mu.Unlock()
-
-		w.at[gd].reg.setLeading(false)
-		answered := map[string]bool{}
-		for _, heard := range w.at[sh].node.QueryHeads(t.Context(), true) {
-			if want := heard.Province == gd; heard.Lagging != want {
-				t.Errorf("Lagging of %s = %v, want %v", heard.Province, heard.Lagging, want)
-			}
-			for _, raw := range heard.Heads {
-				if string(raw) == string(lost.Raw) {
-					answered[string(heard.Province)] = true
-				}
-			}
-		}
-		if !answered[string(zj)] || !answered[string(gd)] {
-			t.Errorf("provinces that told of the lost head = %v, want %s and %s", answered, zj, gd)
-		}
+		var calls atomic.Int32
+		w.at[sh].node.ServeQueries(func(_ context.Context, m *query.Message) (*query.Message, error) { calls.Add(1); return m, nil })
+		w.at[gd].node.ServeQueries(func(context.Context, *query.Message) (*query.Message, error) {
+			return nil, trust.Refuse(trust.Expired, "old")
+		})
 		later(2 * time.Second)
-		w.at[sh].reg.mu.Lock()
-		defer w.at[sh].reg.mu.Unlock()
-		if len(handed) == 0 || handed[0].Province != sh || len(handed[0].Leaves) != 1 {
-			t.Errorf("updates handed to the registry = %+v, want the lost head with its leaf", handed)
+		request := encryptedQuery(zj, sh)
+		if _, err := w.at[gd].node.SendQuery(t.Context(), request, 0); err == nil || calls.Load() > 0 {
+			t.Error("a third province can deliver the query")
 		}
-	})
-}
-
-// QueryHeads returns at the caller's deadline and omits silent peers.
-func TestQueryHeadsEndsInTime(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		w := newWorld(t, sh, zj)
-		w.startAll()
-		later(time.Second)
-		w.cut(sh, zj)
-		w.mn.UnlinkPeers(w.at[sh].id, w.at[zj].id)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		start := time.Now()
-		if heard := w.at[sh].node.QueryHeads(ctx, false); len(heard) != 0 {
-			t.Errorf("QueryHeads() of nobody = %d answers, want none", len(heard))
+		_, err := w.at[zj].node.SendQuery(t.Context(), encryptedQuery(zj, gd), 0)
+		if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Expired {
+			t.Errorf("SendQuery = %v, want the home's refusal", err)
 		}
-		if took := time.Since(start); took > time.Second {
-			t.Errorf("QueryHeads() took %s, want at most the caller's second", took)
+		for turn := range uint32(3100) { // more than the burst of the other protocols
+			if _, err := w.at[zj].node.SendQuery(t.Context(), request, turn); err != nil {
+				t.Fatalf("query %d: %v", turn, err)
+			}
+		}
+		if _, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse}); err != nil {
+			t.Errorf("another protocol after many queries: %v", err)
 		}
 	})
 }

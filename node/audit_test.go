@@ -26,9 +26,9 @@ import (
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/testbed/keyservertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -51,8 +51,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		c.Keys.Server, c.Keys.Audit = keyServer.Socket, keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
-	f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
-	n, abroad, token := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Askers[home].Token
+	f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
+	n, abroad, token := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Requesters[home].Token
 	check(f.PublishAll(ctx))
 	check(f.WaitLists(ctx, n))
 	check(f.WaitLists(ctx, abroad))
@@ -78,20 +78,20 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		return string(trusttest.Must(io.ReadAll(resp.Body)))
 	}
 	signed("/v1/session", "", "")
-	asker := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.Draft)).Principal(token))
-	asker.Name = "li"
-	check(n.Enrol(asker, certificate))
+	requester := trusttest.Must(trusttest.Must(access.OpenTokens(n.Settings.Draft)).Principal(token))
+	requester.Name = "li"
+	check(n.Enrol(requester, certificate))
 	signed("/v1/session", "", "")
-	query := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` + strings.Split(id, ".")[5] + `"}}`
-	for covered, want := range map[string]string{query: "has not allowed this authority", "{}": "the body does not match"} {
-		if got := signed("/license/national/query", covered, query); !strings.Contains(got, want) {
+	search := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` + strings.Split(id, ".")[5] + `"}}`
+	for covered, want := range map[string]string{search: "has not allowed this authority", "{}": "the body does not match"} {
+		if got := signed("/license/national/query", covered, search); !strings.Contains(got, want) {
 			t.Errorf("GB/T 36906 with a signature of %s = %s, want %s", covered, got, want)
 		}
 	}
 
-	trusttest.Must(abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Status, Identifier: id}))
+	trusttest.Must(abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{Operation: query.Status, Identifier: id}))
 	keyServer.Stop()
-	trusttest.Must(n.Client.Ask(ctx, token, api.Question{Operation: ask.Consent, Identifier: id, Purpose: "示例事项"}))
+	trusttest.Must(n.Client.Query(ctx, token, api.Query{Operation: query.Consent, Identifier: id, Purpose: "示例事项"}))
 	trusttest.Must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: "示例事项"}))
 	post("/license/national/query?token="+token, "", `{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`)
 	post("/v1/session", f.Stores[home].HoldersToken, "")
@@ -119,8 +119,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	r, text := export()
 	for _, want := range []string{
 		"start;.*configuration:" + sm3.Sum(trusttest.Must(os.ReadFile(n.ConfigFile))).String(), "access;.*granted:", "stop;",
-		"POST /v1/trust-lists;;200;document:", "question;330000;answered;.*" + id, "POST /v1/questions;[^;]+;begun;.*" + id,
-		"POST /v1/questions;[^;]+;answered;.*" + id, "POST /v1/identity-checks;[^;]+;answered;.*holder:" + number,
+		"POST /v1/trust-lists;;200;document:", "query;330000;answered;.*" + id, "POST /v1/queries;[^;]+;begun;.*" + id,
+		"POST /v1/queries;[^;]+;answered;.*" + id, "POST /v1/identity-checks;[^;]+;answered;.*holder:" + number,
 		"sharing;[^;]+;.*holder:" + number, "POST /v1/session;[^;]+;200", "POST /v1/session;;401",
 		"POST /v1/session;;401;claimed:" + digest, "access;.*granted:li,.*certificate:" + digest, "POST /v1/session;li;200;certificate:" + digest,
 		"sharing;li;not-allowed;certificate:" + digest,

@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/publish/packs"
 	"github.com/hutong-project/hutong/node/publish/settingsync"
 	"github.com/hutong-project/hutong/node/query/objections"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/query/sharing"
 	"github.com/hutong-project/hutong/node/query/upstream"
 	"github.com/hutong-project/hutong/node/records"
@@ -49,7 +49,7 @@ func (n *Node) features() []feature.Feature {
 		mirrored    = new(mirrors.Board)
 		published   = new(settingsync.Service)
 		stores      = new(upstream.Stores)
-		asked       = new(questions.Service)
+		asked       = new(queries.Service)
 		verifier    = new(verify.Handler)
 		operated    = new(operate.Handler)
 	)
@@ -79,16 +79,16 @@ func (n *Node) features() []feature.Feature {
 		listDrafts.Feature(),
 		uses.Feature(records.FeatureConfig{Federation: peers}),
 		reporter.Feature(operate.ReporterConfig{Federation: peers, Records: recorder, Deadlines: n.deadlines}),
-		objected.Feature(objections.FeatureConfig{Questions: asked, SubjectKeys: subjectKeys}),
+		objected.Feature(objections.FeatureConfig{Queries: asked, SubjectKeys: subjectKeys}),
 		n.federationFeature(subjectKeys, recorder),
 		mirrored.Feature(mirrors.FeatureConfig{
 			Records: recorder, SubjectKey: subjectKeys.Listed, Settings: func() api.SettingsStamp { return s.Settings.Current().Stamp },
 		}),
 		directoryFeature(),
 		stores.Feature(),
-		asked.Feature(questions.FeatureConfig{Federation: peers, SubjectKeys: subjectKeys, Stores: stores.All, Objections: objected, Records: recorder}),
-		verifier.Feature(verify.Config{Health: &s.Published, Records: recorder, Leaving: uses.Leaving, Asker: asked}),
-		sharing.Feature(sharing.FeatureConfig{Questions: asked, Verifier: verifier, Tokens: signIn}),
+		asked.Feature(queries.FeatureConfig{Federation: peers, SubjectKeys: subjectKeys, Stores: stores.All, Objections: objected, Records: recorder}),
+		verifier.Feature(verify.Config{Health: &s.Published, Records: recorder, Leaving: uses.Leaving, Sender: asked}),
+		sharing.Feature(sharing.FeatureConfig{Queries: asked, Verifier: verifier, Tokens: signIn}),
 		issuing.Feature(issuing.FeatureConfig{Federation: peers, Records: recorder}),
 		lists.Feature(),
 		operated.Feature(operate.Config{
@@ -117,7 +117,7 @@ func (n *Node) features() []feature.Feature {
 // A recorder is what the other features need of the records of use.
 type recorder interface {
 	verify.Records
-	questions.Records
+	queries.Records
 	federation.Records
 	mirrors.Records
 	operate.Records

@@ -19,7 +19,7 @@ func TestFeaturesThatAreOff(t *testing.T) {
 		}}}})
 		for path, want := range map[string]int{
 			"/v1/credentials/uses": http.StatusNotFound, "/license/national/query": http.StatusNotFound,
-			"/v1/objections": http.StatusUnauthorized, "/v1/questions": http.StatusUnauthorized, "/v1/offline-pack": http.StatusBadRequest,
+			"/v1/objections": http.StatusUnauthorized, "/v1/queries": http.StatusUnauthorized, "/v1/offline-pack": http.StatusBadRequest,
 		} {
 			resp, err := f.HTTP.Post("http://"+f.Clusters[0].Nodes[0].API()+path, "application/json", strings.NewReader("{}"))
 			if err != nil {

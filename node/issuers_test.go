@@ -12,10 +12,10 @@ import (
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -32,7 +32,7 @@ type twoIssuers struct {
 
 func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
 	types := []string{nodetest.LicenceType}
-	f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{
+	f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{
 		Province: home, Store: "gbt36906", Authorities: []trusttest.Grant{{ID: "a", Types: types, Operated: true}, {ID: "b", Types: types, Operated: true}},
 	}}})
 	w := twoIssuers{t, ctx, f, f.Nodes()[0], f.Provinces[home].Authorities[0], f.Provinces[home].Authorities[1]}
@@ -115,8 +115,8 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 
 		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1", 1)).Text()
 		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
-		question := api.Question{Operation: ask.Status, Identifier: id, Province: home}
-		if a := trusttest.Must(w.n.Client.Ask(w.ctx, w.f.Askers[home].Token, question)); a.Status == "revoked" || a.Status == "active" {
+		query := api.Query{Operation: query.Status, Identifier: id, Province: home}
+		if a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query)); a.Status == "revoked" || a.Status == "active" {
 			t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)
 		}
 	})

@@ -48,7 +48,7 @@ func (n *Node) Run(ctx context.Context) error { return n.server.Run(ctx) }
 
 // Close releases everything that Open acquired, without waiting for requests. It is idempotent.
 func (n *Node) Close() error {
-	return n.server.Close(func() error { // the federation receives questions and writes records
+	return n.server.Close(func() error { // the federation receives queries and writes records
 		if n.peers.Node == nil {
 			return nil
 		}

@@ -50,7 +50,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
 		}
 		for _, name := range want {
-			if name == "hutong_services_answers_total" || name == "hutong_authority_heartbeat_overdue" { // absent until a question or an issuer heartbeat
+			if name == "hutong_services_answers_total" || name == "hutong_authority_heartbeat_overdue" { // absent until a query or an issuer heartbeat
 				continue
 			}
 			if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it

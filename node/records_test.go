@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -32,11 +32,11 @@ func TestUsesComeHome(t *testing.T) {
 		wants(t, "abroad", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
 		wants(t, "at home", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
 
-		question := api.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
+		query := api.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])}
 		for _, n := range p.Clusters[0].Nodes {
 			var uses api.Uses
 			err := nodetest.Until(ctx, "both uses are seen at "+n.Name, func() (done bool, err error) {
-				uses, err = n.Client.Uses(ctx, p.police.Token, question)
+				uses, err = n.Client.Uses(ctx, p.police.Token, query)
 				return len(uses.Uses) >= 2 && len(uses.Missing) == 0, err
 			})
 			if err != nil {
@@ -50,10 +50,10 @@ func TestUsesComeHome(t *testing.T) {
 				t.Errorf("%s shows %+v, want one use in each province", n.Name, uses.Uses)
 			}
 		}
-		if uses, err := p.here.Client.Uses(ctx, p.hospital.Token, question); err != nil || len(uses.Uses) != 0 {
+		if uses, err := p.here.Client.Uses(ctx, p.hospital.Token, query); err != nil || len(uses.Uses) != 0 {
 			t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 		}
-		if _, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsesRequest{Province: home, Handle: question.Handle}); err == nil {
+		if _, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsesRequest{Province: home, Handle: query.Handle}); err == nil {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
 
@@ -61,8 +61,8 @@ func TestUsesComeHome(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := nodetest.Until(ctx, "another authority's look has a record", func() (bool, error) {
-			uses, err := p.here.Client.Uses(ctx, p.police.Token, question)
-			return slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Asker == p.hospital.Code }), err
+			uses, err := p.here.Client.Uses(ctx, p.police.Token, query)
+			return slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Requester == p.hospital.Code }), err
 		}); err != nil {
 			t.Error(err)
 		}
@@ -82,7 +82,7 @@ func TestUsesComeHome(t *testing.T) {
 		}
 		var uses api.Uses
 		err = nodetest.Until(ctx, "only node-3 is missing", func() (done bool, err error) { // a busy one may be late
-			uses, err = p.here.Client.Uses(ctx, p.police.Token, question)
+			uses, err = p.here.Client.Uses(ctx, p.police.Token, query)
 			return slices.Equal(uses.Missing, []string{"node-3"}), err
 		})
 		if err != nil {
@@ -93,10 +93,10 @@ func TestUsesComeHome(t *testing.T) {
 
 // Each node gives out fields once. One node's backup brings all three records back after the loss of every disk. The removal of a node
 // then says that it would lose records, and leaves a gap if the operator accepts that.
-func TestRecordsOfQuestionsSurviveARestore(t *testing.T) {
+func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+		f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: config.AdapterDialect, Configure: func(c *config.Config) {
 			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
 		}}, {Province: elsewhere}}})
 		trusttest.Must(0, f.PublishAll(ctx))
@@ -105,12 +105,15 @@ func TestRecordsOfQuestionsSurviveARestore(t *testing.T) {
 		trusttest.Must(0, err)
 		for _, n := range nodes {
 			trusttest.Must(0, f.WaitLists(ctx, n))
-			q := api.Question{Operation: ask.Info, Province: home, Identifier: id}
-			if a, err := n.Client.Ask(ctx, f.Askers[home].Token, q); a.Reason != "purpose-needed" {
+			q := api.Query{Operation: query.Info, Province: home, Identifier: id}
+			if a, err := n.Client.Query(ctx, f.Requesters[home].Token, q); a.Reason != "purpose-needed" {
 				t.Errorf("without a purpose the answer is %+v, %v, want purpose-needed", a, err)
 			}
 			q.Purpose = "办理居住证 " + n.Name
-			l.until(ctx, "an answer", func() bool { a, _ := n.Client.Ask(ctx, f.Askers[home].Token, q); return a.Outcome == ask.Answered })
+			l.until(ctx, "an answer", func() bool {
+				a, _ := n.Client.Query(ctx, f.Requesters[home].Token, q)
+				return a.Outcome == query.Answered
+			})
 		}
 		saved := l.backup(ctx)
 		l.loseAll()
@@ -129,8 +132,8 @@ func TestRecordsOfQuestionsSurviveARestore(t *testing.T) {
 				t.Errorf("the records are %+v, want that of %s with its purpose", uses.Uses, n.Name)
 			}
 		}
-		if days := (uses.Since - uses.QuestionsSince) / 86400; days != 1096-180 {
-			t.Errorf("questions are kept %d days longer than verdicts, want three years in all", days)
+		if days := (uses.Since - uses.QueriesSince) / 86400; days != 1096-180 {
+			t.Errorf("queries are kept %d days longer than verdicts, want three years in all", days)
 		}
 
 		operator := trusttest.Must(f.Clusters[0].Nodes[0].AddOperator("remover"))

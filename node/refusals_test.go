@@ -169,13 +169,13 @@ func TestListsRefused(t *testing.T) {
 		testNationalListsRefused(t, ctx, p)
 		refused(t, ctx, p, []refusal{
 			{"a head has no way in over HTTP", func() error { return post(ctx, p.here, "/v1/heads", "", "application/json", []byte("{}")) }, 405, "method-not-allowed"},
-			{"a question with a key that stands twice", func() error {
+			{"a query with a key that stands twice", func() error {
 				return post(ctx, p.here, "/v1/verify", "", "application/json", []byte(`{"credential":"HT1:","credential":"HT1:"}`))
 			}, 400, "malformed"},
-			{"a question with an unknown field", func() error {
+			{"a query with an unknown field", func() error {
 				return post(ctx, p.here, "/v1/verify", "", "application/json", []byte(`{"credential":"HT1:","now":"2026-01-01T00:00:00Z"}`))
 			}, 400, "malformed"},
-			{"a question with an unknown parameter", func() error {
+			{"a query with an unknown parameter", func() error {
 				return post(ctx, p.here, "/v1/verify?now=2026-01-01T00:00:00Z", "", "text/plain", []byte("HT1:"))
 			}, 400, "malformed"},
 		})

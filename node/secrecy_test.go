@@ -65,7 +65,7 @@ func TestStrayCodes(t *testing.T) {
 
 		logs, reader := trusttest.Must(os.Create(filepath.Join(t.TempDir(), "log"))), trusttest.NewKey()
 		defer logs.Close()
-		plan := nodetest.Plan{Network: network, Questions: true, Logger: slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+		plan := nodetest.Plan{Network: network, Queries: true, Logger: slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 		for _, r := range []*nodetest.Resolver{{Province: counter}, owner, rival} {
 			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: r.Province, SubjectKey: true, Configure: func(c *config.Config) {
 				c.Keys.Audit, c.Audit = c.Keys.Operator, config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
@@ -89,7 +89,7 @@ func TestStrayCodes(t *testing.T) {
 			}
 			r := trusttest.Must(http.NewRequestWithContext(ctx, method, n.Client.Base()+path, strings.NewReader(text)))
 			r.Header.Set("Content-Type", map[bool]string{true: "application/x-ndjson", false: "application/json"}[ok])
-			r.Header.Set("Authorization", "Bearer "+f.Askers[counter].Token)
+			r.Header.Set("Authorization", "Bearer "+f.Requesters[counter].Token)
 			response := trusttest.Must(n.HTTP.Do(r))
 			defer response.Body.Close()
 			answer := trusttest.Must(io.ReadAll(response.Body))
@@ -133,9 +133,9 @@ func TestStrayCodes(t *testing.T) {
 				q["identifier"] = identifier.LocalName(nodetest.LicenceType, trusttest.AuthorityCode(elsewhere, 1), code)
 				delete(q, field)
 			}
-			post("/v1/questions", q, "stray-code")
+			post("/v1/queries", q, "stray-code")
 		}
-		post("/v1/questions", object{"operation": "info", "province": home, "purpose": number, "identifier": strayLicence}, "stray-code")
+		post("/v1/queries", object{"operation": "info", "province": home, "purpose": number, "identifier": strayLicence}, "stray-code")
 		post("/v1/objections", object{"identifier": strayLicence, "item": "certificateHolderName", "ground": code}, "live code")
 		call(f.Nodes()[0], http.MethodGet, "/v1/objections/"+url.PathEscape(code), "")
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -27,9 +27,9 @@ func TestServicesInACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		f := nodetest.Started(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}}})
+		f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}}})
 		check(f.PublishAll(ctx))
-		nodes, abroad, s, hall := f.Clusters[0].Nodes, f.Clusters[1].Nodes[0], f.Stores[home], f.Askers[home].Token
+		nodes, abroad, s, hall := f.Clusters[0].Nodes, f.Clusters[1].Nodes[0], f.Stores[home], f.Requesters[home].Token
 		for _, n := range append([]*nodetest.Node{abroad}, nodes...) {
 			check(f.WaitLists(ctx, n))
 		}
@@ -49,16 +49,16 @@ func TestServicesInACluster(t *testing.T) {
 			}
 		}
 
-		q := api.Question{Operation: ask.Consent, Identifier: id, Purpose: person.Purpose}
-		want(summary(nodes[0].Client.Ask(ctx, hall, q)), "answered")
+		q := api.Query{Operation: query.Consent, Identifier: id, Purpose: person.Purpose}
+		want(summary(nodes[0].Client.Query(ctx, hall, q)), "answered")
 		q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, s.HoldersToken, "")).Consents[0].ID
 		check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
-		q.HolderCode = trusttest.Must(nodes[0].Client.Ask(ctx, hall, q)).Consent.Grants[0].HolderCode
-		q.Operation, q.Consent = ask.Copy, ask.ConsentRequest{}
+		q.HolderCode = trusttest.Must(nodes[0].Client.Query(ctx, hall, q)).Consent.Grants[0].HolderCode
+		q.Operation, q.Consent = query.Copy, query.ConsentRequest{}
 		results := make([]string, len(nodes))
 		var group sync.WaitGroup
 		for i, n := range nodes {
-			group.Go(func() { results[i] = summary(n.Client.Ask(ctx, hall, q)) })
+			group.Go(func() { results[i] = summary(n.Client.Query(ctx, hall, q)) })
 		}
 		group.Wait()
 		slices.Sort(results)
@@ -69,20 +69,20 @@ func TestServicesInACluster(t *testing.T) {
 			guess.Number = fmt.Sprintf("E%08d", i)
 			want(summary(nodes[i%3].Client.CheckIdentity(ctx, hall, guess)), "not-found")
 		}
-		a, err := abroad.Client.CheckIdentity(ctx, f.Askers[elsewhere].Token, person)
+		a, err := abroad.Client.CheckIdentity(ctx, f.Requesters[elsewhere].Token, person)
 		want(summary(a, err), "same")
 
 		for _, n := range nodes {
 			check(n.Stop())
 			check(n.Start())
 			check(nodetest.Until(ctx, "the node is ready", func() (bool, error) { return n.Ready(ctx) == nil, nil }))
-			want(summary(n.Client.Ask(ctx, hall, q)), "code-used")
+			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
 			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")
 		}
 		check(nodetest.Until(ctx, "the holder sees the identity check", func() (bool, error) {
 			page, err := nodes[0].Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: id})
 			return slices.ContainsFunc(page.Uses, func(u api.Use) bool {
-				return u.Question == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"
+				return u.Query == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"
 			}), err
 		}))
 	})
@@ -91,7 +91,7 @@ func TestServicesInACluster(t *testing.T) {
 func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}}})
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}}})
 		n, person := f.Clusters[0].Nodes[0], api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
 		if _, _, err := f.Stores[home].Issue(person.Name, person.Number); err != nil {
 			t.Fatal(err)
@@ -101,7 +101,7 @@ func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 			if err := n.PublishSettings(); err != nil {
 				t.Fatal(err)
 			}
-			a := trusttest.Must(n.Client.CheckIdentity(ctx, f.Askers[home].Token, person))
+			a := trusttest.Must(n.Client.CheckIdentity(ctx, f.Requesters[home].Token, person))
 			if got := cmp.Or(a.Reason, string(a.Match)); got != test[1] {
 				t.Errorf("with a right to %s: CheckIdentity() = %s, want %s", test[0], got, test[1])
 			}

@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/node/query/upstream"
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -57,7 +57,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		server.Start()
 		defer server.Close()
 		var behind config.Store
-		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
 			behind = c.Stores[0]
 			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
 			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
@@ -72,25 +72,25 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		store.DialWith(network.Dial)
 		front.id, front.Adapter = id, store
 
-		q := api.Question{Operation: ask.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
+		q := api.Query{Operation: query.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
 		until := func(what string, holds func(api.Answer) bool) {
 			t.Helper()
 			var a api.Answer
 			if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
-				a, err = abroad.Client.Ask(ctx, f.Askers[elsewhere].Token, q)
+				a, err = abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, q)
 				return holds(a), err
 			}); err != nil {
 				t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
 			}
 		}
 		until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
-		q.Matter, q.Case = ask.Matter{Code: "M1"}, "办件 42"
+		q.Matter, q.Case = query.Matter{Code: "M1"}, "办件 42"
 		until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
 
 		local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
 		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{Authority: s.Authority.Code, Events: []api.Event{{Identifier: local, Status: "revoked"}}})
 		check(err)
-		q.Operation, q.Identifier, q.LocalNumber = ask.Status, id, ""
+		q.Operation, q.Identifier, q.LocalNumber = query.Status, id, ""
 		until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
 		for _, name := range []string{id, local} {
 			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
@@ -125,7 +125,7 @@ func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 }
 
 // No bound between a client in one province and the store of another is lower than the courier's.
-func Test512QuestionsReachAStoreAtOnce(t *testing.T) {
+func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		const open = 512
@@ -135,14 +135,14 @@ func Test512QuestionsReachAStoreAtOnce(t *testing.T) {
 		server := network.Server(adapter.Handler(store, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
 		server.Start()
 		defer server.Close()
-		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Questions: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
 			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
 			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
 		}}, {Province: elsewhere}}})
 		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
 		answered := func(purpose string) (bool, error) {
-			a, err := f.Nodes()[1].Client.Ask(ctx, f.Askers[elsewhere].Token, api.Question{Operation: ask.Info, Identifier: id, Purpose: purpose})
-			return a.Outcome == ask.NotFound, err
+			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{Operation: query.Info, Identifier: id, Purpose: purpose})
+			return a.Outcome == query.NotFound, err
 		}
 		if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("alone") })); err != nil {
 			t.Fatal(err)
@@ -157,7 +157,7 @@ func Test512QuestionsReachAStoreAtOnce(t *testing.T) {
 			})
 		}
 		if group.Wait(); got.Load() != open {
-			t.Errorf("%d questions reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
+			t.Errorf("%d queries reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
 		}
 	})
 }

@@ -30,7 +30,7 @@ def verify(node, file):
 def exchanges(licence, tokens, documents):
     """Returns alternating requests and answers. The answer about a file must repeat the verdict of POST /v1/verify."""
     values = dict(licence)
-    for name, file in ("LAW", "officer.token"), ("HALL", "asker.token"):
+    for name, file in ("LAW", "officer.token"), ("HALL", "requester.token"):
         values[name] = '"head":' + json.dumps({"accessId": "hall", "accessToken": (tokens / file).read_text().strip()})
     text = string.Template(Path(__file__).with_name("exchanges.txt").read_text("utf-8")).substitute(values)
     for name, result, national, certshare in FILES:

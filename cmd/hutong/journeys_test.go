@@ -243,7 +243,7 @@ func (j *journey) routine(operator, laptopFlags string) {
 	j.checkToken(refused)
 }
 
-// The answers to the hall's question. It has no right to an answer, which a node says only to a token that it accepts.
+// The answers to the hall's query. It has no right to an answer, which a node says only to a token that it accepts.
 const (
 	accepted = "right-needed: "
 	refused  = "(401 unauthorized)"
@@ -255,8 +255,8 @@ func (j *journey) checkToken(want string) {
 	hall := trusttest.Must(profile.Read(j.path("desk", "hall.profile")))
 	j.put("hall", "hall.token", []byte(hall.Token))
 	for _, address := range append(hall.Nodes, mirrorAddress) {
-		question := "hutong ask status --token-file hall.token " + j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
-		if out, _ := j.run(j.person("hall"), question+j.at(address)); !strings.Contains(out, want) {
+		query := "hutong query status --token-file hall.token " + j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
+		if out, _ := j.run(j.person("hall"), query+j.at(address)); !strings.Contains(out, want) {
 			j.Fatalf("%s answers the hall's token with\n%swant %q", address, out, want)
 		}
 	}

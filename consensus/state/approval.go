@@ -17,7 +17,7 @@ const ApprovalRequired trust.RefusalCode = "approval-required"
 
 // NeedsApproval reports whether e needs a second officer even as the day's only change, in a province that has this rule. A certificate
 // or a seal reaches all credentials under it. A correction undoes a final status, and a credential's expiry date decides
-// until when answers to questions call it valid.
+// until when answers to queries call it valid.
 func NeedsApproval(e statuslog.Event) bool {
 	return e.Status.Final() || e.Corrects != nil || !e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero())
 }

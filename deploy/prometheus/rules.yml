@@ -201,7 +201,7 @@ groups:
             or (hutong_services_answers_total{outcome="limited"} unless hutong_services_answers_total offset 15m)
           ) > 0
         labels: {severity: warning}
-        annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+        annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
 
       - alert: HutongKeyServerFailing
         expr: hutong_key_server_failing > 0

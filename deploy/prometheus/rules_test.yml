@@ -309,9 +309,9 @@ tests:
         eval_time: 65m
         exp_alerts:
           - exp_labels: {job: hutong, province: "310000", severity: warning}
-            exp_annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+            exp_annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
           - exp_labels: {job: hutong, province: "330000", severity: warning}
-            exp_annotations: {summary: "An asker has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
+            exp_annotations: {summary: "A requester has reached a limit on guessing.", summary_zh: "有用证方触发了试探次数限制。"}
       - {alertname: HutongGuessing, eval_time: 90m}
   - interval: 1m
     input_series:

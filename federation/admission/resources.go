@@ -35,10 +35,10 @@ const (
 	maxMemory = 512 << 20
 	// plannedPeers is the number of peers that the system limits allow for when the lists name fewer.
 	plannedPeers = 160
-	// streamsOfPeer bounds one peer's streams in each direction: its questions, and 128 others.
+	// streamsOfPeer bounds one peer's streams in each direction: its queries, and 128 others.
 	streamsOfPeer = 544 + 128
-	// maxQuestions bounds the questions of all peers in each direction, and leaves a fifth of the streams to heads and logs.
-	maxQuestions = 4096
+	// maxQueries bounds the queries of all peers in each direction, and leaves a fifth of the streams to heads and logs.
+	maxQueries = 4096
 	// streamWindow is what yamux accounts for each open stream, in bytes, although it allocates only what arrives.
 	streamWindow = 256 << 10
 )
@@ -64,13 +64,13 @@ func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*R
 func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 	conns := 4 * max(peers, plannedPeers)
 	pending := maxPending(peers)
-	opening := rcmgr.LimitVal(2*pending + 2*streamsOfPeer) // questions come in bursts
+	opening := rcmgr.LimitVal(2*pending + 2*streamsOfPeer) // queries come in bursts
 	return rcmgr.PartialLimitConfig{
 		System: rcmgr.ResourceLimits{
 			Conns: rcmgr.LimitVal(conns + pending), ConnsInbound: rcmgr.LimitVal(conns), ConnsOutbound: rcmgr.LimitVal(conns),
 			FD:      rcmgr.LimitVal(conns + pending),
 			Streams: rcmgr.LimitVal(16 * conns), StreamsInbound: rcmgr.LimitVal(8 * conns), StreamsOutbound: rcmgr.LimitVal(8 * conns),
-			Memory: maxMemory + 2*maxQuestions*streamWindow,
+			Memory: maxMemory + 2*maxQueries*streamWindow,
 		},
 		Transient: rcmgr.ResourceLimits{
 			Conns: rcmgr.LimitVal(2 * pending), ConnsInbound: rcmgr.LimitVal(pending), ConnsOutbound: rcmgr.LimitVal(pending),
@@ -84,10 +84,10 @@ func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 			Memory: maxMemory/4 + 2*streamsOfPeer*streamWindow,
 		},
 		Protocol: map[protocol.ID]rcmgr.ResourceLimits{
-			wire.AskProtocol.ID: {Streams: 2 * maxQuestions, StreamsInbound: maxQuestions, StreamsOutbound: maxQuestions, Memory: maxMemory},
+			wire.QueryProtocol.ID: {Streams: 2 * maxQueries, StreamsInbound: maxQueries, StreamsOutbound: maxQueries, Memory: maxMemory},
 		},
 		ProtocolPeer: map[protocol.ID]rcmgr.ResourceLimits{
-			wire.AskProtocol.ID: {Streams: 2 * streamsOfPeer, StreamsInbound: rcmgr.LimitVal(wire.AskProtocol.PerPeer + 16), StreamsOutbound: streamsOfPeer, Memory: maxMemory / 4},
+			wire.QueryProtocol.ID: {Streams: 2 * streamsOfPeer, StreamsInbound: rcmgr.LimitVal(wire.QueryProtocol.PerPeer + 16), StreamsOutbound: streamsOfPeer, Memory: maxMemory / 4},
 		},
 		ProtocolDefault:     rcmgr.ResourceLimits{Memory: maxMemory},
 		ProtocolPeerDefault: rcmgr.ResourceLimits{StreamsInbound: 112, Memory: maxMemory / 4},

@@ -86,8 +86,8 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 		return admission.ReasonNotAdmitted
 	}
 	budgets := &t.budgets
-	if p.ID == wire.AskProtocol.ID {
-		budgets = &t.questions
+	if p.ID == wire.QueryProtocol.ID {
+		budgets = &t.queries
 	}
 	if !budgets.Begin(payer, from.Account, time.Now()) {
 		return admission.ReasonOverBudget

@@ -28,8 +28,8 @@ import (
 // ErrClosed is returned by operations that Close interrupted or that started after it.
 var ErrClosed = errors.New("federation is closed")
 
-// questionRate is the budget of one peer for streams of wire.AskProtocol.
-var questionRate = admission.Rate{PerSecond: 4000, Burst: 20_000}
+// queryRate is the budget of one peer for streams of wire.QueryProtocol.
+var queryRate = admission.Rate{PerSecond: 4000, Burst: 20_000}
 
 // Config configures a Transport. federation.Config describes the fields of the same name.
 type Config struct {
@@ -54,7 +54,7 @@ type Transport struct {
 	resources *admission.Resources // nil with Config.Host
 	via       admission.Via
 	budgets   admission.Budgets
-	questions admission.Budgets // separate, so that questions cannot delay revocations
+	queries   admission.Budgets // separate, so that queries cannot delay revocations
 	streams   admission.StreamCounts
 	log       *slog.Logger
 	rejected  func(reason string)
@@ -71,8 +71,8 @@ type Transport struct {
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
 		host: cfg.Host, gate: admission.NewGate(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected, via: cfg.Via,
-		peers:     make(map[peer.ID]PeerState),
-		questions: admission.Budgets{Streams: questionRate},
+		peers:   make(map[peer.ID]PeerState),
+		queries: admission.Budgets{Streams: queryRate},
 	}
 	if t.host == nil {
 		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Via, cfg.Rejected); err != nil {
@@ -151,7 +151,7 @@ func (t *Transport) Admit(a *admission.Set) {
 		}
 	}
 	t.budgets.Prune(a)
-	t.questions.Prune(a)
+	t.queries.Prune(a)
 	for id := range before.Peers {
 		if a.Peers[id] == nil && t.Connected(id) {
 			t.log.Info("disconnecting a peer that is no longer admitted", "peer", id)

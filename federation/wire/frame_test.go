@@ -43,8 +43,8 @@ var samples = []struct {
 	{&SubjectKeyRequest{Province: "820000", Digest: trust.Digest{1}}, "8266383230303030582001" + strings.Repeat("00", 31)},
 	{&UseRequest{Uses: []Use{sampleUse}}, "8181" + sampleUseBytes},
 	{&UseResponse{Kept: 1}, "8101"},
-	{&AskRequest{Question: []byte{0xaa}}, "8141aa"},
-	{&AskResponse{Refusal: trust.Expired}, "82406765787069726564"},
+	{&QueryRequest{Query: []byte{0xaa}}, "8141aa"},
+	{&QueryResponse{Refusal: trust.Expired}, "82406765787069726564"},
 	{&SubjectKeyResponse{}, "8140"},
 	{&SubjectKeyResponse{Key: bytes.Repeat([]byte{7}, 32)}, "815820" + strings.Repeat("07", 32)},
 }
@@ -176,9 +176,9 @@ func TestMessagesAreChecked(t *testing.T) {
 		"path without leaves":           &LogResponse{Path: make([]trust.Digest, 1)},
 		"path too long":                 &LogResponse{Leaves: [][]byte{{1}}, Path: make([]trust.Digest, maxPath+1)},
 		"no uses":                       &UseRequest{},
-		"no question":                   &AskRequest{},
-		"neither answer nor refusal":    &AskResponse{},
-		"answer and refusal":            &AskResponse{Answer: []byte{1}, Refusal: trust.Expired},
+		"no query":                      &QueryRequest{},
+		"neither answer nor refusal":    &QueryResponse{},
+		"answer and refusal":            &QueryResponse{Answer: []byte{1}, Refusal: trust.Expired},
 		"too many uses":                 &UseRequest{Uses: slices.Repeat([]Use{sampleUse}, MaxUses+1)},
 		"use without a time":            &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Time = 0 })}},
 		"use before 1970":               &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Time = -1 })}},
@@ -186,7 +186,7 @@ func TestMessagesAreChecked(t *testing.T) {
 		"use with result 4":             &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Result = 4 })}},
 		"use of nobody's credential":    &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Authority = "" })}},
 		"use of no subject":             &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Subject = trust.Subject{} })}},
-		"use with a long asker":         &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Asker = strings.Repeat("x", maxAuthority+1) })}},
+		"use with a long requester":     &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Requester = strings.Repeat("x", maxAuthority+1) })}},
 		"use at no province":            &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Verifier = "" })}},
 		"use of no province's":          &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Home = "x" })}},
 		"use with an odd reason":        &UseRequest{Uses: []Use{changedUse(func(u *Use) { u.Reasons = []string{"张三"} })}},
@@ -210,7 +210,7 @@ func TestMessagesAreChecked(t *testing.T) {
 // A message has space for the longest valid records.
 func TestLongUsesFit(t *testing.T) {
 	long := changedUse(func(u *Use) {
-		u.Time, u.Asker, u.Authority = maxInteger, strings.Repeat("x", maxAuthority), strings.Repeat("x", maxAuthority)
+		u.Time, u.Requester, u.Authority = maxInteger, strings.Repeat("x", maxAuthority), strings.Repeat("x", maxAuthority)
 		u.Reasons = slices.Repeat([]string{strings.Repeat("x", maxCode)}, MaxUseReasons)
 		u.Matter, u.Case, u.Purpose = strings.Repeat("x", MaxUseText), strings.Repeat("x", MaxUseText), strings.Repeat("x", maxPurpose)
 	})
@@ -303,14 +303,14 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func TestBadUseQuestions(t *testing.T) {
+func TestBadUseQueries(t *testing.T) {
 	for what, q := range map[string]UseQuery{
-		"question about no subject":    {Home: "310000", Limit: 1},
-		"question about many subjects": {Home: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
-		"question for no uses":         {Home: "310000", Subjects: make([]trust.Subject, 1)},
-		"question for too many uses":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUses + 1},
-		"question about nobody's":      {Subjects: make([]trust.Subject, 1), Limit: 1},
-		"question from a large time":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: 1, From: maxInteger + 1},
+		"query about no subject":    {Home: "310000", Limit: 1},
+		"query about many subjects": {Home: "310000", Limit: 1, Subjects: make([]trust.Subject, maxSubjects+1)},
+		"query for no uses":         {Home: "310000", Subjects: make([]trust.Subject, 1)},
+		"query for too many uses":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: MaxUses + 1},
+		"query about nobody's":      {Subjects: make([]trust.Subject, 1), Limit: 1},
+		"query from a large time":   {Home: "310000", Subjects: make([]trust.Subject, 1), Limit: 1, From: maxInteger + 1},
 	} {
 		if q.Check() == nil {
 			t.Errorf("Check(%s) = nil, want an error", what)
@@ -320,7 +320,7 @@ func TestBadUseQuestions(t *testing.T) {
 
 // sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
 var sampleUse = Use{
-	ID: [16]byte{7}, Time: 1800000000, Verifier: "330000", Asker: "11330000002482365A", Home: "310000", Authority: "11310000002420084Y",
+	ID: [16]byte{7}, Time: 1800000000, Verifier: "330000", Requester: "11330000002482365A", Home: "310000", Authority: "11310000002420084Y",
 	Subject: trust.Subject{9}, Result: UseInvalid, Reasons: []string{"credential-revoked"},
 }
 

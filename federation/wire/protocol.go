@@ -31,5 +31,5 @@ var (
 	EvidenceProtocol   = Protocol{"/hutong/evidence/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}
 	UseProtocol        = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8} // responds after a durable write
-	AskProtocol        = Protocol{"/hutong/ask/1", 8 * time.Second, 0, 544, 1088}
+	QueryProtocol      = Protocol{"/hutong/query/1", 8 * time.Second, 0, 544, 1088}
 )

@@ -14,7 +14,7 @@ const (
 	MaxUses       = 1024 // in one message
 	MaxUseReasons = 16
 	MaxUseText    = 128
-	maxPurpose    = 800 // bytes of a question's 200 characters
+	maxPurpose    = 800 // bytes of a query's 200 characters
 	maxUse        = 3 << 10
 	maxAuthority  = statuslog.MaxAuthorityBytes
 	maxSubjects   = 17 // one under each subject key that a trust list can name
@@ -27,15 +27,15 @@ type Use struct {
 	ID        [16]byte       // random; identifies duplicates
 	Time      trust.Time     // of the verdict
 	Verifier  trust.Province // the province that gave the verdict
-	Asker     string         // authority whose access token came with the request; may be empty
+	Requester string         // authority whose access token came with the request; may be empty
 	Home      trust.Province // of the credential
 	Authority string         // the issuing authority
 	Subject   trust.Subject
 	Result    UseResult
 	Reasons   []string // codes of the verdict's reasons, MaxUseReasons at most
-	Matter    string   // of a question: its code, or else its name; at most MaxUseText bytes
+	Matter    string   // of a query: its code, or else its name; at most MaxUseText bytes
 	Case      string   // likewise
-	Purpose   string   // of a question, in full
+	Purpose   string   // of a query, in full
 }
 
 // A UseResult is a verdict's result.
@@ -83,7 +83,7 @@ func (u *Use) Check() error {
 	if u.Result < UseValid || u.Result > UseIndeterminate {
 		return trust.Refuse(trust.Malformed, "result %d of a record of use, want 1 to 3", u.Result)
 	}
-	if u.Authority == "" || len(u.Authority) > maxAuthority || len(u.Asker) > maxAuthority || u.Subject.IsZero() {
+	if u.Authority == "" || len(u.Authority) > maxAuthority || len(u.Requester) > maxAuthority || u.Subject.IsZero() {
 		return trust.Refuse(trust.Malformed, "record of use without an authority or a subject, or with codes of over %d bytes", maxAuthority)
 	}
 	if len(u.Reasons) > MaxUseReasons {

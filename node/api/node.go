@@ -71,7 +71,7 @@ type MirrorState struct {
 	LastError   string     `json:"lastError,omitzero"`   // why the mirror is not following; absent while it is
 	AsOf        trust.Time `json:"asOf,omitzero"`        // time of the newest signed head of any province; absent without data
 	AgeSeconds  int64      `json:"ageSeconds"`           // of AsOf
-	Home        bool       `json:"home,omitzero"`        // it has home nodes, to which it passes questions and sign-ins
+	Home        bool       `json:"home,omitzero"`        // it has home nodes, to which it passes queries and sign-ins
 	CatchingUp  bool       `json:"catchingUp,omitzero"`  // the mirror has never had all data, and gives no verdicts yet
 }
 

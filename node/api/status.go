@@ -101,13 +101,13 @@ type UsesRequest struct {
 
 // Uses is a page of records, the newest first.
 type Uses struct {
-	Province       trust.Province `json:"province"`
-	Since          trust.Time     `json:"since"`            // older records of verdicts are not kept
-	QuestionsSince trust.Time     `json:"questionsSince"`   // the same for questions
-	Missing        []string       `json:"missing,omitzero"` // members, or PostgreSQL, that did not respond
-	Gaps           []UseGap       `json:"gaps,omitzero"`    // within the period asked for, the newest first
-	Uses           []Use          `json:"uses"`
-	Next           string         `json:"next,omitzero"` // present if there may be more records; pass it as before
+	Province     trust.Province `json:"province"`
+	Since        trust.Time     `json:"since"`            // older records of verdicts are not kept
+	QueriesSince trust.Time     `json:"queriesSince"`     // the same for queries
+	Missing      []string       `json:"missing,omitzero"` // members, or PostgreSQL, that did not respond
+	Gaps         []UseGap       `json:"gaps,omitzero"`    // within the period asked for, the newest first
+	Uses         []Use          `json:"uses"`
+	Next         string         `json:"next,omitzero"` // present if there may be more records; pass it as before
 }
 
 // A UseGap is a period in which records may be missing. It includes both ends.
@@ -120,11 +120,11 @@ type UseGap struct {
 
 // RecordsState describes one node's records of use.
 type RecordsState struct {
-	Bytes             int64 `json:"bytes"`    // before compression
-	MaxBytes          int64 `json:"maxBytes"` // for the records of verdicts, and again for those of questions
-	KeepDays          int64 `json:"keepDays"`
-	KeepQuestionsDays int64 `json:"keepQuestionsDays"`
-	RoomDays          int64 `json:"roomDays,omitzero"` // that fit at the present rate; absent without records, and with a database
+	Bytes           int64 `json:"bytes"`    // before compression
+	MaxBytes        int64 `json:"maxBytes"` // for the records of verdicts, and again for those of queries
+	KeepDays        int64 `json:"keepDays"`
+	KeepQueriesDays int64 `json:"keepQueriesDays"`
+	RoomDays        int64 `json:"roomDays,omitzero"` // that fit at the present rate; absent without records, and with a database
 
 	Database       bool   `json:"database"`   // records.postgres is set
 	DaysToMove     int    `json:"daysToMove"` // of which this node has records that wait for the database; once it is reached, only those older than a minute
@@ -132,22 +132,22 @@ type RecordsState struct {
 	FailingSeconds int64  `json:"failingSeconds,omitzero"`
 }
 
-// A Use records one verification of a credential, or one question about it.
+// A Use records one verification of a credential, or one query about it.
 type Use struct {
 	Time      trust.Time     `json:"time"`
-	Province  trust.Province `json:"province"`        // the verifying province, which alone vouches for the record
-	Mirror    string         `json:"mirror,omitzero"` // the name of that province's mirror, if a mirror gave the verdict
-	Asker     string         `json:"asker,omitzero"`  // 统一社会信用代码 of the requesting authority, if it sent its token
-	Authority string         `json:"authority"`       // the issuing authority
-	Result    verdict.Result `json:"result,omitzero"` // absent for a question
+	Province  trust.Province `json:"province"`           // the verifying province, which alone vouches for the record
+	Mirror    string         `json:"mirror,omitzero"`    // the name of that province's mirror, if a mirror gave the verdict
+	Requester string         `json:"requester,omitzero"` // 统一社会信用代码 of the requesting authority, if it sent its token
+	Authority string         `json:"authority"`          // the issuing authority
+	Result    verdict.Result `json:"result,omitzero"`    // absent for a query
 	Reasons   []UseReason    `json:"reasons"`
 	Disclosed bool           `json:"disclosed,omitzero"` // the verifier asked for the fields or a page, and got them
 
-	Question  string `json:"question,omitzero"` // the question's number, as on a copy
+	Query     string `json:"query,omitzero"` // the query's number, as on a copy
 	Operation string `json:"operation,omitzero"`
-	Outcome   string `json:"outcome,omitzero"` // of the question; for a comparison its match
+	Outcome   string `json:"outcome,omitzero"` // of the query; for a comparison its match
 	Ground    string `json:"ground,omitzero"`  // holder-code, law or none
-	Purpose   string `json:"purpose,omitzero"` // as the asker stated it
+	Purpose   string `json:"purpose,omitzero"` // as the requester stated it
 	Matter    string `json:"matter,omitzero"`  // its code, or else its name
 	Case      string `json:"case,omitzero"`
 }

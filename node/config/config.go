@@ -189,9 +189,9 @@ type Records struct {
 	Off    bool     `yaml:"off,omitempty" scope:"shared"`  // create, store and send none; must be the same on all nodes
 	Keep   Duration `yaml:"keep,omitempty" scope:"shared"` // retention of the records of verdicts; default 4320h (180 days)
 	MaxMiB int      `yaml:"maxMiB,omitempty"`              // approximate limit on disk; default: a quarter of the disk
-	// KeepQuestions is the retention of the records of questions, unless Keep is longer. The default is 26304h, three years
+	// KeepQueries is the retention of the records of queries, unless Keep is longer. The default is 26304h, three years
 	// (网络数据安全管理条例, article 12).
-	KeepQuestions Duration `yaml:"keepQuestions,omitempty" scope:"shared"`
+	KeepQueries Duration `yaml:"keepQueries,omitempty" scope:"shared"`
 	// Postgres is the URL of a PostgreSQL database that keeps the records; must be the same on all nodes. It can name a passfile.
 	Postgres string `yaml:"postgres,omitempty" scope:"shared"`
 }
@@ -219,7 +219,7 @@ type Keys struct {
 	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
 	Storage []string `yaml:"-"`
 	Audit   string   `yaml:"-"` // signs the audit log; none: there is no audit log
-	// Encryption lists the keys that decrypt questions and answers: the one in the trust list, and its neighbors during a rotation.
+	// Encryption lists the keys that decrypt queries and answers: the one in the trust list, and its neighbors during a rotation.
 	Encryption     []string `yaml:"-"`
 	PassphraseFile string   `yaml:"passphraseFile"` // default: HUTONG_PASSPHRASE, or the constant PassphraseFile if it exists
 	// Server is the socket of the key server. The default is HUTONG_KEY_SERVER, or KeyServerSocket if it exists.

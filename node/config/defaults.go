@@ -38,7 +38,7 @@ func (c *Config) fill() {
 
 func (c *Config) fillShared() {
 	setDefault(&c.Records.Keep, Duration(180*24*time.Hour))
-	setDefault(&c.Records.KeepQuestions, Duration((3*365+1)*24*time.Hour))
+	setDefault(&c.Records.KeepQueries, Duration((3*365+1)*24*time.Hour))
 	setDefault(&c.CRLs.Interval, Duration(time.Minute))
 	if c.API.Allow == nil {
 		c.API.Allow = DefaultAllow(c.Cluster.Members)

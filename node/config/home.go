@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// ValidHome reports whether a mirror may send credentials and questions to an address: https, or http on this machine.
+// ValidHome reports whether a mirror may send credentials and queries to an address: https, or http on this machine.
 func ValidHome(address string) bool {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
@@ -20,7 +20,7 @@ func ValidHome(address string) bool {
 func (m *Mirror) checkHome(p *problems) {
 	for i, address := range m.Home {
 		if !ValidHome(address) { // not quoted: it may contain a password
-			p.add(fmt.Sprintf("mirror.home[%d]", i), "want an address such as https://node.example:8101; questions and tokens travel there, so http is allowed only on this machine")
+			p.add(fmt.Sprintf("mirror.home[%d]", i), "want an address such as https://node.example:8101; queries and tokens travel there, so http is allowed only on this machine")
 		}
 	}
 	if m.TokenFile != "" && len(m.Home) == 0 {

@@ -38,7 +38,7 @@ type Mirror struct {
 	UpstreamTokenFile string `yaml:"-"`
 	// TLCPCertificate is the mirror's TLCP pair as a client. Its keys lie beside it.
 	TLCPCertificate string `yaml:"-"`
-	// Home are the addresses of the province's nodes. Questions and live codes go there. CA and TLCPCertificate apply to them too.
+	// Home are the addresses of the province's nodes. Queries and live codes go there. CA and TLCPCertificate apply to them too.
 	Home []string `yaml:"home,omitempty"`
 	// TokenFile holds the token from `hutong province node add --mirror`. It goes only to Home.
 	TokenFile string `yaml:"-"`

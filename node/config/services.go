@@ -6,31 +6,31 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Services configures the answers to questions about the province's credentials; see docs/integrate/services.md. It must be the same on all nodes.
+// Services configures the answers to queries about the province's credentials; see docs/integrate/services.md. It must be the same on all nodes.
 type Services struct {
 	Rights []Right `yaml:"rights,omitempty"`
 	// OpenTypes are the credential types whose status and comparison by identifier need no right. All others are closed.
 	// So is a sensitive type, unless the trust list opens it too.
 	OpenTypes []string `yaml:"openTypes,omitempty"`
 	// IdentityType is the type code (GB/T 36902) of the credential that identity checks use. Without it they are not provided.
-	IdentityType    string `yaml:"identityType,omitempty"`
-	MissesPerPerson int    `yaml:"missesPerPerson,omitempty"` // failed comparisons per hour and asking province; default 10
-	MissesPerAsker  int    `yaml:"missesPerAsker,omitempty"`  // per hour; default 300
+	IdentityType       string `yaml:"identityType,omitempty"`
+	MissesPerPerson    int    `yaml:"missesPerPerson,omitempty"`    // failed comparisons per hour and requesting province; default 10
+	MissesPerRequester int    `yaml:"missesPerRequester,omitempty"` // per hour; default 300
 
-	// Offices maps the 统一社会信用代码 of own askers to the names that their copies show. The default is the name in the trust list.
+	// Offices maps the 统一社会信用代码 of own requesters to the names that their copies show. The default is the name in the trust list.
 	Offices map[string]string `yaml:"offices,omitempty"`
 
 	Codes []CodeRelease `yaml:"codes,omitempty"` // for patterns that differ from the default: the status and a masked name
 }
 
-// A CodeRelease says what an asker learns by presenting a code of one of the province's patterns; see docs/integrate/codes.md.
+// A CodeRelease says what a requester learns by presenting a code of one of the province's patterns; see docs/integrate/codes.md.
 type CodeRelease struct {
 	Pattern    string   `yaml:"pattern"`              // its id in the trust list
-	Types      []string `yaml:"types,omitempty"`      // closed types that the code opens to every asker
+	Types      []string `yaml:"types,omitempty"`      // closed types that the code opens to every requester
 	MatchOnly  bool     `yaml:"matchOnly,omitempty"`  // withhold the masked name
 	Fields     []string `yaml:"fields,omitempty"`     // long names of GB/T 36903, released in full
 	HolderCode []string `yaml:"holderCode,omitempty"` // info, copy: a live code also yields a one-time code for one of them
@@ -59,7 +59,7 @@ func (s *Services) checkCodes(p *problems) {
 // A Right allows an authority some operations without the holder's code.
 type Right struct {
 	Province   string   `yaml:"province"`        // that vouches for the authority; "*" for all, if Authority is "*"
-	Authority  string   `yaml:"authority"`       // 统一社会信用代码, or "*" for all askers of the province
+	Authority  string   `yaml:"authority"`       // 统一社会信用代码, or "*" for all requesters of the province
 	Operations []string `yaml:"operations"`      // status, compare, identity, search, info, copy
 	Types      []string `yaml:"types,omitempty"` // default: all but the sensitive types that the trust list does not open
 	Law        string   `yaml:"law"`             // the legal ground, for auditors
@@ -68,12 +68,12 @@ type Right struct {
 func (s *Services) check(p *problems) {
 	s.checkCodes(p)
 	for _, code := range slices.Sorted(maps.Keys(s.Offices)) {
-		if _, err := identifier.ParseUSCC(code); err != nil || !ask.IsName(s.Offices[code]) {
-			p.add("services.offices", "%.40q, want a 统一社会信用代码 with a name of 1 to %d characters", code, ask.MaxName)
+		if _, err := identifier.ParseUSCC(code); err != nil || !query.IsName(s.Offices[code]) {
+			p.add("services.offices", "%.40q, want a 统一社会信用代码 with a name of 1 to %d characters", code, query.MaxName)
 		}
 	}
 	within(p, "services.missesPerPerson", s.MissesPerPerson, 0, 1_000_000, "1 to 1000000")
-	within(p, "services.missesPerAsker", s.MissesPerAsker, 0, 1_000_000, "1 to 1000000")
+	within(p, "services.missesPerRequester", s.MissesPerRequester, 0, 1_000_000, "1 to 1000000")
 	if n := len(s.IdentityType); n != 0 && n != 21 {
 		p.add("services.identityType", "%.40q, want a type code of 21 characters", s.IdentityType)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// errAskHome leaves other provinces' credentials to package questions, which checks rights, limits guesses and keeps records of use.
-var errAskHome = route.Forbidden("An authority looks up only its own credentials by identifier; send others to POST /v1/questions")
+// errAskHome leaves other provinces' credentials to package queries, which checks rights, limits guesses and keeps records of use.
+var errAskHome = route.Forbidden("An authority looks up only its own credentials by identifier; send others to POST /v1/queries")
 
 func (h *Handler) statusByQuery(c *route.Call) (err error) {
 	query := c.R.URL.Query()

@@ -1,2 +1,2 @@
-// Package query groups the features that need an answer from the issuing province: questions, sharing and objections.
+// Package query groups the features that need an answer from the issuing province: queries, sharing and objections.
 package query

@@ -18,19 +18,19 @@ import (
 	"github.com/hutong-project/hutong/node/records/row"
 )
 
-// A page has some of a node's records of questions.
+// A page has some of a node's records of queries.
 type page struct {
 	_    struct{} `cbor:",toarray"`
 	Uses []wire.Use
 	Next []byte // the cursor of the next page; empty after the last
 }
 
-func (k *Keeper) serveQuestions(_ context.Context, cursor []byte) (p page, err error) {
-	p.Uses, p.Next, err = k.store.Page(row.Questions, cursor, wire.MaxUses)
+func (k *Keeper) serveQueries(_ context.Context, cursor []byte) (p page, err error) {
+	p.Uses, p.Next, err = k.store.Page(row.Queries, cursor, wire.MaxUses)
 	return p, err
 }
 
-// Backup returns the part of a backup that has the records of questions of all members that respond now. It returns nil with PostgreSQL,
+// Backup returns the part of a backup that has the records of queries of all members that respond now. It returns nil with PostgreSQL,
 // which has a backup of its own. A member that is down must not prevent the backup of the registry, so it is only named.
 // One that fails halfway fails the backup, whose label has already called it complete.
 func (k *Keeper) Backup(ctx context.Context) *backup.Records {
@@ -45,21 +45,21 @@ func (k *Keeper) Backup(ctx context.Context) *backup.Records {
 		missing = append(missing, k.cfg.Node)
 	}
 	if len(missing) > 0 {
-		k.cfg.Logger.Warn("a backup lacks the records of questions of some nodes", "nodes", missing)
+		k.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missing)
 	}
 	return &backup.Records{Missing: strings.Join(missing, ", "), Write: func(w io.Writer) error {
 		for _, id := range ids {
-			if err := k.writeQuestions(ctx, id, cbor.NewEncoder(w)); err != nil {
-				return fmt.Errorf("copying the records of questions of %s: %w", id, err)
+			if err := k.writeQueries(ctx, id, cbor.NewEncoder(w)); err != nil {
+				return fmt.Errorf("copying the records of queries of %s: %w", id, err)
 			}
 		}
 		return nil
 	}}
 }
 
-func (k *Keeper) writeQuestions(ctx context.Context, id string, to *cbor.Encoder) error {
+func (k *Keeper) writeQueries(ctx context.Context, id string, to *cbor.Encoder) error {
 	for cursor := []byte{}; ; {
-		p, err := call(ctx, k, id, callQuestions, (*Keeper).serveQuestions, cursor)
+		p, err := call(ctx, k, id, callQueries, (*Keeper).serveQueries, cursor)
 		if err == nil && len(p.Uses) > 0 {
 			err = to.Encode(p.Uses)
 		}
@@ -79,8 +79,8 @@ func Restore(cfg Config, from io.Reader) (err error) {
 			return nil
 		} else if err = cmp.Or(err, wire.CheckUses(uses)); err == nil {
 			// A store that survived has some of them, and they must not count twice towards its limit.
-			uses = slices.DeleteFunc(uses, func(u wire.Use) bool { return store.Has(row.Questions, &u) })
-			err = store.Write(row.Questions, uses, cfg.senderOf)
+			uses = slices.DeleteFunc(uses, func(u wire.Use) bool { return store.Has(row.Queries, &u) })
+			err = store.Write(row.Queries, uses, cfg.senderOf)
 		}
 	}
 	return err

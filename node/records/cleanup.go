@@ -36,14 +36,14 @@ func (k *Keeper) maintain(ctx context.Context) {
 // Cleanup deletes the records that have expired, and enforces MaxBytes. Run calls it every ten minutes; nobody else may meanwhile.
 func (k *Keeper) Cleanup(ctx context.Context) error {
 	k.verdicts.reset()
-	k.questions.reset()
+	k.queries.reset()
 	if k.cfg.ClockInDoubt() {
 		return nil
 	}
 	k.mu.Lock()
 	maps.DeleteFunc(k.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < k.start(row.Gaps) })
 	k.mu.Unlock()
-	err := errors.Join(k.store.ExpireDamaged(k.start(row.Verdicts)), k.expire(ctx), k.shrink(ctx, row.Verdicts), k.shrink(ctx, row.Questions))
+	err := errors.Join(k.store.ExpireDamaged(k.start(row.Verdicts)), k.expire(ctx), k.shrink(ctx, row.Verdicts), k.shrink(ctx, row.Queries))
 	err = errors.Join(err, k.store.Purge(ctx), k.limitOutgoing())
 	if k.cfg.Database != nil {
 		err = errors.Join(err, k.expireDatabase(ctx))

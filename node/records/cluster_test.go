@@ -257,7 +257,7 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 	})
 }
 
-func TestBackupHasTheQuestionsOfAllMembers(t *testing.T) {
+func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := startCluster(t, sh, nil, asIs)
 		many := make([]wire.Use, wire.MaxUses+1)
@@ -284,7 +284,7 @@ func TestBackupHasTheQuestionsOfAllMembers(t *testing.T) {
 			rows += usage.Rows
 		}
 		if got := restored.find(one); len(got.Uses) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
-			t.Errorf("%d rows and the answer %+v, want the questions of a and b once, and a gap for the rest", rows, got)
+			t.Errorf("%d rows and the answer %+v, want the queries of a and b once, and a gap for the rest", rows, got)
 		}
 	})
 }

@@ -263,8 +263,8 @@ func TestFlood(t *testing.T) {
 	})
 }
 
-// A province's bulk verifications do not stop its questions, which have a quota of their own.
-func TestQuestionsHaveTheirOwnQuota(t *testing.T) {
+// A province's bulk verifications do not stop its queries, which have a quota of their own.
+func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 1 << 20 })
 		now := trust.TimeOf(time.Now())
@@ -368,8 +368,8 @@ func TestRemove(t *testing.T) {
 	}
 }
 
-// A province sends records of verdicts until the home has evicted some, to erase the record of its question.
-func TestFloodErasesNoQuestion(t *testing.T) {
+// A province sends records of verdicts until the home has evicted some, to erase the record of its query.
+func TestFloodErasesNoQuery(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
@@ -389,7 +389,7 @@ func TestFloodErasesNoQuestion(t *testing.T) {
 			}
 		}
 		if len(d.ask(sh, one, 10)) == 0 {
-			t.Error("the record of yesterday's question is gone")
+			t.Error("the record of yesterday's query is gone")
 		}
 	})
 }

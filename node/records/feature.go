@@ -44,7 +44,7 @@ func (k *Keeper) Feature(cfg FeatureConfig) feature.Feature {
 func ConfigOf(h *feature.Host) (Config, error) {
 	c := Config{
 		Dir: filepath.Join(h.Config.DataDir, Folder), MaxBytes: h.Config.Records.Bytes(),
-		Keep: time.Duration(h.Config.Records.Keep), KeepQuestions: time.Duration(h.Config.Records.KeepQuestions),
+		Keep: time.Duration(h.Config.Records.Keep), KeepQueries: time.Duration(h.Config.Records.KeepQueries),
 		Logger: h.Log.With("part", "records"), Clock: h.Clock, FS: store.Disk, Keys: h.Keys.Storage,
 	}
 	if h.Config.Records.Off {

@@ -24,12 +24,12 @@ type Answer struct {
 	Missing []string     // the stores that did not respond, including this node's if it has failed
 	Gaps    []api.UseGap // within the period of the query
 
-	Since, QuestionsSince trust.Time // older records of verdicts, and of questions, have expired
+	Since, QueriesSince trust.Time // older records of verdicts, and of queries, have expired
 }
 
 // search limits a query to the times that records can have.
 func (k *Keeper) search(q wire.UseQuery) *row.Search {
-	q.From = max(q.From, k.start(row.Questions))
+	q.From = max(q.From, k.start(row.Queries))
 	if latest := wire.UsesUntil(k.now().Add(maxSkew)); q.Before.Compare(latest) > 0 {
 		q.Before = latest
 	}
@@ -66,7 +66,7 @@ func (k *Keeper) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) 
 	}
 	defer done()
 	search := k.search(q)
-	q, a.Since, a.QuestionsSince = search.Query, search.Since, k.start(row.Questions)
+	q, a.Since, a.QueriesSince = search.Query, search.Since, k.start(row.Queries)
 
 	bounded, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()

@@ -59,7 +59,7 @@ func open(t *testing.T, own trust.Province, change func(*Config)) *testKeeper {
 	t.Helper()
 	d := &testKeeper{t: t, log: new(bytes.Buffer), stop: func() {}}
 	cfg := Config{
-		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, KeepQuestions: 1096 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
+		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, KeepQueries: 1096 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
 		Registry: noLists{}, Logger: slog.New(slog.NewTextHandler(d.log, nil)), FS: vfs.NewMem(),
 	}
 	change(&cfg)

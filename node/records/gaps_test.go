@@ -58,7 +58,7 @@ func TestDiskIsSetBack(t *testing.T) {
 		c.start("c")
 		later(time.Minute)
 		if a := c.at("a").find(one); !a.names(zj, present()-60, gapLost) {
-			t.Errorf("gaps = %v, want the question's time", a.Gaps)
+			t.Errorf("gaps = %v, want the query's time", a.Gaps)
 		}
 	})
 }

@@ -47,7 +47,7 @@ func (i *intake) reset() {
 
 // size estimates the uncompressed bytes of a record.
 func size(u *wire.Use) int64 {
-	n := plainSize + len(u.Asker) + len(u.Authority) + len(u.Matter) + len(u.Case) + len(u.Purpose)
+	n := plainSize + len(u.Requester) + len(u.Authority) + len(u.Matter) + len(u.Case) + len(u.Purpose)
 	for _, reason := range u.Reasons {
 		n += len(reason)
 	}

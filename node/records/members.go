@@ -17,9 +17,9 @@ import (
 
 // The calls between the nodes; see docs/formats/cluster-calls.md.
 const (
-	callUses      = "uses"
-	callQuestions = "uses-questions"
-	callLeave     = "uses-leave"
+	callUses    = "uses"
+	callQueries = "uses-queries"
+	callLeave   = "uses-leave"
 )
 
 const (
@@ -47,7 +47,7 @@ func (alone) Gone(string) bool { return false }
 func Calls(keeper func() *Keeper) []feature.Call {
 	return []feature.Call{
 		serve(keeper, callUses, (*Keeper).serveUses),
-		serve(keeper, callQuestions, (*Keeper).serveQuestions),
+		serve(keeper, callQueries, (*Keeper).serveQueries),
 		serve(keeper, callLeave, (*Keeper).serveLeave),
 	}
 }

@@ -71,7 +71,7 @@ var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
 func (k *Keeper) State() api.RecordsState {
 	s := *k.metrics.stock.Load()
 	s.MaxBytes, s.Database = k.cfg.MaxBytes, k.cfg.Database != nil
-	s.KeepDays, s.KeepQuestionsDays = int64(k.retention(row.Verdicts)/(24*time.Hour)), int64(k.retention(row.Questions)/(24*time.Hour))
+	s.KeepDays, s.KeepQueriesDays = int64(k.retention(row.Verdicts)/(24*time.Hour)), int64(k.retention(row.Queries)/(24*time.Hour))
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if d := k.database; d.err != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/federation/wire"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/records/row"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
@@ -25,7 +25,7 @@ func mirrorIn(u *wire.Use) (name string, reasons []string) {
 // must have passed wire.CheckUses, and name must be that of an admitted mirror. Repeating a call adds nothing. The error wraps
 // wire.ErrBusy if the mirror has used up its quota.
 //
-// A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that names an office or a question is dropped.
+// A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that names an office or a query is dropped.
 func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
 	national := k.cfg.Registry.View().National
 	if national == nil {
@@ -34,7 +34,7 @@ func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
 	good := make([]wire.Use, 0, len(uses))
 	for _, u := range uses {
 		_, listed := national.Province(u.Home)
-		if _, question := questions.AskedIn(&u); question || !listed || u.Asker+u.Matter+u.Case+u.Purpose != "" {
+		if _, query := queries.AskedIn(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
 			continue
 		}
 		id := sm3.Sum(append(u.ID[:], name...)) // with an id of its choice, a mirror could replace the record of another

@@ -76,8 +76,8 @@ func TestMirrorForgesNothing(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	node := open(t, sh, listed)
 	for name, change := range map[string]func(*wire.Use){
-		"a question":          func(u *wire.Use) { u.Reasons = []string{"question", "1", "copy", "answered", "law"} },
-		"an office":           func(u *wire.Use) { u.Asker = welfare },
+		"a query":             func(u *wire.Use) { u.Reasons = []string{"query", "1", "copy", "answered", "law"} },
+		"an office":           func(u *wire.Use) { u.Requester = welfare },
 		"a matter":            func(u *wire.Use) { u.Matter = "x" },
 		"a purpose":           func(u *wire.Use) { u.Purpose = "x" },
 		"an unknown province": func(u *wire.Use) { u.Home = gd },

@@ -32,7 +32,7 @@ func (c *testCluster) SendUses(ctx context.Context, _ trust.Province, uses []wir
 	return 0, wire.ErrBusy
 }
 
-// A history is the model: all records that two clusters have made for credentials of the first. Each has an asker of its own.
+// A history is the model: all records that two clusters have made for credentials of the first. Each has a requester of its own.
 type history struct {
 	*rand.Rand
 	t        *testing.T
@@ -68,7 +68,7 @@ func (h *history) step(n int, calm bool) {
 	h.traffic(calm)
 	later(3 * time.Second)
 	for _, u := range h.made[early:] {
-		h.safe[u.Asker] = calm
+		h.safe[u.Requester] = calm
 	}
 	h.traffic(calm)
 	later(time.Duration(h.IntN(1500)) * time.Millisecond)
@@ -100,7 +100,7 @@ func (h *history) traffic(calm bool) {
 	for range 6 {
 		c := h.clusters[h.IntN(2)]
 		d, u := c.at(c.members[h.IntN(3)]), told(gd, one, 0, present())
-		u.Asker = fmt.Sprint(len(h.made))
+		u.Requester = fmt.Sprint(len(h.made))
 		binary.BigEndian.PutUint64(u.ID[:], h.Uint64())
 		var err error
 		switch kind := h.IntN(3); {
@@ -108,7 +108,7 @@ func (h *history) traffic(calm bool) {
 			continue
 		case kind == 0 || c.own == zj:
 			u.Verifier = c.own
-			d.Judged(judged(sh, one, verdict.Valid), u.Asker)
+			d.Judged(judged(sh, one, verdict.Valid), u.Requester)
 		case kind == 1:
 			_, err = d.Asked([]wire.Use{u})
 		default:
@@ -117,7 +117,7 @@ func (h *history) traffic(calm bool) {
 			}
 			_, err = d.Receive(h.t.Context(), []wire.Use{u})
 		}
-		if h.safe[u.Asker] = calm && u.Verifier == gd; err != nil {
+		if h.safe[u.Requester] = calm && u.Verifier == gd; err != nil {
 			u.Verifier = "" // it may or may not be stored
 		}
 		h.made = append(h.made, u)
@@ -140,15 +140,15 @@ func (h *history) check(delivered bool) (lacking int) {
 	for id, d := range h.clusters[0].running {
 		a, times := d.find(one), map[string]int{}
 		for _, u := range a.Uses {
-			times[u.Asker]++
+			times[u.Requester]++
 		}
 		lacking = 0
 		for _, u := range h.made {
-			if n := times[u.Asker]; n == 1 || n == 0 && (u.Verifier == "" || u.Verifier == zj && !delivered) {
+			if n := times[u.Requester]; n == 1 || n == 0 && (u.Verifier == "" || u.Verifier == zj && !delivered) {
 				continue
 			}
-			if lacking++; times[u.Asker] > 1 || delivered && h.safe[u.Asker] || !a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered) {
-				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v", present(), id, u.Asker, u.Verifier, u.Time, times[u.Asker], a.Gaps)
+			if lacking++; times[u.Requester] > 1 || delivered && h.safe[u.Requester] || !a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered) {
+				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v", present(), id, u.Requester, u.Verifier, u.Time, times[u.Requester], a.Gaps)
 			}
 		}
 		if delivered && a.names(sh, present(), "") {

@@ -153,7 +153,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 	"the administrator reads and alters": func(t *testing.T, s suite) {
 		subject, then := trust.Subject([]byte("the subject of one credential...")), present()-aDay
 		revoked := told(zj, subject, 2, then)
-		revoked.Asker, revoked.Reasons = welfare, []string{"credential-revoked"}
+		revoked.Requester, revoked.Reasons = welfare, []string{"credential-revoked"}
 		s.receive(told(zj, subject, 1, present()), revoked)
 		var tags, lengths int
 		var all []byte

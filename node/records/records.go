@@ -54,22 +54,22 @@ type Registry interface {
 
 // Config configures a Keeper.
 type Config struct {
-	Dir           string         // used only for records; created with mode 0700
-	Own           trust.Province // empty at a mirror, where all records wait for delivery
-	Node          string         // this node's id in its cluster
-	Joined        bool           // the cluster ran before this node
-	Keep          time.Duration  // how long the record of a verdict is kept
-	KeepQuestions time.Duration  // the same for a question; Keep counts if it is longer
-	MaxBytes      int64          // limit before compression, for the records of questions and for those of verdicts; 0: a quarter of the disk
-	SendEvery     time.Duration  // interval between delivery attempts
-	Registry      Registry
-	Members       Members         // nil: there are no other nodes
-	Database      *postgres.Store // may be nil; the Keeper closes it
-	Logger        *slog.Logger
-	Clock         func() time.Time // nil: time.Now
-	ClockInDoubt  func() bool      // while it is true, nothing expires and no delivery is taken; may be nil
-	FS            vfs.FS           // nil: the system's
-	Keys          *atrest.Keys     // encrypt the store; nil: plain
+	Dir          string         // used only for records; created with mode 0700
+	Own          trust.Province // empty at a mirror, where all records wait for delivery
+	Node         string         // this node's id in its cluster
+	Joined       bool           // the cluster ran before this node
+	Keep         time.Duration  // how long the record of a verdict is kept
+	KeepQueries  time.Duration  // the same for a query; Keep counts if it is longer
+	MaxBytes     int64          // limit before compression, for the records of queries and for those of verdicts; 0: a quarter of the disk
+	SendEvery    time.Duration  // interval between delivery attempts
+	Registry     Registry
+	Members      Members         // nil: there are no other nodes
+	Database     *postgres.Store // may be nil; the Keeper closes it
+	Logger       *slog.Logger
+	Clock        func() time.Time // nil: time.Now
+	ClockInDoubt func() bool      // while it is true, nothing expires and no delivery is taken; may be nil
+	FS           vfs.FS           // nil: the system's
+	Keys         *atrest.Keys     // encrypt the store; nil: plain
 }
 
 // Files describes how the records are stored.
@@ -106,8 +106,8 @@ type Keeper struct {
 	database     databaseState
 	leavingUntil time.Time
 
-	// Anyone can cause records of verdicts. They have their own quota, so that they cannot stop the answers to questions.
-	verdicts, questions intake
+	// Anyone can cause records of verdicts. They have their own quota, so that they cannot stop the answers to queries.
+	verdicts, queries intake
 }
 
 // Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Keeper that stores nothing, so the node can run.
@@ -172,7 +172,7 @@ func (k *Keeper) retention(kind row.Kind) time.Duration {
 	if kind == row.Verdicts {
 		return k.cfg.Keep
 	}
-	return max(k.cfg.Keep, k.cfg.KeepQuestions)
+	return max(k.cfg.Keep, k.cfg.KeepQueries)
 }
 
 // start returns the start of a kind's retention period.

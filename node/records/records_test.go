@@ -31,11 +31,11 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 			t.Fatalf("%d records, want 1", len(got))
 		}
 		u := got[0]
-		if u.Time != now || u.Verifier != sh || u.Asker != welfare || u.Home != sh || u.Authority != police ||
+		if u.Time != now || u.Verifier != sh || u.Requester != welfare || u.Home != sh || u.Authority != police ||
 			u.Result != wire.UseInvalid || !slices.Equal(u.Reasons, []string{"credential-revoked"}) || u.ID == [16]byte{} {
 			t.Errorf("record %+v", u)
 		}
-		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Asker != "" || got[0].Result != wire.UseValid {
+		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Requester != "" || got[0].Result != wire.UseValid {
 			t.Errorf("records %+v, want one of a valid credential that nobody named asked about", got)
 		}
 		if got := d.ask(zj, one, 10); len(got) != 0 {
@@ -87,7 +87,7 @@ func TestDelivery(t *testing.T) {
 		if got := home.counted("hutong_use_records_total", eventReceived); got != many {
 			t.Errorf("%v records came home, want %d", got, many)
 		}
-		if got := home.ask(sh, one, 1); len(got) != 1 || got[0].Verifier != zj || got[0].Asker != welfare {
+		if got := home.ask(sh, one, 1); len(got) != 1 || got[0].Verifier != zj || got[0].Requester != welfare {
 			t.Errorf("record %+v, want one of %s", got, zj)
 		}
 		// The province that judged keeps nothing of another's credentials.
@@ -167,7 +167,7 @@ func TestNothingElseIsWritten(t *testing.T) {
 		}
 		uses[0].ID = [16]byte{}
 		want := wire.Use{Time: v.EvaluatedAt, Verifier: zj, Home: sh, Authority: police, Subject: one, Result: wire.UseInvalid, Reasons: []string{"credential-revoked"}}
-		if got := uses[0]; !slices.Equal(got.Reasons, want.Reasons) || got.Position() != want.Position() || got.Subject != want.Subject || got.Asker != "" {
+		if got := uses[0]; !slices.Equal(got.Reasons, want.Reasons) || got.Position() != want.Position() || got.Subject != want.Subject || got.Requester != "" {
 			t.Errorf("record %+v, want %+v", got, want)
 		}
 		if strings.Contains(d.log.String(), one.String()) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -72,7 +72,7 @@ func (h *handler) find(c *route.Call) error {
 		return err
 	}
 	found := answer.Uses
-	resp := api.Uses{Province: q.Home, Since: answer.Since, QuestionsSince: answer.QuestionsSince, Missing: answer.Missing, Gaps: answer.Gaps, Uses: make([]api.Use, len(found))}
+	resp := api.Uses{Province: q.Home, Since: answer.Since, QueriesSince: answer.QueriesSince, Missing: answer.Missing, Gaps: answer.Gaps, Uses: make([]api.Use, len(found))}
 	for i := range found {
 		resp.Uses[i] = showUse(&found[i])
 	}
@@ -84,9 +84,9 @@ func (h *handler) find(c *route.Call) error {
 }
 
 func showUse(u *wire.Use) api.Use {
-	shown := api.Use{Time: u.Time, Province: u.Verifier, Asker: u.Asker, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
-	if asked, ok := questions.AskedIn(u); ok {
-		shown.Result, shown.Question, shown.Operation, shown.Outcome, shown.Ground = "", asked.Question, asked.Operation, asked.Outcome, asked.Ground
+	shown := api.Use{Time: u.Time, Province: u.Verifier, Requester: u.Requester, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
+	if asked, ok := queries.AskedIn(u); ok {
+		shown.Result, shown.Query, shown.Operation, shown.Outcome, shown.Ground = "", asked.Query, asked.Operation, asked.Outcome, asked.Ground
 		shown.Purpose, shown.Matter, shown.Case = u.Purpose, u.Matter, u.Case
 		return shown
 	}

@@ -29,23 +29,23 @@ func TestMain(m *testing.M) { apitest.Main(m) }
 // A fakeRecords records its calls and returns preset results.
 type fakeRecords struct {
 	mu      sync.Mutex
-	judged  []string // result, asker and subject of each verdict
+	judged  []string // result, requester and subject of each verdict
 	asked   []wire.UseQuery
 	found   []wire.Use
 	missing []string
 }
 
-func (n *fakeRecords) Judged(v *verdict.Verdict, asker string) {
+func (n *fakeRecords) Judged(v *verdict.Verdict, requester string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, asker, v.Subject))
+	n.judged = append(n.judged, fmt.Sprintf("%s %q %s", v.Result, requester, v.Subject))
 }
 
 func (n *fakeRecords) Find(_ context.Context, q wire.UseQuery) (records.Answer, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asked = append(n.asked, q)
-	return records.Answer{Uses: n.found, Missing: n.missing, Since: 1_800_000_000, QuestionsSince: 1_700_000_000}, nil
+	return records.Answer{Uses: n.found, Missing: n.missing, Since: 1_800_000_000, QueriesSince: 1_700_000_000}, nil
 }
 
 func (*fakeRecords) State() api.RecordsState { return api.RecordsState{} }
@@ -124,7 +124,7 @@ func TestUsesAccess(t *testing.T) {
 			continue
 		}
 		if resp.StatusCode != http.StatusOK || len(notes.asked) != 1 {
-			t.Errorf("%s: status %d after %d questions, want 200 after one", c.who, resp.StatusCode, len(notes.asked))
+			t.Errorf("%s: status %d after %d queries, want 200 after one", c.who, resp.StatusCode, len(notes.asked))
 			continue
 		}
 		if q := notes.asked[0]; q.Authority != c.issuer || q.Home != sample.Code || !slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
@@ -151,13 +151,13 @@ func TestUsesAccess(t *testing.T) {
 func TestUsesResponse(t *testing.T) {
 	w := apitest.Open(t)
 	notes := &fakeRecords{missing: []string{"node-2"}, found: []wire.Use{{
-		ID: [16]byte{7}, Time: 1_800_000_100, Verifier: "330000", Asker: "A", Home: sample.Code, Authority: "B", Subject: trust.Subject{9},
+		ID: [16]byte{7}, Time: 1_800_000_100, Verifier: "330000", Requester: "A", Home: sample.Code, Authority: "B", Subject: trust.Subject{9},
 		Result: wire.UseInvalid, Reasons: []string{"credential-revoked", "of-a-later-version"},
 	}}}
 	f := w.FrontWith(t, with(notes))
 	out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`})
-	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","questionsSince":"2023-11-14T22:13:20Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
-		`"asker":"A","authority":"B","result":"invalid","reasons":[{"code":"credential-revoked","zh":"证照已被吊销","en":"The credential has been revoked."},` +
+	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","queriesSince":"2023-11-14T22:13:20Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
+		`"requester":"A","authority":"B","result":"invalid","reasons":[{"code":"credential-revoked","zh":"证照已被吊销","en":"The credential has been revoked."},` +
 		`{"code":"of-a-later-version"}]}],"next":"000000006b49d26407000000000000000000000000000000"}`
 	if out.Body.String() != want {
 		t.Errorf("answer %s\nwant %s", out.Body, want)

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -44,8 +44,8 @@ func (s suite) settled() suite {
 var forBothStores = map[string]func(*testing.T, suite){
 	"every field survives": func(t *testing.T, s suite) {
 		u := told(zj, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, present()-aDay)
-		u.Asker, u.Matter, u.Case, u.Reasons = welfare, "住宿登记", strings.Repeat("x", wire.MaxUseText), []string{"question", "1", "copy", "answered", "law"}
-		u.Purpose = strings.Repeat("𠮷", ask.MaxPurpose)
+		u.Requester, u.Matter, u.Case, u.Reasons = welfare, "住宿登记", strings.Repeat("x", wire.MaxUseText), []string{"query", "1", "copy", "answered", "law"}
+		u.Purpose = strings.Repeat("𠮷", query.MaxPurpose)
 		trusttest.Must(s.Asked([]wire.Use{u}))
 		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.Use{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
@@ -87,7 +87,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 			t.Errorf("Receive = %d, %v, answer %+v, want the third record and a gap of its sender", kept, err, a)
 		}
 	},
-	"questions outlive verdicts": func(t *testing.T, s suite) {
+	"queries outlive verdicts": func(t *testing.T, s suite) {
 		now := present()
 		for id, age := range []trust.Time{1090, 1130} {
 			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*aDay) * time.Second) }
@@ -96,8 +96,8 @@ var forBothStores = map[string]func(*testing.T, suite){
 		}
 		s.cfg.Clock = time.Now
 		s.settled().cleanup()
-		if a := s.find(one); len(a.Uses) != 1 || a.Uses[0].Verifier != zj || len(a.Gaps) != 0 || a.QuestionsSince > now-1090*aDay {
-			t.Errorf("the answer is %+v, want only the question of less than three years ago", a)
+		if a := s.find(one); len(a.Uses) != 1 || a.Uses[0].Verifier != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
+			t.Errorf("the answer is %+v, want only the query of less than three years ago", a)
 		}
 		s.cfg.Keep = 1200 * 24 * time.Hour
 		if a := s.find(one); len(a.Uses) != 1 {

@@ -20,18 +20,18 @@ import (
 // idleFlush is how often a node without verdicts saves a summary. The gap of a crash starts with the last one.
 const idleFlush = 10 * time.Second
 
-// Judged queues a record of a verdict without blocking. asker is the authority whose access token came with the request, or "".
+// Judged queues a record of a verdict without blocking. requester is the authority whose access token came with the request, or "".
 // Verdicts without a proven issuer leave no record, because a forgery can name anyone.
-func (k *Keeper) Judged(v *verdict.Verdict, asker string) {
+func (k *Keeper) Judged(v *verdict.Verdict, requester string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
 	}
 	u := wire.Use{
-		Time: v.EvaluatedAt, Verifier: k.cfg.Own, Asker: asker, Home: v.Issuer.Province, Authority: v.Issuer.Authority,
+		Time: v.EvaluatedAt, Verifier: k.cfg.Own, Requester: requester, Home: v.Issuer.Province, Authority: v.Issuer.Authority,
 		Subject: v.Subject, Result: results[v.Result],
 	}
-	if u.Verifier == "" { // at a mirror: its home node sets the verifier, and would not believe an asker
-		u.Verifier, u.Asker = u.Home, ""
+	if u.Verifier == "" { // at a mirror: its home node sets the verifier, and would not believe a requester
+		u.Verifier, u.Requester = u.Home, ""
 	}
 	if v.Disclosed() {
 		u.Reasons = []string{disclosureMark}
@@ -129,7 +129,7 @@ func (k *Keeper) add(uses []wire.Use, kind row.Kind) error {
 	queues := map[local.Queue][]wire.Use{}
 	for _, u := range uses {
 		switch mirror, _ := mirrorIn(&u); {
-		case kind != row.Questions && u.Home != k.cfg.Own:
+		case kind != row.Queries && u.Home != k.cfg.Own:
 			q := local.Queue{Home: u.Home, Mirrors: mirror != ""}
 			queues[q] = append(queues[q], u)
 		case isGap(u):
@@ -155,9 +155,9 @@ func (k *Keeper) Receive(ctx context.Context, uses []wire.Use) (int, error) {
 	return k.keep(ctx, uses, row.Verdicts, &k.verdicts, intakeShare)
 }
 
-// Asked durably stores the records of a question. It returns how many it stored.
+// Asked durably stores the records of a query. It returns how many it stored.
 func (k *Keeper) Asked(uses []wire.Use) (int, error) {
-	return k.keep(context.Background(), uses, row.Questions, &k.questions, intakeShare)
+	return k.keep(context.Background(), uses, row.Queries, &k.queries, intakeShare)
 }
 
 func (k *Keeper) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota *intake, share int64) (int, error) {

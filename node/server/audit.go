@@ -115,7 +115,7 @@ func (s *Server) auditAccess(change access.Change) {
 	e.Note("digest", change.Digest.String())
 	note := func(kind string, principals []access.Principal) {
 		for _, p := range principals {
-			e.Note(kind, strings.Join([]string{p.Name, p.Role, p.Asker()}, ","))
+			e.Note(kind, strings.Join([]string{p.Name, p.Role, p.Requester()}, ","))
 			if p.Enrolled() != nil {
 				e.Note("certificate", p.Digest)
 			}

@@ -7,16 +7,16 @@ import (
 
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// An Asker sends a question to its home, at most once. It reports failures as outcomes.
-type Asker interface {
-	Ask(context.Context, ask.Question) ask.Answer
+// A Sender sends a query to its home, at most once. It reports failures as outcomes.
+type Sender interface {
+	Ask(context.Context, query.Query) query.Answer
 }
 
 var (
@@ -36,17 +36,17 @@ func (h *Handler) askHome(ctx context.Context, t *route.AuditEntry, authority st
 	case view.Patterns().HoldsLive(kept) || p.Kind == pattern.Live && strings.Contains(kept, code):
 		return nil, errStrayScan
 	}
-	q := ask.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.Question(ask.Question{
+	q := query.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.Query(query.Query{
 		Home: scan.Home.Province, Authority: identifier.USCC(authority), Purpose: strings.TrimSpace(in.Purpose), Clerk: in.Clerk,
-		Matter: ask.Matter{Code: in.Matter, Name: in.MatterName}, Case: in.Case,
-		Type: in.Type, Holder: ask.Holder{Name: in.HolderName, Number: in.HolderNumber, NumberType: in.NumberType},
+		Matter: query.Matter{Code: in.Matter, Name: in.MatterName}, Case: in.Case,
+		Type: in.Type, Holder: query.Holder{Name: in.HolderName, Number: in.HolderNumber, NumberType: in.NumberType},
 	})
 	checked := q
-	checked.ID, checked.Time, checked.From = ask.NewID(), h.Now(), q.Home
+	checked.ID, checked.Time, checked.From = query.NewID(), h.Now(), q.Home
 	if err := checked.Check(); err != nil { // the client's fault must not look like the home's
 		return nil, err
 	}
-	a := t.Asked(&q, func() ask.Answer { return h.asker.Ask(ctx, q) })
+	a := t.Asked(&q, func() query.Answer { return h.sender.Ask(ctx, q) })
 	about := verdict.HomeAnswer{Pattern: p.ID, Name: p.Name, Printed: p.Kind != pattern.Live}
 	v := verdict.OfHome(view, verdict.Input{Request: in, Now: h.Now()}, about, &q, &a)
 	h.Usage.Judged(v.Result, "code", time.Since(start))

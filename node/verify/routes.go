@@ -26,8 +26,8 @@ type Health interface {
 
 // Records keeps records of use.
 type Records interface {
-	// Judged records a verdict. It neither blocks nor fails. asker is the code of the requesting authority, or "".
-	Judged(v *verdict.Verdict, asker string)
+	// Judged records a verdict. It neither blocks nor fails. requester is the code of the requesting authority, or "".
+	Judged(v *verdict.Verdict, requester string)
 }
 
 // Config holds the dependencies of a Handler. All may be nil.
@@ -35,15 +35,15 @@ type Config struct {
 	Health  Health
 	Records Records
 	Leaving func() bool // whether the node has handed over its records, and must add none
-	Asker   Asker       // of the homes of provinces' own codes
-	Relay   Relay       // replaces Asker at a mirror
+	Sender  Sender      // of the homes of provinces' own codes
+	Relay   Relay       // replaces Sender at a mirror
 }
 
 // A Handler verifies credentials, singly and in batches.
 type Handler struct {
 	*route.Shared
 	base        Verifier // copied and completed for each request
-	asker       Asker
+	sender      Sender
 	relay       Relay
 	leaving     func() bool
 	signer      receiptSigner
@@ -56,7 +56,7 @@ type Handler struct {
 // New returns a Handler.
 func New(s *route.Shared, cfg Config) *Handler {
 	return &Handler{
-		Shared: s, asker: cfg.Asker, relay: cfg.Relay, leaving: cfg.Leaving,
+		Shared: s, sender: cfg.Sender, relay: cfg.Relay, leaving: cfg.Leaving,
 		base:   Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, Records: cfg.Records, usage: s.Usage},
 		signer: receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
 		files:  limit.NewQueue(maxFiles()), batches: limit.NewSlots(maxBatches, maxBatches/4), cores: make(chan struct{}, runtime.GOMAXPROCS(0)),

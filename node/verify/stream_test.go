@@ -240,7 +240,7 @@ func TestBatchRate(t *testing.T) {
 				}
 				r.RemoteAddr = "127.0.0.1:7"
 				if status := s.Shared.Gate.Admit(r); status != 0 {
-					t.Errorf("a single question beside the batch is refused with %d", status)
+					t.Errorf("a single query beside the batch is refused with %d", status)
 				}
 			}
 		}

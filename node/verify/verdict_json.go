@@ -18,7 +18,7 @@ func marshalVerdict(v *verdict.Verdict) ([]byte, error) {
 
 // appendVerdict is marshalVerdict for a reused buffer. After an error it returns dst unchanged.
 func appendVerdict(dst []byte, v *verdict.Verdict) ([]byte, error) {
-	w := writer{b: dst, needsEscaping: v.Home != nil || v.Candidates != nil} // beside a question to the home, encoding costs nothing
+	w := writer{b: dst, needsEscaping: v.Home != nil || v.Candidates != nil} // beside a query to the home, encoding costs nothing
 	w.verdict(v)
 	if !w.needsEscaping {
 		return w.b, nil

@@ -151,7 +151,7 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 	}
 	reading := h.Source.Reading()
 	defer reading.Close()
-	if parseErr != nil && q.requester != "" && h.asker != nil && q.then == nil {
+	if parseErr != nil && q.requester != "" && h.sender != nil && q.then == nil {
 		if scan, ok := verdict.ScanOf(reading.View, parseErr, in); ok {
 			return nil, &scan, nil
 		}
@@ -179,10 +179,10 @@ func requester(c *route.Call) (authority string, refused error) {
 	if route.BearerToken(c.R) == "" {
 		return "", nil
 	}
-	if err := route.AskersOnly(c); err != nil {
+	if err := route.RequestersOnly(c); err != nil {
 		return "", err
 	}
-	return c.Principal.Asker(), nil
+	return c.Principal.Requester(), nil
 }
 
 func (h *Handler) awaitFileSlot(r *http.Request) error {

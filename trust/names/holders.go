@@ -4,18 +4,18 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // Holders returns the holders that a licence's fields state. The fields of a shared title are lists, and the numbers tell how many
 // holders there are, because an organisation's name may have a comma. Names that cannot be paired with the numbers are left out.
-func Holders(stated ask.Holder) (all []ask.Holder) {
+func Holders(stated query.Holder) (all []query.Holder) {
 	holders, numbers, types := split(stated.Name), split(stated.Number), split(stated.NumberType)
 	if len(numbers) < 2 {
-		return []ask.Holder{stated}
+		return []query.Holder{stated}
 	}
 	for i, number := range numbers {
-		h := ask.Holder{Number: strings.TrimSpace(number)}
+		h := query.Holder{Number: strings.TrimSpace(number)}
 		if len(holders) == len(numbers) {
 			h.Name = strings.TrimSpace(holders[i])
 		}
@@ -35,24 +35,24 @@ func split(list string) []string {
 // CannotTell or Different. One of several co-owners is enough, but name and number must be those of one person.
 //
 // Numbers of different types are different numbers. Stores and clerks often omit the type, so a missing type agrees.
-func HeldBy(stated ask.Holder, holders []ask.Holder) ask.Match {
+func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
 	stated.NumberType = strings.TrimSpace(stated.NumberType)
-	best := ask.Different
+	best := query.Different
 	for _, own := range holders {
 		own.NumberType = strings.TrimSpace(own.NumberType)
 		if stated.NumberType != "" && own.NumberType != "" && stated.NumberType != own.NumberType || otherPapers(stated, own) {
 			continue
 		}
-		match := ask.Same
+		match := query.Same
 		if Tidy(stated.Number) != "" {
 			match = CompareNumbers(stated.Number, own.Number)
 		}
 		if Tidy(stated.Name) != "" {
 			match = match.And(compareName(stated.Name, own))
 		}
-		if match == ask.Same {
+		if match == query.Same {
 			return match
-		} else if match == ask.CannotTell {
+		} else if match == query.CannotTell {
 			best = match
 		}
 	}
@@ -61,18 +61,18 @@ func HeldBy(stated ask.Holder, holders []ask.Holder) ask.Match {
 
 // compareName also looks into a stored name that is a list. Beside one number, an item may be a part of an organisation's name or a
 // co-owner with another number, so the result is at best CannotTell.
-func compareName(stated string, own ask.Holder) ask.Match {
+func compareName(stated string, own query.Holder) query.Match {
 	whole, items := Compare(stated, own.Name), split(own.Name)
-	some := func(m ask.Match) bool {
+	some := func(m query.Match) bool {
 		return slices.ContainsFunc(items, func(item string) bool { return Compare(stated, item) == m })
 	}
 	switch {
-	case whole == ask.Same || len(items) < 2:
+	case whole == query.Same || len(items) < 2:
 		return whole
-	case own.Number == "" && some(ask.Same):
-		return ask.Same
-	case some(ask.Same) || some(ask.CannotTell):
-		return ask.CannotTell
+	case own.Number == "" && some(query.Same):
+		return query.Same
+	case some(query.Same) || some(query.CannotTell):
+		return query.CannotTell
 	}
 	return whole
 }

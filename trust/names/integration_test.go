@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
@@ -62,7 +62,7 @@ func TestMarksStandForWhatGB2312Loses(t *testing.T) {
 	const lose = `print("".join(map(chr, range(0x4e00, 0xa000))).encode("gb2312", "replace").decode("gb2312"), end="")`
 	for i, r := range []rune(output(t, "python3", "-X", "utf8", "-c", lose)) {
 		stored := "王" + string(rune(0x4e00+i))
-		if got := names.Compare("王?", stored); (got == ask.CannotTell) != (r == '?') {
+		if got := names.Compare("王?", stored); (got == query.CannotTell) != (r == '?') {
 			t.Errorf("Compare(王?, %s) = %s, and GB 2312 writes %c", stored, got, r)
 		}
 	}

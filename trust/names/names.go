@@ -11,25 +11,25 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// Compare compares the name that an asker states with a stored one. It returns Same, Different or CannotTell.
+// Compare compares the name that a requester states with a stored one. It returns Same, Different or CannotTell.
 //
 // The result is CannotTell if a name has nothing but marks and dots, or the stored one is masked. It is also CannotTell if the names
 // agree except at lost or private characters. The order of the arguments matters: a stated mark stands only for a rare
 // character, so that it is no wildcard.
-func Compare(stated, stored string) ask.Match {
+func Compare(stated, stored string) query.Match {
 	a, b := letters(stated), letters(stored)
 	switch {
 	case blank(a) || blank(b) || Masked(stored):
-		return ask.CannotTell
+		return query.CannotTell
 	case slices.Equal(a, b) && !slices.Contains(a, lost):
-		return ask.Same
-	case max(len(a), len(b)) <= ask.MaxText && mayAgree(a, b):
-		return ask.CannotTell
+		return query.Same
+	case max(len(a), len(b)) <= query.MaxText && mayAgree(a, b):
+		return query.CannotTell
 	}
-	return ask.Different
+	return query.Different
 }
 
 // blank reports whether a name has no character but marks and dots. Stores write them where they have no name.
@@ -60,9 +60,9 @@ func Doubtful(name string) bool {
 }
 
 // Finds reports whether a search by the stated name returns a licence with this match. A store's defect does not hide a licence, and
-// the asker gains nothing by stating one.
-func Finds(stated string, match ask.Match) bool {
-	return match == ask.Same || match == ask.CannotTell && !Doubtful(stated)
+// the requester gains nothing by stating one.
+func Finds(stated string, match query.Match) bool {
+	return match == query.Same || match == query.CannotTell && !Doubtful(stated)
 }
 
 // Tidy removes invisible characters, and spaces at both ends. It keeps variation selectors and all codes, for stores that compare bytes.

@@ -5,25 +5,25 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 func TestCompare(t *testing.T) {
-	for want, pairs := range map[ask.Match][][2]string{ // stated, stored
-		ask.Same: {
+	for want, pairs := range map[query.Match][][2]string{ // stated, stored
+		query.Same: {
 			{"刘\u4dae", "刘\ue863"}, {"刘\ue863", "刘\u4dae"}, {"王\u9fb4", "王\ue81e"}, {"\U000241fe", "\ue855"}, {"张\u90ce", "张\uf92c"},
 			{"\u2f26文", "子文"}, {"王\ue000", "王\ue000"}, {"王龙\U000e0100", "王龙"}, {"王龙\ufe00", "王\u3000龙"}, {"\u202d王\u200b龙\u202c", "王龙"},
 			{"ＳＭＩＴＨ　ｊｏｈｎ", "Smith John"}, {"示例（上海）公司", "示例(上海)公司"}, {"Jose\u0301", "JOSÉ"}, {"Vi\u00ea\u0323t", "VI\u1ec6T"}, {"Иван", "ИВАН"},
 		},
-		ask.CannotTell: {
+		query.CannotTell: {
 			{"刘?", "刘\u4dae"}, {"刘？", "刘玥"}, {"刘\ufffd", "刘\ue863"}, {"刘\u4dae", "刘?"}, {"刘?", "刘?"}, {"刘伟", "刘□"}, {"刘伟", "??"},
 			{"王?明", "王𠅤明"}, {"王??明", "王𠅤明"}, {"王𠅤明", "王??明"}, {"王𠅤明", "王????明"}, {"王??明", "王?明"}, {"王???", "王𠅤玥"},
 			{"王\ue000", "王𠅤"}, {"王𠅤", "王\ue000"}, {"王\ue000", "王\ue001"}, {"买买提?艾力", "买买提·艾力"}, {"JOS?", "José"},
 			{"王伟", "王*"}, {"李伟", "王＊"}, {"王*", "王*"}, {"王伟", ""}, {"\u200b", "王伟"}, {"??", "王伟"}, {"?????", "王伟"},
 			{".", "."}, {"···", "●●●"}, {"王伟", "●●"}, {"???·??", "王伟"},
 		},
-		ask.Different: {
+		query.Different: {
 			{"张伟", "張偉"}, {"刘\u4dae", "刘龑"}, {"吉", "𠮷"}, {"王明", "王𠅤明"}, {"JOSE", "JOSÉ"}, {"买买提艾力", "买买提·艾力"}, {"A", "\u0391"},
 			{"李?", "刘\u4dae"}, {"李\u4dae", "刘?"}, {"刘?明", "刘\u4dae"}, {"刘??", "刘\u4dae"}, {"王?明", "王明"}, {"王明", "王?明"},
 			{"王?", "王伟"}, {"王\ue000", "王伟"}, {"王??", "王𠅤明"}, {"SM?TH", "SMITH"}, {"王*", "王伟"}, // no wildcards
@@ -36,7 +36,7 @@ func TestCompare(t *testing.T) {
 		}
 	}
 	for _, dot := range ".．\u0387\u2022\u2027\u2219\u22c5\u30fb\uff65" {
-		if got := names.Compare("买买提"+string(dot)+"艾力", "买买提·艾力"); got != ask.Same {
+		if got := names.Compare("买买提"+string(dot)+"艾力", "买买提·艾力"); got != query.Same {
 			t.Errorf("Compare with %U = %s, want same", dot, got)
 		}
 	}
@@ -55,10 +55,10 @@ func TestTidy(t *testing.T) {
 const long, old = "11010519491231002X", "110105491231002"
 
 func TestCompareNumbers(t *testing.T) {
-	for want, pairs := range map[ask.Match][][2]string{
-		ask.Same:       {{long, old}, {old, long}, {"１１０１０５ 19491231 002ｘ", long}, {"e1234567", "E1234567"}},
-		ask.Different:  {{"110105194912310021", old}, {"110105204912310026", old}, {"11010519491231002?", long}, {"110105********002X", long}},
-		ask.CannotTell: {{long, "110105********002X"}, {long, ""}, {long, "11010519491231002?"}, {"?", "?"}},
+	for want, pairs := range map[query.Match][][2]string{
+		query.Same:       {{long, old}, {old, long}, {"１１０１０５ 19491231 002ｘ", long}, {"e1234567", "E1234567"}},
+		query.Different:  {{"110105194912310021", old}, {"110105204912310026", old}, {"11010519491231002?", long}, {"110105********002X", long}},
+		query.CannotTell: {{long, "110105********002X"}, {long, ""}, {long, "11010519491231002?"}, {"?", "?"}},
 	} {
 		for _, p := range pairs {
 			if got := names.CompareNumbers(p[0], p[1]); got != want {
@@ -69,7 +69,7 @@ func TestCompareNumbers(t *testing.T) {
 }
 
 func TestSpellings(t *testing.T) {
-	for h, want := range map[ask.Holder][]string{
+	for h, want := range map[query.Holder][]string{
 		{Number: long}:                   {long, old + "/111"},
 		{Number: old}:                    {long + "/111", old},
 		{Number: old, NumberType: "099"}: {old + "/099"},
@@ -88,7 +88,7 @@ func TestSpellings(t *testing.T) {
 }
 
 func TestImpossible(t *testing.T) {
-	for want, holders := range map[bool][]ask.Holder{
+	for want, holders := range map[bool][]query.Holder{
 		true: {
 			{Number: "110105194912310021"}, {Number: "330000180002300013"}, {Number: long[1:], NumberType: "111"}, {Number: "110105491331002", NumberType: "111"},
 		},
@@ -115,7 +115,7 @@ func FuzzCompare(f *testing.F) {
 			t.Errorf("Key(Key(%+q)) = %+q, want %+q", a, again, key)
 		}
 		equal, sure := key == names.Key(b), key != "" && !names.Doubtful(a) && !names.Masked(a)
-		if got := names.Compare(a, b); got == ask.Same && !equal || got != ask.Same && equal && sure {
+		if got := names.Compare(a, b); got == query.Same && !equal || got != query.Same && equal && sure {
 			t.Errorf("Compare(%+q, %+q) = %s", a, b, got)
 		}
 	})

@@ -3,9 +3,9 @@ package names
 import (
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/characters"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // CitizenType is the number type of a citizen's identity number (GB/T 36903).
@@ -38,28 +38,28 @@ func Partial(number string) bool {
 }
 
 // CompareNumbers is like Compare. A number has no rare characters, so only an empty or partial stored number gives CannotTell.
-func CompareNumbers(stated, stored string) ask.Match {
+func CompareNumbers(stated, stored string) query.Match {
 	switch key := NumberKey(stored); {
 	case key == "" || Partial(stored):
-		return ask.CannotTell
+		return query.CannotTell
 	case key == NumberKey(stated):
-		return ask.Same
+		return query.Same
 	}
-	return ask.Different
+	return query.Different
 }
 
 // otherPapers reports whether two numbers with one key are those of different papers: one is taken for an old identity number, but a
 // type says otherwise. Shops, for example, have registration numbers of 15 digits.
-func otherPapers(a, b ask.Holder) bool {
+func otherPapers(a, b query.Holder) bool {
 	return !(mayBeCitizen(a) && mayBeCitizen(b)) && NumberKey(a.Number) == NumberKey(b.Number) &&
 		strings.Map(plain, a.Number) != strings.Map(plain, b.Number)
 }
 
-func mayBeCitizen(h ask.Holder) bool { return h.NumberType == "" || h.NumberType == CitizenType }
+func mayBeCitizen(h query.Holder) bool { return h.NumberType == "" || h.NumberType == CitizenType }
 
 // Spellings returns up to three forms in which a store that compares bytes may keep the holder, the likeliest first. An identity number
 // of the other length gets the citizen's type. A partial number has no form, because it would find other people.
-func Spellings(h ask.Holder) (all []ask.Holder) {
+func Spellings(h query.Holder) (all []query.Holder) {
 	if Partial(h.Number) {
 		return nil
 	}
@@ -72,7 +72,7 @@ func Spellings(h ask.Holder) (all []ask.Holder) {
 		}
 	}
 	for _, number := range numbers {
-		form := ask.Holder{Name: h.Name, Number: number, NumberType: h.NumberType}
+		form := query.Holder{Name: h.Name, Number: number, NumberType: h.NumberType}
 		if number != stated {
 			form.NumberType = CitizenType
 		}
@@ -86,7 +86,7 @@ func Spellings(h ask.Holder) (all []ask.Holder) {
 
 // Impossible reports whether h states a partial number, or an identity number with a wrong length, date of birth or check character. The
 // numbers of other papers pass, such as passports and credit codes, even under the citizen's type: many clients know no other.
-func Impossible(h ask.Holder) bool {
+func Impossible(h query.Holder) bool {
 	if Partial(h.Number) {
 		return true
 	}

@@ -42,7 +42,7 @@ func (p *Province) HeadKey() *sm2sig.PrivateKey { return p.key("head") }
 // OperatorKey returns the key that signs the batches of operated authorities.
 func (p *Province) OperatorKey() *sm2sig.PrivateKey { return p.key("operator") }
 
-// EncryptionKey returns a key for questions and answers. DraftList does not add it.
+// EncryptionKey returns a key for queries and answers. DraftList does not add it.
 func (p *Province) EncryptionKey() *sm2sig.PrivateKey { return p.key("encryption") }
 
 // StatusKey returns the status key of the first authority.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -20,7 +20,7 @@ const (
 
 // A HomeAnswer is what the home province said about one of its codes. It never contains the code.
 type HomeAnswer struct {
-	Question   string         `json:"question"` // its ID, as in the holder's record of use
+	Query      string         `json:"query"` // its ID, as in the holder's record of use
 	Province   trust.Province `json:"province"`
 	ProvinceZH string         `json:"provinceZh"`
 	ProvinceEN string         `json:"provinceEn"`
@@ -28,8 +28,8 @@ type HomeAnswer struct {
 	Name       string         `json:"name"`              // of the pattern, such as 随申码
 	Printed    bool           `json:"printed,omitzero"`  // anybody can copy or compute the code
 	Compared   []string       `json:"compared,omitzero"` // what the request stated: name, number, type
-	Match      ask.Match      `json:"match,omitzero"`    // of these with the licences: same, different or cannot-tell
-	Licences   []ask.Shown    `json:"licences,omitzero"` // what the home releases; personal data
+	Match      query.Match    `json:"match,omitzero"`    // of these with the licences: same, different or cannot-tell
+	Licences   []query.Shown  `json:"licences,omitzero"` // what the home releases; personal data
 }
 
 // The codes of a verdict by the home's word.
@@ -88,15 +88,15 @@ var (
 )
 
 // barredBy maps the statuses of an answer that are not in force to their codes.
-var barredBy = map[string]Code{ask.Revoked: CredentialRevoked, ask.Suspended: CredentialSuspended, ask.Expired: Expired, ask.NotYetValid: NotYetValid}
+var barredBy = map[string]Code{query.Revoked: CredentialRevoked, query.Suspended: CredentialSuspended, query.Expired: Expired, query.NotYetValid: NotYetValid}
 
-// OfHome returns the verdict on a province's own code. q is the question about it, and a the answer, which the caller has authenticated.
+// OfHome returns the verdict on a province's own code. q is the query about it, and a the answer, which the caller has authenticated.
 // The result is Valid only for a live code whose licences are all in force and match what q states. It is Invalid only for an expired
 // code, or if none of the licences is in force.
-func OfHome(view *registry.View, in Input, code HomeAnswer, q *ask.Question, a *ask.Answer) *Verdict {
+func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *query.Answer) *Verdict {
 	v := newVerdict(in)
 	v.Basis, v.Home = ByHome, &code
-	code.Question, code.Province, code.Compared = a.ID, q.Home, stated(q)
+	code.Query, code.Province, code.Compared = a.ID, q.Home, stated(q)
 	if p := listedProvince(view, q.Home); p != nil {
 		code.ProvinceZH, code.ProvinceEN = p.Entry.NameZH, p.Entry.NameEN
 		v.Evidence.NationalList = view.National.Sequence
@@ -110,23 +110,23 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *ask.Question, a *
 		nameShown(view.National, licences)
 	}
 	switch detail := strings.TrimSpace(string(a.Outcome) + " " + a.Reason); {
-	case a.Outcome == ask.NotFound && code.Printed:
+	case a.Outcome == query.NotFound && code.Printed:
 		v.report(RegisterSilent, "")
-	case a.Outcome == ask.NotFound:
+	case a.Outcome == query.NotFound:
 		v.report(CodeUnknown, "")
-	case a.Outcome == ask.NotAllowed && a.Reason == ask.ReasonCodeEnded:
+	case a.Outcome == query.NotAllowed && a.Reason == query.ReasonCodeEnded:
 		v.report(CodeEnded, "")
-	case a.Outcome == ask.NotAllowed && a.Reason == ask.ReasonCodeSpent:
+	case a.Outcome == query.NotAllowed && a.Reason == query.ReasonCodeSpent:
 		v.report(CodeUsed, "")
-	case a.Outcome == ask.NotAllowed:
+	case a.Outcome == query.NotAllowed:
 		v.report(CodeNotAllowed, detail)
-	case a.Outcome == ask.Limited && a.Reason == "too-many-guesses":
+	case a.Outcome == query.Limited && a.Reason == "too-many-guesses":
 		v.report(CodeLimited, "")
-	case a.Outcome == ask.Malformed && a.Reason == "purpose-needed":
+	case a.Outcome == query.Malformed && a.Reason == "purpose-needed":
 		v.report(CodeNeedsPurpose, "")
-	case a.Outcome != ask.Answered || err != nil:
+	case a.Outcome != query.Answered || err != nil:
 		v.report(HomeSilent, detail)
-	case len(licences) == 0 || code.Compared != nil && a.Match != ask.Same:
+	case len(licences) == 0 || code.Compared != nil && a.Match != query.Same:
 		code.Match = a.Match
 		v.report(CodeOfAnother, "")
 	default:
@@ -137,7 +137,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *ask.Question, a *
 }
 
 // stated names the members by which q describes a licence.
-func stated(q *ask.Question) (names []string) {
+func stated(q *query.Query) (names []string) {
 	for _, m := range [][2]string{{"name", q.Holder.Name}, {"number", q.Holder.Number}, {"type", q.Type}} {
 		if strings.TrimSpace(m[1]) != "" {
 			names = append(names, m[0])
@@ -150,7 +150,7 @@ func stated(q *ask.Question) (names []string) {
 func (v *Verdict) judgeShown() {
 	all, active, barred := v.Home.Licences, 0, 0
 	for _, l := range all {
-		if l.Status == ask.Active {
+		if l.Status == query.Active {
 			active++
 		} else if barredBy[l.Status] != "" {
 			barred++

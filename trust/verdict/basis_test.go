@@ -6,33 +6,33 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // showing returns a home's answer with one licence for each status, which a reason may follow.
-func showing(match ask.Match, statuses ...string) ask.Answer {
-	var body ask.CodeAnswer
+func showing(match query.Match, statuses ...string) query.Answer {
+	var body query.CodeAnswer
 	for _, status := range statuses {
 		status, reason, _ := strings.Cut(status, " ")
-		body.Licences = append(body.Licences, ask.Shown{Type: "11100000000013127D001", Authority: "440100", Status: status, Reason: reason})
+		body.Licences = append(body.Licences, query.Shown{Type: "11100000000013127D001", Authority: "440100", Status: status, Reason: reason})
 	}
-	return ask.Answer{Outcome: ask.Answered, Match: match, Body: trusttest.Must(json.Marshal(body))}
+	return query.Answer{Outcome: query.Answered, Match: match, Body: trusttest.Must(json.Marshal(body))}
 }
 
 var homeRows = map[string]struct {
-	answer  ask.Answer
+	answer  query.Answer
 	printed bool
-	name    string // stated in the question
+	name    string // stated in the query
 	want    verdict.Result
 	codes   codes
 }{
 	"in force":                 {showing("", "active", "active"), false, "", verdict.Valid, codes{verdict.HomeVouches}},
-	"the named holder":         {showing(ask.Same, "active"), false, "甲", verdict.Valid, codes{verdict.HomeVouches}},
+	"the named holder":         {showing(query.Same, "active"), false, "甲", verdict.Valid, codes{verdict.HomeVouches}},
 	"the name was ignored":     {showing("", "active"), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
-	"somebody else":            {showing(ask.Different), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
-	"different, yet shown":     {showing(ask.Different, "active"), false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
+	"somebody else":            {showing(query.Different), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
+	"different, yet shown":     {showing(query.Different, "active"), false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
 	"no licence":               {showing(""), false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
 	"all ended":                {showing("", "revoked", "expired", "revoked"), false, "", verdict.Invalid, codes{verdict.Expired, verdict.CredentialRevoked}},
 	"one of two revoked":       {showing("", "active", "revoked"), false, "", verdict.Indeterminate, codes{verdict.LicencesDiffer}},
@@ -42,20 +42,20 @@ var homeRows = map[string]struct {
 	"a reason that would pass": {showing("", "unknown coverage-none"), false, "", verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
 	"printed":                  {showing("", "active"), true, "", verdict.Indeterminate, codes{verdict.RegisterHasRecord}},
 	"printed and revoked":      {showing("", "revoked"), true, "", verdict.Invalid, codes{verdict.CredentialRevoked}},
-	"unknown":                  {ask.Answer{Outcome: ask.NotFound}, false, "", verdict.Indeterminate, codes{verdict.CodeUnknown}},
-	"printed and unknown":      {ask.Answer{Outcome: ask.NotFound}, true, "", verdict.Indeterminate, codes{verdict.RegisterSilent}},
-	"expired":                  {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeEnded}, false, "", verdict.Invalid, codes{verdict.CodeEnded}},
-	"used":                     {ask.Answer{Outcome: ask.NotAllowed, Reason: ask.ReasonCodeSpent}, false, "", verdict.Indeterminate, codes{verdict.CodeUsed}},
-	"closed":                   {ask.Answer{Outcome: ask.NotAllowed, Reason: "right-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNotAllowed}},
-	"limited":                  {ask.Answer{Outcome: ask.Limited, Reason: "too-many-guesses"}, false, "", verdict.Indeterminate, codes{verdict.CodeLimited}},
-	"unreachable":              {ask.Answer{Outcome: ask.TryLater, Reason: "home-unreachable"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
-	"answered without a body":  {ask.Answer{Outcome: ask.Answered, Status: "active"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
-	"no purpose":               {ask.Answer{Outcome: ask.Malformed, Reason: "purpose-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNeedsPurpose}},
+	"unknown":                  {query.Answer{Outcome: query.NotFound}, false, "", verdict.Indeterminate, codes{verdict.CodeUnknown}},
+	"printed and unknown":      {query.Answer{Outcome: query.NotFound}, true, "", verdict.Indeterminate, codes{verdict.RegisterSilent}},
+	"expired":                  {query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeEnded}, false, "", verdict.Invalid, codes{verdict.CodeEnded}},
+	"used":                     {query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeSpent}, false, "", verdict.Indeterminate, codes{verdict.CodeUsed}},
+	"closed":                   {query.Answer{Outcome: query.NotAllowed, Reason: "right-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNotAllowed}},
+	"limited":                  {query.Answer{Outcome: query.Limited, Reason: "too-many-guesses"}, false, "", verdict.Indeterminate, codes{verdict.CodeLimited}},
+	"unreachable":              {query.Answer{Outcome: query.TryLater, Reason: "home-unreachable"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
+	"answered without a body":  {query.Answer{Outcome: query.Answered, Status: "active"}, false, "", verdict.Indeterminate, codes{verdict.HomeSilent}},
+	"no purpose":               {query.Answer{Outcome: query.Malformed, Reason: "purpose-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNeedsPurpose}},
 }
 
 func TestOfHome(t *testing.T) {
 	for name, r := range homeRows {
-		q := ask.Question{Home: "440000", Holder: ask.Holder{Name: r.name}}
+		q := query.Query{Home: "440000", Holder: query.Holder{Name: r.name}}
 		v := verdict.OfHome(nil, verdict.Input{Now: 1}, verdict.HomeAnswer{Printed: r.printed}, &q, &r.answer)
 		if v.Result != r.want || !slices.Equal(codesOf(v), r.codes) || v.Basis != verdict.ByHome {
 			t.Errorf("%s: OfHome = %s %v by %s, want %s %v by the home", name, v.Result, codesOf(v), v.Basis, r.want, r.codes)

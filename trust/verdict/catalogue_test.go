@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
@@ -84,12 +84,12 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 	const listed, local = "11100000000013127D001", "11100000000013127D999"
 	w := newWorld(t)
 	catalogued(w, national.CredentialType{Code: listed, NameZH: "居民身份证", NameEN: "Identity card", DefinedBy: "公安部"})
-	shown := func(code, name string) ask.Shown {
-		return ask.Shown{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
+	shown := func(code, name string) query.Shown {
+		return query.Shown{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
 	}
-	body := ask.CodeAnswer{Licences: []ask.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")}}
+	body := query.CodeAnswer{Licences: []query.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")}}
 	view := w.view()
-	v := verdict.OfHome(view, verdict.Input{Now: now}, verdict.HomeAnswer{}, &ask.Question{Home: shanghai}, &ask.Answer{Outcome: ask.Answered, Body: must(json.Marshal(body))})
+	v := verdict.OfHome(view, verdict.Input{Now: now}, verdict.HomeAnswer{}, &query.Query{Home: shanghai}, &query.Answer{Outcome: query.Answered, Body: must(json.Marshal(body))})
 	var got []string
 	for _, l := range v.Home.Licences {
 		got = append(got, l.TypeName+"/"+l.TypeNameEN)

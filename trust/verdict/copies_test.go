@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -18,24 +17,25 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A copying is a world with a question for a copy of its document, and the answer.
+// A copying is a world with a query for a copy of its document, and the answer.
 type copying struct {
 	*world
-	question ask.Question
-	copy     []byte
+	query query.Query
+	copy  []byte
 }
 
 func newCopying(t *testing.T, format string) *copying {
 	w := newWorld(t)
 	held := []*statuslog.SubjectKey{subjectKey(1)}
 	identified(held, held)(w)
-	q := ask.Question{
-		ID: ask.NewID(), From: "440000", Home: shanghai, Authority: identifier.USCC(cityHall), Purpose: "入学 <&> 登记",
+	q := query.Query{
+		ID: query.NewID(), From: "440000", Home: shanghai, Authority: identifier.USCC(cityHall), Purpose: "入学 <&> 登记",
 		Identifier: w.c.Identifier, Format: format, Until: w.q.Now + 3*86400,
 	}
 	order := copies.Order{Cause: copies.CauseOf(&q), Format: format, Now: w.q.Now, Until: q.Until}
@@ -60,7 +60,7 @@ func (c *copying) verify(file []byte) *verdict.Verdict {
 	return verdict.Judge(c.view(), &c.log, read, c.q)
 }
 
-func (c *copying) check() error { return copies.Check(c.view(), &c.log, &c.question, c.copy, c.q) }
+func (c *copying) check() error { return copies.Check(c.view(), &c.log, &c.query, c.copy, c.q) }
 
 func TestCopyIsJudgedAndChecked(t *testing.T) {
 	for name, row := range map[string]struct {
@@ -72,7 +72,7 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 		"as made":                {func(*copying) {}, verdict.Valid, verdict.AnnotatedCopy, nil},
 		"in base64":              {func(c *copying) { c.copy = base64.StdEncoding.AppendEncode(nil, c.copy) }, verdict.Valid, verdict.AnnotatedCopy, copies.ErrFormat},
 		"revoked":                {func(c *copying) { under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world) }, verdict.Invalid, verdict.CredentialRevoked, copies.ErrInvalid},
-		"ended":                  {func(c *copying) { c.q.Now = c.question.Until + 1 }, verdict.Invalid, verdict.CopyEnded, copies.ErrExpiry},
+		"ended":                  {func(c *copying) { c.q.Now = c.query.Until + 1 }, verdict.Invalid, verdict.CopyEnded, copies.ErrExpiry},
 		"status unknown":         {func(c *copying) { c.q.SubjectKeys = nil }, verdict.Indeterminate, verdict.SubjectKeyMissing, nil},
 		"clock in doubt":         {func(c *copying) { c.q.ClockInDoubt = true }, verdict.Indeterminate, verdict.ClockInDoubt, copies.ErrUndecided},
 		"sealer without a grant": {func(c *copying) { c.police().Formats = []string{"HT1"} }, verdict.Indeterminate, verdict.FormatNotGranted, copies.ErrUndecided},
@@ -90,31 +90,31 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 	}
 }
 
-func TestCopyMustAnswerTheQuestion(t *testing.T) {
+func TestCopyMustAnswerTheQuery(t *testing.T) {
 	foreign := func(marks ...string) func(*copying) { // made by other software
 		return func(c *copying) {
 			c.sealed(func(x *sealing) {
-				x.metadata = append(append(x.metadata, "JZJZZSY", html.EscapeString(copies.CauseOf(&c.question))), marks...)
+				x.metadata = append(append(x.metadata, "JZJZZSY", html.EscapeString(copies.CauseOf(&c.query))), marks...)
 			})
 			c.copy = c.file
 		}
 	}
-	lastDay := newCopying(t, copies.OFD).question.Until.Std().In(trust.China).Format("20060102")
+	lastDay := newCopying(t, copies.OFD).query.Until.Std().In(trust.China).Format("20060102")
 	for name, row := range map[string]struct {
 		change func(*copying)
 		want   error
 	}{
 		"nothing":          {func(c *copying) { c.copy = nil }, copies.ErrFormat},
 		"HTML":             {func(c *copying) { c.copy = []byte("<html></html>") }, copies.ErrFormat},
-		"OFD for PDF":      {func(c *copying) { c.question.Format = copies.PDF }, copies.ErrFormat},
+		"OFD for PDF":      {func(c *copying) { c.query.Format = copies.PDF }, copies.ErrFormat},
 		"the original":     {func(c *copying) { c.copy = c.file }, copies.ErrUnmarked},
-		"another licence":  {func(c *copying) { c.question.Identifier += "1" }, copies.ErrOtherLicence},
-		"another home":     {func(c *copying) { c.question.Home = "440000" }, copies.ErrOtherLicence},
-		"another question": {func(c *copying) { c.question.ID = ask.NewID() }, copies.ErrOtherCause},
-		"another receiver": {func(c *copying) { c.question.Authority = identifier.USCC(police) }, copies.ErrOtherCause},
-		"another name":     {func(c *copying) { c.question.AuthorityName = "某局" }, copies.ErrOtherCause},
-		"another purpose":  {func(c *copying) { c.question.Purpose = "入学" }, copies.ErrOtherCause},
-		"a day too long":   {func(c *copying) { c.question.Until -= 86400 }, copies.ErrExpiry},
+		"another licence":  {func(c *copying) { c.query.Identifier += "1" }, copies.ErrOtherLicence},
+		"another home":     {func(c *copying) { c.query.Home = "440000" }, copies.ErrOtherLicence},
+		"another query":    {func(c *copying) { c.query.ID = query.NewID() }, copies.ErrOtherCause},
+		"another receiver": {func(c *copying) { c.query.Authority = identifier.USCC(police) }, copies.ErrOtherCause},
+		"another name":     {func(c *copying) { c.query.AuthorityName = "某局" }, copies.ErrOtherCause},
+		"another purpose":  {func(c *copying) { c.query.Purpose = "入学" }, copies.ErrOtherCause},
+		"a day too long":   {func(c *copying) { c.query.Until -= 86400 }, copies.ErrExpiry},
 		"expiry as a day":  {foreign("JZJYXQJZSJ", lastDay), nil},
 		"no expiry":        {foreign(), copies.ErrExpiry},
 		"a copy of a copy": {foreign("JZJYXQJZSJ", lastDay, "JZJZZSY", "贷款"), copies.ErrCopyOfCopy},
@@ -129,9 +129,9 @@ func TestCopyMustAnswerTheQuestion(t *testing.T) {
 
 func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
 	c := newCopying(t, copies.PDF)
-	for disclose, cause := range map[bool]string{false: "", true: copies.CauseOf(&c.question)} {
+	for disclose, cause := range map[bool]string{false: "", true: copies.CauseOf(&c.query)} {
 		c.q.Disclose = disclose
-		if got := *c.verify(c.copy).Credential.Copy; got != (verdict.Copy{Until: c.question.Until, Cause: cause}) {
+		if got := *c.verify(c.copy).Credential.Copy; got != (verdict.Copy{Until: c.query.Until, Cause: cause}) {
 			t.Errorf("disclose %v: copy = %+v, want the cause %q", disclose, got, cause)
 		}
 	}

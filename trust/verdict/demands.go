@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // The codes of a request that demands a holder, a type or a province of a signed credential. The detail names the parameter.
@@ -36,8 +36,8 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 	if cmp.Or(r.HolderName, r.HolderNumber, r.NumberType, r.Type, r.Province, r.Pattern) == "" || v.Credential == nil {
 		return
 	}
-	holder := ask.Holder{Name: names.Tidy(r.HolderName), Number: names.Tidy(r.HolderNumber), NumberType: r.NumberType}
-	var holders []ask.Holder
+	holder := query.Holder{Name: names.Tidy(r.HolderName), Number: names.Tidy(r.HolderNumber), NumberType: r.NumberType}
+	var holders []query.Holder
 	var signedType, province string
 	if v.intact() {
 		province = string(v.Issuer.Province)
@@ -47,42 +47,42 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 	} else if v.Result == Invalid {
 		return // advice to read the credential would contradict the rejection
 	}
-	held := ask.CannotTell
+	held := query.CannotTell
 	if holders != nil && holder.Check() == nil { // its length bounds the work
 		held = names.HeldBy(holder, holders)
 	}
 	v.reportDemand("holder", holder.Name+holder.Number+holder.NumberType, held)
 	v.reportDemand("type", r.Type, compareCode(r.Type, signedType))
 	v.reportDemand("province", r.Province, compareCode(r.Province, province))
-	v.reportDemand("pattern", r.Pattern, ask.Different) // only a province's own code has one
+	v.reportDemand("pattern", r.Pattern, query.Different) // only a province's own code has one
 	v.conclude()
 }
 
-func (v *Verdict) reportDemand(parameter, stated string, match ask.Match) {
+func (v *Verdict) reportDemand(parameter, stated string, match query.Match) {
 	switch {
-	case names.Tidy(stated) == "" || match == ask.Same:
-	case match == ask.Different:
+	case names.Tidy(stated) == "" || match == query.Same:
+	case match == query.Different:
 		v.report(DemandNotMet, parameter)
 	default:
 		v.report(DemandNotCompared, parameter)
 	}
 }
 
-func compareCode(stated, signed string) ask.Match {
+func compareCode(stated, signed string) query.Match {
 	switch signed {
 	case "":
-		return ask.CannotTell
+		return query.CannotTell
 	case strings.TrimSpace(stated):
-		return ask.Same
+		return query.Same
 	}
-	return ask.Different
+	return query.Different
 }
 
 // signedHolders returns the holders that a face states, or nil if a field of the standard has two values.
 //
 // A person's fields may describe a company's representative. They count only if the standard's fields are absent, or if one of those
 // names the same person.
-func signedHolders(face []credential.Claim) []ask.Holder {
+func signedHolders(face []credential.Claim) []query.Holder {
 	name, oneName := credential.ValueIn(face, fields.HolderName)
 	number, oneNumber := credential.ValueIn(face, fields.HolderNumber)
 	numberType, oneType := credential.ValueIn(face, fields.HolderType)
@@ -91,8 +91,8 @@ func signedHolders(face []credential.Claim) []ask.Holder {
 	}
 	personName, _ := credential.ValueIn(face, fields.PersonName)
 	personNumber, _ := credential.ValueIn(face, fields.PersonNumber)
-	if name+number == "" || names.Compare(name, personName) == ask.Same || names.CompareNumbers(number, personNumber) == ask.Same {
+	if name+number == "" || names.Compare(name, personName) == query.Same || names.CompareNumbers(number, personNumber) == query.Same {
 		name, number = cmp.Or(name, personName), cmp.Or(number, personNumber)
 	}
-	return names.Holders(ask.Holder{Name: name, Number: number, NumberType: numberType})
+	return names.Holders(query.Holder{Name: name, Number: number, NumberType: numberType})
 }

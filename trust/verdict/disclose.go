@@ -63,7 +63,7 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	}
 }
 
-// licenceIdentifier returns c's identifier of GB/T 36904 in the spelling of questions, or "" if it has none or another kind.
+// licenceIdentifier returns c's identifier of GB/T 36904 in the spelling of queries, or "" if it has none or another kind.
 func licenceIdentifier(c *credential.Credential) string {
 	if c.Identifier == "" {
 		return ""

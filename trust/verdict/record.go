@@ -5,14 +5,14 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Record is what a province knows about one of its own licences, from a question and from its licence store.
+// A Record is what a province knows about one of its own licences, from a query and from its licence store.
 type Record struct {
 	Name        identifier.Name   // its 证照标识, or else its local name with the issuer
 	LocalNumber string            // beside a 证照标识; may be empty
@@ -23,14 +23,14 @@ type Record struct {
 
 // A RecordStatus is the status of a Record before its store's word is heard.
 type RecordStatus struct {
-	Status string // as in ask.Answer; empty if the dates allow it and a current log has no event
+	Status string // as in query.Answer; empty if the dates allow it and a current log has no event
 	Reason Code   // the finding that decided Status; may be empty
 }
 
-// statusOfCode translates the findings that fail into the statuses of ask.Answer.
+// statusOfCode translates the findings that fail into the statuses of query.Answer.
 var statusOfCode = map[Code]string{
-	NotYetValid: ask.NotYetValid, CredentialNotActive: ask.NotYetValid, CredentialSuspended: ask.Suspended,
-	Expired: ask.Expired, CredentialLapsed: ask.Expired,
+	NotYetValid: query.NotYetValid, CredentialNotActive: query.NotYetValid, CredentialSuspended: query.Suspended,
+	Expired: query.Expired, CredentialLapsed: query.Expired,
 }
 
 // InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps 7 and 8. p must have a trust list
@@ -65,13 +65,13 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 	}
 	var found RecordStatus
 	if log.Standing != registry.StandingFresh {
-		found.Status = ask.Unknown
+		found.Status = query.Unknown
 	} else if v.Evidence.Log.Position != nil {
-		found.Status = ask.Active
+		found.Status = query.Active
 	}
-	gravity := []string{"", ask.Active, ask.Unknown, ask.NotYetValid, ask.Suspended, ask.Expired, ask.Revoked}
+	gravity := []string{"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked}
 	for _, reason := range v.Reasons {
-		word := map[Outcome]string{Unknown: ask.Unknown, Failed: cmp.Or(statusOfCode[reason.Code], ask.Revoked)}[reason.Outcome]
+		word := map[Outcome]string{Unknown: query.Unknown, Failed: cmp.Or(statusOfCode[reason.Code], query.Revoked)}[reason.Outcome]
 		if slices.Index(gravity, word) > slices.Index(gravity, found.Status) {
 			found = RecordStatus{word, reason.Code}
 		}
@@ -82,14 +82,14 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 // With returns the status of the licence, given the one that its store reports. It is active only if neither contradicts that.
 func (s RecordStatus) With(stored string) string {
 	switch {
-	case ask.NotInForce(s.Status):
+	case query.NotInForce(s.Status):
 		return s.Status
-	case s.Status == ask.Active && (stored == ask.Suspended || stored == ask.Revoked): // one of the two is outdated
-		return ask.Unknown
-	case ask.NotInForce(stored):
+	case s.Status == query.Active && (stored == query.Suspended || stored == query.Revoked): // one of the two is outdated
+		return query.Unknown
+	case query.NotInForce(stored):
 		return stored
-	case stored == ask.Active && s.Status != ask.Unknown:
-		return ask.Active
+	case stored == query.Active && s.Status != query.Unknown:
+		return query.Active
 	}
-	return ask.Unknown
+	return query.Unknown
 }

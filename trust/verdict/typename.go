@@ -5,9 +5,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -57,7 +57,7 @@ func (v *Verdict) nameByCatalogue(types national.Catalogue) {
 }
 
 // nameShown applies the rules of nameByFace and nameByCatalogue to what a home has answered.
-func nameShown(n *national.Document, licences []ask.Shown) {
+func nameShown(n *national.Document, licences []query.Shown) {
 	for i := range licences {
 		l := &licences[i]
 		t, found := n.Types().Find(l.Type)

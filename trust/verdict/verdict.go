@@ -94,12 +94,12 @@ type Request struct {
 	// CauseOnly limits Disclose to the cause of an annotated copy. It is no parameter: the sharing interfaces set it.
 	CauseOnly bool `json:"-"`
 
-	// These go with a province's own code to its home. That needs an asker's token and Purpose, and never happens in a batch.
+	// These go with a province's own code to its home. That needs a requester's token and Purpose, and never happens in a batch.
 	Purpose    string `json:"purpose,omitzero" batch:"shared"`    // at most 200 characters
-	Clerk      string `json:"clerk,omitzero" batch:"shared"`      // the asker's reference to its clerk
+	Clerk      string `json:"clerk,omitzero" batch:"shared"`      // the requester's reference to its clerk
 	Matter     string `json:"matter,omitzero" batch:"shared"`     // 事项编码
 	MatterName string `json:"matterName,omitzero" batch:"shared"` // 事项名称
-	Case       string `json:"case,omitzero" batch:"shared"`       // the asker's number of the case
+	Case       string `json:"case,omitzero" batch:"shared"`       // the requester's number of the case
 
 	// These are demands. A credential of any format is valid only if it is known to meet them all.
 	Province     string `json:"province,omitzero" batch:"shared"`     // demands this issuing province; it chooses among a code's candidates

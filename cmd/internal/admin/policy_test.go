@@ -11,13 +11,13 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/tools/keyserver/policy"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -75,7 +75,7 @@ func samples() (all []sample) {
 	c := a.Claims()
 	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked)).Sign(key)))
 	l.EncryptionKey = key.Public()
-	add("operator", "", must(ask.NewCipher("440000", key).EncryptAnswer(&ask.Answer{Outcome: ask.NotFound}, &ask.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
+	add("operator", "", must(query.NewCipher("440000", key).EncryptAnswer(&query.Answer{Outcome: query.NotFound}, &query.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
 
 	certificate := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: now, NotAfter: now + 1, CA: true}, key))
 	add("root ca login", "", certificate)

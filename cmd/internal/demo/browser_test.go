@@ -141,7 +141,7 @@ func checkSamples(t *testing.T, counter *browsertest.Page, c Console) {
 		counter.Wait(fmt.Sprintf(`document.querySelector(".verdict.%s")`, map[bool]string{true: "ok", false: "no"}[s.Valid]))
 	}
 	root := "http://" + must(url.Parse(c.Phone)).Host
-	for _, hidden := range []string{root + "/", root + "/config", c.Phone + "samples/..%2fasker.token"} {
+	for _, hidden := range []string{root + "/", root + "/config", c.Phone + "samples/..%2frequester.token"} {
 		if status, _ := get(t, hidden); status != http.StatusNotFound {
 			t.Errorf("GET %s = %d, want 404", strings.TrimPrefix(hidden, root), status)
 		}

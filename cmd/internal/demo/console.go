@@ -20,7 +20,7 @@ type Console struct {
 	URL       string `json:"url"`
 	Phone     string `json:"phone,omitempty"` // URL of the page that plays the holder's phone
 	Documents string `json:"documents"`       // directory of the files to drop on the page
-	Tokens    string `json:"tokens"`          // directory of operator.token, officer.token, asker.token and holders.token
+	Tokens    string `json:"tokens"`          // directory of operator.token, officer.token, requester.token and holders.token
 }
 
 // writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir.
@@ -30,7 +30,7 @@ func (w *world) writeTokens(m *member, dir string) error {
 		return err
 	}
 	return errors.Join(
-		keyfile.Write(filepath.Join(dir, "asker.token"), []byte(w.visit.clerk.token+"\n")),
+		keyfile.Write(filepath.Join(dir, "requester.token"), []byte(w.visit.clerk.token+"\n")),
 		keyfile.Write(filepath.Join(dir, "holders.token"), []byte(w.visit.holdersToken+"\n")),
 		keyfile.Write(filepath.Join(dir, "operator.token"), []byte(operator.Token+"\n")),
 		keyfile.Write(filepath.Join(dir, "officer.token"), []byte(m.authority.token+"\n")))
@@ -86,7 +86,7 @@ func (s *story) showConsole(m *member, tokens, phone string) error {
 		})
 	}
 	if s.form == Table {
-		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, asker.token\n", tokens)
+		s.out.Printf("\nTokens to sign in with: %s\n  operator.token, officer.token, requester.token\n", tokens)
 	}
 	if set, err := fontfiles.Load(); err == nil && !fontfiles.HasChinese(set) { // the store looks in the same places
 		s.out.Printf("This machine has no well-known Chinese font, so PDF copies show boxes.\n")

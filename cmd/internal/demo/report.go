@@ -15,7 +15,7 @@ type Line struct {
 	Step           phrase.Text `json:"step"`           // English in JSON
 	From           string      `json:"from"`           // code of the issuing province
 	At             string      `json:"at"`             // code of the province where the step ran
-	Verdict        string      `json:"verdict"`        // valid, invalid, indeterminate or not-read, or a question's result; else empty
+	Verdict        string      `json:"verdict"`        // valid, invalid, indeterminate or not-read, or a query's result; else empty
 	Reason         string      `json:"reason"`         // code of the first reason
 	Expected       string      `json:"expected"`       // verdict
 	ExpectedReason string      `json:"expectedReason"` // empty accepts any reason

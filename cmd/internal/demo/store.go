@@ -64,7 +64,7 @@ func (w *world) createVisit() (err error) {
 	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
 		return err
 	}
-	if v.clerk, err = w.newAccount(v.away, access.Principal{Name: "hall", Role: access.RoleAsker, Office: string(v.hall)}); err != nil {
+	if v.clerk, err = w.newAccount(v.away, access.Principal{Name: "hall", Role: access.RoleRequester, Office: string(v.hall)}); err != nil {
 		return err
 	}
 	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: w.gm != nil}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/phrase"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const (
@@ -25,7 +25,7 @@ type sequence struct {
 
 type visitStory struct {
 	sequence
-	asked []string // numbers of the questions for a copy of the title that is later revoked
+	asked []string // numbers of the queries for a copy of the title that is later revoked
 }
 
 // visited follows a citizen from 广东 to a counter in 上海. 浙江 later judges the archived copies.
@@ -38,10 +38,10 @@ func (s *story) visited(ctx context.Context) error {
 		}
 		return expect{}, v.startStore(ctx)
 	})
-	t.checkIdentity(ctx, phrase.New("identity check"), holder, ask.Same)
-	t.checkIdentity(ctx, phrase.New("with another name"), impostor, ask.Different)
+	t.checkIdentity(ctx, phrase.New("identity check"), holder, query.Same)
+	t.checkIdentity(ctx, phrase.New("with another name"), impostor, query.Different)
 
-	q := api.Question{Operation: ask.Copy, Identifier: v.revoked, Purpose: purpose}
+	q := api.Query{Operation: query.Copy, Identifier: v.revoked, Purpose: purpose}
 	t.ask(ctx, phrase.New("copy without consent"), q, expect{"not-allowed", "code-needed"})
 	archive := map[string]issued{}
 	formats := []string{"ofd", "pdf"}
@@ -107,7 +107,7 @@ func resultOf(a api.Answer) expect {
 	return expect{cmp.Or(string(a.Match), string(a.Outcome)), a.Reason}
 }
 
-func (t *visitStory) checkIdentity(ctx context.Context, step phrase.Text, name string, want ask.Match) {
+func (t *visitStory) checkIdentity(ctx context.Context, step phrase.Text, name string, want query.Match) {
 	v := &t.visit
 	t.step(step, v.away, expect{string(want), ""}, func() (expect, error) {
 		check := api.IdentityCheck{Province: v.home.Code, Name: name, Number: holderNumber, Purpose: purpose}
@@ -116,13 +116,13 @@ func (t *visitStory) checkIdentity(ctx context.Context, step phrase.Text, name s
 	})
 }
 
-func (t *visitStory) ask(ctx context.Context, step phrase.Text, q api.Question, want expect) (a api.Answer) {
+func (t *visitStory) ask(ctx context.Context, step phrase.Text, q api.Query, want expect) (a api.Answer) {
 	v := &t.visit
 	t.step(step, v.away, want, func() (_ expect, err error) {
-		a, err = v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)
+		a, err = v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
 		return resultOf(a), err
 	})
-	if q.Operation == ask.Copy {
+	if q.Operation == query.Copy {
 		t.asked = append(t.asked, a.ID)
 	}
 	return a
@@ -131,16 +131,16 @@ func (t *visitStory) ask(ctx context.Context, step phrase.Text, q api.Question, 
 // consent asks the holder, confirms as the home platform, and returns the holder's code.
 func (t *visitStory) consent(ctx context.Context) (code string) {
 	v := &t.visit
-	q := api.Question{Operation: ask.Consent, Province: v.home.Code, Identifier: v.revoked, Purpose: purpose}
-	begun := t.ask(ctx, phrase.New("ask the holder"), q, expect{ask.ConsentPending, ""})
+	q := api.Query{Operation: query.Consent, Province: v.home.Code, Identifier: v.revoked, Purpose: purpose}
+	begun := t.ask(ctx, phrase.New("ask the holder"), q, expect{query.ConsentPending, ""})
 	if begun.Consent == nil {
 		return ""
 	}
 	q.Consent.ID = begun.Consent.ID
 	t.do(func() error { return app{v}.Decide(ctx, q.Consent.ID, true) })
-	t.step(phrase.New("confirmed on the phone"), v.away, expect{ask.ConsentGranted, ""}, func() (got expect, err error) {
+	t.step(phrase.New("confirmed on the phone"), v.away, expect{query.ConsentGranted, ""}, func() (got expect, err error) {
 		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
-			a, err := v.away.counter(ctx).Ask(v.clerk.signing(ctx), v.clerk.token, q)
+			a, err := v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
 			if got = resultOf(a); err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
 				return cmp.Or(err, fmt.Errorf("the answer is %v", got))
 			}
@@ -160,8 +160,8 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 		return err
 	}
 	for _, id := range t.asked {
-		if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Question == id && u.Asker == string(v.hall) }) {
-			return fmt.Errorf("no record of question %s", id)
+		if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Query == id && u.Requester == string(v.hall) }) {
+			return fmt.Errorf("no record of query %s", id)
 		}
 	}
 	if third := t.members[1]; !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Province == third.Code }) {
@@ -173,9 +173,9 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 // keepCopy saves a copy of the title that stays valid. The police needs no code for it.
 func (s *story) keepCopy(ctx context.Context, format string) error {
 	v := &s.visit
-	q := api.Question{Operation: ask.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
-	a, err := v.away.counter(ctx).Ask(v.away.authority.signing(ctx), v.away.authority.token, q)
-	if err != nil || a.Outcome != ask.Answered {
+	q := api.Query{Operation: query.Copy, Identifier: v.kept, Purpose: "办理居住登记", Format: format}
+	a, err := v.away.counter(ctx).Query(v.away.authority.signing(ctx), v.away.authority.token, q)
+	if err != nil || a.Outcome != query.Answered {
 		return cmp.Or(err, fmt.Errorf("asking for a copy by law: %s", a.EN))
 	}
 	return s.keepDocument("copy."+format, string(a.File))

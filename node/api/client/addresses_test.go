@@ -106,12 +106,12 @@ func TestLyingMirrorGetsNoToken(t *testing.T) {
 	for _, seed := range []string{MirrorPrefix + liar.URL, honest.URL, listed.URL} {
 		c := openAt(t, Config{Discover: loopback}, seed)
 		settle(t, c)
-		if _, err := c.Ask(t.Context(), "token", api.Question{}); !errors.Is(err, ErrNoNode) && !IsBusy(err) {
+		if _, err := c.Query(t.Context(), "token", api.Query{}); !errors.Is(err, ErrNoNode) && !IsBusy(err) {
 			t.Errorf("Ask(by %s) = %v, want no node", seed, err)
 		}
 	}
 	if n := liar.called() + honest.called() + accomplice.called(); n != 0 {
-		t.Errorf("mirrors got %d questions", n)
+		t.Errorf("mirrors got %d queries", n)
 	}
 }
 

@@ -126,7 +126,7 @@ func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdi
 	return c.VerifyAs(ctx, "", in)
 }
 
-// VerifyAs is like Verify, in the name of an asker. With in.Purpose, the node sends a province's own code to its home. The home may spend
+// VerifyAs is like Verify, in the name of a requester. With in.Purpose, the node sends a province's own code to its home. The home may spend
 // the code, so do not repeat the call after an error: ask the holder for a fresh code.
 func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request) (*verdict.Verdict, error) {
 	out, err := callFor(ctx, c, verifyRequest("/v1/verify", token, in), verdictQuality)
@@ -134,7 +134,7 @@ func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request)
 }
 
 // ShowPage verifies a credential and returns its fields and the page of this number, from 1. Each call leaves the record of a disclosure.
-// token names an asker in that record, and may be empty.
+// token names a requester in that record, and may be empty.
 func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request, number int) (*disclosure.Showing, error) {
 	r := verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in)
 	out, err := callFor(ctx, c, r, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })

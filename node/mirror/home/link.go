@@ -1,6 +1,6 @@
 // Package home is a mirror's link to the nodes of its province. Package mirrors is the node's side.
 //
-// It passes on questions and live codes with the office's own credential, and keeps nothing of them. Under the mirror's token it
+// It passes on queries and live codes with the office's own credential, and keeps nothing of them. Under the mirror's token it
 // delivers records of use, reports the mirror's heads, follows the province settings, gives a recovering cluster its data back, and fetches subject keys if the operator
 // chose so. It never talks to an upstream, and no verdict waits for a node. See docs/operate/mirror.md and docs/decisions/0112.
 package home
@@ -137,7 +137,7 @@ func warning(err error) string {
 	if errors.Is(err, errNotAdmitted) {
 		return "the home nodes do not know this mirror's token: records of use wait, and subject keys are deleted"
 	}
-	return "no home node answers: questions and live codes fail, and records of use wait"
+	return "no home node answers: queries and live codes fail, and records of use wait"
 }
 
 // Warnings describes problems with the link, for the mirror's operator.

@@ -32,7 +32,7 @@ import (
 	"github.com/hutong-project/hutong/node/tools/doctor"
 	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -61,7 +61,7 @@ func check(t *testing.T, errs ...error) {
 }
 
 func startCity(t *testing.T, ctx context.Context) *city {
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{
+	f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{
 		Province: province, Store: config.AdapterDialect, Codes: true, Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 		Configure: func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
 	}}})
@@ -123,8 +123,8 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 	wantProblem(t, "a look-up by identifier", err, "forbidden")
 }
 
-func (c *city) question() api.Question {
-	return api.Question{Operation: ask.Status, Province: province, Identifier: c.id, Purpose: purpose}
+func (c *city) query() api.Query {
+	return api.Query{Operation: query.Status, Province: province, Identifier: c.id, Purpose: purpose}
 }
 
 func (c *city) liveCode() verdict.Request {
@@ -132,13 +132,13 @@ func (c *city) liveCode() verdict.Request {
 }
 
 func (c *city) relay(t *testing.T) {
-	office, file := c.Askers[province], filepath.Join(t.TempDir(), "hall.pem")
+	office, file := c.Requesters[province], filepath.Join(t.TempDir(), "hall.pem")
 	certificate := trusttest.Must(login.Create(file, "hall", 1, nodetest.Guard))
-	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleAsker, Office: office.Code}, certificate))
+	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}, certificate))
 	signing := client.WithSigner(c.ctx, trusttest.Must(login.Load(file, province, nodetest.Guard)))
 	secrets := []string{holder, purpose, c.id, office.Token}
 	for _, token := range []string{office.Token, client.ByCertificate} {
-		if a, err := c.mirror.Client.Ask(signing, token, c.question()); err != nil || a.Outcome != ask.Answered {
+		if a, err := c.mirror.Client.Query(signing, token, c.query()); err != nil || a.Outcome != query.Answered {
 			t.Errorf("Ask = %+v, %v, want an answer", a, err)
 		}
 		code := c.liveCode()
@@ -151,8 +151,8 @@ func (c *city) relay(t *testing.T) {
 		}
 	}
 	for token, code := range map[string]string{"ht_wrong": "unauthorized", c.token: "forbidden"} {
-		_, err := c.mirror.Client.Ask(c.ctx, token, c.question())
-		wantProblem(t, "a question", err, code)
+		_, err := c.mirror.Client.Query(c.ctx, token, c.query())
+		wantProblem(t, "a query", err, code)
 		_, err = c.mirror.Client.VerifyAs(c.ctx, token, c.liveCode())
 		wantProblem(t, "a live code", err, code)
 	}
@@ -181,7 +181,7 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 	}
 	var state api.SessionState
 	var signed api.SignedVerdict
-	send("POST", "/v1/session", "Authorization", "Bearer "+c.Askers[province].Token, nil, new(api.SessionState))
+	send("POST", "/v1/session", "Authorization", "Bearer "+c.Requesters[province].Token, nil, new(api.SessionState))
 	if send("GET", "/v1/session", "Accept", "*/*", nil, &state); state.User == nil {
 		t.Fatal("nobody is signed in")
 	}
@@ -240,7 +240,7 @@ func (c *city) cutOff(t *testing.T) {
 	check(t, c.mirror.Stop(), c.mirror.Start())
 	c.mirror.Client.Close()
 	c.awaitKeys(t, true)
-	_, err := c.mirror.Client.VerifyAs(c.ctx, c.Askers[province].Token, code)
+	_, err := c.mirror.Client.VerifyAs(c.ctx, c.Requesters[province].Token, code)
 	wantProblem(t, "a live code without a link", err, api.HomeUnreachable)
 
 	check(t, c.node.Start())

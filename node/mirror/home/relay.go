@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/query/objections"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/httpapi"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -45,10 +45,10 @@ var (
 	responseHeaders = []string{"Content-Type", "Content-Length", "Content-Language", "Retry-After", "Www-Authenticate"}
 )
 
-// Routes returns the routes that a mirror passes on: questions, objections, and the sessions with which the console sends them. Single
+// Routes returns the routes that a mirror passes on: queries, objections, and the sessions with which the console sends them. Single
 // sign-on is left out, because the identity provider returns the browser to a node.
 func (l *Link) Routes(shared *route.Shared) []route.Route {
-	routes := slices.Concat(questions.Routes(shared, nil, nil), objections.Routes(shared, nil))
+	routes := slices.Concat(queries.Routes(shared, nil, nil), objections.Routes(shared, nil))
 	for _, rt := range verify.New(shared, verify.Config{}).Routes() {
 		if rt.Pattern == receipt {
 			routes = append(routes, rt)

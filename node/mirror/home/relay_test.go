@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	question    = `{"purpose":"居住证"}`
+	query       = `{"purpose":"居住证"}`
 	mirrorToken = "ht_mirror"
 )
 
@@ -66,7 +66,7 @@ func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 func send(h http.Handler, method, url string, header ...string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest(method, url, nil), httptest.NewRecorder()
 	if method == http.MethodPost {
-		r = httptest.NewRequest(method, url, strings.NewReader(question))
+		r = httptest.NewRequest(method, url, strings.NewReader(query))
 	}
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
@@ -76,7 +76,7 @@ func send(h http.Handler, method, url string, header ...string) *httptest.Respon
 }
 
 func ask(h http.Handler) *httptest.ResponseRecorder {
-	return send(h, http.MethodPost, "https://mirror/v1/questions", "Authorization", "Bearer ht_office")
+	return send(h, http.MethodPost, "https://mirror/v1/queries", "Authorization", "Bearer ht_office")
 }
 
 func want(t *testing.T, what string, w *httptest.ResponseRecorder, status int, text string) {
@@ -99,9 +99,9 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = io.Copy(w, r.Body)
 	})
-	w := send(front(t, node), http.MethodPost, "https://mirror/v1/questions", api.SessionHeader, "user", "Cookie", "other=1; __Host-hutong-session-320000=ticket",
+	w := send(front(t, node), http.MethodPost, "https://mirror/v1/queries", api.SessionHeader, "user", "Cookie", "other=1; __Host-hutong-session-320000=ticket",
 		"X-Forwarded-For", "127.0.0.1", "X-Forwarded-Proto", "https")
-	want(t, "the node's answer", w, http.StatusForbidden, question)
+	want(t, "the node's answer", w, http.StatusForbidden, query)
 }
 
 func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
@@ -117,12 +117,12 @@ func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 func TestWhatNeverReachesANode(t *testing.T) {
 	node := startNode(t, answering)
 	h, token := front(t, node), []string{"Authorization", "Bearer ht_office"}
-	want(t, "no credential", send(h, "POST", "https://mirror/v1/questions"), 401, "unauthorized")
+	want(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
 	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.NodeOnly)
-	want(t, "a TLCP certificate", send(h, "POST", "https://mirror/v1/questions", api.LoginHeader, "tlcp"), 421, api.NodeOnly)
+	want(t, "a TLCP certificate", send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"), 421, api.NodeOnly)
 	want(t, "a sign-in in clear", send(h, "POST", "http://mirror/v1/session", token...), 403, "insecure")
 	want(t, "a sign-in from another site", send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"), 403, "cross-origin")
-	want(t, "another mirror's question", send(h, "POST", "https://mirror/v1/questions", append(token, access.RelayHeader, "10.0.0.1")...), 421, api.NodeOnly)
+	want(t, "another mirror's query", send(h, "POST", "https://mirror/v1/queries", append(token, access.RelayHeader, "10.0.0.1")...), 421, api.NodeOnly)
 	want(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
 	want(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
 	want(t, "no home", ask(front(t)), 421, api.NodeOnly)
@@ -131,7 +131,7 @@ func TestWhatNeverReachesANode(t *testing.T) {
 	}
 }
 
-func TestFailoverRepeatsNoQuestion(t *testing.T) {
+func TestFailoverRepeatsNoQuery(t *testing.T) {
 	down, mute, well := startNode(t, answering), startNode(t, hangingUp), startNode(t, answering)
 	down.Close()
 	want(t, "all down", ask(front(t, down)), 503, api.HomeUnreachable)
@@ -142,7 +142,7 @@ func TestFailoverRepeatsNoQuestion(t *testing.T) {
 	if m, w := mute.calls.Load(), well.calls.Load(); m != 1 || w != 1 {
 		t.Errorf("the nodes got %d and %d requests, want 1 and only the earlier one", m, w)
 	}
-	want(t, "the next question", ask(h), 200, "{}")
+	want(t, "the next query", ask(h), 200, "{}")
 	want(t, "a GET", send(front(t, mute, well), "GET", "https://mirror/v1/session/challenge"), 200, "{}")
 }
 

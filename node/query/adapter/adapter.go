@@ -9,7 +9,7 @@ import (
 	"errors"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // Limits of the contract.
@@ -38,22 +38,22 @@ var (
 
 // A Use says who asks, and why. It is part of every request.
 type Use struct {
-	Asker   Asker      `json:"asker"`
-	Purpose string     `json:"purpose,omitempty"`
-	Matter  ask.Matter `json:"matter,omitzero"`
-	Case    string     `json:"case,omitempty"`
-	Clerk   string     `json:"clerk,omitempty"`
+	Requester Requester    `json:"requester"`
+	Purpose   string       `json:"purpose,omitempty"`
+	Matter    query.Matter `json:"matter,omitzero"`
+	Case      string       `json:"case,omitempty"`
+	Clerk     string       `json:"clerk,omitempty"`
 }
 
-// An Asker is an office, as its province has authenticated it.
-type Asker struct {
+// A Requester is an office, as its province has authenticated it.
+type Requester struct {
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
 }
 
-// UseOf returns the Use of a question.
-func UseOf(q *ask.Question) Use {
-	return Use{Asker{q.From, string(q.Authority)}, q.Purpose, q.Matter, q.Case, q.Clerk}
+// UseOf returns the Use of a query.
+func UseOf(q *query.Query) Use {
+	return Use{Requester{q.From, string(q.Authority)}, q.Purpose, q.Matter, q.Case, q.Clerk}
 }
 
 // A ResolveRequest asks what a scanned code shows.
@@ -83,11 +83,11 @@ type Resolution struct {
 // A FindRequest has a type, and one of Identifier, LocalNumber and Holder.
 type FindRequest struct {
 	Use
-	Type        string     `json:"type"`
-	Authority   string     `json:"authority,omitempty"` // the issuer, if the asker knows it
-	Identifier  string     `json:"identifier,omitempty"`
-	LocalNumber string     `json:"localNumber,omitempty"`
-	Holder      ask.Holder `json:"holder,omitzero"`
+	Type        string       `json:"type"`
+	Authority   string       `json:"authority,omitempty"` // the issuer, if the requester knows it
+	Identifier  string       `json:"identifier,omitempty"`
+	LocalNumber string       `json:"localNumber,omitempty"`
+	Holder      query.Holder `json:"holder,omitzero"`
 }
 
 // Found is the answer to a FindRequest. It includes licences that are not in force.

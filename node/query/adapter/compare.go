@@ -5,13 +5,13 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // HeldBy is names.HeldBy for the licence's holders.
-func (l *Licence) HeldBy(h ask.Holder) ask.Match { return names.HeldBy(h, l.Holders) }
+func (l *Licence) HeldBy(h query.Holder) query.Match { return names.HeldBy(h, l.Holders) }
 
 // AllFields returns Fields, completed with the members that GB/T 36903 has a name for. Several holders are joined by commas.
 func (l *Licence) AllFields() map[string]string {
@@ -33,7 +33,7 @@ func (l *Licence) AllFields() map[string]string {
 }
 
 // Compare compares a holder and further fields, by their long names, with the licence. The caller has compared the licence's number.
-func (l *Licence) Compare(h ask.Holder, fields map[string]string) ask.Match {
+func (l *Licence) Compare(h query.Holder, fields map[string]string) query.Match {
 	fields = maps.Clone(fields)
 	delete(fields, dialect.Identifier)
 	return dialect.Match(h, fields, l.Holders, l.AllFields())

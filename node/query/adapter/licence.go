@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // A Licence is a store's record. It has every number that the licence has, however it was asked for.
@@ -17,9 +17,9 @@ type Licence struct {
 	LocalNumber string            `json:"localNumber,omitempty"` // the province's own
 	Authority   string            `json:"authority"`             // the issuer's credit code
 	Type        string            `json:"type"`                  // GB/T 36902
-	Holders     []ask.Holder      `json:"holders"`               // several for a shared title
+	Holders     []query.Holder    `json:"holders"`               // several for a shared title
 	Fields      map[string]string `json:"fields,omitempty"`      // by the long names of GB/T 36903, where it has one
-	Status      string            `json:"status"`                // as in ask.Answer
+	Status      string            `json:"status"`                // as in query.Answer
 }
 
 // Names returns the licence's identifier and its local name, as far as it has them. For a checked Licence there is at least one.
@@ -59,11 +59,11 @@ func (l *Licence) Check() error {
 		return broken("identifier, localNumber, authority", "a number and its issuer")
 	case stated != "" && (l.Identifier == "" || identifier.Canonical(stated) != names[0]):
 		return broken("fields.certificateIdentifier", "the same as identifier")
-	case l.Status != ask.Active && l.Status != ask.Unknown && !ask.NotInForce(l.Status):
+	case l.Status != query.Active && l.Status != query.Unknown && !query.NotInForce(l.Status):
 		return broken("status", "active, not-yet-valid, suspended, expired, revoked or unknown")
-	case len(l.Holders) == 0 || len(l.Holders) > MaxHolders || slices.ContainsFunc(l.Holders, func(h ask.Holder) bool { return h.Name+h.Number == "" || h.Check() != nil }):
+	case len(l.Holders) == 0 || len(l.Holders) > MaxHolders || slices.ContainsFunc(l.Holders, func(h query.Holder) bool { return h.Name+h.Number == "" || h.Check() != nil }):
 		return broken("holders", "1 to 64, each with a name or a number")
-	case len(l.Fields) > ask.MaxFields:
+	case len(l.Fields) > query.MaxFields:
 		return broken("fields", "at most 256")
 	}
 	return nil
@@ -96,9 +96,9 @@ func (r *Resolution) Check() error {
 	if (r.State == Good) != (len(r.Licences) > 0) {
 		return broken("licences", "some if the state is good, and otherwise none")
 	}
-	holdsAll := func(h ask.Holder) bool {
+	holdsAll := func(h query.Holder) bool {
 		return h.Number != "" && !slices.ContainsFunc(r.Licences, func(l Licence) bool { // the name may have lost a character
-			return l.HeldBy(ask.Holder{Number: h.Number, NumberType: h.NumberType}) != ask.Same || l.HeldBy(h) == ask.Different
+			return l.HeldBy(query.Holder{Number: h.Number, NumberType: h.NumberType}) != query.Same || l.HeldBy(h) == query.Different
 		})
 	}
 	if err := checkAll(r.Licences); err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAll) {
@@ -120,7 +120,7 @@ func (f *Found) Check(r *FindRequest) error {
 		switch {
 		case l.Type != r.Type || l.Authority != cmp.Or(r.Authority, l.Authority) || asked != "" && !slices.Contains(l.Names(), asked):
 			return broken("licences", "only those with the type, authority and number of the request")
-		case asked == "" && l.HeldBy(ask.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != ask.Same:
+		case asked == "" && l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:
 			return broken("holders", "the whole number of the request, with its type")
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // A Probe checks an adapter against the contract, with a licence that its store has.
@@ -99,7 +99,7 @@ func agrees(sample Licence, among ...Licence) error {
 
 func (p Probe) holders(ctx context.Context, sample Licence) error {
 	for _, h := range sample.Holders {
-		if h.Number == "" || sample.HeldBy(h) != ask.Same {
+		if h.Number == "" || sample.HeldBy(h) != query.Same {
 			return errors.New("a holder of the sample is masked or has no number")
 		}
 		found, err := p.find(ctx, FindRequest{Use: p.Use, Type: sample.Type, Holder: h})

@@ -1,7 +1,7 @@
-// Package courier sends encrypted questions to their home province and answers those of other provinces (docs/formats/ask.md).
+// Package courier sends encrypted queries to their home province and answers those of other provinces (docs/formats/query.md).
 //
-// It selects keys from the trust lists, rejects replays, and limits open questions per home, so that a hanging home delays no other.
-// It stores nothing, logs no content, and leaves the asker's rights to Config.Home.
+// It selects keys from the trust lists, rejects replays, and limits open queries per home, so that a hanging home delays no other.
+// It stores nothing, logs no content, and leaves the requester's rights to Config.Home.
 package courier
 
 import (
@@ -15,7 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/slots"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -29,7 +29,7 @@ const (
 
 // The reasons in answers that a Courier makes itself.
 const (
-	ReasonMalformed      = "malformed-question"
+	ReasonMalformed      = "malformed-query"
 	ReasonNoOwnKey       = "no-encryption-key"
 	ReasonNoHomeKey      = "home-has-no-encryption-key"
 	ReasonNoList         = "trust-list-unusable"
@@ -39,20 +39,20 @@ const (
 	ReasonUnusableAnswer = "answer-unusable"
 )
 
-// A Home answers authenticated questions. Ask is called concurrently and must return when ctx ends.
+// A Home answers authenticated queries. Ask is called concurrently and must return when ctx ends.
 type Home interface {
-	Ask(context.Context, ask.Question) ask.Answer
+	Ask(context.Context, query.Query) query.Answer
 }
 
-// A Network delivers a question at most once. Different turns prefer different nodes of the home province.
+// A Network delivers a query at most once. Different turns prefer different nodes of the home province.
 type Network interface {
-	SendQuestion(ctx context.Context, question *ask.Message, turn uint32) (*ask.Message, error)
+	SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error)
 }
 
 // Config configures a Courier.
 type Config struct {
 	Own     trust.Province
-	Cipher  *ask.Cipher
+	Cipher  *query.Cipher
 	View    func() *registry.View
 	Network Network
 	Home    Home
@@ -62,10 +62,10 @@ type Config struct {
 
 // A Courier is safe for concurrent use. It implements prometheus.Collector.
 type Courier struct {
-	cfg       Config
-	seen      seenIDs
-	homes     *slots.Pool
-	questions *prometheus.CounterVec
+	cfg     Config
+	seen    seenIDs
+	homes   *slots.Pool
+	queries *prometheus.CounterVec
 
 	mu    sync.Mutex
 	turns map[trust.Province]*atomic.Uint32
@@ -75,77 +75,77 @@ type Courier struct {
 func New(cfg Config) *Courier {
 	return &Courier{
 		cfg: cfg, homes: slots.New(homeLimits),
-		turns: map[trust.Province]*atomic.Uint32{}, questions: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_courier_questions_total", Help: "Encrypted questions, by direction, other province and result.",
+		turns: map[trust.Province]*atomic.Uint32{}, queries: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hutong_courier_queries_total", Help: "Encrypted queries, by direction, other province and result.",
 		}, []string{"direction", "province", "result"}),
 	}
 }
 
 // Describe implements prometheus.Collector.
-func (c *Courier) Describe(ch chan<- *prometheus.Desc) { c.questions.Describe(ch) }
+func (c *Courier) Describe(ch chan<- *prometheus.Desc) { c.queries.Describe(ch) }
 
 // Collect implements prometheus.Collector.
-func (c *Courier) Collect(ch chan<- prometheus.Metric) { c.questions.Collect(ch) }
+func (c *Courier) Collect(ch chan<- prometheus.Metric) { c.queries.Collect(ch) }
 
 // Ask sends q to q.Home and returns within 7 s. Only the home's signed answer can be Answered, NotFound or NotAllowed. After TryLater
 // the home may have processed q, and another attempt needs a new ID.
-func (c *Courier) Ask(ctx context.Context, q ask.Question) ask.Answer {
+func (c *Courier) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	view := c.cfg.View()
-	fail := func(outcome ask.Outcome, reason string, err error) ask.Answer {
+	fail := func(outcome query.Outcome, reason string, err error) query.Answer {
 		c.count(view, "sent", q.Home, reason, err)
-		return ask.Answer{ID: q.ID, Outcome: outcome, Reason: reason}
+		return query.Answer{ID: q.ID, Outcome: outcome, Reason: reason}
 	}
 	own, home, err := c.lists(view, c.cfg.Own, q.Home)
 	switch {
 	case err != nil:
-		return fail(ask.TryLater, ReasonNoList, err)
+		return fail(query.TryLater, ReasonNoList, err)
 	case !c.cfg.Cipher.Listed(own):
-		return fail(ask.NotProvided, ReasonNoOwnKey, errUnlisted)
+		return fail(query.NotProvided, ReasonNoOwnKey, errUnlisted)
 	case home.EncryptionKey == nil:
-		return fail(ask.NotProvided, ReasonNoHomeKey, nil)
+		return fail(query.NotProvided, ReasonNoHomeKey, nil)
 	}
 	leave := c.homes.Enter(ctx, q.Home)
 	if leave == nil {
-		return fail(ask.TryLater, ReasonBusy, nil)
+		return fail(query.TryLater, ReasonBusy, nil)
 	}
 	defer leave()
-	question, err := c.cfg.Cipher.EncryptQuestion(&q, home)
+	request, err := c.cfg.Cipher.EncryptQuery(&q, home)
 	if err != nil {
-		return fail(ask.Malformed, ReasonMalformed, err)
+		return fail(query.Malformed, ReasonMalformed, err)
 	}
 	turns := c.turnOf(q.Home)
 	turn := turns.Load()
-	a, reason, err := c.exchange(ctx, question, home, turn)
-	if err != nil || a.Outcome == ask.TryLater {
+	a, reason, err := c.exchange(ctx, request, home, turn)
+	if err != nil || a.Outcome == query.TryLater {
 		turns.CompareAndSwap(turn, turn+1) // that node may be cut off from its cluster or store
 	}
 	if err != nil {
-		return fail(ask.TryLater, reason, err)
+		return fail(query.TryLater, reason, err)
 	}
 	c.count(view, "sent", q.Home, resultOK, nil)
 	a.ID = q.ID
 	return a
 }
 
-// exchange sends a question and opens the answer. The reason applies if there is an error.
-func (c *Courier) exchange(ctx context.Context, question *ask.Message, home *list.List, turn uint32) (a ask.Answer, reason string, err error) {
-	reply, err := c.cfg.Network.SendQuestion(ctx, question, turn)
+// exchange sends a query and opens the answer. The reason applies if there is an error.
+func (c *Courier) exchange(ctx context.Context, request *query.Message, home *list.List, turn uint32) (a query.Answer, reason string, err error) {
+	reply, err := c.cfg.Network.SendQuery(ctx, request, turn)
 	if _, refused := trust.AsRefusal(err); refused {
 		return a, ReasonRefused, err
 	}
 	if err != nil {
 		return a, ReasonUnreachable, err
 	}
-	a, err = c.cfg.Cipher.OpenAnswer(reply, question, home)
+	a, err = c.cfg.Cipher.OpenAnswer(reply, request, home)
 	return a, ReasonUnusableAnswer, err
 }
 
 var errUnlisted = trust.Refuse(trust.NotReady, "the node lacks the encryption key or the operator key of the own trust list; install its newest bundle")
 
-// lists returns the trust lists of both ends of a question. Expired data is refused, because it may name a stolen key.
-func (c *Courier) lists(view *registry.View, from, to trust.Province) (asker, home *list.List, err error) {
+// lists returns the trust lists of both ends of a query. Expired data is refused, because it may name a stolen key.
+func (c *Courier) lists(view *registry.View, from, to trust.Province) (requester, home *list.List, err error) {
 	var both [2]*list.List
 	for i, code := range []trust.Province{from, to} {
 		entry, p, err := view.Member(code)
@@ -162,13 +162,13 @@ func (c *Courier) lists(view *registry.View, from, to trust.Province) (asker, ho
 
 const resultOK = "ok"
 
-// count counts a question and logs err, if there is one.
+// count counts a query and logs err, if there is one.
 func (c *Courier) count(view *registry.View, direction string, other trust.Province, result string, err error) {
 	if view.Provinces[other] == nil {
 		other = "unknown" // bounds the label
 	}
-	c.questions.WithLabelValues(direction, string(other), result).Inc()
+	c.queries.WithLabelValues(direction, string(other), result).Inc()
 	if err != nil {
-		c.cfg.Logger.Warn("a question failed", "direction", direction, "province", other, "error", err)
+		c.cfg.Logger.Warn("a query failed", "direction", direction, "province", other, "error", err)
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Limits of one node's open questions. Those to one home stay within wire.AskProtocol.PerPeer.
+// Limits of one node's open queries. Those to one home stay within wire.QueryProtocol.PerPeer.
 const (
 	maxOpen    = 512  // to one home: 2,560 a second if its store takes 200 ms
 	ownOpen    = 64   // of those, the part that no other home can take
 	sharedOpen = 2048 // the rest, of all homes together
 	maxWaiting = 256
-	// maxWait leaves the home its full time. Otherwise it could spend a holder's code after the asker gave up.
+	// maxWait leaves the home its full time. Otherwise it could spend a holder's code after the requester gave up.
 	maxWait = askWithin - answerWithin
 )
 
@@ -26,7 +26,7 @@ func (c *Courier) turnOf(home trust.Province) *atomic.Uint32 {
 	defer c.mu.Unlock()
 	if c.turns[home] == nil {
 		c.turns[home] = new(atomic.Uint32)
-		c.turns[home].Store(rand.Uint32()) // spreads the askers over the home's nodes
+		c.turns[home].Store(rand.Uint32()) // spreads the requesters over the home's nodes
 	}
 	return c.turns[home]
 }

@@ -4,40 +4,40 @@ import (
 	"context"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// Receive returns the encrypted answer to an untrusted question.
-func (c *Courier) Receive(ctx context.Context, question *ask.Message) (*ask.Message, error) {
+// Receive returns the encrypted answer to an untrusted query.
+func (c *Courier) Receive(ctx context.Context, request *query.Message) (*query.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	view := c.cfg.View()
-	reply, err := c.answer(ctx, view, question)
+	reply, err := c.answer(ctx, view, request)
 	result := resultOK
 	if refusal, ok := trust.AsRefusal(err); ok {
 		result = string(refusal.Code)
 	} else if err != nil {
 		result = ReasonUnreachable
 	}
-	c.count(view, "received", question.From, result, err)
+	c.count(view, "received", request.From, result, err)
 	return reply, err
 }
 
-func (c *Courier) answer(ctx context.Context, view *registry.View, question *ask.Message) (*ask.Message, error) {
-	if question.To != c.cfg.Own {
-		return nil, trust.Refuse(trust.ForeignProvince, "question for %s at a node of %s", question.To, c.cfg.Own)
+func (c *Courier) answer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
+	if request.To != c.cfg.Own {
+		return nil, trust.Refuse(trust.ForeignProvince, "query for %s at a node of %s", request.To, c.cfg.Own)
 	}
-	asker, own, err := c.lists(view, question.From, question.To)
+	requester, own, err := c.lists(view, request.From, request.To)
 	switch { // Home has effects, so the keys for the answer are checked first
 	case err != nil:
 		return nil, err
 	case !c.cfg.Cipher.Listed(own):
 		return nil, errUnlisted
-	case asker.EncryptionKey == nil:
-		return nil, trust.Refuse(trust.Incomplete, "the trust list of %s has no encryption key", question.From)
+	case requester.EncryptionKey == nil:
+		return nil, trust.Refuse(trust.Incomplete, "the trust list of %s has no encryption key", request.From)
 	}
-	q, err := c.cfg.Cipher.OpenQuestion(question, asker)
+	q, err := c.cfg.Cipher.OpenQuery(request, requester)
 	if err != nil {
 		return nil, err
 	}
@@ -46,10 +46,10 @@ func (c *Courier) answer(ctx context.Context, view *registry.View, question *ask
 	}
 	a := c.cfg.Home.Ask(ctx, q)
 	a.ID = q.ID
-	reply, err := c.cfg.Cipher.EncryptAnswer(&a, question, asker)
+	reply, err := c.cfg.Cipher.EncryptAnswer(&a, request, requester)
 	if err != nil {
 		c.cfg.Logger.Warn("an answer cannot be sent", "error", err)
-		return c.cfg.Cipher.EncryptAnswer(&ask.Answer{ID: q.ID, Outcome: ask.NotProvided, Reason: ReasonUnusableAnswer}, question, asker)
+		return c.cfg.Cipher.EncryptAnswer(&query.Answer{ID: q.ID, Outcome: query.NotProvided, Reason: ReasonUnusableAnswer}, request, requester)
 	}
 	return reply, nil
 }

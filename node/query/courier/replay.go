@@ -5,28 +5,28 @@ import (
 	"sync"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const (
 	maxAge = 300 // seconds
-	// maxSeen bounds the remembered IDs of one asking province: about 40 MiB, or 2,900 questions a second.
+	// maxSeen bounds the remembered IDs of one asking province: about 40 MiB, or 2,900 queries a second.
 	maxSeen = 1 << 20
 )
 
-// seenIDs remembers each question's ID until the question is too old. The zero value is ready for concurrent use.
+// seenIDs remembers each query's ID until the query is too old. The zero value is ready for concurrent use.
 type seenIDs struct {
 	mu  sync.Mutex
-	ids map[trust.Province]map[trust.Time]map[[16]byte]struct{} // by asker and by the minute of the question
+	ids map[trust.Province]map[trust.Time]map[[16]byte]struct{} // by requester and by the minute of the query
 }
 
-// add accepts a valid question once. skew is in seconds. Refusals: Expired, FromFuture, KeyReused, TooCostly.
-func (s *seenIDs) add(q *ask.Question, now trust.Time, skew int) error {
+// add accepts a valid query once. skew is in seconds. Refusals: Expired, FromFuture, KeyReused, TooCostly.
+func (s *seenIDs) add(q *query.Query, now trust.Time, skew int) error {
 	if q.Time < now-maxAge {
-		return trust.Refuse(trust.Expired, "question of %s, now is %s", q.Time, now)
+		return trust.Refuse(trust.Expired, "query of %s, now is %s", q.Time, now)
 	}
 	if q.Time > now+trust.Time(skew) {
-		return trust.Refuse(trust.FromFuture, "question of %s, now is %s", q.Time, now)
+		return trust.Refuse(trust.FromFuture, "query of %s, now is %s", q.Time, now)
 	}
 	var id [16]byte
 	if _, err := hex.Decode(id[:], []byte(q.ID)); err != nil {
@@ -43,7 +43,7 @@ func (s *seenIDs) add(q *ask.Question, now trust.Time, skew int) error {
 	minutes, total := s.ids[q.From], 0
 	for minute, ids := range minutes {
 		if _, seen := ids[id]; seen {
-			return trust.Refuse(trust.KeyReused, "the question's id was used before")
+			return trust.Refuse(trust.KeyReused, "the query's id was used before")
 		}
 		if minute < (now-maxAge)/60 {
 			delete(minutes, minute)
@@ -52,7 +52,7 @@ func (s *seenIDs) add(q *ask.Question, now trust.Time, skew int) error {
 		}
 	}
 	if total >= maxSeen {
-		return trust.Refuse(trust.TooCostly, "%d recent questions from %s", total, q.From)
+		return trust.Refuse(trust.TooCostly, "%d recent queries from %s", total, q.From)
 	}
 	if minutes[q.Time/60] == nil {
 		minutes[q.Time/60] = map[[16]byte]struct{}{}

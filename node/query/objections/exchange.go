@@ -9,15 +9,15 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/characters"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A filing is the body of a question (docs/formats/objection.md).
+// A filing is the body of a query (docs/formats/objection.md).
 type filing struct {
 	Nonce trust.Digest  `json:"nonce"`
 	Claim api.Complaint `json:"claim"`
@@ -32,7 +32,7 @@ type progress struct {
 
 // readProgress accepts only a history that the states allow.
 func readProgress(body []byte) (p progress, ok bool) {
-	if len(body) > ask.MaxBody || strictjson.Unmarshal(body, &p) != nil || len(p.Steps) == 0 {
+	if len(body) > query.MaxBody || strictjson.Unmarshal(body, &p) != nil || len(p.Steps) == 0 {
 		return p, false
 	}
 	last := api.ObjectionSending
@@ -60,18 +60,18 @@ func (s *Service) newRecord(from trust.Province, filer string, f filing) (*recor
 }
 
 // Ask stores another province's objection unless it is known, and answers with its progress. The caller must have authenticated q.From.
-func (s *Service) Ask(ctx context.Context, q ask.Question) ask.Answer {
+func (s *Service) Ask(ctx context.Context, q query.Query) query.Answer {
 	var f filing
 	if q.From == s.cfg.Own || strictjson.Unmarshal(q.Body, &f) != nil {
-		return ask.Answer{Outcome: ask.Malformed}
+		return query.Answer{Outcome: query.Malformed}
 	}
 	incoming, err := s.newRecord(q.From, string(q.Authority), f)
 	if err != nil {
-		return ask.Answer{Outcome: ask.Malformed}
+		return query.Answer{Outcome: query.Malformed}
 	}
 	r, err := s.storage.load(ctx, incoming.id)
 	if errors.Is(err, ErrNotFound) {
-		if a := s.admit(ctx, incoming); a.Outcome != ask.Answered {
+		if a := s.admit(ctx, incoming); a.Outcome != query.Answered {
 			return a
 		}
 		incoming.Steps[0].State = api.ObjectionFiled
@@ -79,35 +79,35 @@ func (s *Service) Ask(ctx context.Context, q ask.Question) ask.Answer {
 	}
 	switch {
 	case refusedAs(err, state.QuotaUsed):
-		return ask.Answer{Outcome: ask.Limited}
+		return query.Answer{Outcome: query.Limited}
 	case err != nil:
-		return ask.Answer{Outcome: ask.TryLater}
+		return query.Answer{Outcome: query.TryLater}
 	case r.Filing != f:
-		return ask.Answer{Outcome: ask.Malformed}
+		return query.Answer{Outcome: query.Malformed}
 	}
 	body, err := strictjson.Marshal(progress{r.Steps, s.due(r), s.holidaysUnknown(r)})
 	if err != nil {
-		return ask.Answer{Outcome: ask.TryLater}
+		return query.Answer{Outcome: query.TryLater}
 	}
-	return ask.Answer{Outcome: ask.Answered, Body: body}
+	return query.Answer{Outcome: query.Answered, Body: body}
 }
 
 // admit checks that the credential exists. It asks for the status in the filer's name, so the limits on guesses apply and the holder
 // sees a record of use. Without a usable store or the right to that status, the issuing authority has to check.
-func (s *Service) admit(ctx context.Context, r *record) ask.Answer {
+func (s *Service) admit(ctx context.Context, r *record) query.Answer {
 	if own := s.cfg.Registry.View().Provinces[s.cfg.Own]; !own.Counts() {
-		return ask.Answer{Outcome: ask.TryLater}
+		return query.Answer{Outcome: query.TryLater}
 	} else if !own.HasAuthority(r.Issuer) {
-		return ask.Answer{Outcome: ask.NotProvided, Reason: "wrong-home"}
+		return query.Answer{Outcome: query.NotProvided, Reason: "wrong-home"}
 	}
-	a := s.cfg.AskOwn(ctx, ask.Question{
-		ID: ask.NewID(), Time: s.cfg.Now(), From: r.from, Home: s.cfg.Own, Operation: ask.Status,
+	a := s.cfg.AskOwn(ctx, query.Query{
+		ID: query.NewID(), Time: s.cfg.Now(), From: r.from, Home: s.cfg.Own, Operation: query.Status,
 		Authority: identifier.USCC(r.filer), Identifier: r.Filing.Claim.Identifier,
 	})
-	if a.Outcome == ask.Answered || a.Outcome == ask.NotProvided || a.Outcome == ask.NotAllowed {
-		return ask.Answer{Outcome: ask.Answered}
+	if a.Outcome == query.Answered || a.Outcome == query.NotProvided || a.Outcome == query.NotAllowed {
+		return query.Answer{Outcome: query.Answered}
 	}
-	return ask.Answer{Outcome: a.Outcome, Reason: a.Reason}
+	return query.Answer{Outcome: a.Outcome, Reason: a.Reason}
 }
 
 // awaitsHome reports whether r is undelivered, or the copy of an open objection.
@@ -115,13 +115,13 @@ func (s *Service) awaitsHome(r *record) bool {
 	return r.state() == api.ObjectionSending || r.Home != s.cfg.Own && isOpen(r.state())
 }
 
-// exchange sends r home and stores the result. It returns the outcome of the question.
-func (s *Service) exchange(ctx context.Context, r *record) ask.Outcome {
+// exchange sends r home and stores the result. It returns the outcome of the query.
+func (s *Service) exchange(ctx context.Context, r *record) query.Outcome {
 	p, a := s.send(ctx, r)
 	var reason string
-	if a.Outcome != ask.Answered {
+	if a.Outcome != query.Answered {
 		p, reason = progress{r.Steps, r.Due, r.HolidaysUnknown}, cmp.Or(a.Reason, string(a.Outcome))
-		if r.state() == api.ObjectionSending && (a.Outcome == ask.NotFound || a.Outcome == ask.Malformed || reason == "not-offered" || reason == "wrong-home") {
+		if r.state() == api.ObjectionSending && (a.Outcome == query.NotFound || a.Outcome == query.Malformed || reason == "not-offered" || reason == "wrong-home") {
 			p.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}
@@ -135,18 +135,18 @@ func (s *Service) exchange(ctx context.Context, r *record) ask.Outcome {
 	return a.Outcome
 }
 
-func (s *Service) send(ctx context.Context, r *record) (none progress, _ ask.Answer) {
+func (s *Service) send(ctx context.Context, r *record) (none progress, _ query.Answer) {
 	if r.Home == s.cfg.Own {
 		return progress{Steps: []api.ObjectionStep{{State: api.ObjectionFiled, Time: s.cfg.Now()}}}, s.admit(ctx, r)
 	}
 	body, err := strictjson.Marshal(r.Filing)
 	if err != nil {
-		return none, ask.Answer{Outcome: ask.Malformed}
+		return none, query.Answer{Outcome: query.Malformed}
 	}
-	a := s.cfg.Send(ctx, ask.Question{Home: r.Home, Operation: ask.Objection, Authority: identifier.USCC(r.filer), Body: body})
+	a := s.cfg.Send(ctx, query.Query{Home: r.Home, Operation: query.Objection, Authority: identifier.USCC(r.filer), Body: body})
 	p, ok := readProgress(a.Body)
-	if a.Outcome == ask.Answered && !ok {
-		return none, ask.Answer{Outcome: ask.NotProvided, Reason: "answer-unusable"}
+	if a.Outcome == query.Answered && !ok {
+		return none, query.Answer{Outcome: query.NotProvided, Reason: "answer-unusable"}
 	}
 	return p, a
 }

@@ -2,7 +2,7 @@ package objections
 
 import (
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -10,11 +10,11 @@ import (
 
 // FeatureConfig names the other features that the objections use.
 type FeatureConfig struct {
-	Questions   *questions.Service
+	Queries     *queries.Service
 	SubjectKeys registry.SubjectKeys
 }
 
-// Feature opens the zero Service s, runs it and serves its routes. It opens before the questions, which pass incoming objections to it.
+// Feature opens the zero Service s, runs it and serves its routes. It opens before the queries, which pass incoming objections to it.
 func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the objections",
@@ -26,7 +26,7 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 			s.open(Config{
 				Settings: func() *config.Objections { return &h.Settings.Config().Objections },
 				Own:      h.Config.Code(), Keys: keys, Ledger: h.Published, StatusLog: h.Published, Registry: h.Published,
-				SubjectKeys: cfg.SubjectKeys, Send: cfg.Questions.Ask, AskOwn: cfg.Questions.AskOwn, Now: h.Now, Logger: h.Log.With("part", "objections"),
+				SubjectKeys: cfg.SubjectKeys, Send: cfg.Queries.Ask, AskOwn: cfg.Queries.AskOwn, Now: h.Now, Logger: h.Log.With("part", "objections"),
 			})
 			return h.Metrics.Register(s.Collector())
 		},

@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -44,8 +44,8 @@ type world struct {
 	police     Caller
 	claim      api.Complaint
 	home, away *province
-	stored     ask.Outcome // the store's answer
-	forged     *ask.Answer // replaces the home's answer
+	stored     query.Outcome // the store's answer
+	forged     *query.Answer // replaces the home's answer
 }
 
 // A province runs a Service on the real state machine, without Raft.
@@ -60,7 +60,7 @@ type province struct {
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{TB: t, now: 1_800_000_000, key: trusttest.Must(statuslog.NewSubjectKey(rand.Reader)), stored: ask.Answered}
+	w := &world{TB: t, now: 1_800_000_000, key: trusttest.Must(statuslog.NewSubjectKey(rand.Reader)), stored: query.Answered}
 	nation := trusttest.NewWorld(trusttest.Config{Time: w.now})
 	p := nation.Admit(guangdong)
 	code := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}}).Code
@@ -88,8 +88,8 @@ func (w *world) newProvince(code trust.Province) *province {
 	p.Service = New(Config{
 		Settings: func() *config.Objections { return settings },
 		Own:      code, Keys: [][32]byte{{1}}, Ledger: p, StatusLog: p, Registry: p, SubjectKeys: p, Logger: log, Now: func() trust.Time { return w.now },
-		AskOwn: func(context.Context, ask.Question) ask.Answer { return ask.Answer{Outcome: w.stored} },
-		Send: func(ctx context.Context, q ask.Question) ask.Answer {
+		AskOwn: func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.stored} },
+		Send: func(ctx context.Context, q query.Query) query.Answer {
 			q.From = code
 			return *cmp.Or(w.forged, new(w.home.Ask(ctx, q)))
 		},

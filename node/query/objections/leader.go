@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const (
@@ -82,7 +82,7 @@ func (s *Service) exchangeAll(ctx context.Context) error {
 	for _, records := range homes {
 		group.Go(func() {
 			for n, i := range rand.Perm(len(records)) {
-				if n == maxExchanges || s.exchange(ctx, records[i]) == ask.TryLater {
+				if n == maxExchanges || s.exchange(ctx, records[i]) == query.TryLater {
 					return
 				}
 			}

@@ -26,7 +26,7 @@ func TestAcrossProvinces(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
 			{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
 		}})
 		home, counter, store := f.Clusters[0], f.Clusters[1].Nodes[0], f.Stores["440000"]
@@ -34,7 +34,7 @@ func TestAcrossProvinces(t *testing.T) {
 		check(err)
 		unissued := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, store.Authority.Code, "NEW", 1)).Text()
 
-		hall := client.Objections{Client: counter.Client, Token: f.Askers["310000"].Token}
+		hall := client.Objections{Client: counter.Client, Token: f.Requesters["310000"].Token}
 		follower := func(token string) client.Objections {
 			leader := trusttest.Must(home.WaitLeader(ctx))
 			i := slices.IndexFunc(home.Nodes, func(n *nodetest.Node) bool { return n != leader && n.Running() })

@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 )
@@ -49,7 +49,7 @@ func decisionOf(s api.ObjectionStep) api.Decision {
 }
 
 // Holders is the filer of the objections that a holder platform sends.
-const Holders = questions.HolderPlatform
+const Holders = queries.HolderPlatform
 
 // A Caller is an authenticated client of this province.
 type Caller struct {

@@ -7,11 +7,11 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Asker() != "" || p.Holders() },
-	route.Forbidden("This requires the access token of an authority, an asker or the holder platform"))
+var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Requester() != "" || p.Holders() },
+	route.Forbidden("This requires the access token of an authority, a requester or the holder platform"))
 
 // Routes returns the routes of objections.
 func Routes(s *route.Shared, service *Service) []route.Route {
@@ -19,17 +19,17 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 	return route.Noting(noteBody, []route.Route{
 		{
 			Pattern: "POST /v1/objections", Policy: filersOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.file,
-			ZH: "提出异议", EN: "File an objection", Token: "authority, asker or holder platform", Header: "Idempotency-Key",
+			ZH: "提出异议", EN: "File an objection", Token: "authority, requester or holder platform", Header: "Idempotency-Key",
 			In: api.Complaint{}, Out: api.Objection{},
 		},
 		{
 			Pattern: "GET /v1/objections", Policy: filersOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.list,
 			ZH: "提出和收到的异议", EN: "List the objections that the caller filed or received",
-			Token: "authority, asker or holder platform", Query: "before", Out: api.ObjectionPage{},
+			Token: "authority, requester or holder platform", Query: "before", Out: api.ObjectionPage{},
 		},
 		{
 			Pattern: "GET /v1/objections/{id}", Policy: filersOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.show,
-			ZH: "查看异议", EN: "Read an objection", Token: "authority, asker or holder platform", Out: api.Objection{},
+			ZH: "查看异议", EN: "Read an objection", Token: "authority, requester or holder platform", Out: api.Objection{},
 		},
 		{
 			Pattern: "POST /v1/objections/{id}/steps", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
@@ -62,13 +62,13 @@ type handler struct {
 }
 
 func callerOf(c *route.Call) Caller {
-	return Caller{Filer: cmp.Or(c.Principal.Asker(), Holders), Issuer: c.Principal.Authority}
+	return Caller{Filer: cmp.Or(c.Principal.Requester(), Holders), Issuer: c.Principal.Authority}
 }
 
 func (h *handler) file(c *route.Call) error {
 	var claim api.Complaint
 	key, err := route.IdempotencyKey(c.R)
-	if err := cmp.Or(err, c.ReadJSON(h.TokenBodies, ask.MaxBody, &claim)); err != nil {
+	if err := cmp.Or(err, c.ReadJSON(h.TokenBodies, query.MaxBody, &claim)); err != nil {
 		return err
 	}
 	ctx, cancel := c.Proposing()
@@ -113,7 +113,7 @@ func (h *handler) show(c *route.Call) error {
 func (h *handler) decide(c *route.Call) error {
 	var d api.Decision
 	id, err := trust.ParseDigest(c.R.PathValue("id"))
-	if err := cmp.Or(route.Malformed("id", err), c.ReadJSON(h.TokenBodies, ask.MaxBody, &d)); err != nil {
+	if err := cmp.Or(route.Malformed("id", err), c.ReadJSON(h.TokenBodies, query.MaxBody, &d)); err != nil {
 		return err
 	}
 	ctx, cancel := c.Proposing()

@@ -15,13 +15,13 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -49,10 +49,10 @@ type Config struct {
 	Keys        [][32]byte                // each of them alone decrypts the stored objections
 	Ledger      Ledger
 	StatusLog   StatusLog
-	Registry    questions.Registry
+	Registry    queries.Registry
 	SubjectKeys registry.SubjectKeys
-	Send        func(context.Context, ask.Question) ask.Answer // questions.Asker.Ask
-	AskOwn      func(context.Context, ask.Question) ask.Answer // questions.Home.Ask
+	Send        func(context.Context, query.Query) query.Answer // queries.Requester.Ask
+	AskOwn      func(context.Context, query.Query) query.Answer // queries.Home.Ask
 	Now         func() trust.Time
 	Logger      *slog.Logger
 }
@@ -97,7 +97,7 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Co
 	if err != nil {
 		return none, err
 	}
-	if r.Home, err = questions.HomeOf(s.cfg.Registry.View(), claim.Identifier); questions.Temporary(err) {
+	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.Temporary(err) {
 		return none, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
 	} else if err != nil {
 		return none, trust.Refuse(trust.UnknownAuthority, "the usable trust lists name no single province for the credential's issuer")
@@ -235,7 +235,7 @@ func (s *Service) show(who Caller, r *record) api.Objection {
 		Steps: r.Steps, Due: s.due(r), Overdue: s.overdue(r), Reason: r.Reason, MarkPending: r.MarkPending,
 		HolidaysUnknown: s.holidaysUnknown(r),
 	}
-	if zh, en := questions.Explain(ask.Answer{Reason: r.Reason}); zh != "" {
+	if zh, en := queries.Explain(query.Answer{Reason: r.Reason}); zh != "" {
 		o.ZH, o.EN = o.ZH+"（"+zh+"）", o.EN+" ("+en+")"
 	}
 	if s.issues(who, r) && o.State != api.ObjectionSending {

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -118,25 +118,25 @@ func TestMarkSurvivesFailures(t *testing.T) {
 }
 
 func TestDelivery(t *testing.T) {
-	answer := func(body string) *ask.Answer { return &ask.Answer{Outcome: ask.Answered, Body: []byte(body)} }
+	answer := func(body string) *query.Answer { return &query.Answer{Outcome: query.Answered, Body: []byte(body)} }
 	for name, row := range map[string]struct {
-		stored      ask.Outcome
-		forged      *ask.Answer
+		stored      query.Outcome
+		forged      *query.Answer
 		first, then api.ObjectionState
 		atHome      int
 	}{
-		"no such credential": {ask.NotFound, nil, api.ObjectionRefused, api.ObjectionRefused, 0},
-		"no store":           {ask.NotProvided, nil, api.ObjectionFiled, api.ObjectionFiled, 1},
-		"store down":         {ask.TryLater, nil, api.ObjectionSending, api.ObjectionFiled, 1},
-		"too many guesses":   {ask.Limited, nil, api.ObjectionSending, api.ObjectionFiled, 1},
-		"answer lost":        {ask.Answered, &ask.Answer{Outcome: ask.TryLater}, api.ObjectionSending, api.ObjectionFiled, 1},
-		"no steps":           {ask.Answered, answer(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
-		"skipped step":       {ask.Answered, answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`), api.ObjectionSending, api.ObjectionFiled, 1},
+		"no such credential": {query.NotFound, nil, api.ObjectionRefused, api.ObjectionRefused, 0},
+		"no store":           {query.NotProvided, nil, api.ObjectionFiled, api.ObjectionFiled, 1},
+		"store down":         {query.TryLater, nil, api.ObjectionSending, api.ObjectionFiled, 1},
+		"too many guesses":   {query.Limited, nil, api.ObjectionSending, api.ObjectionFiled, 1},
+		"answer lost":        {query.Answered, &query.Answer{Outcome: query.TryLater}, api.ObjectionSending, api.ObjectionFiled, 1},
+		"no steps":           {query.Answered, answer(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
+		"skipped step":       {query.Answered, answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`), api.ObjectionSending, api.ObjectionFiled, 1},
 	} {
 		w := newWorld(t)
 		w.stored, w.forged = row.stored, row.forged
 		first := w.file()
-		w.stored, w.forged = ask.Answered, nil
+		w.stored, w.forged = query.Answered, nil
 		w.want(w.away.exchangeAll(t.Context()), "")
 		if then, n := w.away.all(hall)[0], len(w.home.all(w.police)); first.State != row.first || then.State != row.then || n != row.atHome {
 			t.Errorf("%s: %s, then %s, %d at home; want %+v", name, first.State, then.State, n, row)
@@ -189,7 +189,7 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 
 func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 	w := newWorld(t)
-	w.away.cfg.Settings().Quota, w.stored = 4, ask.NotFound
+	w.away.cfg.Settings().Quota, w.stored = 4, query.NotFound
 	var last api.Objection
 	for range 5 {
 		w.now++
@@ -199,7 +199,7 @@ func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 	if kept := w.away.all(hall); len(kept) != 2 || kept[0].ID != last.ID || kept[0].State != api.ObjectionRefused {
 		t.Errorf("kept %+v, want the last two refusals", kept)
 	}
-	w.stored = ask.NotAllowed // a filer without the right to a status learns nothing, and the authority checks
+	w.stored = query.NotAllowed // a filer without the right to a status learns nothing, and the authority checks
 	for range 2 {
 		if o := w.file(); o.State != api.ObjectionFiled {
 			t.Errorf("the next objection is %s, want filed", o.State)
@@ -236,8 +236,8 @@ func FuzzBodies(f *testing.F) {
 		if p, ok := readProgress(body); ok && (len(p.Steps) > 4 || (calendar{}).due(p.Steps).IsZero() != p.Due.IsZero()) {
 			t.Errorf("readProgress accepts %+v", p)
 		}
-		a := w.home.Ask(t.Context(), ask.Question{From: shanghai, Authority: Holders, Body: body})
-		if _, ok := readProgress(a.Body); ok != (a.Outcome == ask.Answered) {
+		a := w.home.Ask(t.Context(), query.Query{From: shanghai, Authority: Holders, Body: body})
+		if _, ok := readProgress(a.Body); ok != (a.Outcome == query.Answered) {
 			t.Errorf("Ask = %+v", a)
 		}
 	})

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// maxByHolder bounds the licences in an answer by holder. Each costs a question.
+// maxByHolder bounds the licences in an answer by holder. Each costs a query.
 const maxByHolder = 32
 
 // statusUnclear is the reason for withholding one licence that may have ended. It must not hide the holder's others.
@@ -57,59 +57,59 @@ func certData(run operation) operation {
 	}
 }
 
-func infoQuestion(x *exchange) ask.Question {
-	q := x.question(ask.Info)
+func infoQuery(x *exchange) query.Query {
+	q := x.query(query.Info)
 	x.require("useCause", q.Purpose != "")
 	return q
 }
 
 func infoByIdentifier(x *exchange) (any, error) {
 	id := x.required("certIdentifier")
-	return info(x, infoQuestion(x), id)
+	return info(x, infoQuery(x), id)
 }
 
-func info(x *exchange, q ask.Question, id string) (any, error) {
+func info(x *exchange, q query.Query, id string) (any, error) {
 	q.Identifier = id
 	a, err := x.askInForce(q)
 	return dialect.ShortNames(a.Fields), err
 }
 
 func infoByHolder(x *exchange) (any, error) {
-	return byHolder(x, infoQuestion(x), func(_ string, a ask.Answer) (any, error) { return dialect.ShortNames(a.Fields), nil })
+	return byHolder(x, infoQuery(x), func(_ string, a query.Answer) (any, error) { return dialect.ShortNames(a.Fields), nil })
 }
 
 func linkByIdentifier(x *exchange) (any, error) {
-	q := copyQuestion(x, "expiryTime")
+	q := copyQuery(x, "expiryTime")
 	q.Identifier = x.required("certIdentifier")
 	return x.checkedLink(q)
 }
 
 func linksByHolder(x *exchange) (any, error) {
-	q := copyQuestion(x, "expiryTime")
-	return byHolder(x, statusQuestion(q), func(id string, _ ask.Answer) (any, error) {
+	q := copyQuery(x, "expiryTime")
+	return byHolder(x, statusQuery(q), func(id string, _ query.Answer) (any, error) {
 		q.Identifier = id
 		return x.link(q)
 	})
 }
 
 // byHolder asks q about each of a holder's licences, and lists an item for those in force.
-func byHolder(x *exchange, q ask.Question, item func(id string, a ask.Answer) (any, error)) (any, error) {
+func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (any, error)) (any, error) {
 	search, number := q, x.text("certNo")
-	search.Operation, search.HolderCode, search.Type = ask.Search, "", x.required("certTypeCode")
-	search.Holder = ask.Holder{Number: x.required("holderCode"), NumberType: x.required("holderTypeCode")}
+	search.Operation, search.HolderCode, search.Type = query.Search, "", x.required("certTypeCode")
+	search.Holder = query.Holder{Number: x.required("holderCode"), NumberType: x.required("holderTypeCode")}
 	all, err := x.ask(search)
 	if err != nil || len(all.Found) > maxByHolder {
-		return nil, cmp.Or(err, refuse(ask.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier"))
+		return nil, cmp.Or(err, refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier"))
 	}
 	if number != "" {
-		q.Operation = ask.Info
+		q.Operation = query.Info
 	}
 	var list []any
-	none := refuse(ask.NotFound, "")
+	none := refuse(query.NotFound, "")
 	for _, found := range all.Found {
 		q.Identifier = found.Identifier
 		a, err := x.ask(q)
-		if a.Outcome == ask.NotFound { // some stores list a revoked licence and then deny it
+		if a.Outcome == query.NotFound { // some stores list a revoked licence and then deny it
 			continue
 		} else if a.Reason == statusUnclear {
 			none = err
@@ -135,7 +135,7 @@ func byHolder(x *exchange, q ask.Question, item func(id string, a ask.Answer) (a
 func verifyContent(x *exchange) (any, error) {
 	x.in.Cause(x.take("useCause"))
 	if !strings.EqualFold(x.required("contentType"), "base64") {
-		return nil, cmp.Or(x.check(), refuse(ask.Malformed, "contentType: want base64"))
+		return nil, cmp.Or(x.check(), refuse(query.Malformed, "contentType: want base64"))
 	}
 	return verifyFile(x, "content")
 }

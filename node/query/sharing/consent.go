@@ -9,8 +9,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // shownPrefix starts a trxId that holds, encrypted, the one-time codes for which a live code was exchanged.
@@ -19,54 +19,54 @@ const shownPrefix = "shown"
 // beginConsent takes a live code as the holder's consent, if its home does. For a text with an identifier it asks the home for a
 // confirmation on the phone. The trxId has all that any node needs to continue.
 func beginConsent(x *exchange) (any, error) {
-	q, code, types := x.question(ask.Consent), x.required("qrcode"), x.in.Texts(x.take("certCodes"))
+	q, code, types := x.query(query.Consent), x.required("qrcode"), x.in.Texts(x.take("certCodes"))
 	x.require("certCodes", len(types) > 0)
 	if q.Identifier = dialect.IdentifierIn(code); q.Identifier == "" {
 		return exchangeCode(x, q, code, types)
 	}
 	if !hasType(q.Identifier, types...) {
-		return nil, cmp.Or(x.check(), refuse(ask.NotFound, ""))
+		return nil, cmp.Or(x.check(), refuse(query.NotFound, ""))
 	}
 	if q.Home == "" && x.cfg.HomeOf != nil {
-		q.Home, _ = x.cfg.HomeOf(q.Identifier) // the Asker reports the failure
+		q.Home, _ = x.cfg.HomeOf(q.Identifier) // the Sender reports the failure
 	}
-	s, err := consent(x, q, ask.ConsentRequest{Operation: ask.Info})
+	s, err := consent(x, q, query.ConsentRequest{Operation: query.Info})
 	return dialect.Object{"trxId": string(q.Home) + "-" + s.ID}, err
 }
 
-func exchangeCode(x *exchange, q ask.Question, code string, types []string) (any, error) {
+func exchangeCode(x *exchange, q query.Query, code string, types []string) (any, error) {
 	v, inForce, err := x.resolve(q, code)
 	if err != nil {
 		return nil, err
 	}
-	s := ask.ConsentState{ID: string(v.Home.Province), State: ask.ConsentGranted, Expires: x.cfg.Now().Add(linkLifetime), Purpose: q.Purpose}
+	s := query.ConsentState{ID: string(v.Home.Province), State: query.ConsentGranted, Expires: x.cfg.Now().Add(linkLifetime), Purpose: q.Purpose}
 	for _, l := range inForce {
 		if l.HolderCode != "" && slices.Contains(types, l.Type) {
-			s.Grants = append(s.Grants, ask.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
+			s.Grants = append(s.Grants, query.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
 		}
 	}
 	if s.Grants == nil {
-		return nil, refuse(ask.NotAllowed, "发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types")
+		return nil, refuse(query.NotAllowed, "发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types")
 	}
 	plain, err := json.Marshal(s)
 	return dialect.Object{"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, []byte(shownPrefix)))}, err
 }
 
 // openShown reverses exchangeCode. The one-time codes work only for the office that presented the live code.
-func openShown(x *exchange, id string) (trust.Province, ask.ConsentState, error) {
-	var s ask.ConsentState
+func openShown(x *exchange, id string) (trust.Province, query.ConsentState, error) {
+	var s query.ConsentState
 	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
 	plain, err := x.links.Decrypt(encrypted, []byte(shownPrefix))
 	if badText != nil || err != nil || json.Unmarshal(plain, &s) != nil {
-		return "", s, refuse(ask.Malformed, "trxId")
+		return "", s, refuse(query.Malformed, "trxId")
 	}
 	if x.cfg.Now() > s.Expires {
-		s.State, s.Grants = ask.ConsentExpired, nil
+		s.State, s.Grants = query.ConsentExpired, nil
 	}
 	return trust.Province(s.ID), s, x.check()
 }
 
-func consent(x *exchange, q ask.Question, r ask.ConsentRequest) (s ask.ConsentState, err error) {
+func consent(x *exchange, q query.Query, r query.ConsentRequest) (s query.ConsentState, err error) {
 	if q.Body, err = json.Marshal(r); err != nil {
 		return s, err
 	}
@@ -77,31 +77,31 @@ func consent(x *exchange, q ask.Question, r ask.ConsentRequest) (s ask.ConsentSt
 	return s, err
 }
 
-func pollConsent(x *exchange) (trust.Province, ask.ConsentState, error) {
+func pollConsent(x *exchange) (trust.Province, query.ConsentState, error) {
 	home, id, _ := strings.Cut(x.text("trxId"), "-")
 	x.require("trxId", id != "")
 	if home == shownPrefix {
 		return openShown(x, id)
 	}
-	s, err := consent(x, ask.Question{Operation: ask.Consent, Home: trust.Province(home)}, ask.ConsentRequest{ID: id})
+	s, err := consent(x, query.Query{Operation: query.Consent, Home: trust.Province(home)}, query.ConsentRequest{ID: id})
 	return trust.Province(home), s, err
 }
 
 func consentStatus(x *exchange) (any, error) {
 	_, s, err := pollConsent(x)
 	const refused = 3
-	return dialect.Object{"verifyStatus": cmp.Or(map[string]int{ask.ConsentPending: 1, ask.ConsentGranted: 2}[s.State], refused)}, err
+	return dialect.Object{"verifyStatus": cmp.Or(map[string]int{query.ConsentPending: 1, query.ConsentGranted: 2}[s.State], refused)}, err
 }
 
 // infoByConsent spends the holder's codes for one type. The purpose is the one that the holder confirmed.
 func infoByConsent(x *exchange) (any, error) {
-	q, credentialType := x.question(ask.Info), x.required("certTypeCode")
+	q, credentialType := x.query(query.Info), x.required("certTypeCode")
 	home, s, err := pollConsent(x)
 	if err != nil {
 		return nil, err
 	}
 	var list []any
-	none := refuse(ask.NotAllowed, "持证人未授权 the holder has not consented")
+	none := refuse(query.NotAllowed, "持证人未授权 the holder has not consented")
 	for _, g := range s.Grants[:min(len(s.Grants), maxByHolder)] {
 		if licence, _ := identifier.ParseName(g.Identifier); licence.Type != credentialType {
 			continue
@@ -110,7 +110,7 @@ func infoByConsent(x *exchange) (any, error) {
 		switch a, err := x.askInForce(q); {
 		case err == nil:
 			list = append(list, dialect.ShortNames(a.Fields))
-		case a.Outcome == ask.Answered, a.Reason == statusUnclear: // not in force
+		case a.Outcome == query.Answered, a.Reason == statusUnclear: // not in force
 			none = err
 		default:
 			return nil, err

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -46,13 +46,13 @@ func (x *exchange) open(hasFile bool) error {
 	limit := int64(dialect.MaxMessage)
 	if hasFile {
 		if x.resources.Verify == nil {
-			return refuse(ask.NotProvided, "")
+			return refuse(query.NotProvided, "")
 		}
 		limit = dialect.MaxFileMessage
 	}
 	body, err := x.resources.ReadBody(limit)
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return refuse(ask.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
+		return refuse(query.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
 	} else if errors.Is(err, login.ErrBody) {
 		return &refusal{codes: dialect.BadToken, detail: "请求体与签名不符 the body does not match Content-Digest"}
 	} else if err != nil {
@@ -163,27 +163,27 @@ func (x *exchange) require(name string, present bool) {
 func (x *exchange) check() error {
 	switch {
 	case x.in.Err != nil:
-		return refuse(ask.Malformed, x.in.Err.Error())
+		return refuse(query.Malformed, x.in.Err.Error())
 	case x.missing != "":
 		return &refusal{dialect.Missing, x.missing}
 	}
 	return nil
 }
 
-// question starts a question from the members that all operations accept.
-func (x *exchange) question(op ask.Operation) ask.Question {
-	q := ask.Question{
+// query starts a query from the members that all operations accept.
+func (x *exchange) query(op query.Operation) query.Query {
+	q := query.Query{
 		Operation: op, Home: trust.Province(x.text("province")), HolderCode: x.text("authCode"), Clerk: x.text("clerk"),
-		Matter: ask.Matter{Code: x.text("itemCode"), Name: x.text("itemName")}, Case: x.text("businessCode"),
+		Matter: query.Matter{Code: x.text("itemCode"), Name: x.text("itemName")}, Case: x.text("businessCode"),
 		Purpose: cmp.Or(x.in.Cause(x.take("certificateCopyCause")), x.in.Cause(x.take("useCause"))),
 	}
-	if op == ask.Copy || op == ask.Consent || op == ask.Code {
+	if op == query.Copy || op == query.Consent || op == query.Code {
 		q.Purpose = x.purposeOrDefault(q)
 	}
 	return q
 }
 
-func (x *exchange) purposeOrDefault(q ask.Question) string {
+func (x *exchange) purposeOrDefault(q query.Query) string {
 	return cmp.Or(q.Purpose, x.cfg.Settings.Purpose, defaultPurpose)
 }
 
@@ -207,14 +207,14 @@ func (x *exchange) demands(r verdict.Request) verdict.Request {
 }
 
 // ask asks in the client's name. It returns any outcome but "answered" as an error too.
-func (x *exchange) ask(q ask.Question) (ask.Answer, error) {
+func (x *exchange) ask(q query.Query) (query.Answer, error) {
 	if err := x.check(); err != nil {
-		return ask.Answer{}, err
+		return query.Answer{}, err
 	}
 	q.Authority = identifier.USCC(x.client.Authority)
-	a := x.resources.Auditor.Asked(&q, func() ask.Answer { return x.cfg.Asker.Ask(x.r.Context(), q) })
+	a := x.resources.Auditor.Asked(&q, func() query.Answer { return x.cfg.Sender.Ask(x.r.Context(), q) })
 	switch {
-	case a.Outcome == ask.Answered:
+	case a.Outcome == query.Answered:
 		return a, nil
 	case a.Reason == "not-in-force":
 		return a, &refusal{codes: cmp.Or(dialect.NotInForce[a.Status], dialect.Ended)}
@@ -226,7 +226,7 @@ func (x *exchange) ask(q ask.Question) (ask.Answer, error) {
 }
 
 // askInForce also refuses a licence that is not in force. The dialects have no member for a status, so a client would take it for valid.
-func (x *exchange) askInForce(q ask.Question) (ask.Answer, error) {
+func (x *exchange) askInForce(q query.Query) (query.Answer, error) {
 	a, err := x.ask(q)
 	if codes, barred := dialect.NotInForce[a.Status]; barred && err == nil {
 		return a, &refusal{codes: codes}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/consensus/state"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
@@ -21,9 +21,9 @@ type Tokens interface {
 
 // FeatureConfig names the other features that sharing uses.
 type FeatureConfig struct {
-	Questions *questions.Service
-	Verifier  *verify.Handler
-	Tokens    Tokens
+	Queries  *queries.Service
+	Verifier *verify.Handler
+	Tokens   Tokens
 }
 
 // Feature serves the dialects. It is off without api.sharing.
@@ -48,11 +48,11 @@ func open(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
 		return nil, err
 	}
 	h := New(Config{
-		Asker: cfg.Questions, Settings: *host.Config.API.Sharing, Now: host.Now, Explain: questions.Explain,
-		LinkKey: [16]byte(key[:]), Spend: clusterLinks{host.Registry}.spend, HomeOf: cfg.Questions.Destination,
+		Sender: cfg.Queries, Settings: *host.Config.API.Sharing, Now: host.Now, Explain: queries.Explain,
+		LinkKey: [16]byte(key[:]), Spend: clusterLinks{host.Registry}.spend, HomeOf: cfg.Queries.Destination,
 		Authenticate: func(token string) (Client, bool) {
 			p, err := cfg.Tokens.Direct(token)
-			return Client{Name: p.Name, Authority: p.Asker()}, err == nil && p.Asker() != ""
+			return Client{Name: p.Name, Authority: p.Requester()}, err == nil && p.Requester() != ""
 		},
 	})
 	return h, h.Register(host.Metrics)

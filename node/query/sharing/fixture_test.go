@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const (
@@ -22,28 +22,28 @@ const (
 
 var placeholders = strings.NewReplacer("$ID", testID, "$TYPE", testType, "$HEAD", `"head":{"accessId":"a","accessToken":"T0"}`, "$N", DefaultPrefix)
 
-// A fixture is a Handler in front of an Asker that records its questions.
+// A fixture is a Handler in front of a Sender that records its queries.
 type fixture struct {
 	*Handler
 	now    trust.Time
 	token  string
-	asked  []ask.Question
+	asked  []query.Query
 	answer string // JSON that overrides members of each answer
 }
 
 func newFixture(settings config.Sharing) *fixture {
 	f := &fixture{now: 1_800_000_000, token: "T0", answer: "{}"}
 	f.Handler = New(Config{
-		Asker: f, Settings: settings, Now: func() trust.Time { return f.now },
+		Sender: f, Settings: settings, Now: func() trust.Time { return f.now },
 		Authenticate: func(token string) (Client, bool) { return Client{"hall", "HALL"}, token == f.token },
 	})
 	return f
 }
 
-func (f *fixture) Ask(_ context.Context, q ask.Question) ask.Answer {
+func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 	f.asked = append(f.asked, q)
-	a := ask.Answer{
-		Outcome: ask.Answered, Status: "active", Match: ask.Same, File: []byte("copy"), Found: []ask.Found{{Identifier: testID, Name: "示例证"}},
+	a := query.Answer{
+		Outcome: query.Answered, Status: "active", Match: query.Same, File: []byte("copy"), Found: []query.Found{{Identifier: testID, Name: "示例证"}},
 		Fields: map[string]string{dialect.Identifier: testID, dialect.Title: "示例证", dialect.Number: "1"},
 		Body:   []byte(`{"id":"c1","state":"granted","purpose":"已确认","grants":[{"identifier":"` + testID + `","holderCode":"K"}]}`),
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const (
@@ -27,30 +27,30 @@ const (
 	maxSpentLinks = 1 << 14
 )
 
-// A ticket is the encrypted content of a download link. The question is asked when the link is fetched, so no node keeps a file.
+// A ticket is the encrypted content of a download link. The query is asked when the link is fetched, so no node keeps a file.
 type ticket struct {
 	Token   string // withdrawing it ends the link
 	Expires trust.Time
 
-	Home, Identifier, Purpose, Clerk, HolderCode, Format string     `json:",omitempty"`
-	Until                                                trust.Time `json:",omitempty"`
-	Matter                                               ask.Matter `json:",omitzero"`
-	Case                                                 string     `json:",omitempty"`
+	Home, Identifier, Purpose, Clerk, HolderCode, Format string       `json:",omitempty"`
+	Until                                                trust.Time   `json:",omitempty"`
+	Matter                                               query.Matter `json:",omitzero"`
+	Case                                                 string       `json:",omitempty"`
 }
 
-func statusQuestion(q ask.Question) ask.Question {
-	return ask.Question{Operation: ask.Status, Home: q.Home, Identifier: q.Identifier, Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Matter: q.Matter, Case: q.Case}
+func statusQuery(q query.Query) query.Query {
+	return query.Query{Operation: query.Status, Home: q.Home, Identifier: q.Identifier, Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Matter: q.Matter, Case: q.Case}
 }
 
 // checkedLink is like link, but refuses a licence that does not exist or is not in force.
-func (x *exchange) checkedLink(q ask.Question) (any, error) {
-	if _, err := x.askInForce(statusQuestion(q)); err != nil {
+func (x *exchange) checkedLink(q query.Query) (any, error) {
+	if _, err := x.askInForce(statusQuery(q)); err != nil {
 		return nil, err
 	}
 	return x.link(q)
 }
 
-func (x *exchange) link(q ask.Question) (any, error) {
+func (x *exchange) link(q query.Query) (any, error) {
 	plain, err := json.Marshal(ticket{
 		Token: x.token, Expires: x.cfg.Now().Add(linkLifetime), Home: string(q.Home), Identifier: q.Identifier,
 		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until, Matter: q.Matter, Case: q.Case,
@@ -71,14 +71,14 @@ func (x *exchange) serveLink(w http.ResponseWriter) {
 		http.NotFound(w, x.r)
 		return
 	}
-	var a ask.Answer
+	var a query.Answer
 	q, err := x.redeem(x.r.URL.Query().Get("id"))
 	if err == nil {
 		a, err = x.askInForce(q)
 	}
 	if err != nil {
 		status := http.StatusForbidden
-		if _, refused := errors.AsType[*refusal](err); !refused || a.Outcome == ask.TryLater || a.Outcome == ask.Limited {
+		if _, refused := errors.AsType[*refusal](err); !refused || a.Outcome == query.TryLater || a.Outcome == query.Limited {
 			status = http.StatusServiceUnavailable
 		}
 		http.Error(w, codeOf(dialect.National, err).Words, status)
@@ -91,21 +91,21 @@ func (x *exchange) serveLink(w http.ResponseWriter) {
 	_, _ = w.Write(a.File)
 }
 
-var errLink = refuse(ask.NotAllowed, "链接无效、已过期或已使用 the link is invalid, expired or used")
+var errLink = refuse(query.NotAllowed, "链接无效、已过期或已使用 the link is invalid, expired or used")
 
-func (x *exchange) redeem(id string) (ask.Question, error) {
+func (x *exchange) redeem(id string) (query.Query, error) {
 	var t ticket
 	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
 	plain, err := x.links.Decrypt(encrypted, nil)
 	if badText != nil || err != nil || json.Unmarshal(plain, &t) != nil || x.cfg.Now() > t.Expires || !x.useToken(t.Token) {
-		return ask.Question{}, errLink
+		return query.Query{}, errLink
 	}
 	name := sm3.Sum(encrypted)
 	if first, err := x.cfg.Spend(x.r.Context(), [16]byte(name[:]), t.Expires); err != nil || !first {
-		return ask.Question{}, cmp.Or(err, errLink)
+		return query.Query{}, cmp.Or(err, errLink)
 	}
-	return ask.Question{
-		Operation: ask.Copy, Home: trust.Province(t.Home), Identifier: t.Identifier,
+	return query.Query{
+		Operation: query.Copy, Home: trust.Province(t.Home), Identifier: t.Identifier,
 		Purpose: t.Purpose, Clerk: t.Clerk, HolderCode: t.HolderCode, Format: t.Format, Until: t.Until, Matter: t.Matter, Case: t.Case,
 	}, nil
 }

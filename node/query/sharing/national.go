@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 var nationalOperations = map[string]entry{
-	"query":          {noDoor, query},
+	"query":          {noDoor, search},
 	"queryinfo":      {noDoor, queryInfo},
 	"downloadfile":   {noDoor, downloadFile},
 	"getdownloadurl": {noDoor, getDownloadURL},
@@ -20,13 +20,13 @@ var nationalOperations = map[string]entry{
 	"verifyfile":     {door, func(x *exchange) (any, error) { return verifyFile(x, "certificate") }},
 }
 
-func query(x *exchange) (any, error) {
-	q := x.question(ask.Search)
-	q.Holder = ask.Holder{Name: x.text("certificateHolder"), Number: x.required(dialect.HolderNumber), NumberType: x.text(dialect.HolderType)}
+func search(x *exchange) (any, error) {
+	q := x.query(query.Search)
+	q.Holder = query.Holder{Name: x.text("certificateHolder"), Number: x.required(dialect.HolderNumber), NumberType: x.text(dialect.HolderType)}
 	q.Type = x.required(dialect.TypeCode)
 	a, err := x.ask(q)
 	if err != nil || len(a.Found) == 0 {
-		return nil, cmp.Or(err, refuse(ask.NotFound, ""))
+		return nil, cmp.Or(err, refuse(query.NotFound, ""))
 	}
 	var list []dialect.Object
 	for _, f := range a.Found {
@@ -40,7 +40,7 @@ func query(x *exchange) (any, error) {
 
 // queryInfo returns the fields under the names by which the client asked for them.
 func queryInfo(x *exchange) (any, error) {
-	q := x.question(ask.Info)
+	q := x.query(query.Info)
 	q.Purpose = x.purposeOrDefault(q) // GB/T 36906 has no member for it here
 	q.Identifier = x.required(dialect.Identifier)
 	names := x.in.Texts(x.take("metadataRange"))
@@ -64,9 +64,9 @@ func queryInfo(x *exchange) (any, error) {
 	return dialect.Object{"certificateData": string(text)}, err
 }
 
-// copyQuestion reads a request for a file, except for the identifier. expiry names a member.
-func copyQuestion(x *exchange, expiry string) ask.Question {
-	q := x.question(ask.Copy)
+// copyQuery reads a request for a file, except for the identifier. expiry names a member.
+func copyQuery(x *exchange, expiry string) query.Query {
+	q := x.query(query.Copy)
 	q.Until, q.Format = x.in.Expiry(x.take(expiry)), cmp.Or(strings.ToLower(x.text("fileType")), "ofd")
 	if q.Format != "ofd" && q.Format != "pdf" {
 		x.in.Err = errors.New("fileType: want ofd or pdf; a picture has no seal")
@@ -76,14 +76,14 @@ func copyQuestion(x *exchange, expiry string) ask.Question {
 
 // downloadFile serves both dialects.
 func downloadFile(x *exchange) (any, error) {
-	q := copyQuestion(x, "certificateCopyExpiringTime")
+	q := copyQuery(x, "certificateCopyExpiringTime")
 	q.Identifier = x.required(dialect.Identifier)
 	a, err := x.askInForce(q)
 	return x.content(q.Identifier, "base64", a.File), err
 }
 
 func getDownloadURL(x *exchange) (any, error) {
-	q := copyQuestion(x, "certificateCopyExpiringTime")
+	q := copyQuery(x, "certificateCopyExpiringTime")
 	q.Identifier = x.required(dialect.Identifier)
 	return x.checkedLink(q)
 }

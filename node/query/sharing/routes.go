@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/verify"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -48,8 +48,8 @@ type nodeAuditor struct{ entry *route.AuditEntry }
 
 func (t nodeAuditor) Identified(client Client) { t.entry.IdentifyClient(client.Name, client.Authority) }
 
-func (t nodeAuditor) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
-	return questions.Audited(t.entry, *q, answer)
+func (t nodeAuditor) Asked(q *query.Query, answer func() query.Answer) query.Answer {
+	return queries.Audited(t.entry, *q, answer)
 }
 
 func (t nodeAuditor) Concluded(operation string, status int) {

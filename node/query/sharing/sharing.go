@@ -1,4 +1,4 @@
-// Package sharing serves GB/T 36906 and Shandong's CertShare to existing clients. It translates each request into new questions, so
+// Package sharing serves GB/T 36906 and Shandong's CertShare to existing clients. It translates each request into new queries, so
 // nothing lenient passes it. It decides no rights and stores nothing. See docs/integrate/sharing.md.
 package sharing
 
@@ -20,8 +20,8 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -33,9 +33,9 @@ const (
 	answerWithin   = 8 * time.Second // clients give up after 10 to 15 s
 )
 
-// An Asker answers questions. They are unchecked and lack ID, Time and From.
-type Asker interface {
-	Ask(context.Context, ask.Question) ask.Answer
+// A Sender answers queries. They are unchecked and lack ID, Time and From.
+type Sender interface {
+	Ask(context.Context, query.Query) query.Answer
 }
 
 // A Client is the owner of a token.
@@ -44,13 +44,13 @@ type Client struct {
 	Authority string // 统一社会信用代码
 }
 
-// Config holds the settings and dependencies of a Handler. Only Asker and Authenticate are required.
+// Config holds the settings and dependencies of a Handler. Only Sender and Authenticate are required.
 type Config struct {
-	Asker        Asker
+	Sender       Sender
 	Authenticate func(token string) (Client, bool)
 	Settings     config.Sharing
 	Now          func() trust.Time
-	Explain      func(ask.Answer) (zh, en string)
+	Explain      func(query.Answer) (zh, en string)
 	HomeOf       func(identifier string) (trust.Province, error)
 
 	// LinkKey encrypts download links. The default is random, so that links work only in this process.
@@ -107,7 +107,7 @@ type operation func(*exchange) (any, error)
 // An entry is a row in a dialect's table of operations.
 type entry struct {
 	// door is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/model.md). Operations that hand out
-	// fields or copies only relay a question, and questions are a door of their own.
+	// fields or copies only relay a query, and queries are a door of their own.
 	door bool
 	run  operation
 }
@@ -188,7 +188,7 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 func (h *Handler) Throttle(w http.ResponseWriter, r *http.Request) bool {
 	d, name, run := h.route(r)
 	if run != nil {
-		h.write(w, d, name, dialect.Outcomes[ask.Limited][d], nil)
+		h.write(w, d, name, dialect.Outcomes[query.Limited][d], nil)
 	}
 	return run != nil
 }
@@ -225,8 +225,8 @@ type refusal struct {
 
 func (r *refusal) Error() string { return codeOf(dialect.National, r).Words }
 
-func refuse(outcome ask.Outcome, detail string) error {
-	return &refusal{cmp.Or(dialect.Outcomes[outcome], dialect.Outcomes[ask.TryLater]), detail}
+func refuse(outcome query.Outcome, detail string) error {
+	return &refusal{cmp.Or(dialect.Outcomes[outcome], dialect.Outcomes[query.TryLater]), detail}
 }
 
 func codeOf(d dialect.Dialect, err error) dialect.Code {
@@ -235,7 +235,7 @@ func codeOf(d dialect.Dialect, err error) dialect.Code {
 	}
 	r, ok := errors.AsType[*refusal](err)
 	if !ok {
-		return dialect.Outcomes[ask.TryLater][d]
+		return dialect.Outcomes[query.TryLater][d]
 	}
 	code := r.codes[d]
 	if r.detail != "" {

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 var update = flag.Bool("update", false, "rewrite the results in testdata/exchanges.txt")
@@ -139,7 +139,7 @@ func TestLinks(t *testing.T) {
 		if w = f.send("GET", m.Data.Content, ""); w.Code != c.want || (w.Body.String() == "copy") != (c.want == 200) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
-		want := ask.Question{Operation: ask.Copy, Authority: "HALL", Identifier: testID, HolderCode: "K", Purpose: defaultPurpose, Format: "ofd"}
+		want := query.Query{Operation: query.Copy, Authority: "HALL", Identifier: testID, HolderCode: "K", Purpose: defaultPurpose, Format: "ofd"}
 		if q := f.asked[len(f.asked)-1]; c.want == 200 && !reflect.DeepEqual(q, want) {
 			t.Errorf("%s: asked %+v", name, q)
 		}
@@ -164,19 +164,19 @@ func FuzzRequest(f *testing.F) {
 }
 
 // twoLicences refuses the first of a holder's two licences.
-type twoLicences ask.Answer
+type twoLicences query.Answer
 
-func (first twoLicences) Ask(_ context.Context, q ask.Question) ask.Answer {
+func (first twoLicences) Ask(_ context.Context, q query.Query) query.Answer {
 	if q.Identifier == "OLD" {
-		return ask.Answer(first)
+		return query.Answer(first)
 	}
-	return ask.Answer{Outcome: ask.Answered, Found: []ask.Found{{Identifier: "OLD"}, {Identifier: "NEW"}}, Fields: map[string]string{"id": q.Identifier}}
+	return query.Answer{Outcome: query.Answered, Found: []query.Found{{Identifier: "OLD"}, {Identifier: "NEW"}}, Fields: map[string]string{"id": q.Identifier}}
 }
 
 func TestEndedLicenceHidesNoOther(t *testing.T) {
-	for _, first := range []twoLicences{{Outcome: ask.NotFound}, {Outcome: ask.NotProvided, Reason: statusUnclear}} {
+	for _, first := range []twoLicences{{Outcome: query.NotFound}, {Outcome: query.NotProvided, Reason: statusUnclear}} {
 		f := newFixture(config.Sharing{})
-		f.cfg.Asker = first
+		f.cfg.Sender = first
 		w := f.send("POST", "/CertShare/queryCertInfoByHolderCode", `{$HEAD,"data":{"holderCode":"99","holderTypeCode":"111","certTypeCode":"T","useCause":"事项"}}`)
 		if !strings.Contains(w.Body.String(), `[{"id":"NEW"}]`) {
 			t.Errorf("after %s: %s, want the second licence", first.Outcome, w.Body)

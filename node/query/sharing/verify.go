@@ -9,9 +9,9 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -21,26 +21,26 @@ func result(code dialect.Code) dialect.Object {
 
 // compare compares the fields in a member with the store's. The result is 0 only for equal data of a licence known to be in force.
 func compare(x *exchange, member, credentialType string) (any, error) {
-	q, fields := x.question(ask.Compare), x.in.Fields(x.take(member))
+	q, fields := x.query(query.Compare), x.in.Fields(x.take(member))
 	x.require(member, len(fields) > 0)
 	q.Fields, q.Identifier, q.Type = fields, fields[dialect.Identifier], cmp.Or(credentialType, fields[dialect.TypeCode])
 	q.Holder = dialect.HolderIn(fields)
 	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
-		return result(dialect.Matches[ask.Different][x.dialect]), x.check()
+		return result(dialect.Matches[query.Different][x.dialect]), x.check()
 	}
 	a, err := x.ask(q)
-	code := dialect.Matches[ask.CannotTell][x.dialect]
+	code := dialect.Matches[query.CannotTell][x.dialect]
 	ended, barred := dialect.NotInForce[a.Status]
 	switch {
-	case a.Outcome == ask.NotFound:
-		code = dialect.Matches[ask.NoRecord][x.dialect]
+	case a.Outcome == query.NotFound:
+		code = dialect.Matches[query.NoRecord][x.dialect]
 	case a.Reason == "incomplete":
 	case err != nil:
 		return nil, err
-	case a.Match == ask.Same:
+	case a.Match == query.Same:
 		code.Words = "信息正确，证照状态无法确认"
 		code = cmp.Or(dialect.Same[a.Status][x.dialect], code)
-	case a.Match == ask.CannotTell && barred: // results 1 to 3 would claim that the data is right
+	case a.Match == query.CannotTell && barred: // results 1 to 3 would claim that the data is right
 		code.Words = "信息无法比对，证照" + ended[x.dialect].Words
 	default:
 		code = cmp.Or(dialect.Matches[a.Match][x.dialect], code)

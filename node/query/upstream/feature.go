@@ -5,13 +5,13 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
 // Stores are the connections to the province's licence stores. The zero value is ready for Feature.
 type Stores struct {
-	all       []questions.Store
+	all       []queries.Store
 	upstreams []*Store
 }
 
@@ -29,7 +29,7 @@ func (s *Stores) Feature() feature.Feature {
 }
 
 // All returns the stores in the order of the configuration.
-func (s *Stores) All() []questions.Store { return s.all }
+func (s *Stores) All() []queries.Store { return s.all }
 
 func (s *Stores) open(h *feature.Host) error {
 	for i, cfg := range h.Config.Stores {
@@ -52,9 +52,9 @@ func (s *Stores) open(h *feature.Host) error {
 		} else if roots != nil {
 			u.UseRoots(roots)
 		}
-		store := questions.Store{Settings: cfg, Dialect: u}
+		store := queries.Store{Settings: cfg, Dialect: u}
 		if cfg.Dialect == config.AdapterDialect {
-			store = questions.Store{Settings: cfg, Adapter: u}
+			store = queries.Store{Settings: cfg, Adapter: u}
 		}
 		s.upstreams, s.all = append(s.upstreams, u), append(s.all, store)
 	}

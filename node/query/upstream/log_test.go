@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 func TestLogHasTheCauseButNotTheStoresText(t *testing.T) {
@@ -27,7 +27,7 @@ func TestLogHasTheCauseButNotTheStoresText(t *testing.T) {
 		})
 		var log strings.Builder
 		s.Log = slog.New(slog.NewTextHandler(&log, nil))
-		s.Ask(t.Context(), question(ask.Status))
+		s.Ask(t.Context(), newQuery(query.Status))
 		if got := log.String(); !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%q is logged as %q, want %q", response, got, want)
 		}

@@ -9,32 +9,32 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// defaultCause is sent if the asker stated no purpose, because CertShare demands one.
+// defaultCause is sent if the requester stated no purpose, because CertShare demands one.
 const defaultCause = "电子证照核验"
 
 // Ask answers Search, Info, Status, Compare and Copy. All but Search need q.Identifier. Info returns all fields. So do Status and
 // Compare for an active licence, if the store releases them: its dates and its number bear on its status.
-func (s *Store) Ask(ctx context.Context, q ask.Question) (a ask.Answer) {
+func (s *Store) Ask(ctx context.Context, q query.Query) (a query.Answer) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	switch q.Operation {
-	case ask.Search:
+	case query.Search:
 		a = s.search(ctx, &q)
-	case ask.Info:
+	case query.Info:
 		a = s.info(ctx, &q)
-	case ask.Status:
+	case query.Status:
 		a = s.status(ctx, &q)
-	case ask.Compare:
+	case query.Compare:
 		a = s.compare(ctx, &q)
-	case ask.Copy:
+	case query.Copy:
 		a = s.copy(ctx, &q)
 	default:
-		a.Outcome = ask.NotProvided
+		a.Outcome = query.NotProvided
 	}
 	a.ID = q.ID
 	return a
@@ -53,29 +53,29 @@ func (s *Store) fields(r *dialect.Reader, v any) map[string]string {
 
 // licenceIn returns the decoder of a licence's fields in a member.
 func (s *Store) licenceIn(member, identifier, status string) decoder {
-	return func(r *dialect.Reader, data any) ask.Answer {
+	return func(r *dialect.Reader, data any) query.Answer {
 		fields := s.fields(r, r.Decrypt(s.key, r.Object(data)[member]))
 		if len(fields) == 0 || fields[dialect.Identifier] != identifier {
 			return unusable
 		}
-		return ask.Answer{Fields: fields, Status: status}
+		return query.Answer{Fields: fields, Status: status}
 	}
 }
 
-func (s *Store) queryInfo(ctx context.Context, identifier string) ask.Answer {
+func (s *Store) queryInfo(ctx context.Context, identifier string) query.Answer {
 	return s.call(ctx, "queryinfo", map[string]string{dialect.Identifier: identifier}, s.licenceIn("certificateData", identifier, ""))
 }
 
-func (s *Store) info(ctx context.Context, q *ask.Question) ask.Answer {
+func (s *Store) info(ctx context.Context, q *query.Query) query.Answer {
 	if s.dialect == dialect.CertShare { // serves only licences in force
 		request := map[string]string{"certIdentifier": q.Identifier, "useCause": cmp.Or(q.Purpose, defaultCause)}
 		return s.call(ctx, "queryCertInfo", request, s.licenceIn("certData", q.Identifier, "active"))
 	}
-	pending := make(chan ask.Answer, 1) // queryinfo tells no status
+	pending := make(chan query.Answer, 1) // queryinfo tells no status
 	go func() { pending <- s.verify(ctx, q, map[string]string{dialect.Identifier: q.Identifier}) }()
 	a := s.queryInfo(ctx, q.Identifier)
 	if status := <-pending; a.Fields != nil {
-		if status.Outcome == ask.TryLater {
+		if status.Outcome == query.TryLater {
 			return status
 		}
 		a.Status = status.Status
@@ -83,65 +83,65 @@ func (s *Store) info(ctx context.Context, q *ask.Question) ask.Answer {
 	return a
 }
 
-func (s *Store) status(ctx context.Context, q *ask.Question) ask.Answer {
-	a := s.compare(ctx, &ask.Question{Identifier: q.Identifier, Purpose: q.Purpose})
-	if a.Match == ask.NoRecord {
-		a.Outcome = ask.NotFound
+func (s *Store) status(ctx context.Context, q *query.Query) query.Answer {
+	a := s.compare(ctx, &query.Query{Identifier: q.Identifier, Purpose: q.Purpose})
+	if a.Match == query.NoRecord {
+		a.Outcome = query.NotFound
 	}
 	a.Match = ""
 	return a
 }
 
-func (s *Store) compare(ctx context.Context, q *ask.Question) (a ask.Answer) {
+func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 	claimed := map[string]string{}
 	maps.Copy(claimed, q.Fields)
 	claimed[dialect.Identifier] = q.Identifier
 	if s.dialect == dialect.National {
-		if a = s.verify(ctx, q, claimed); a.Status == ask.Active {
+		if a = s.verify(ctx, q, claimed); a.Status == query.Active {
 			stored := s.queryInfo(ctx, q.Identifier)
-			if a.Fields, a.Status = stored.Fields, cmp.Or(stored.Status, a.Status); stored.Outcome == ask.TryLater {
-				a.Status = ask.Unknown // the match stands: a failure would reveal it without counting the guess
+			if a.Fields, a.Status = stored.Fields, cmp.Or(stored.Status, a.Status); stored.Outcome == query.TryLater {
+				a.Status = query.Unknown // the match stands: a failure would reveal it without counting the guess
 			}
 		}
 	} else if a = s.info(ctx, q); a.Fields != nil { // verifyCertInfo takes no identifier, so it might compare another licence
 		a.Fields[dialect.TypeCode] = cmp.Or(a.Fields[dialect.TypeCode], q.Type)
 		a.Match = match(claimed, a.Fields)
 	}
-	if a.Outcome == ask.Answered {
-		a.Match = cmp.Or(a.Match, ask.CannotTell)
+	if a.Outcome == query.Answered {
+		a.Match = cmp.Or(a.Match, query.CannotTell)
 	}
 	return a
 }
 
 // verify calls verifyinfo. Stores compare bytes, so after "different" it asks again with the store's own spelling of the holder.
-func (s *Store) verify(ctx context.Context, q *ask.Question, claimed map[string]string) ask.Answer {
-	call := func() ask.Answer {
+func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]string) query.Answer {
+	call := func() query.Answer {
 		text, _ := json.Marshal(claimed) // only strings
 		return s.call(ctx, "verifyinfo", map[string]string{"certificateData": string(text)}, decodeResult)
 	}
 	a := call()
-	if a.Match == ask.Different && claimed[dialect.HolderName]+claimed[dialect.HolderNumber] != "" {
+	if a.Match == query.Different && claimed[dialect.HolderName]+claimed[dialect.HolderNumber] != "" {
 		stored := s.queryInfo(ctx, q.Identifier)
-		if stored.Outcome == ask.TryLater {
-			return ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell} // a failure would reveal the miss without counting it
+		if stored.Outcome == query.TryLater {
+			return query.Answer{Outcome: query.Answered, Match: query.CannotTell} // a failure would reveal the miss without counting it
 		}
-		if holder := respell(claimed, stored.Fields); holder != ask.Different {
-			if a = call(); a.Match == "" || a.Match == ask.Same && holder != ask.Same {
-				a = ask.Answer{Outcome: ask.Answered, Match: ask.CannotTell}
+		if holder := respell(claimed, stored.Fields); holder != query.Different {
+			if a = call(); a.Match == "" || a.Match == query.Same && holder != query.Same {
+				a = query.Answer{Outcome: query.Answered, Match: query.CannotTell}
 			}
 		}
 	}
 	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} { // equal bytes prove nothing if they are masked or lost
-		if value := claimed[field]; a.Match == ask.Same && value != "" && dialect.Compare(field, value, value) != ask.Same {
-			a.Match, a.Status = ask.CannotTell, ""
+		if value := claimed[field]; a.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
+			a.Match, a.Status = query.CannotTell, ""
 		}
 	}
 	return a
 }
 
 // respell replaces the claimed name and number by the stored ones, and returns their match. Different means that there is no other spelling.
-func respell(claimed, stored map[string]string) ask.Match {
-	match, changed := ask.Same, false
+func respell(claimed, stored map[string]string) query.Match {
+	match, changed := query.Same, false
 	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
 		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.Masked(own) {
 			match, changed = match.And(dialect.Compare(field, claimed[field], own)), true
@@ -153,34 +153,34 @@ func respell(claimed, stored map[string]string) ask.Match {
 		changed = true
 	}
 	if !changed {
-		return ask.Different
+		return query.Different
 	}
 	return match
 }
 
-func decodeResult(r *dialect.Reader, data any) ask.Answer {
+func decodeResult(r *dialect.Reader, data any) query.Answer {
 	object := r.Object(data)
 	code := r.Code(object["result"], object["message"])
 	if status := dialect.National.StatusOf(dialect.Same, code); status != "" {
-		return ask.Answer{Match: ask.Same, Status: status}
+		return query.Answer{Match: query.Same, Status: status}
 	}
 	for m, codes := range dialect.Matches {
 		if code.Number == codes[dialect.National].Number || code.Number == codes[dialect.CertShare].Number {
-			return ask.Answer{Match: m}
+			return query.Answer{Match: m}
 		}
 	}
 	return unusable
 }
 
-func match(claimed, stored map[string]string) ask.Match {
+func match(claimed, stored map[string]string) query.Match {
 	stated := map[string]string{}
 	for name, value := range claimed {
 		stated[dialect.LongName(name)] = value
 	}
-	return dialect.Match(ask.Holder{}, stated, names.Holders(dialect.HolderIn(stored)), stored)
+	return dialect.Match(query.Holder{}, stated, names.Holders(dialect.HolderIn(stored)), stored)
 }
 
-func (s *Store) copy(ctx context.Context, q *ask.Question) ask.Answer {
+func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 	operation, request := "downloadfile", map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
 	if s.dialect == dialect.CertShare {
 		operation = "downloadFile"
@@ -191,16 +191,16 @@ func (s *Store) copy(ctx context.Context, q *ask.Question) ask.Answer {
 	if !q.Until.IsZero() {
 		request["certificateCopyExpiringTime"] = q.Until.Std().In(trust.China).Format(time.DateTime)
 	}
-	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) ask.Answer {
+	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
 		object := r.Object(data)
 		file, id := r.File(object["content"]), cmp.Or(r.Text(object[dialect.Identifier]), r.Text(object["certIdentifier"]), q.Identifier)
 		if len(file) == 0 || id != q.Identifier {
 			return unusable
 		}
-		return ask.Answer{Format: q.Format, File: file}
+		return query.Answer{Format: q.Format, File: file}
 	})
 	if a.Status != "" {
-		a.Outcome, a.Reason = ask.NotAllowed, "not-in-force"
+		a.Outcome, a.Reason = query.NotAllowed, "not-in-force"
 	}
 	return a
 }

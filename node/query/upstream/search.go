@@ -7,28 +7,28 @@ import (
 	"unicode"
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-func (s *Store) search(ctx context.Context, q *ask.Question) ask.Answer {
+func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 	if s.dialect == dialect.CertShare { // takes no name
 		return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
 			"holderCode": q.Holder.Number, "holderTypeCode": numberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
-		}, func(r *dialect.Reader, data any) ask.Answer {
+		}, func(r *dialect.Reader, data any) query.Answer {
 			return s.found(r, r.Decrypt(s.key, r.Object(data)["certData"]), q.Holder)
 		})
 	}
 	h := q.Holder
 	return s.call(ctx, "query", map[string]string{
 		"certificateHolder": h.Name, dialect.HolderNumber: h.Number, dialect.HolderType: h.NumberType, dialect.TypeCode: q.Type,
-	}, func(r *dialect.Reader, data any) ask.Answer { return s.found(r, data, h) })
+	}, func(r *dialect.Reader, data any) query.Answer { return s.found(r, data, h) })
 }
 
 // numberType returns the stated type of a holder's number, which CertShare demands. Without one, the number is an organisation's if it
 // can only be that, and otherwise a citizen's.
-func numberType(h ask.Holder) string {
+func numberType(h query.Holder) string {
 	number := names.NumberKey(h.Number)
 	_, notCitizen := identifier.ParseCitizen(number)
 	if _, err := identifier.ParseUSCC(number); err == nil && notCitizen != nil {
@@ -38,7 +38,7 @@ func numberType(h ask.Holder) string {
 }
 
 // found reads a list of licences, and omits those that state another name.
-func (s *Store) found(r *dialect.Reader, data any, h ask.Holder) (a ask.Answer) {
+func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answer) {
 	list := r.List(data)
 	if list == nil {
 		return unusable
@@ -48,12 +48,12 @@ func (s *Store) found(r *dialect.Reader, data any, h ask.Holder) (a ask.Answer) 
 		if !mayInclude(f[dialect.HolderNumber], h.Number) || f[dialect.Identifier] == "" {
 			return unusable
 		}
-		if stored := f[dialect.HolderName]; stored == "" || names.Finds(h.Name, names.HeldBy(ask.Holder{Name: h.Name}, []ask.Holder{{Name: stored}})) {
-			a.Found = append(a.Found, ask.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
+		if stored := f[dialect.HolderName]; stored == "" || names.Finds(h.Name, names.HeldBy(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
+			a.Found = append(a.Found, query.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
 		}
 	}
 	if len(a.Found) == 0 {
-		a.Outcome = ask.NotFound
+		a.Outcome = query.NotFound
 	}
 	return a
 }
@@ -67,5 +67,5 @@ func mayInclude(holders, number string) bool {
 		}
 		return " " + strings.Join(all, " ") + " "
 	}
-	return names.CompareNumbers(number, holders) != ask.Different || strings.Contains(words(holders), words(number))
+	return names.CompareNumbers(number, holders) != query.Different || strings.Contains(words(holders), words(number))
 }

@@ -10,20 +10,20 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/sharing"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // A byteStore has one licence with this name, and compares bytes.
 type byteStore string
 
-func (name byteStore) Ask(_ context.Context, q ask.Question) ask.Answer {
+func (name byteStore) Ask(_ context.Context, q query.Query) query.Answer {
 	if q.Holder.Name == "" || q.Holder.Name == string(name) {
-		return ask.Answer{
-			Outcome: ask.Answered, Status: "active", Match: ask.Same,
+		return query.Answer{
+			Outcome: query.Answered, Status: "active", Match: query.Same,
 			Fields: map[string]string{dialect.Identifier: "ID", dialect.HolderName: string(name)},
 		}
 	}
-	return ask.Answer{Outcome: ask.Answered, Match: ask.Different}
+	return query.Answer{Outcome: query.Answered, Match: query.Different}
 }
 
 func TestStoreThatComparesBytes(t *testing.T) {
@@ -38,9 +38,9 @@ func TestStoreThatComparesBytes(t *testing.T) {
 		{"刘\u4dae", "刘龑", "answered different"},
 	} {
 		s := open(t, "gbt36906", sharing.New(sharing.Config{
-			Asker: byteStore(c.stored), Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
+			Sender: byteStore(c.stored), Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 		}).ServeHTTP)
-		q := question(ask.Compare)
+		q := newQuery(query.Compare)
 		q.Holder.Name, q.Fields[dialect.HolderName] = c.stated, c.stated
 		if got := summary(s.Ask(t.Context(), q)); got != c.want {
 			t.Errorf("comparison of %+q with %+q = %q, want %q", c.stated, c.stored, got, c.want)
@@ -55,7 +55,7 @@ func TestCharsetOfAStore(t *testing.T) {
 			fmt.Fprint(w, `{"head":{"status":0},"data":{"certData":{"zzbs":"ID","czzt":"`+"\xd6\xa3\xce\xb0"+`"}}}`)
 		})
 		s.cfg.Charset = c.setting
-		if got := s.Ask(t.Context(), question(ask.Info)).Fields[dialect.HolderName]; got != c.want {
+		if got := s.Ask(t.Context(), newQuery(query.Info)).Fields[dialect.HolderName]; got != c.want {
 			t.Errorf("header %q, setting %q: the name is %q, want %q", c.header, c.setting, got, c.want)
 		}
 	}

@@ -27,18 +27,18 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/node/security/tlcp"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const (
-	answerWithin = 6 * time.Second // leaves time for the way back to the asker
+	answerWithin = 6 * time.Second // leaves time for the way back to the requester
 	maxAnswer    = 2 << 20         // bytes without a file; fields may include a photo
 )
 
 // A Store is a client of a licence store. It is safe for concurrent use.
 type Store struct {
-	Log *slog.Logger // receives the causes of failed calls; set it before the first question
+	Log *slog.Logger // receives the causes of failed calls; set it before the first query
 
 	cfg       config.Store
 	dialect   dialect.Dialect
@@ -78,19 +78,19 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 	return s, nil
 }
 
-// UseRoots supplies the certificates of the setting ca. Call it before the first question.
+// UseRoots supplies the certificates of the setting ca. Call it before the first query.
 func (s *Store) UseRoots(roots *x509.CertPool) {
 	s.link.Roots = roots
 	s.transport = outbound.NewTransport(s.link)
 }
 
-// UseTLCP supplies the opened files of the setting tlcp. Call it before the first question.
+// UseTLCP supplies the opened files of the setting tlcp. Call it before the first query.
 func (s *Store) UseTLCP(c *tlcp.Config) {
 	s.link.TLCP = c
 	s.transport = outbound.NewTransport(s.link)
 }
 
-// DialWith sets the function that opens connections. Call it before the first question.
+// DialWith sets the function that opens connections. Call it before the first query.
 func (s *Store) DialWith(dial func(ctx context.Context, address string) (net.Conn, error)) {
 	s.link.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }
 	s.transport = outbound.NewTransport(s.link)
@@ -118,15 +118,15 @@ func (s *Store) currentToken() string {
 
 // The answers for failures.
 var (
-	unreachable = ask.Answer{Outcome: ask.TryLater, Reason: "store-unavailable"}
-	unusable    = ask.Answer{Outcome: ask.NotProvided, Reason: "bad-store-answer"}
-	refused     = ask.Answer{Outcome: ask.NotProvided, Reason: "store-refused"}
+	unreachable = query.Answer{Outcome: query.TryLater, Reason: "store-unavailable"}
+	unusable    = query.Answer{Outcome: query.NotProvided, Reason: "bad-store-answer"}
+	refused     = query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
 )
 
 // A decoder turns the data of a good response into an answer. The outcome defaults to "answered".
-type decoder func(r *dialect.Reader, data any) ask.Answer
+type decoder func(r *dialect.Reader, data any) query.Answer
 
-func (s *Store) call(ctx context.Context, operation string, request map[string]string, decode decoder) (a ask.Answer) {
+func (s *Store) call(ctx context.Context, operation string, request map[string]string, decode decoder) (a query.Answer) {
 	limit := maxAnswer
 	if strings.EqualFold(operation, "downloadfile") {
 		limit = dialect.MaxFileMessage
@@ -135,7 +135,7 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 	status, body := got.status, got.body
 	var code dialect.Code
 	defer func() {
-		if (a.Outcome == ask.TryLater || a.Outcome == ask.NotProvided) && !errors.Is(err, context.Canceled) {
+		if (a.Outcome == query.TryLater || a.Outcome == query.NotProvided) && !errors.Is(err, context.Canceled) {
 			s.Log.Warn("a call to the licence store failed", "operation", operation, "reason", a.Reason,
 				"http", status, "status", code.Number, "error", loggable(err))
 		}
@@ -158,7 +158,7 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
 		return unreachable
 	}
-	if a.Outcome = cmp.Or(a.Outcome, ask.Answered); r.Err != nil || a.Check() != nil {
+	if a.Outcome = cmp.Or(a.Outcome, query.Answered); r.Err != nil || a.Check() != nil {
 		return unusable
 	}
 	return a
@@ -183,7 +183,7 @@ type reply struct {
 
 func (s *Store) post(ctx context.Context, operation string, data map[string]string, limit int) (reply, error) {
 	maps.DeleteFunc(data, func(_, value string) bool { return value == "" })
-	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, ask.NewID()), "accessToken": s.currentToken()}
+	head := map[string]string{"accessId": cmp.Or(s.cfg.AccessID, query.NewID()), "accessToken": s.currentToken()}
 	body, _ := json.Marshal(dialect.Object{"head": head, "data": data}) // only strings
 	return s.send(ctx, operation, http.Header{repeatable: nil}, body, limit)
 }
@@ -208,19 +208,19 @@ func (s *Store) send(ctx context.Context, operation string, header http.Header, 
 }
 
 // refusal translates a head.status other than 0. For a licence that is not in force, the answer has only the status.
-func (s *Store) refusal(code dialect.Code) ask.Answer {
+func (s *Store) refusal(code dialect.Code) query.Answer {
 	if cause, err := strconv.Atoi(code.Words); err == nil && code.Number == 1 && s.dialect == dialect.National {
 		code.Number = cause
 	}
 	switch code.Number {
-	case dialect.Outcomes[ask.NotFound][s.dialect].Number:
-		return ask.Answer{Outcome: ask.NotFound}
-	case dialect.Outcomes[ask.TryLater][s.dialect].Number, dialect.Outcomes[ask.Limited][s.dialect].Number:
+	case dialect.Outcomes[query.NotFound][s.dialect].Number:
+		return query.Answer{Outcome: query.NotFound}
+	case dialect.Outcomes[query.TryLater][s.dialect].Number, dialect.Outcomes[query.Limited][s.dialect].Number:
 		return unreachable
 	}
 	status := s.dialect.StatusOf(dialect.NotInForce, code)
 	if status == "" || code == dialect.BadToken[dialect.CertShare] { // its number means "cancelled" in the other dialect
 		return refused
 	}
-	return ask.Answer{Outcome: ask.Answered, Status: status}
+	return query.Answer{Outcome: query.Answered, Status: status}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/hutong-project/hutong/node/query/sharing"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 func open(t testing.TB, name string, h http.HandlerFunc) *Store {
@@ -39,23 +39,23 @@ func open(t testing.TB, name string, h http.HandlerFunc) *Store {
 	return s
 }
 
-func question(op ask.Operation) ask.Question {
-	return ask.Question{
-		Operation: op, Identifier: "ID", Type: "T", Holder: ask.Holder{Number: "99"}, Fields: map[string]string{dialect.HolderName: "甲"},
+func newQuery(op query.Operation) query.Query {
+	return query.Query{
+		Operation: op, Identifier: "ID", Type: "T", Holder: query.Holder{Number: "99"}, Fields: map[string]string{dialect.HolderName: "甲"},
 		Purpose: "事项", Format: "pdf", Until: 1_800_000_000,
 	}
 }
 
-func summary(a ask.Answer) string {
+func summary(a query.Answer) string {
 	return strings.Join(strings.Fields(fmt.Sprintln(a.Outcome, a.Reason, a.Match, a.Status, a.Fields["certificateIssuedDate"], string(a.File))), " ")
 }
 
 // oneLicence is a store whose only licence has this status.
 type oneLicence string
 
-func (status oneLicence) Ask(_ context.Context, q ask.Question) ask.Answer {
-	return ask.Answer{
-		Outcome: ask.Answered, Status: string(status), Match: ask.Same, Found: []ask.Found{{Identifier: "ID"}},
+func (status oneLicence) Ask(_ context.Context, q query.Query) query.Answer {
+	return query.Answer{
+		Outcome: query.Answered, Status: string(status), Match: query.Same, Found: []query.Found{{Identifier: "ID"}},
 		Fields: map[string]string{dialect.Identifier: "ID", dialect.HolderName: "甲"}, File: []byte(q.Format + " " + q.Until.String()),
 	}
 }
@@ -65,20 +65,20 @@ func TestRoundTrip(t *testing.T) {
 	for _, name := range []string{"gbt36906", "certshare"} {
 		for status := range dialect.Same {
 			s := open(t, name, sharing.New(sharing.Config{
-				Asker: oneLicence(status), Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
+				Sender: oneLicence(status), Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
 				Settings: config.Sharing{PublicKey: config.RecipientKey(hex.EncodeToString(key.Public().Point()))},
 			}).ServeHTTP)
 			s.key = key
-			want := map[ask.Operation]string{ask.Status: "answered " + status, ask.Info: "answered " + status, ask.Copy: "not-allowed not-in-force " + status}
+			want := map[query.Operation]string{query.Status: "answered " + status, query.Info: "answered " + status, query.Copy: "not-allowed not-in-force " + status}
 			if status == "active" {
-				want[ask.Search], want[ask.Compare], want[ask.Copy] = "answered", "answered same active", "answered pdf 2027-01-15T08:00:00Z"
+				want[query.Search], want[query.Compare], want[query.Copy] = "answered", "answered same active", "answered pdf 2027-01-15T08:00:00Z"
 			}
 			for op := range want {
-				a := s.Ask(t.Context(), question(op))
+				a := s.Ask(t.Context(), newQuery(op))
 				if got := summary(a); got != want[op] {
 					t.Errorf("%s %s: %q, want %q", name, op, got, want[op])
 				}
-				if a.Status == ask.Active && a.Fields == nil {
+				if a.Status == query.Active && a.Fields == nil {
 					t.Errorf("%s %s: active without the fields that may contradict it", name, op)
 				}
 			}
@@ -91,44 +91,44 @@ func TestOddAndHostileStores(t *testing.T) {
 	good := func(data string) string { return `{"head":{"status":0},"data":` + data + `}` }
 	for _, c := range []struct {
 		dialect    string
-		op         ask.Operation
+		op         query.Operation
 		status     int
 		body, want string
 	}{
-		{"gbt36906", ask.Info, 200, "<html>", bad},
-		{"gbt36906", ask.Info, 200, "", later},
-		{"gbt36906", ask.Info, 502, "<html>", later},
-		{"gbt36906", ask.Info, 404, "", denied},
-		{"gbt36906", ask.Info, 307, "", denied},
-		{"gbt36906", ask.Info, 200, `{"head":{"status":"1","message":"3"}}`, "not-found"},
-		{"gbt36906", ask.Info, 200, `{"head":{"status":"1","message":"2"}}`, later},
-		{"gbt36906", ask.Info, 200, `{"head":{"status":"1","message":"未获得授权"}}`, denied},
-		{"gbt36906", ask.Info, 200, good(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
-		{"gbt36906", ask.Info, 200, good(`{"certificateData":{"ZZBS":"ID","ZZBFRQ":1801324800000}}`), "answered 2027-01-31"},
-		{"gbt36906", ask.Compare, 200, `{"data":{"result":"0"}}`, bad},
-		{"gbt36906", ask.Compare, 200, good(`{}`), bad},
-		{"gbt36906", ask.Compare, 200, good(`{"result":6}`), "answered different"},
-		{"gbt36906", ask.Compare, 200, good(`{"result":0}`) + strings.Repeat(" ", maxAnswer), bad},
-		{"gbt36906", ask.Search, 200, good(`null`), bad},
-		{"gbt36906", ask.Search, 200, good(`[]`), "not-found"},
-		{"gbt36906", ask.Search, 200, good(`{"ZZBS":"ID"}`), "answered"},
-		{"gbt36906", ask.Copy, 200, good(`{"certificateIdentifier":"OTHER","content":"AAAA"}`), bad},
-		{"gbt36906", ask.Copy, 200, good(`{"content":"https://elsewhere.example"}`), bad},
-		{"certshare", ask.Info, 200, `{"head":{"status":11}}`, denied},
-		{"certshare", ask.Info, 200, good(`{"certData":"04AB"}`), bad},
-		{"certshare", ask.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
-		{"certshare", ask.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},
-		{"certshare", ask.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77"}]}`), bad},
-		{"certshare", ask.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"甲"}}`), "answered same active"},
-		{"certshare", ask.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"乙"}}`), "answered different active"},
-		{"certshare", ask.Compare, 200, good(`{"certData":{"zzbs":"ID"}}`), "answered cannot-tell active"},
+		{"gbt36906", query.Info, 200, "<html>", bad},
+		{"gbt36906", query.Info, 200, "", later},
+		{"gbt36906", query.Info, 502, "<html>", later},
+		{"gbt36906", query.Info, 404, "", denied},
+		{"gbt36906", query.Info, 307, "", denied},
+		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"3"}}`, "not-found"},
+		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"2"}}`, later},
+		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"未获得授权"}}`, denied},
+		{"gbt36906", query.Info, 200, good(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
+		{"gbt36906", query.Info, 200, good(`{"certificateData":{"ZZBS":"ID","ZZBFRQ":1801324800000}}`), "answered 2027-01-31"},
+		{"gbt36906", query.Compare, 200, `{"data":{"result":"0"}}`, bad},
+		{"gbt36906", query.Compare, 200, good(`{}`), bad},
+		{"gbt36906", query.Compare, 200, good(`{"result":6}`), "answered different"},
+		{"gbt36906", query.Compare, 200, good(`{"result":0}`) + strings.Repeat(" ", maxAnswer), bad},
+		{"gbt36906", query.Search, 200, good(`null`), bad},
+		{"gbt36906", query.Search, 200, good(`[]`), "not-found"},
+		{"gbt36906", query.Search, 200, good(`{"ZZBS":"ID"}`), "answered"},
+		{"gbt36906", query.Copy, 200, good(`{"certificateIdentifier":"OTHER","content":"AAAA"}`), bad},
+		{"gbt36906", query.Copy, 200, good(`{"content":"https://elsewhere.example"}`), bad},
+		{"certshare", query.Info, 200, `{"head":{"status":11}}`, denied},
+		{"certshare", query.Info, 200, good(`{"certData":"04AB"}`), bad},
+		{"certshare", query.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"997"}]}`), bad},
+		{"certshare", query.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77^99"}]}`), "answered"},
+		{"certshare", query.Search, 200, good(`{"certData":[{"zzbs":"ID","czztdm":"77"}]}`), bad},
+		{"certshare", query.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"甲"}}`), "answered same active"},
+		{"certshare", query.Compare, 200, good(`{"certData":{"zzbs":"ID","xm":"乙"}}`), "answered different active"},
+		{"certshare", query.Compare, 200, good(`{"certData":{"zzbs":"ID"}}`), "answered cannot-tell active"},
 	} {
 		s := open(t, c.dialect, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "/elsewhere")
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, c.body)
 		})
-		if got := summary(s.Ask(t.Context(), question(c.op))); got != c.want {
+		if got := summary(s.Ask(t.Context(), newQuery(c.op))); got != c.want {
 			t.Errorf("%s %s, %d %.90s: %q, want %q", c.dialect, c.op, c.status, c.body, got, c.want)
 		}
 	}
@@ -140,7 +140,7 @@ func TestHangingStore(t *testing.T) {
 		giveUp()
 		<-t.Context().Done()
 	})
-	if a := s.Ask(ctx, question(ask.Info)); a.Outcome != ask.TryLater {
+	if a := s.Ask(ctx, newQuery(query.Info)); a.Outcome != query.TryLater {
 		t.Errorf("got %+v", a)
 	}
 }

@@ -129,7 +129,7 @@ func (s *database) Err() error {
 	return nil
 }
 
-// checkSpace returns ErrNoSpace if less than minFree is available. Opening the store also needs space. Every question waits for this
+// checkSpace returns ErrNoSpace if less than minFree is available. Opening the store also needs space. Every query waits for this
 // check, so a roomy disk is examined only once a second.
 func (s *database) checkSpace() error {
 	if last := s.roomy.Load(); last != nil && time.Since(*last) < time.Second {

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-// padding hides from the length of a row whether it has an asker, and its result.
+// padding hides from the length of a row whether it has a requester, and its result.
 const padding = 160
 
 // A rowCipher has the keys of one partition. It is not safe for concurrent use.

@@ -23,13 +23,13 @@ type Kind byte
 
 // The kinds.
 const (
-	Gaps      Kind = 'g' // records that name a loss
-	Questions Kind = 'q'
-	Verdicts  Kind = 'v'
+	Gaps     Kind = 'g' // records that name a loss
+	Queries  Kind = 'q'
+	Verdicts Kind = 'v'
 )
 
 // Kinds lists all kinds. It must not be changed.
-var Kinds = []Kind{Gaps, Questions, Verdicts}
+var Kinds = []Kind{Gaps, Queries, Verdicts}
 
 // Days returns the length of the kind's partitions. A query reads once from each partition, so they are longer than a day. Inserts
 // spread over a whole partition and expiry reads one, so those of the numerous verdicts are the shortest.

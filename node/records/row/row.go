@@ -39,7 +39,7 @@ func KeyAt(subject trust.Subject, p wire.UsePosition) (k Key) {
 // AppendValue appends what the key of a well-formed record does not contain.
 func AppendValue(b []byte, u *wire.Use) []byte {
 	b = append(b, byte(u.Result))
-	for _, text := range [...]string{u.Asker, u.Authority, string(u.Verifier), string(u.Home), strings.Join(u.Reasons, " "), u.Matter, u.Case, u.Purpose} {
+	for _, text := range [...]string{u.Requester, u.Authority, string(u.Verifier), string(u.Home), strings.Join(u.Reasons, " "), u.Matter, u.Case, u.Purpose} {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
 	return b
@@ -62,7 +62,7 @@ func Parse(key Key, value []byte) (wire.Use, error) {
 		p[8-timeSize+i] = ^b
 	}
 	u := wire.Use{
-		ID: [16]byte(p[8:]), Time: p.Time(), Result: wire.UseResult(value[0]), Asker: texts[0], Authority: texts[1],
+		ID: [16]byte(p[8:]), Time: p.Time(), Result: wire.UseResult(value[0]), Requester: texts[0], Authority: texts[1],
 		Verifier: trust.Province(texts[2]), Home: trust.Province(texts[3]), Reasons: strings.Fields(texts[4]), Matter: texts[5], Case: texts[6], Purpose: texts[7],
 	}
 	copy(u.Subject[:], key[:SubjectSize])

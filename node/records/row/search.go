@@ -13,7 +13,7 @@ const MaxExamined = 1 << 16
 
 // A Search is a query of one store, and what it has found so far.
 type Search struct {
-	Query wire.UseQuery // From must be within the retention of questions, and Before at most minutes ahead
+	Query wire.UseQuery // From must be within the retention of queries, and Before at most minutes ahead
 	Since trust.Time    // older records of verdicts have expired
 	Found
 }

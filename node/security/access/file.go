@@ -80,9 +80,9 @@ func AddHoldersToken(path, name string) (string, error) {
 	return Add(path, Principal{Name: name, Role: RoleHolders})
 }
 
-// AddAskerToken is AddToken for an office that only asks questions.
-func AddAskerToken(path, name, office string) (string, error) {
-	return Add(path, Principal{Name: name, Role: RoleAsker, Office: office})
+// AddRequesterToken is AddToken for an office that only sends queries.
+func AddRequesterToken(path, name, office string) (string, error) {
+	return Add(path, Principal{Name: name, Role: RoleRequester, Office: office})
 }
 
 // Add is AddToken for any role. It sets who.Digest.

@@ -33,7 +33,7 @@ func TestMirrorEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, err := tokens.Principal(token)
-	if err != nil || !p.Mirror() || !p.Machine || p.SubjectKeys || p.Asker() != "" || p.Address != "https://suzhou.example" || len(tokens.Mirrors()) != 1 {
+	if err != nil || !p.Mirror() || !p.Machine || p.SubjectKeys || p.Requester() != "" || p.Address != "https://suzhou.example" || len(tokens.Mirrors()) != 1 {
 		t.Errorf("Principal = %+v, %v, want the one mirror, without subject keys", p, err)
 	}
 }

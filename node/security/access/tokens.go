@@ -31,16 +31,16 @@ const (
 	RoleAuthority = "authority" // pushes its own status changes; the default
 	RoleOperator  = "operator"  // runs the cluster: takes backups of it
 	RoleHolders   = "holders"   // the holder platform: acts on behalf of holders
-	RoleAsker     = "asker"     // an office that asks questions and issues nothing
+	RoleRequester = "requester" // an office that sends queries and issues nothing
 	RoleMirror    = "mirror"    // a mirror of this province: see mirrors.go
 )
 
 // A Principal is the owner of a token or a certificate. Only an authority may push status events, and only its own.
 type Principal struct {
 	Name      string `yaml:"name" json:"name"`                              // for logs
-	Role      string `yaml:"role,omitempty" json:"role,omitzero"`           // authority (default), operator, holders, asker or mirror
+	Role      string `yaml:"role,omitempty" json:"role,omitzero"`           // authority (default), operator, holders, requester or mirror
 	Authority string `yaml:"authority,omitempty" json:"authority,omitzero"` // 统一社会信用代码; empty for other roles
-	Office    string `yaml:"office,omitempty" json:"office,omitzero"`       // 统一社会信用代码; only with the role asker
+	Office    string `yaml:"office,omitempty" json:"office,omitzero"`       // 统一社会信用代码; only with the role requester
 	Digest    string `yaml:"digest" json:"digest"`                          // SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
 
 	Certificate string `yaml:"certificate,omitempty" json:"certificate,omitzero"` // DER in base64; empty for a token
@@ -62,8 +62,8 @@ func (p Principal) Operator() bool { return p.Role == RoleOperator }
 // Holders reports whether the principal is the holder platform.
 func (p Principal) Holders() bool { return p.Role == RoleHolders }
 
-// Asker returns the 统一社会信用代码 in whose name the principal may ask questions, or "".
-func (p Principal) Asker() string { return cmp.Or(p.Authority, p.Office) }
+// Requester returns the 统一社会信用代码 in whose name the principal may send queries, or "".
+func (p Principal) Requester() string { return cmp.Or(p.Authority, p.Office) }
 
 // MaySeeUses reports whether the principal may read records of use. An authority reads those of the credentials it issued, the holder
 // platform reads all, and an operator none.
@@ -71,13 +71,13 @@ func (p Principal) MaySeeUses() bool { return p.Authority != "" || p.Holders() }
 
 // complete reports whether the principal has the fields that its role requires.
 func (p Principal) complete() bool {
-	if _, err := trust.ParseDigest(p.Digest); err != nil || p.Name == "" || (p.Office != "") != (p.Role == RoleAsker) {
+	if _, err := trust.ParseDigest(p.Digest); err != nil || p.Name == "" || (p.Office != "") != (p.Role == RoleRequester) {
 		return false
 	}
 	switch p.Role {
 	case "", RoleAuthority:
 		return p.Authority != ""
-	case RoleOperator, RoleHolders, RoleAsker, RoleMirror:
+	case RoleOperator, RoleHolders, RoleRequester, RoleMirror:
 		return p.Authority == ""
 	}
 	return false
@@ -101,7 +101,7 @@ func Check(all []Principal) error {
 	seen := map[string]bool{}
 	for i, p := range all {
 		if !p.complete() || len(p.Enrolment) > maxEnrolment {
-			return fmt.Errorf("[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: asker with an office", i)
+			return fmt.Errorf("[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: requester with an office", i)
 		}
 		if seen[p.Digest] {
 			return fmt.Errorf("[%d] has the digest of an earlier entry; delete one of them", i)

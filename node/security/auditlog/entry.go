@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // Bounds of a stored entry.
@@ -27,7 +27,7 @@ const Omitted = "omitted"
 type Entry struct {
 	Time    trust.Time `json:"time"`             // set by the Log
 	Action  string     `json:"action"`           // from a fixed set, such as the patterns of routes
-	Outcome string     `json:"outcome,omitzero"` // Begun, an HTTP status, or the result of a verdict or question
+	Outcome string     `json:"outcome,omitzero"` // Begun, an HTTP status, or the result of a verdict or query
 	Refused bool       `json:"refused,omitzero"`
 	Request string     `json:"request,omitzero"` // pairs a Begun entry with its outcome
 
@@ -60,11 +60,13 @@ func Item(kind, value string) string {
 	return kind + ":" + clip(value)
 }
 
-// Changes reports whether q may store a request for consent or an objection. Other questions are look-ups.
-func Changes(q *ask.Question) bool { return q.Operation == ask.Consent || q.Operation == ask.Objection }
+// Changes reports whether q may store a request for consent or an objection. Other queries are look-ups.
+func Changes(q *query.Query) bool {
+	return q.Operation == query.Consent || q.Operation == query.Objection
+}
 
-// NoteQuestion adds the credential or person that q concerns, and its purpose. q must be normalized; see services.Normalize.
-func (e *Entry) NoteQuestion(q *ask.Question) {
+// NoteQuery adds the credential or person that q concerns, and its purpose. q must be normalized; see services.Normalize.
+func (e *Entry) NoteQuery(q *query.Query) {
 	e.Note("operation", string(q.Operation))
 	e.Note("identifier", q.Identifier)
 	e.Note("holder", q.Holder.Number)
@@ -76,13 +78,13 @@ func (e *Entry) NoteQuestion(q *ask.Question) {
 }
 
 // NoteAnswer sets the outcome and adds the credentials that a revealed.
-func (e *Entry) NoteAnswer(a *ask.Answer) {
-	e.Outcome, e.Refused = string(a.Outcome), a.Outcome != ask.Answered && a.Outcome != ask.NotFound
-	e.Note("question", a.ID)
+func (e *Entry) NoteAnswer(a *query.Answer) {
+	e.Outcome, e.Refused = string(a.Outcome), a.Outcome != query.Answered && a.Outcome != query.NotFound
+	e.Note("query", a.ID)
 	for _, found := range a.Found {
 		e.Note("identifier", found.Identifier)
 	}
-	var consent ask.ConsentState
+	var consent query.ConsentState
 	if len(a.Body) > 0 && strictjson.Unmarshal(a.Body, &consent) == nil {
 		for _, grant := range consent.Grants {
 			e.Note("identifier", grant.Identifier)

@@ -16,7 +16,7 @@ import (
 const countSent = `window.sent = 0; const own = fetch; window.fetch = (path, init) => (sent += init?.body instanceof FormData, own(path, init))`
 
 func TestAProvincesOwnCode(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
+	f := browsertest.Start(t, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
 		{Province: "310000"}, {Province: "330000", Codes: true}, {Province: "440000", Store: "gbt36906", Codes: true},
 	}})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
@@ -35,7 +35,7 @@ func TestAProvincesOwnCode(t *testing.T) {
 	see("用办事单位的账号登录", "signed-out", 0)
 
 	p.Go(browsertest.URL(v.here, "signin.html"))
-	p.SignIn(f.Askers["310000"].Token)
+	p.SignIn(f.Requesters["310000"].Token)
 	p.Press("开始工作")
 	p.Wait(`!location.pathname.endsWith("signin.html") && document.readyState === "complete"`)
 	p.WaitText("#result", "结果会显示在这里")

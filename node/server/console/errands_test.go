@@ -26,7 +26,7 @@ func TestErrands(t *testing.T) {
 		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
 		c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"copy"}}}
 	}
-	f := browsertest.Start(t, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
+	f := browsertest.Start(t, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence", localType}}}},
 		{Province: "440000", Store: "certshare", Codes: true, Configure: open}, // CertShare searches without the name
 		{Province: "330000", Store: "gbt36906", Configure: func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} }},
@@ -40,9 +40,9 @@ func TestErrands(t *testing.T) {
 	v.awaitVerdict(verdict.Valid, false)
 	bare, _ := f.Provinces["310000"].Authorities[0].Issue()
 
-	v.copyFromFile(f.Askers["310000"].Token, bare)
-	v.objectFromFile(f.Askers["310000"].Token)
-	v.abandonBeforeSignIn(f.Askers["310000"].Token, bare)
+	v.copyFromFile(f.Requesters["310000"].Token, bare)
+	v.objectFromFile(f.Requesters["310000"].Token)
+	v.abandonBeforeSignIn(f.Requesters["310000"].Token, bare)
 	v.copyFromLiveCode()
 	v.copyByLaw(f.Stores["330000"])
 	v.search()

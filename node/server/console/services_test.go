@@ -32,13 +32,13 @@ type visit struct {
 }
 
 func TestServices(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{{Province: "310000"}, {Province: "440000", Store: "gbt36906"}}})
+	f := browsertest.Start(t, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: "310000"}, {Province: "440000", Store: "gbt36906"}}})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], home: f.Clusters[1].Nodes[0], store: f.Stores["440000"], copyPath: filepath.Join(t.TempDir(), "copy.pdf")}
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.must(err)
 	v.clerk = browsertest.Open(t, browsertest.URL(v.here, "services.html"), browsertest.Script(keepDownloads))
-	v.clerk.SignIn(f.Askers["310000"].Token)
+	v.clerk.SignIn(f.Requesters["310000"].Token)
 	v.officer = browsertest.Open(t, browsertest.URL(v.home, "services.html#objections"))
 	v.officer.SignIn(v.store.Authority.Token)
 	v.see(v.officer, "没有异议", "no-objections")

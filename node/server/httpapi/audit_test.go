@@ -15,7 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/query/questions"
+	"github.com/hutong-project/hutong/node/query/queries"
 	"github.com/hutong-project/hutong/node/query/sharing"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/auditlog"
@@ -23,8 +23,8 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -146,23 +146,23 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	}
 }
 
-type silentAsker struct{}
+type silentSender struct{}
 
-func (silentAsker) Ask(context.Context, ask.Question) ask.Answer {
-	return ask.Answer{Outcome: ask.NotFound}
+func (silentSender) Ask(context.Context, query.Query) query.Answer {
+	return query.Answer{Outcome: query.NotFound}
 }
 
 func TestAuditNamesWhatARequestNames(t *testing.T) {
 	w, log := apitest.Open(t), new(fakeAudit)
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		c.Audit, c.Issuing.Proposals = log, w.Registry
-		c.More = func(f *apitest.Front) []route.Route { return questions.Routes(f.Shared, silentAsker{}, nil) }
+		c.More = func(f *apitest.Front) []route.Route { return queries.Routes(f.Shared, silentSender{}, nil) }
 	})
 	id, credential := strings.ToLower(apitest.Licence), "identifier:"+apitest.Licence
 	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.Operated.Code, id)
 	fields := fmt.Sprintf(`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`, id)
 	for _, c := range [][3]string{
-		{"questions", fields, credential}, {"questions", fields, "holder:99000019900101001X"}, {"questions", fields, "name:示例甲"},
+		{"queries", fields, credential}, {"queries", fields, "holder:99000019900101001X"}, {"queries", fields, "name:示例甲"},
 		{"credentials/status", fmt.Sprintf(`{"province":"310000","identifier":%q}`, id), credential},
 		{"credentials/history", fmt.Sprintf(`{"identifier":%q}`, id), credential},
 		{"status-previews", events, credential}, {"status-batches", events, credential}, {"status-proposals", events, credential},

@@ -310,7 +310,7 @@ func TestOpenAPI(t *testing.T) {
 // openAPITags groups the routes. A route belongs to the first group that matches its path.
 var openAPITags = []struct{ zh, en, paths string }{
 	{"核验", "Verification", "^/v1/(verify|offline)"},
-	{"跨省服务", "Services", "^/v1/(questions|identity|holder|consents|objections)"},
+	{"跨省服务", "Services", "^/v1/(queries|identity|holder|consents|objections)"},
 	{"现有共享接口", "GB/T 36906 and CertShare", "^/(license|CertShare|ChannelVerify|gb)/"},
 	{"证照状态", "Credential status", "^/v1/(credentials|status|feed|crls|subject|approval|proposal|authorit)"},
 	{"信任清单与各省互通", "Lists and federation", "^/v1/(national|trust|heads|federation|files)"},

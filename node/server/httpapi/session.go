@@ -145,7 +145,7 @@ func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
 	state := api.SessionState{Secure: access.SecureContext(c.R), OIDC: h.oidc != nil, Certificate: clientCertificate(c.R) != nil}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &api.SessionUser{
-			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Asker(),
+			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Requester(),
 			SecondsLeft: int(s.Left.Seconds()),
 		}
 	}

@@ -41,7 +41,7 @@ type AuditEntry struct {
 // Identify names the caller, unless p is zero.
 func (t *AuditEntry) Identify(p access.Principal) {
 	if t != nil && p.Name != "" {
-		t.entry.Who, t.entry.Role, t.entry.Office = p.Name, cmp.Or(p.Role, access.RoleAuthority), p.Asker()
+		t.entry.Who, t.entry.Role, t.entry.Office = p.Name, cmp.Or(p.Role, access.RoleAuthority), p.Requester()
 	}
 }
 

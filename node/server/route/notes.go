@@ -7,9 +7,9 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -68,16 +68,16 @@ func (t *AuditEntry) IdentifyClient(name, office string) {
 	}
 }
 
-// Asked records a normalized question and its answer. If the question changes something, the call counts as a change. Asked returns the
+// Asked records a normalized query and its answer. If the query changes something, the call counts as a change. Asked returns the
 // result of answer, or "try later" without calling it.
-func (t *AuditEntry) Asked(q *ask.Question, answer func() ask.Answer) ask.Answer {
+func (t *AuditEntry) Asked(q *query.Query, answer func() query.Answer) query.Answer {
 	if t == nil {
 		return answer()
 	}
-	if t.entry.NoteQuestion(q); auditlog.Changes(q) {
+	if t.entry.NoteQuery(q); auditlog.Changes(q) {
 		t.class = AuditChange
 	}
-	a := ask.Answer{Outcome: ask.TryLater}
+	a := query.Answer{Outcome: query.TryLater}
 	if t.begin() == nil {
 		a = answer()
 	}

@@ -16,7 +16,7 @@ var (
 	AuthorityOnly       = RequireToken(func(p access.Principal) bool { return p.Authority != "" }, ErrOtherAuthority)
 	AuthorityOrOperator = RequireToken(func(p access.Principal) bool { return p.Authority != "" || p.Operator() }, errOnlyUses)
 	AuthorityOrHolders  = RequireToken(access.Principal.MaySeeUses, errUsesForbidden)
-	AskersOnly          = RequireToken(func(p access.Principal) bool { return p.Asker() != "" }, Forbidden("This requires the access token of an authority or an asker"))
+	RequestersOnly      = RequireToken(func(p access.Principal) bool { return p.Requester() != "" }, Forbidden("This requires the access token of an authority or a requester"))
 	HoldersOnly         = RequireToken(access.Principal.Holders, Forbidden("This requires the access token of the holder platform"))
 	MirrorsOnly         = RequireToken(access.Principal.Mirror, Forbidden("This requires the access token of a mirror"))
 )
@@ -58,7 +58,7 @@ func (c *Call) Standing() func() error {
 	}
 	return func() error {
 		p, err := find(key)
-		if err == nil && (p.Role != was.Role || p.Asker() != was.Asker()) {
+		if err == nil && (p.Role != was.Role || p.Requester() != was.Requester()) {
 			return access.ErrUnknownToken
 		}
 		return err

@@ -61,8 +61,8 @@ func Judged(f *Front, text string) (v verdict.Verdict) {
 	return v
 }
 
-// Question returns the JSON body of a request to verify.
-func Question(t testing.TB, in verdict.Request) string {
+// Query returns the JSON body of a request to verify.
+func Query(t testing.TB, in verdict.Request) string {
 	t.Helper()
 	return string(Must[[]byte](t)(strictjson.Marshal(in)))
 }

@@ -35,7 +35,7 @@ func askCode(v *visit) {
 	if v.turn%4 == 2 {
 		body["holderName"], body["holderNumber"] = v.demandAnother()
 	}
-	if !v.send(request{token: v.node.home.askerToken, body: body}, &out).ok() {
+	if !v.send(request{token: v.node.home.requesterToken, body: body}, &out).ok() {
 		return
 	}
 	if out.Envelope != "" {
@@ -59,7 +59,7 @@ func askByQRCode(v *visit) {
 		}
 	}
 	data := object{"qrcode": v.showCode(), "useCause": "测试"}
-	v.send(request{route: "POST " + path.Join("/", v.route), body: object{"head": object{"accessToken": v.node.home.askerToken}, "data": data}}, &out)
+	v.send(request{route: "POST " + path.Join("/", v.route), body: object{"head": object{"accessToken": v.node.home.requesterToken}, "data": data}}, &out)
 	v.detail += " " + out.Head.Message
 	switch out.Head.Status {
 	case "0":

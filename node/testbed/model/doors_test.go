@@ -62,7 +62,7 @@ var doors = []*door{
 	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, at: everywhere, ask: askPage},
 	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
 	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
-	{name: "questions", routes: []string{"POST /v1/questions"}, source: homeState, serves: stored, at: everywhere, ask: askQuestion},
+	{name: "queries", routes: []string{"POST /v1/queries"}, source: homeState, serves: stored, at: everywhere, ask: askQuery},
 	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, at: everywhere, ask: askCode},
 	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
 	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, at: everywhere, ask: askIdentity},
@@ -82,7 +82,7 @@ func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
 func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
 
-// A visit is one question at one door, and its answer.
+// A visit is one query at one door, and its answer.
 type visit struct {
 	*world
 	model.Statement
@@ -90,12 +90,12 @@ type visit struct {
 	node    *member
 	licence *licence
 	route   string
-	turn    int // selects a form or a variant of the question
+	turn    int // selects a form or a variant of the query
 
 	form    string // empty unless the door is shown one
 	detail  string
 	inDoubt bool // the status look-up has found a void event
-	excused bool // the door cannot answer this question even if all is healed
+	excused bool // the door cannot answer this query even if all is healed
 }
 
 // ask asks the doors about l at every running node, and checks the answers against the model. A node may make progress between two
@@ -242,7 +242,7 @@ func (v *visit) hearVerdict(in *verdict.Verdict) {
 	v.hear(j)
 }
 
-// hearStatus records a status of the log or of a question. The empty status means that the log has no event.
+// hearStatus records a status of the log or of a query. The empty status means that the log has no event.
 func (v *visit) hearStatus(status string, fresh bool) {
 	v.detail += " " + status
 	if a := answerOf(status); a == model.Invalid {
@@ -318,7 +318,7 @@ func (v *visit) share(national, certShare object) string {
 		Head struct{ Message string }
 		Data struct{ Result, Message string }
 	}
-	v.send(request{route: route, body: object{"head": object{"accessToken": v.node.home.askerToken}, "data": data}}, &out)
+	v.send(request{route: route, body: object{"head": object{"accessToken": v.node.home.requesterToken}, "data": data}}, &out)
 	v.detail += " " + out.Head.Message + " " + out.Data.Message
 	return out.Data.Result
 }
@@ -343,7 +343,7 @@ func askVerifyInfo(v *visit) {
 	}
 }
 
-func askQuestion(v *visit) {
+func askQuery(v *visit) {
 	v.detail = []string{"status", "compare", "info", "status", "copy"}[v.turn%5]
 	q := object{"operation": v.detail, "identifier": v.licence.identifier, "province": v.licence.home().Code, "purpose": "测试"}
 	if v.detail == "compare" {
@@ -354,7 +354,7 @@ func askQuestion(v *visit) {
 	}
 	v.excused = v.detail == "copy" // a copy has no status, and needs a valid seal
 	var a api.Answer
-	v.send(request{token: v.node.home.askerToken, body: q}, &a)
+	v.send(request{token: v.node.home.requesterToken, body: q}, &a)
 	v.detail += " " + string(a.Outcome) + " " + a.Reason
 	switch {
 	case a.File != nil:
@@ -373,7 +373,7 @@ func askIdentity(v *visit) {
 	if number[16]%2 == 0 { // every other holder is asked for in another spelling, which must not change the answer
 		name, number = "\u202d"+name+"\ufe00", number[:6]+number[8:17]
 	}
-	v.send(request{token: v.node.home.askerToken, body: object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"}}, &a)
+	v.send(request{token: v.node.home.requesterToken, body: object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"}}, &a)
 	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)
 	switch a.Match {
 	case "same":

@@ -35,20 +35,20 @@ func (w *world) passes(p *province) (all []pass) {
 	if i < 0 || len(nodes) == 0 {
 		return nil
 	}
-	id, asker := w.licences[i].identifier, p.authorities[0]
+	id, requester := w.licences[i].identifier, p.authorities[0]
 
 	var code api.HolderCode
-	body := object{"identifier": id, "province": p.Code, "authority": asker.Code, "purpose": "测试"}
+	body := object{"identifier": id, "province": p.Code, "authority": requester.Code, "purpose": "测试"}
 	if w.call(nodes[0], request{route: "POST /v1/holder-codes", token: p.holdersToken, body: body, within: answerWithin}, &code).ok() {
 		all = append(all, pass{"holder's code", func(n *member) bool {
 			var a api.Answer
 			q := object{"operation": "info", "identifier": id, "province": p.Code, "purpose": "测试", "holderCode": code.HolderCode}
-			return w.call(n, request{route: "POST /v1/questions", token: asker.Token, body: q}, &a).ok() && len(a.Fields) > 0
+			return w.call(n, request{route: "POST /v1/queries", token: requester.Token, body: q}, &a).ok() && len(a.Fields) > 0
 		}})
 	}
 
 	var link struct{ Data struct{ Content string } }
-	body = object{"head": object{"accessToken": p.askerToken}, "data": object{"certificateIdentifier": id}}
+	body = object{"head": object{"accessToken": p.requesterToken}, "data": object{"certificateIdentifier": id}}
 	if w.call(nodes[0], request{route: "POST /license/national/getdownloadurl", body: body, within: answerWithin}, &link); link.Data.Content != "" {
 		all = append(all, pass{"download link", func(n *member) bool {
 			return w.call(n, request{route: "GET " + must(url.Parse(link.Data.Content)).RequestURI()}, nil).ok()

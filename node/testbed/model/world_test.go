@@ -78,9 +78,9 @@ type province struct {
 	listKey     *sm2sig.PrivateKey
 	subjectKeys []*statuslog.SubjectKey // the current one is last
 
-	operatorToken, askerToken, holdersToken string
-	signer                                  *localnet.Node // signs the province settings; it never runs
-	removed                                 []*removedToken
+	operatorToken, requesterToken, holdersToken string
+	signer                                      *localnet.Node // signs the province settings; it never runs
+	removed                                     []*removedToken
 
 	store     *licences.Store
 	stopStore func()
@@ -142,7 +142,7 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 
 // found creates the federation, starts it and waits until it has agreed on the first lists.
 func (w *world) found(dir string) {
-	plan := nodetest.Plan{Dir: dir, Questions: true, Policy: national.DefaultPolicy()}
+	plan := nodetest.Plan{Dir: dir, Queries: true, Policy: national.DefaultPolicy()}
 	plan.Policy.Clocks.HeadInterval, plan.Policy.Clocks.MaxHeadAge = headInterval, maxHeadAge
 	for _, code := range codes {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Codes: true, Authorities: []trusttest.Grant{
@@ -154,7 +154,7 @@ func (w *world) found(dir string) {
 	w.World, w.network = f.World, f.Network
 	w.client = &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true, DialContext: w.network.DialContext}
 	for _, c := range f.Clusters {
-		w.addProvince(c, f.Askers[c.Province].Token)
+		w.addProvince(c, f.Requesters[c.Province].Token)
 	}
 	w.favourite = pick(w, "favourite", w.provinces[:2])
 	w.addMirrors(dir)
@@ -162,8 +162,8 @@ func (w *world) found(dir string) {
 }
 
 // addProvince completes the files of a cluster and signs its first trust list. The first authority lists the CA that certifies all.
-func (w *world) addProvince(c *localnet.Cluster, askerToken string) {
-	p := &province{Province: w.Provinces[c.Province], dir: c.Dir, askerToken: askerToken}
+func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
+	p := &province{Province: w.Provinces[c.Province], dir: c.Dir, requesterToken: requesterToken}
 	w.provinces = append(w.provinces, p)
 	p.listKey, p.ListLifetime = p.ListKey(), year
 	p.signer = c.Nodes[0]
@@ -222,7 +222,7 @@ func configure(cfg *config.Config) {
 
 func configureShared(cfg *config.Config, p *province) {
 	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
-	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerAsker: 1_000_000}
+	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerRequester: 1_000_000}
 	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))
 	cfg.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"certificateHolderName", "certificateHolderCode"}}}
 	for _, code := range codes {

@@ -81,12 +81,12 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 			return err
 		}
 	}
-	if plan.Questions {
-		asker := Asker{Code: trusttest.AuthorityCode(p.Code, 9000)}
-		if asker.Token, err = access.AddAskerToken(settings.Draft, "test-asker", asker.Code); err != nil {
+	if plan.Queries {
+		requester := Requester{Code: trusttest.AuthorityCode(p.Code, 9000)}
+		if requester.Token, err = access.AddRequesterToken(settings.Draft, "test-requester", requester.Code); err != nil {
 			return err
 		}
-		f.Askers[p.Code], shared.API.Sharing = asker, &config.Sharing{}
+		f.Requesters[p.Code], shared.API.Sharing = requester, &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
 		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Guard); err != nil {
 			return err

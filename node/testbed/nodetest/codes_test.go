@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
@@ -53,7 +53,7 @@ func (s *scanning) want(token string, q verdict.Request, want string) *verdict.V
 // everyDoor presents live codes at each door. Whatever does not reach the home must leave the code unspent.
 func (s *scanning) everyDoor() {
 	const valid = "valid home home-vouches"
-	token, q := s.asker.Token, s.show(0)
+	token, q := s.requester.Token, s.show(0)
 	with := func(change func(*verdict.Request)) verdict.Request {
 		changed := q
 		change(&changed)
@@ -66,7 +66,7 @@ func (s *scanning) everyDoor() {
 	s.want(token, with(func(q *verdict.Request) { q.ValidAt = 1_795_334_400 }), fmt.Sprint(http.StatusBadRequest))
 	s.want(token, with(func(q *verdict.Request) { q.Province = string(relaying) }), "indeterminate  code-ambiguous")
 	l := s.want(token, q, valid).Home.Licences[0]
-	s.ask(api.Question{Operation: ask.Info, Identifier: l.Identifier, HolderCode: l.HolderCode}, ask.Answered)
+	s.ask(api.Query{Operation: query.Info, Identifier: l.Identifier, HolderCode: l.HolderCode}, query.Answered)
 	s.want(token, q, "indeterminate home code-used")
 	s.want(token, with(func(q *verdict.Request) { q.Credential = q.Credential[:len(q.Credential)-32] + strings.Repeat("0", 32) }), "indeterminate home code-unknown")
 
@@ -88,15 +88,15 @@ func (s *scanning) receipt() {
 	q := s.show(0)
 	q.HolderNumber = number
 	var signed api.SignedVerdict
-	s.must(json.Unmarshal(s.http(s.counter, "POST", "/v1/verify/receipt", s.asker.Token, string(must(json.Marshal(q)))), &signed))
+	s.must(json.Unmarshal(s.http(s.counter, "POST", "/v1/verify/receipt", s.requester.Token, string(must(json.Marshal(q)))), &signed))
 	r := must(receipt.Read([]byte(signed.Envelope), nil)).Receipt
-	want := fmt.Sprintf(`{"question":%q,"pattern":"app","compared":["number"],"match":"same","types":{"active":[%q]}}`, signed.Verdict.Home.Question, nodetest.LicenceType)
+	want := fmt.Sprintf(`{"query":%q,"pattern":"app","compared":["number"],"match":"same","types":{"active":[%q]}}`, signed.Verdict.Home.Query, nodetest.LicenceType)
 	if got := string(must(json.Marshal(r.Home))); got != want || r.Result != verdict.Valid || r.IssuedIn != home || !r.Credential.IsZero() {
 		s.Errorf("the receipt = %+v with %s, want valid with %s and no digest", r, got, want)
 	}
 	uses := s.http(s.home, "POST", "/v1/credentials/uses", s.store.HoldersToken, fmt.Sprintf(`{"identifier":%q}`, s.id))
-	if !strings.Contains(string(uses), r.Home.Question) {
-		s.Errorf("the holder's records lack question %s: %s", r.Home.Question, uses)
+	if !strings.Contains(string(uses), r.Home.Query) {
+		s.Errorf("the holder's records lack query %s: %s", r.Home.Query, uses)
 	}
 }
 
@@ -104,7 +104,7 @@ func (s *scanning) oldClients() {
 	data := map[string]any{"useCause": purpose, "certCodes": []string{nodetest.LicenceType}, "certTypeCode": nodetest.LicenceType}
 	call := func(path, want string) string {
 		s.Helper()
-		got := string(s.http(s.counter, "POST", path, s.asker.Token, string(must(json.Marshal(map[string]any{"data": data})))))
+		got := string(s.http(s.counter, "POST", path, s.requester.Token, string(must(json.Marshal(map[string]any{"data": data})))))
 		m := regexp.MustCompile(want).FindStringSubmatch(got)
 		if m == nil {
 			s.Fatalf("%s = %s, want %s", path, got, want)

@@ -36,8 +36,8 @@ type Plan struct {
 	Logger   *slog.Logger    // for in-process nodes; nil discards their logs
 	// StandIns are further members, without clusters. The test signs their heads with SignHead, and Publish signs one with each list.
 	StandIns []trust.Province
-	// Questions gives each cluster an encryption key, which Publish adds to its trust lists, an asker and the sharing interface.
-	Questions bool
+	// Queries gives each cluster an encryption key, which Publish adds to its trust lists, a requester and the sharing interface.
+	Queries bool
 	// Sockets puts the nodes on the loopback interface, where other programs can reach them. They cannot run in a Bubble then. Binary implies it.
 	Sockets bool
 	// Network is for a test whose own servers must exist before the nodes. Nil means a new one, unless Sockets is set.
@@ -72,15 +72,15 @@ type Node = localnet.Node
 type Federation struct {
 	*trusttest.World
 	localnet.Federation
-	Network *memnet.Network // nil with Plan.Sockets
-	HTTP    *http.Client    // reaches every address of the nodes' network
-	Stores  map[trust.Province]*Store
-	Askers  map[trust.Province]Asker // with Plan.Questions
+	Network    *memnet.Network // nil with Plan.Sockets
+	HTTP       *http.Client    // reaches every address of the nodes' network
+	Stores     map[trust.Province]*Store
+	Requesters map[trust.Province]Requester // with Plan.Queries
 
 	SubjectKeys map[trust.Province]*statuslog.SubjectKey // with ClusterPlan.SubjectKey
 
 	standIns  *standIns
-	questions bool
+	queries   bool
 	withCodes map[trust.Province]bool
 }
 
@@ -93,12 +93,12 @@ func New(plan Plan) (*Federation, error) {
 	if plan.Network == nil && !plan.Sockets && plan.Binary == "" {
 		plan.Network = memnet.New()
 	}
-	if plan.Questions {
+	if plan.Queries {
 		plan.Policy.FormatVersion = max(plan.Policy.FormatVersion, list.EncryptionFormat)
 	}
-	f := &Federation{questions: plan.Questions, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
+	f := &Federation{queries: plan.Queries, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
 	f.useNetwork(plan.Network)
-	f.Stores, f.Askers = map[trust.Province]*Store{}, map[trust.Province]Asker{}
+	f.Stores, f.Requesters = map[trust.Province]*Store{}, map[trust.Province]Requester{}
 	f.SubjectKeys = map[trust.Province]*statuslog.SubjectKey{}
 	f.withCodes = map[trust.Province]bool{}
 	if err := f.addStandIns(plan); err != nil {
@@ -145,7 +145,7 @@ func (f *Federation) PublishNational(ctx context.Context) error {
 // list, the next draft follows it.
 func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 	p := f.Provinces[l.Province]
-	if f.questions && l.EncryptionKey == nil {
+	if f.queries && l.EncryptionKey == nil {
 		l.EncryptionKey = p.EncryptionKey().Public()
 	}
 	if s := f.Stores[p.Code]; s != nil && l.SubjectKeyDigest.IsZero() {

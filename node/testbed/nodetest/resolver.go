@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -46,7 +46,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 			return
 		}
 		_ = json.NewEncoder(w).Encode(adapter.Resolution{State: adapter.Good, Licences: []adapter.Licence{{
-			LocalNumber: r.Called(in), Authority: authority, Type: LicenceType, Status: "active", Holders: []ask.Holder{{Name: "示例甲"}},
+			LocalNumber: r.Called(in), Authority: authority, Type: LicenceType, Status: "active", Holders: []query.Holder{{Name: "示例甲"}},
 		}}})
 	}))
 	r.server.Start()
@@ -54,7 +54,7 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 	return nil
 }
 
-// Configure makes r a node's only store, open to every asker.
+// Configure makes r a node's only store, open to every requester.
 func (r *Resolver) Configure(c *config.Config) {
 	c.Stores, c.Services.OpenTypes = []config.Store{r.Store}, []string{LicenceType}
 }

@@ -32,14 +32,14 @@ func TestOldClients(t *testing.T) {
 }
 
 func testOldClients(t *testing.T, ctx context.Context, store string) {
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Questions: true, Clusters: []nodetest.ClusterPlan{
+	f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Nodes: 3},
 		{Province: home, Store: store, Configure: func(c *config.Config) {
 			c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})
 		}},
 	}})
 	nodes := f.Nodes()
-	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[3], asker: f.Askers[asking], store: f.Stores[home]}
+	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[3], requester: f.Requesters[asking], store: f.Stores[home]}
 	id, original, err := v.store.Issue(name, number)
 	v.must(err)
 
@@ -55,7 +55,7 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	}
 	call := func(node int, path, want string) string {
 		t.Helper()
-		got := string(v.http(nodes[node], "POST", path, v.asker.Token, string(must(json.Marshal(map[string]any{"data": data})))))
+		got := string(v.http(nodes[node], "POST", path, v.requester.Token, string(must(json.Marshal(map[string]any{"data": data})))))
 		m := regexp.MustCompile(want).FindStringSubmatch(got)
 		if m == nil {
 			t.Fatalf("%s = %.600s, want %s", path, got, want)

@@ -27,8 +27,8 @@ import (
 // LicenceType is the type of the licences in a Store. Identity checks use it too.
 const LicenceType = "11100000000013127D001"
 
-// An Asker is an office that issues nothing.
-type Asker struct{ Code, Token string }
+// A Requester is an office that issues nothing.
+type Requester struct{ Code, Token string }
 
 // A Store is a province's licence store. It serves from this process, between New and Federation.Close.
 type Store struct {

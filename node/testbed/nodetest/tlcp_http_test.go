@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/tlcpcerttest"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // A node reaches a store that requires its certificate. The client reaches the node over TLCP too.
@@ -28,7 +28,7 @@ func TestStoreOverTLCP(t *testing.T) {
 		pair, settings := ca.Issue(t, subject), ca.Open(t, subject).ServerConfig(true)
 		network := memnet.New()
 		store, front := tlcp.NewListener(must(network.Listen("127.0.0.1:0")), settings), new(http.Server)
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Network: network, Questions: true, Clusters: []nodetest.ClusterPlan{{
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{
 			Province: home, Store: "gbt36906",
 			Configure: func(c *config.Config) {
 				proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
@@ -37,14 +37,14 @@ func TestStoreOverTLCP(t *testing.T) {
 				c.API.TLCP, c.Stores[0].TLCP = new(pair), new(pair)
 			},
 		}}})
-		n, token, v := f.Nodes()[0], f.Askers[home].Token, visit{T: t, ctx: ctx}
+		n, token, v := f.Nodes()[0], f.Requesters[home].Token, visit{T: t, ctx: ctx}
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer front.Close()
 		running.Go(func() { _ = front.Serve(store) })
 		_, _, err := f.Stores[home].Issue(name, number)
 		v.must(err)
-		if a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose})); a.Outcome != ask.Answered {
+		if a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose})); a.Outcome != query.Answered {
 			t.Errorf("the store's answer = %s %s", a.Outcome, a.Reason)
 		}
 	})

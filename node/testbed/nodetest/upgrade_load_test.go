@@ -134,7 +134,7 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 // report and hasRevocations must follow stop.
 func (l *upgradeLoad) report(t *testing.T) {
 	seconds := time.Since(l.began).Seconds()
-	t.Logf("%d questions in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
+	t.Logf("%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
 		l.asked, seconds, float64(l.asked)/seconds, len(l.revoked), l.wrong, len(l.refused), l.refused[:min(3, len(l.refused))])
 	if l.wrong > 0 || 1000*len(l.refused) >= l.asked || len(l.revoked) == 0 {
 		t.Error("want revocations, no wrong verdict and less than 0.1 % refused")

@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest/search"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -44,7 +44,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	defer logFile.Close()
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	debug := func(c *config.Config) { c.Log.Level = "debug" }
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Dir: dir, Binary: program, Questions: true, Logger: log, Clusters: []nodetest.ClusterPlan{
+	f := nodetest.Ready(t, ctx, nodetest.Plan{Dir: dir, Binary: program, Queries: true, Logger: log, Clusters: []nodetest.ClusterPlan{
 		{Province: asking, Configure: debug},
 		{Province: relaying, Codes: true, Configure: debug},
 		{Province: home, Store: "certshare", Codes: true, Configure: func(c *config.Config) {
@@ -56,7 +56,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 		}},
 	}})
 	nodes := f.Nodes()
-	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[2], asker: f.Askers[asking], store: f.Stores[home]}
+	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[2], requester: f.Requesters[asking], store: f.Stores[home]}
 
 	id, original, err := v.store.Issue(name, number)
 	v.must(err)
@@ -68,7 +68,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	scans := &scanning{visit: v, id: id}
 	scans.everyDoor()
 	v.revoke(id, copied.File)
-	scans.want(v.asker.Token, scans.show(0), "invalid home credential-revoked")
+	scans.want(v.requester.Token, scans.show(0), "invalid home credential-revoked")
 
 	serial := strings.Split(id, ".")[7]
 	secrets := search.For(append(scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))...)
@@ -78,7 +78,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 		}
 	}
 	if sent := string(v.http(v.counter, "GET", "/metrics", "", "")); !strings.Contains(sent, `"sent",province="440000"`) || strings.Contains(sent, `"sent",province="330000"`) {
-		t.Error("want questions to 广东, and none to 浙江, whose codes look alike")
+		t.Error("want queries to 广东, and none to 浙江, whose codes look alike")
 	}
 	if program != "" {
 		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
@@ -91,12 +91,12 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	v.must(f.Close())
 	records := filepath.Join(v.home.DataDir(), "records")
 	for path, found := range secrets.InDir(t, dir) {
-		if filepath.Dir(path) != records || !slices.Equal(found, []string{purpose}) { // the record of a question must state its purpose
+		if filepath.Dir(path) != records || !slices.Equal(found, []string{purpose}) { // the record of a query must state its purpose
 			t.Errorf("%s contains %q", path, found)
 		}
 	}
-	if len(search.For(v.asker.Code).InDir(t, records)) == 0 || len(search.For(purpose).InDir(t, records)) == 0 {
-		t.Error("the search misses the asker or the purpose in the records of use")
+	if len(search.For(v.requester.Code).InDir(t, records)) == 0 || len(search.For(purpose).InDir(t, records)) == 0 {
+		t.Error("the search misses the requester or the purpose in the records of use")
 	}
 }
 
@@ -105,7 +105,7 @@ type visit struct {
 	*testing.T
 	ctx                  context.Context
 	counter, relay, home *nodetest.Node
-	asker                nodetest.Asker
+	requester            nodetest.Requester
 	store                *nodetest.Store
 }
 
@@ -121,10 +121,10 @@ func (v visit) until(what string, done func() bool) {
 	v.must(nodetest.Until(v.ctx, what, func() (bool, error) { return done(), nil }))
 }
 
-func (v visit) ask(q api.Question, want ask.Outcome) api.Answer {
+func (v visit) ask(q api.Query, want query.Outcome) api.Answer {
 	v.Helper()
 	q.Province, q.Purpose, q.Clerk = home, purpose, clerk
-	a, err := v.counter.Client.Ask(v.ctx, v.asker.Token, q)
+	a, err := v.counter.Client.Query(v.ctx, v.requester.Token, q)
 	if err != nil || a.Outcome != want {
 		v.Fatalf("%s = %s %s, %v, want %s", q.Operation, a.Outcome, a.Reason, err, want)
 	}
@@ -149,47 +149,47 @@ func (v visit) http(n *nodetest.Node, method, path, token, body string) []byte {
 }
 
 func (v visit) copyWithConsent(id string) (copied api.Answer, code string) {
-	q := api.Question{Operation: ask.Consent, Identifier: id}
-	q.Consent.ID = v.ask(q, ask.Answered).Consent.ID
+	q := api.Query{Operation: query.Consent, Identifier: id}
+	q.Consent.ID = v.ask(q, query.Answered).Consent.ID
 	v.must(v.home.Client.DecideConsent(v.ctx, v.store.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
-	q = api.Question{Operation: ask.Copy, Identifier: id, HolderCode: v.ask(q, ask.Answered).Consent.Grants[0].HolderCode}
-	copied = v.ask(q, ask.Answered)
-	v.ask(q, ask.NotAllowed)
+	q = api.Query{Operation: query.Copy, Identifier: id, HolderCode: v.ask(q, query.Answered).Consent.Grants[0].HolderCode}
+	copied = v.ask(q, query.Answered)
+	v.ask(q, query.NotAllowed)
 	return copied, q.HolderCode
 }
 
 func (v visit) otherServices(id string) {
 	code := func() string {
-		r := api.HolderCodeRequest{Identifier: id, Province: asking, Authority: v.asker.Code, Purpose: purpose}
+		r := api.HolderCodeRequest{Identifier: id, Province: asking, Authority: v.requester.Code, Purpose: purpose}
 		return must(v.home.Client.HolderCode(v.ctx, v.store.HoldersToken, r)).HolderCode
 	}
-	v.ask(api.Question{Operation: ask.Info, Identifier: id, HolderCode: code()}, ask.Answered)
-	v.ask(api.Question{Operation: ask.Compare, Identifier: id, Holder: ask.Holder{Name: name}}, ask.Answered)
-	for want, h := range map[ask.Match][2]string{ask.Same: {name, number}, ask.Different: {clerk, number}, ask.NoRecord: {name, "990000199001010025"}} {
+	v.ask(api.Query{Operation: query.Info, Identifier: id, HolderCode: code()}, query.Answered)
+	v.ask(api.Query{Operation: query.Compare, Identifier: id, Holder: query.Holder{Name: name}}, query.Answered)
+	for want, h := range map[query.Match][2]string{query.Same: {name, number}, query.Different: {clerk, number}, query.NoRecord: {name, "990000199001010025"}} {
 		check := api.IdentityCheck{Province: home, Name: h[0], Number: h[1], Purpose: purpose}
-		if a := must(v.counter.Client.CheckIdentity(v.ctx, v.asker.Token, check)); a.Match != want {
+		if a := must(v.counter.Client.CheckIdentity(v.ctx, v.requester.Token, check)); a.Match != want {
 			v.Fatalf("the identity check = %+v, want %s", a, want)
 		}
 	}
 
 	request := fmt.Sprintf(`{"data":{"certificateIdentifier":%q,"certificateCopyCause":%q,"authCode":%q}}`, id, purpose, code())
 	var link struct{ Data struct{ Content string } }
-	v.must(json.Unmarshal(v.http(v.counter, "POST", "/license/national/getdownloadurl", v.asker.Token, request), &link))
+	v.must(json.Unmarshal(v.http(v.counter, "POST", "/license/national/getdownloadurl", v.requester.Token, request), &link))
 	if file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", ""); search.For(name).In(file) == nil {
 		v.Fatalf("the download is %.200q, want the copy", file)
 	}
-	v.http(v.counter, "POST", "/CertShare/queryCertInfo", v.asker.Token, request[:len(request)-3])
+	v.http(v.counter, "POST", "/CertShare/queryCertInfo", v.requester.Token, request[:len(request)-3])
 
 	var objection struct{ ID, State string }
 	request = fmt.Sprintf(`{"identifier":%q,"item":"certificateHolderName","ground":%q}`, id, ground)
-	v.must(json.Unmarshal(v.http(v.counter, "POST", "/v1/objections", v.asker.Token, request), &objection))
+	v.must(json.Unmarshal(v.http(v.counter, "POST", "/v1/objections", v.requester.Token, request), &objection))
 	path := "/v1/objections/" + objection.ID
 	v.until("the objection is filed", func() bool {
-		v.must(json.Unmarshal(v.http(v.counter, "GET", path, v.asker.Token, ""), &objection))
+		v.must(json.Unmarshal(v.http(v.counter, "GET", path, v.requester.Token, ""), &objection))
 		return objection.State == "filed"
 	})
 	v.http(v.home, "POST", path+"/steps", v.store.Authority.Token, fmt.Sprintf(`{"state":"accepted","note":%q}`, name))
-	v.http(v.counter, "GET", path, v.asker.Token, "")
+	v.http(v.counter, "GET", path, v.requester.Token, "")
 }
 
 // revoke returns when the revocation has reached both other provinces.

@@ -11,7 +11,7 @@ func (r *Report) records(m map[string]float64) {
 	}
 	if database, keeps := m["hutong_use_records_database"]; keeps && database == 0 {
 		r.add(Warning, "records-no-database", "each record of use is on one node only, and is lost with that node's disk",
-			advice{operator, "Set records.postgres in settings.yaml and publish it (docs/operate/records.md). Until then, save a backup daily: it has the records of questions."})
+			advice{operator, "Set records.postgres in settings.yaml and publish it (docs/operate/records.md). Until then, save a backup daily: it has the records of queries."})
 	}
 	if seconds := int64(m["hutong_use_records_database_failing_seconds"]); seconds > 0 {
 		r.add(problemIf(seconds > 300), "records-database", fmt.Sprintf("PostgreSQL has failed for %d s; the records of use wait on the nodes", seconds),

@@ -6,12 +6,12 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-func (l *Licence) holders() []ask.Holder { return names.Holders(dialect.HolderIn(l.Fields)) }
+func (l *Licence) holders() []query.Holder { return names.Holders(dialect.HolderIn(l.Fields)) }
 
 func (l *Licence) record() adapter.Licence {
 	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it
@@ -24,14 +24,14 @@ func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 	if r.LocalNumber != "" {
 		return answer, adapter.ErrNotOffered
 	}
-	found, err := s.find(&ask.Question{Identifier: r.Identifier, Type: r.Type, Holder: r.Holder})
+	found, err := s.find(&query.Query{Identifier: r.Identifier, Type: r.Type, Holder: r.Holder})
 	if errors.Is(err, ErrNotFound) {
 		return answer, nil
 	} else if err != nil {
 		return answer, err
 	}
 	for _, l := range found {
-		if record := l.record(); record.HeldBy(ask.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == ask.Same {
+		if record := l.record(); record.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
 			answer.Licences = append(answer.Licences, record)
 		}
 	}
@@ -40,12 +40,12 @@ func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 
 // Copy implements adapter.Adapter.
 func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.File, error) {
-	switch a := s.Ask(ctx, ask.Question{Operation: ask.Copy, Identifier: r.Identifier, Purpose: r.Cause, Format: r.Format, Until: r.Until}); a.Outcome {
-	case ask.Answered:
+	switch a := s.Ask(ctx, query.Query{Operation: query.Copy, Identifier: r.Identifier, Purpose: r.Cause, Format: r.Format, Until: r.Until}); a.Outcome {
+	case query.Answered:
 		return adapter.File{File: a.File}, nil
-	case ask.NotProvided:
+	case query.NotProvided:
 		return adapter.File{}, adapter.ErrNotOffered
-	case ask.TryLater:
+	case query.TryLater:
 		return adapter.File{}, errors.New("the database failed")
 	}
 	return adapter.File{}, adapter.ErrRefused

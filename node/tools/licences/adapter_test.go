@@ -47,7 +47,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	defer server.Close()
 	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], guard))
 	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
-	use := adapter.Use{Asker: adapter.Asker{Province: "440000", Authority: issuer.Code}}
+	use := adapter.Use{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
 	newCode := func(token string, ids ...string) (Code, error) {
 		return RequestCode(t.Context(), server.URL, token, CodeRequest{Start: "app:", Identifiers: ids})
 	}

@@ -10,43 +10,43 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// An answerer answers the questions of the sharing interface.
+// An answerer answers the queries of the sharing interface.
 type answerer struct {
 	*Store
 	log *slog.Logger
 }
 
 // Ask reports a failing database as "try later", never as "not found".
-func (s answerer) Ask(_ context.Context, q ask.Question) ask.Answer {
+func (s answerer) Ask(_ context.Context, q query.Query) query.Answer {
 	a, err := s.answer(&q)
 	switch {
-	case errors.Is(err, ErrNotFound) && q.Operation == ask.Compare:
-		a.Match = ask.NoRecord
+	case errors.Is(err, ErrNotFound) && q.Operation == query.Compare:
+		a.Match = query.NoRecord
 	case errors.Is(err, ErrNotFound):
-		a.Outcome = ask.NotFound
+		a.Outcome = query.NotFound
 	case err != nil:
 		s.log.Error("reading the database", "error", err)
-		a = ask.Answer{Outcome: ask.TryLater}
+		a = query.Answer{Outcome: query.TryLater}
 	}
-	a.ID, a.Outcome = q.ID, cmp.Or(a.Outcome, ask.Answered)
+	a.ID, a.Outcome = q.ID, cmp.Or(a.Outcome, query.Answered)
 	return a
 }
 
-func (s answerer) answer(q *ask.Question) (a ask.Answer, err error) {
-	if !slices.Contains([]ask.Operation{ask.Search, ask.Status, ask.Info, ask.Compare, ask.Copy}, q.Operation) {
-		return ask.Answer{Outcome: ask.NotProvided}, nil
+func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
+	if !slices.Contains([]query.Operation{query.Search, query.Status, query.Info, query.Compare, query.Copy}, q.Operation) {
+		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 	found, err := s.find(q)
 	if err != nil || len(found) == 0 {
 		return a, cmp.Or(err, ErrNotFound)
 	}
 	switch first := found[0]; q.Operation {
-	case ask.Search:
+	case query.Search:
 		for _, l := range found {
 			if names.Finds(q.Holder.Name, l.compare(q)) {
 				a.Found = append(a.Found, l.Summary())
@@ -55,26 +55,26 @@ func (s answerer) answer(q *ask.Question) (a ask.Answer, err error) {
 		if a.Found == nil {
 			err = ErrNotFound
 		}
-	case ask.Status:
+	case query.Status:
 		a.Status = first.status()
-	case ask.Info:
+	case query.Info:
 		a.Status, a.Fields = first.status(), first.Fields
 		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return len(q.Wanted) > 0 && !slices.Contains(q.Wanted, name) })
-	case ask.Compare:
+	case query.Compare:
 		a.Match = first.compare(q)
 		for _, l := range found {
-			if l.compare(q) == ask.Same && a.Status != "active" {
-				a.Match, a.Status = ask.Same, l.status()
+			if l.compare(q) == query.Same && a.Status != "active" {
+				a.Match, a.Status = query.Same, l.status()
 			}
 		}
-	case ask.Copy:
+	case query.Copy:
 		return s.copy(first, q)
 	}
 	return a, err
 }
 
-// find returns the licence with the question's identifier, or else the holder's licences of its type.
-func (s *Store) find(q *ask.Question) (found []*Licence, err error) {
+// find returns the licence with the query's identifier, or else the holder's licences of its type.
+func (s *Store) find(q *query.Query) (found []*Licence, err error) {
 	id, number := cmp.Or(q.Identifier, q.Fields[dialect.Identifier]), cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber])
 	if id != "" || number == "" {
 		l, err := s.licence(id)
@@ -88,17 +88,17 @@ func (s *Store) find(q *ask.Question) (found []*Licence, err error) {
 }
 
 // copy uses the purpose as the cause. The original never leaves the store.
-func (s answerer) copy(l *Licence, q *ask.Question) (ask.Answer, error) {
+func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 	i := slices.IndexFunc(s.sealers, func(sealer copies.Sealer) bool {
 		return len(l.Signer) == len(trust.KeyID{}) && sealer.Copies(trust.KeyID(l.Signer))
 	})
 	if i < 0 {
 		s.log.Warn("cannot make a copy: no --issuer copies the originals of this signer", "type", l.Fields[dialect.TypeCode])
-		return ask.Answer{Outcome: ask.NotProvided}, nil
+		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 	original, err := s.get(tableFile, l.Identifier())
 	if err != nil {
-		return ask.Answer{}, err
+		return query.Answer{}, err
 	}
 	order := copies.Order{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), Until: q.Until}
 	order.Warn = func(g copies.Gaps) {
@@ -107,10 +107,10 @@ func (s answerer) copy(l *Licence, q *ask.Question) (ask.Answer, error) {
 	file, err := copies.Make(original, order, s.sealers[i])
 	switch {
 	case errors.Is(err, copies.ErrExpiry):
-		return ask.Answer{Outcome: ask.Malformed}, nil
+		return query.Answer{Outcome: query.Malformed}, nil
 	case err != nil:
 		s.log.Warn("cannot make a copy", "type", l.Fields[dialect.TypeCode], "error", err)
-		return ask.Answer{Outcome: ask.NotProvided}, nil
+		return query.Answer{Outcome: query.NotProvided}, nil
 	}
-	return ask.Answer{Format: order.Format, File: file}, nil
+	return query.Answer{Format: order.Format, File: file}, nil
 }

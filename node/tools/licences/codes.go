@@ -19,9 +19,9 @@ import (
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/security/outbound"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // CodeDigits is the number of lower-case hexadecimal digits that follow the start of a live code.
@@ -61,8 +61,8 @@ type liveCode struct {
 
 // NewCode makes a live code. It returns a trust.Refusal for licences that the store lacks or that have no holder in common.
 func (s *Store) NewCode(r CodeRequest) (Code, error) {
-	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > ask.MaxText {
-		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes", maxShown, ask.MaxText)
+	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > query.MaxText {
+		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes", maxShown, query.MaxText)
 	}
 	shown, err := s.show(r.Identifiers)
 	if errors.Is(err, ErrNotFound) {
@@ -139,7 +139,7 @@ func (s answerer) Resolve(_ context.Context, r adapter.ResolveRequest) (adapter.
 
 func (s answerer) serveCode(w http.ResponseWriter, r *http.Request) {
 	var request CodeRequest
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, ask.MaxBody))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, query.MaxBody))
 	if err != nil || strictjson.Unmarshal(body, &request) != nil {
 		http.Error(w, "请求格式有误 want {start, identifiers}", http.StatusBadRequest)
 		return

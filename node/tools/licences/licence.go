@@ -6,11 +6,11 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -29,8 +29,8 @@ type Licence struct {
 func (l *Licence) Identifier() string { return l.Fields[dialect.Identifier] }
 
 // Summary returns the identifier and the title.
-func (l *Licence) Summary() ask.Found {
-	return ask.Found{Identifier: l.Identifier(), Name: l.Fields[dialect.Title]}
+func (l *Licence) Summary() query.Found {
+	return query.Found{Identifier: l.Identifier(), Name: l.Fields[dialect.Title]}
 }
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
@@ -97,9 +97,9 @@ func intact(file []byte) bool {
 }
 
 // compare returns CannotTell if a stated field cannot be compared and all others agree.
-func (l *Licence) compare(q *ask.Question) ask.Match {
+func (l *Licence) compare(q *query.Query) query.Match {
 	if q.Type != "" && strings.TrimSpace(q.Type) != l.Fields[dialect.TypeCode] {
-		return ask.Different
+		return query.Different
 	}
 	return dialect.Match(q.Holder, q.Fields, l.holders(), l.Fields)
 }

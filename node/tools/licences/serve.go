@@ -40,7 +40,7 @@ func (s *Store) Handler(log *slog.Logger) (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", sharing.New(sharing.Config{
-		Asker:        answerer{s, log},
+		Sender:       answerer{s, log},
 		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{Name: "node"}, isNode(token) },
 	}))
 	mux.Handle("/adapter/", http.StripPrefix("/adapter", adapter.Handler(answerer{s, log}, isNode, log)))

@@ -1,6 +1,6 @@
 // Package licences is a small licence store (证照库), for trials and for provinces that have none. It runs outside the node.
 //
-// It keeps sealed OFD files in Pebble, answers questions from their metadata, makes annotated copies, and resolves its own live codes.
+// It keeps sealed OFD files in Pebble, answers queries from their metadata, makes annotated copies, and resolves its own live codes.
 // Values are encrypted and keys
 // are keyed digests. It knows neither trust lists, rights nor revocations: the node in front of it applies those. See docs/operate/store.md.
 package licences
@@ -32,7 +32,7 @@ import (
 
 // Files in a store's directory.
 const (
-	NodeTokenFile  = "node.token"  // allows questions
+	NodeTokenFile  = "node.token"  // allows queries
 	AdminTokenFile = "admin.token" // allows adding licences over HTTP
 	keyFile        = "key.pem"
 	databaseDir    = "db"

@@ -16,11 +16,11 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/upstream"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -73,35 +73,35 @@ func TestBothDialects(t *testing.T) {
 	for _, dialect := range []string{"gbt36906", "certshare"} {
 		node := must(upstream.Open(NodeConfig(s.dir, server.URL, dialect)[0], guard))
 		for i, c := range []struct {
-			q    ask.Question
+			q    query.Query
 			want string
 		}{
-			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: strings.ToLower(number), NumberType: "111"}}, "answered"},
-			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "9", NumberType: "111"}}, "not-found"},
-			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"}}, "answered"},
-			{ask.Question{Operation: ask.Compare, Identifier: id(4), Fields: fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"}}, "same active"},
-			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "990000********001X"}}, "not-found"},
-			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "330106600101234", NumberType: "099"}}, "answered"},
-			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: names.NumberKey("330106600101234")}}, "not-found"},
-			{ask.Question{Operation: ask.Search, Holder: ask.Holder{Number: "990000900101001", NumberType: "099"}}, "not-found"},
-			{ask.Question{Operation: ask.Status, Identifier: id(1)}, "answered active"},
-			{ask.Question{Operation: ask.Status, Identifier: id(2)}, "answered expired"},
-			{ask.Question{Operation: ask.Status, Identifier: id(3)}, "try-later"},
-			{ask.Question{Operation: ask.Info, Identifier: id(9)}, "not-found"},
-			{ask.Question{Operation: ask.Compare, Identifier: id(1), Fields: fields{"certificateExpiringDate": "2099-12-31"}}, "same active"},
-			{ask.Question{Operation: ask.Compare, Identifier: id(1), Fields: fields{"certificateHolderName": "示例乙"}}, "different"},
-			{ask.Question{Operation: ask.Compare, Identifier: id(1), Fields: fields{"colour": "red"}}, "cannot-tell"},
-			{ask.Question{Operation: ask.Copy, Identifier: id(1), Format: "ofd"}, "answered"},
-			{ask.Question{Operation: ask.Copy, Identifier: id(1), Format: "pdf"}, "answered"},
+			{query.Query{Operation: query.Search, Holder: query.Holder{Number: strings.ToLower(number), NumberType: "111"}}, "answered"},
+			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "9", NumberType: "111"}}, "not-found"},
+			{query.Query{Operation: query.Search, Holder: query.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"}}, "answered"},
+			{query.Query{Operation: query.Compare, Identifier: id(4), Fields: fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"}}, "same active"},
+			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "990000********001X"}}, "not-found"},
+			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "330106600101234", NumberType: "099"}}, "answered"},
+			{query.Query{Operation: query.Search, Holder: query.Holder{Number: names.NumberKey("330106600101234")}}, "not-found"},
+			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "990000900101001", NumberType: "099"}}, "not-found"},
+			{query.Query{Operation: query.Status, Identifier: id(1)}, "answered active"},
+			{query.Query{Operation: query.Status, Identifier: id(2)}, "answered expired"},
+			{query.Query{Operation: query.Status, Identifier: id(3)}, "try-later"},
+			{query.Query{Operation: query.Info, Identifier: id(9)}, "not-found"},
+			{query.Query{Operation: query.Compare, Identifier: id(1), Fields: fields{"certificateExpiringDate": "2099-12-31"}}, "same active"},
+			{query.Query{Operation: query.Compare, Identifier: id(1), Fields: fields{"certificateHolderName": "示例乙"}}, "different"},
+			{query.Query{Operation: query.Compare, Identifier: id(1), Fields: fields{"colour": "red"}}, "cannot-tell"},
+			{query.Query{Operation: query.Copy, Identifier: id(1), Format: "ofd"}, "answered"},
+			{query.Query{Operation: query.Copy, Identifier: id(1), Format: "pdf"}, "answered"},
 		} {
 			q := c.q
-			q.ID, q.From, q.Authority, q.Type, q.Purpose = ask.NewID(), "310000", identifier.USCC(issuer.Code), kind, "示例事项"
+			q.ID, q.From, q.Authority, q.Type, q.Purpose = query.NewID(), "310000", identifier.USCC(issuer.Code), kind, "示例事项"
 			a := node.Ask(t.Context(), q)
 			if got := strings.TrimSpace(cmp.Or(string(a.Match), string(a.Outcome)) + " " + a.Status); !strings.HasPrefix(got, c.want) {
-				t.Errorf("%s, question %d (%s) = %s %s, want %s", dialect, i, q.Operation, got, a.Reason, c.want)
+				t.Errorf("%s, query %d (%s) = %s %s, want %s", dialect, i, q.Operation, got, a.Reason, c.want)
 			}
 			if _, err := s.Add(a.File); err == nil {
-				t.Errorf("%s, question %d: the answer passes as an original", dialect, i)
+				t.Errorf("%s, query %d: the answer passes as an original", dialect, i)
 			}
 		}
 	}
@@ -145,11 +145,11 @@ func TestChangesSurviveARestart(t *testing.T) {
 	}
 	s = must(Open(s.dir, guard))
 	for holder, want := range map[string]int{"before": 0, number: 2} {
-		if found := must(s.find(&ask.Question{Type: kind, Holder: ask.Holder{Number: holder}})); len(found) != want {
+		if found := must(s.find(&query.Query{Type: kind, Holder: query.Holder{Number: holder}})); len(found) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
 		}
 	}
-	if a := (answerer{s, discard}).Ask(t.Context(), ask.Question{Operation: ask.Copy, Identifier: id(1), Purpose: "事"}); a.Outcome != ask.NotProvided {
+	if a := (answerer{s, discard}).Ask(t.Context(), query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"}); a.Outcome != query.NotProvided {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
 	}
 	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFile))); err != nil {
@@ -164,7 +164,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 func FuzzReadLicence(f *testing.F) {
 	f.Add(original(1, number, "长期"))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if l, err := readLicence(file); err == nil && l.compare(&ask.Question{Fields: l.Fields}) == ask.Different {
+		if l, err := readLicence(file); err == nil && l.compare(&query.Query{Fields: l.Fields}) == query.Different {
 			t.Error("a licence differs from itself")
 		}
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/security/outbound"
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const pageSize = 50
@@ -61,7 +61,7 @@ func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 		return found, adapter.ErrNotOffered
 	}
 	if r.Matter.Code == "" || r.Matter.Name == "" {
-		return found, fmt.Errorf("%w: the question states no matter", adapter.ErrRefused)
+		return found, fmt.Errorf("%w: the query states no matter", adapter.ErrRefused)
 	}
 	records, err := a.records(ctx, &r)
 	if err != nil {
@@ -78,7 +78,7 @@ func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 		if err != nil {
 			return found, err
 		}
-		if (r.Authority == "" || r.Authority == l.Authority) && l.HeldBy(ask.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != ask.Different {
+		if (r.Authority == "" || r.Authority == l.Authority) && l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Different {
 			found.Licences = append(found.Licences, l)
 		}
 	}

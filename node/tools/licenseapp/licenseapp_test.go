@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/query/adapter"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -21,7 +21,7 @@ const kind, localNumber, number = "11990000000000001G001", "440300202000000001",
 var (
 	issuer = trusttest.AuthorityCode("440000", 1)
 	id     = trusttest.Must(identifier.NewLicence(kind, issuer, "A1", 1)).Text()
-	use    = adapter.Use{Matter: ask.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
+	use    = adapter.Use{Matter: query.Matter{Code: "M1", Name: "示例事项"}, Case: "C1"}
 )
 
 // A standIn is the library as its clients' code describes it, with one shared title. No real library was available.
@@ -120,7 +120,7 @@ func TestRecords(t *testing.T) {
 
 func TestFindByHolder(t *testing.T) {
 	s, a := start(t)
-	for holder, want := range map[ask.Holder]int{{Number: number}: 1, {Number: "E1", NumberType: "20"}: 1, {Number: "E1"}: 1, {Number: "E1", NumberType: "111"}: 0, {Number: "9"}: 0} {
+	for holder, want := range map[query.Holder]int{{Number: number}: 1, {Number: "E1", NumberType: "20"}: 1, {Number: "E1"}: 1, {Number: "E1", NumberType: "111"}: 0, {Number: "9"}: 0} {
 		if found, err := a.Find(t.Context(), adapter.FindRequest{Use: use, Type: kind, Holder: holder}); err != nil || len(found.Licences) != want {
 			t.Errorf("Find(%v) = %v, %v, want %d licences", holder, found, err, want)
 		}

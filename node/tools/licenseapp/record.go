@@ -8,8 +8,8 @@ import (
 
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // A record is a licence as the library has it.
@@ -84,7 +84,7 @@ func (r *record) fields() (map[string]string, error) {
 // numberTypes translates the library's types of a holder's number into those of GB/T 36903.
 var numberTypes = map[string]string{"10": "111", "49": "001"}
 
-func (r *record) holders() (all []ask.Holder, _ error) {
+func (r *record) holders() (all []query.Holder, _ error) {
 	split := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "，", ","), ",") }
 	names, types, numbers := split(r.HolderNames), split(r.HolderTypes), split(r.HolderNumbers)
 	if len(numbers) == 1 {
@@ -95,7 +95,7 @@ func (r *record) holders() (all []ask.Holder, _ error) {
 	}
 	for i := range numbers {
 		kind := strings.TrimSpace(types[min(i, len(types)-1)])
-		all = append(all, ask.Holder{Name: strings.TrimSpace(names[i]), Number: strings.TrimSpace(numbers[i]), NumberType: cmp.Or(numberTypes[kind], kind)})
+		all = append(all, query.Holder{Name: strings.TrimSpace(names[i]), Number: strings.TrimSpace(numbers[i]), NumberType: cmp.Or(numberTypes[kind], kind)})
 	}
 	return all, nil
 }
@@ -104,11 +104,11 @@ func (r *record) holders() (all []ask.Holder, _ error) {
 func (r *record) status() string {
 	switch r.Status {
 	case "ISSUED":
-		return ask.Active
+		return query.Active
 	case "ABOLISHED":
-		return ask.Revoked
+		return query.Revoked
 	case "DRAFT", "REGISTERED":
-		return ask.NotYetValid
+		return query.NotYetValid
 	}
-	return ask.Unknown
+	return query.Unknown
 }

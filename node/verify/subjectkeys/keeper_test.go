@@ -134,7 +134,7 @@ func TestKeeper(t *testing.T) {
 		k, stop := running(t, cfg, s)
 		later(backoff - time.Second)
 		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.Missing() != 1 || s.asked != 1 {
-			t.Errorf("without a source: %d missing after %d questions, want 1 after 1", k.Missing(), s.asked)
+			t.Errorf("without a source: %d missing after %d queries, want 1 after 1", k.Missing(), s.asked)
 		}
 		s.give(one.Digest(), two) // a lie
 		later(backoff)

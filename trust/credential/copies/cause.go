@@ -5,11 +5,11 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/ask"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
-// CauseOf returns the 加注件制作事由 of the copy that q requests. GB/T 36903 has no field for a receiver or a question, so it names both.
-func CauseOf(q *ask.Question) string {
+// CauseOf returns the 加注件制作事由 of the copy that q requests. GB/T 36903 has no field for a receiver or a query, so it names both.
+func CauseOf(q *query.Query) string {
 	receiver := fmt.Sprintf("%s（%s）", q.Authority, q.From)
 	if q.AuthorityName != "" {
 		receiver = fmt.Sprintf("%s（%s，%s）", q.AuthorityName, q.Authority, q.From)

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -19,7 +19,7 @@ var (
 	ErrFormat       = errors.New("the file is not a sealed document of the requested format")
 	ErrOtherLicence = errors.New("the file belongs to another credential or province")
 	ErrUnmarked     = errors.New("the file is not marked as a copy")
-	ErrOtherCause   = errors.New("the copy was made for another question")
+	ErrOtherCause   = errors.New("the copy was made for another query")
 	ErrCopyOfCopy   = errors.New("a copy of a copy is not allowed")
 	ErrExpiry       = errors.New("a copy must expire in the future, within 90 days and no later than requested")
 	ErrInvalid      = errors.New("the copy is invalid")
@@ -29,7 +29,7 @@ var (
 // Check returns nil if file is a genuine copy that answers q. The other arguments are those of verdict.Judge.
 //
 // It accepts an unknown status and stale evidence: delivery is not a verdict, and the receiver can verify the file at any time.
-func Check(v *registry.View, s registry.StatusReader, q *ask.Question, file []byte, in verdict.Input) error {
+func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byte, in verdict.Input) error {
 	read := ofd.Read // no unwrapping, because a wrapper could also contain the original
 	if q.Format == PDF {
 		read = pdf.Read
@@ -59,7 +59,7 @@ func Check(v *registry.View, s registry.StatusReader, q *ask.Question, file []by
 	return nil
 }
 
-func checkMarks(c *credential.Credential, q *ask.Question, now trust.Time) error {
+func checkMarks(c *credential.Credential, q *query.Query, now trust.Time) error {
 	switch {
 	case c.Identifier == "" || c.Identifier != q.Identifier:
 		return ErrOtherLicence

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 	stamp     = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="9 9 40 40"/>`
 )
 
-var order = Order{Cause: CauseOf(&ask.Question{From: "310000", Authority: authority, AuthorityName: "示例区教育局（招生办）", Purpose: "入学登记", ID: ask.NewID()}), Now: ofdtest.Now}
+var order = Order{Cause: CauseOf(&query.Query{From: "310000", Authority: authority, AuthorityName: "示例区教育局（招生办）", Purpose: "入学登记", ID: query.NewID()}), Now: ofdtest.Now}
 
 func must[T any](v T, err error) T {
 	if err != nil {

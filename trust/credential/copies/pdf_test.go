@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 func asPDF(o Order) Order {
@@ -61,16 +61,16 @@ func TestPDFReportsItsGaps(t *testing.T) {
 
 func TestLongestCauseFits(t *testing.T) {
 	var text []rune
-	for i := range ask.MaxPurpose {
+	for i := range query.MaxPurpose {
 		text = append(text, 0x4e00+rune(i*7919%20000))
 	}
-	q := &ask.Question{From: "310000", Authority: authority, AuthorityName: string(text[:ask.MaxName]), Purpose: string(text), ID: ask.NewID()}
+	q := &query.Query{From: "310000", Authority: authority, AuthorityName: string(text[:query.MaxName]), Purpose: string(text), ID: query.NewID()}
 	if _, gaps := pdfOf(newSealer(t, 4), document(), Order{Cause: CauseOf(q), Now: order.Now}); gaps.NoCode {
 		t.Error("the copy has no code")
 	}
 	receiver, purpose, number := splitCause(CauseOf(q))
 	if receiver != fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority) || purpose != q.Purpose || number != q.ID {
-		t.Errorf("splitCause = %q, %q, %q, want the question's", receiver, purpose, number)
+		t.Errorf("splitCause = %q, %q, %q, want the query's", receiver, purpose, number)
 	}
 }
 

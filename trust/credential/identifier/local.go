@@ -14,7 +14,7 @@ const localPrefix = "LOCAL:"
 // name because numbers repeat among them. The zero value means none. See docs/formats/status-batch.md.
 type Name struct {
 	Type   string
-	Issuer string // empty only in a local name that an asker left open
+	Issuer string // empty only in a local name that a requester left open
 	text   string
 }
 

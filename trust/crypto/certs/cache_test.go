@@ -33,7 +33,7 @@ func TestSignatureCache(t *testing.T) {
 		{numbered(1), other, false, false, 5},
 	} {
 		if got := k.Seal(row.digest, row.maker, answer(row.answer)); got != row.want || asked != row.asked {
-			t.Errorf("row %d: Seal = %v after %d questions, want %v after %d", i, got, asked, row.want, row.asked)
+			t.Errorf("row %d: Seal = %v after %d queries, want %v after %d", i, got, asked, row.want, row.asked)
 		}
 	}
 	var none *certs.SignatureCache

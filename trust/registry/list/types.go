@@ -32,7 +32,7 @@ type List struct {
 	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitzero"`
 	SupplyPoints       []string        `json:"supplyPoints"` // HTTPS addresses, for verifiers
 	Peers              []national.Peer `json:"peers"`        // day-to-day peers
-	// EncryptionKey receives questions and answers (docs/formats/ask.md). Without it, the province neither asks nor answers.
+	// EncryptionKey receives queries and answers (docs/formats/query.md). Without it, the province neither asks nor answers.
 	EncryptionKey *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
 	// ApprovalAbove is the number of reversible changes a day that the cluster signs for one authority without a second officer. All other
 	// changes need one. Zero means that none does.

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -18,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -48,15 +48,15 @@ type Receipt struct {
 
 // Home identifies the answer about a province's own code. It has neither the code nor a digest of it, because short codes can be guessed.
 type Home struct {
-	Question string              `json:"question"` // the home's record of use ties it to the credentials
+	Query    string              `json:"query"` // the home's record of use ties it to the credentials
 	Pattern  string              `json:"pattern"`
 	Compared []string            `json:"compared,omitzero"`
-	Match    ask.Match           `json:"match,omitzero"`
+	Match    query.Match         `json:"match,omitzero"`
 	Types    map[string][]string `json:"types,omitzero"` // the type codes of the credentials, by their status
 }
 
 func homeOf(a *verdict.HomeAnswer) *Home {
-	h := &Home{Question: a.Question, Pattern: a.Pattern, Compared: a.Compared, Match: a.Match}
+	h := &Home{Query: a.Query, Pattern: a.Pattern, Compared: a.Compared, Match: a.Match}
 	for _, l := range a.Licences {
 		if h.Types == nil {
 			h.Types = map[string][]string{}

@@ -67,7 +67,7 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 func verdict(random *rand.Rand, identifier bool) auditlog.Entry {
 	n := random.IntN(counters)
 	e := auditlog.Entry{
-		Action: "POST /v1/verify", Outcome: "valid", Who: fmt.Sprintf("hall-huangpu-%04d", n), Role: "asker",
+		Action: "POST /v1/verify", Outcome: "valid", Who: fmt.Sprintf("hall-huangpu-%04d", n), Role: "requester",
 		Office: fmt.Sprintf("1131000000%07dX", n), Address: fmt.Sprintf("10.31.%d.%d:%d", n/250, n%250, 32768+random.IntN(28000)),
 	}
 	if identifier {

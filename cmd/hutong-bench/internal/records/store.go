@@ -28,12 +28,12 @@ const (
 	home trust.Province = "310000"
 )
 
-// randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and all name an asker.
+// randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and all name a requester.
 func randomUses(first trust.Time, n int) []wire.Use {
 	uses, provinces := make([]wire.Use, n), identifier.Provinces()[:31]
 	office := func() string { return trusttest.AuthorityCode(home, rand.IntN(offices)) }
 	for i := range uses {
-		u := wire.Use{Time: first + rand.N[trust.Time](86400), Verifier: home, Asker: office(), Home: home, Authority: office(), Result: wire.UseValid}
+		u := wire.Use{Time: first + rand.N[trust.Time](86400), Verifier: home, Requester: office(), Home: home, Authority: office(), Result: wire.UseValid}
 		if i%5 == 0 {
 			u.Verifier = provinces[rand.IntN(len(provinces))]
 		}
@@ -52,7 +52,7 @@ func (noLists) View() *registry.View { return new(registry.View) }
 func (r *Report) measureStore(ctx context.Context, o Options, dir string) error {
 	o.Progress("180 days of records")
 	cfg := records.Config{
-		Dir: dir, Own: home, Keep: (days + 2) * 24 * time.Hour, KeepQuestions: 1096 * 24 * time.Hour, MaxBytes: 1 << 40,
+		Dir: dir, Own: home, Keep: (days + 2) * 24 * time.Hour, KeepQueries: 1096 * 24 * time.Hour, MaxBytes: 1 << 40,
 		Registry: noLists{}, Logger: slog.Default(), Keys: trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
 	}
 	wanted, err := fill(ctx, records.Open(cfg))

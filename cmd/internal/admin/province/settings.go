@@ -171,7 +171,7 @@ func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phra
 
 // DescribeAccess returns an entry's name, its rights and the start of its digest, in the words of access.yaml.
 func DescribeAccess(e access.Principal) string {
-	parts := []string{cmp.Or(e.Role, access.RoleAuthority), e.Asker(), e.Region, e.Address, e.Person}
+	parts := []string{cmp.Or(e.Role, access.RoleAuthority), e.Requester(), e.Region, e.Address, e.Person}
 	for _, flag := range []struct {
 		set  bool
 		name string

@@ -47,8 +47,8 @@ var gapCauses = map[string]string{
 func printUses(w words.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
-		if u.Question != "" {
-			rows.Row(u.Time, u.Province, u.Asker, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("question %s, ground %s", u.Question, u.Ground), u.Purpose)
+		if u.Query != "" {
+			rows.Row(u.Time, u.Province, u.Requester, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("query %s, ground %s", u.Query, u.Ground), u.Purpose)
 			continue
 		}
 		var why []string
@@ -61,7 +61,7 @@ func printUses(w words.Printer, uses api.Uses) {
 		for _, r := range u.Reasons {
 			why = append(why, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
 		}
-		rows.Row(u.Time, u.Province, u.Asker, cli.ResultWords[u.Result], strings.Join(why, ", "))
+		rows.Row(u.Time, u.Province, u.Requester, cli.ResultWords[u.Result], strings.Join(why, ", "))
 	}
 	rows.Print(w)
 	if len(uses.Uses)+len(uses.Gaps) == 0 {

@@ -51,7 +51,7 @@ func backupSave() *cobra.Command {
 		if err != nil || label.RecordsMissing == "" {
 			return err
 		}
-		cli.Stderr(c).Printf("incomplete: the backup lacks the records of questions of %s, which did not respond\n", label.RecordsMissing)
+		cli.Stderr(c).Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n", label.RecordsMissing)
 		cli.Stderr(c).Printf("It can be restored. Keep it, and save another when `hutong status members` shows all nodes.\n")
 		return cli.ResultError(cli.ExitIndeterminate)
 	})
@@ -98,9 +98,9 @@ func backupInspect() *cobra.Command {
 			w.Printf("cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
 			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			if out.RecordsMissing != "" {
-				w.Printf("incomplete: the backup lacks the records of questions of %s, which did not respond\n", out.RecordsMissing)
+				w.Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n", out.RecordsMissing)
 			} else if out.Records {
-				w.Printf("it has the records of questions of all nodes\n")
+				w.Printf("it has the records of queries of all nodes\n")
 			}
 			var t cli.Table
 			t.Header("province", "epoch", "head", "list", "log")

@@ -43,7 +43,7 @@ func mirrorFlags(c *cobra.Command) flagMirror {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.StringArrayVar(&cfg.Mirror.Upstreams, "upstream", nil, "address of a node or a mirror, or a directory with their files; repeat it for fallbacks")
 	f.StringVar(&cfg.Mirror.UpstreamTokenFile, "upstream-token-file", "", "file with an access token, for upstreams whose api.followers does not list this machine")
-	f.StringArrayVar(&cfg.Mirror.Home, "home", nil, "address of a node of the province, for questions, live codes and records of use; repeat it for each node")
+	f.StringArrayVar(&cfg.Mirror.Home, "home", nil, "address of a node of the province, for queries, live codes and records of use; repeat it for each node")
 	f.StringVar(&cfg.Mirror.TokenFile, "token-file", "", "file with the token from hutong province node add --mirror; it goes only to --home")
 	f.StringVar(&cfg.NationalPin, "national", "", "digest of the national list to start from, from a separate, trusted source (64 hexadecimal digits)")
 	f.StringVar(&cfg.API.Listen, "listen", config.MirrorListen, "host and port on which the mirror serves")

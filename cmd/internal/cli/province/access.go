@@ -25,14 +25,14 @@ import (
 // principalFlags adds the flags that describe a new entry of access.yaml, and returns the function that reads them.
 func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	var who access.Principal
-	var operator, holders, asker bool
+	var operator, holders, requester bool
 	c.Flags().StringVar(&who.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
 	c.Flags().StringVar(&who.Person, "person", "", "the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals")
 	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which looks up the uses of credentials and issues holders' codes")
-	c.Flags().BoolVar(&asker, "asker", false, "with --authority: for an office that only asks questions and issues nothing")
+	c.Flags().BoolVar(&requester, "requester", false, "with --authority: for an office that only sends queries and issues nothing")
 	c.Flags().BoolVar(&who.Machine, "machine", false, "for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens")
-	c.MarkFlagsMutuallyExclusive("asker", "operator", "holders")
+	c.MarkFlagsMutuallyExclusive("requester", "operator", "holders")
 	cli.ExactlyOne(c, "authority", "operator", "holders")
 	return func() (access.Principal, error) {
 		switch _, err := identifier.ParseUSCC(who.Authority); {
@@ -42,8 +42,8 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 			who.Role = access.RoleOperator
 		case err != nil:
 			return who, fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", who.Authority, err)
-		case asker:
-			who.Role, who.Office, who.Authority = access.RoleAsker, who.Authority, ""
+		case requester:
+			who.Role, who.Office, who.Authority = access.RoleRequester, who.Authority, ""
 		}
 		return who, nil
 	}
@@ -58,7 +58,7 @@ type accessAddOutput struct {
 }
 
 func provinceAccessAdd() *cobra.Command {
-	c := cli.Command("add NAME (--authority USCC [--asker] | --operator | --holders) [--certificate FILE]", cobra.ExactArgs(1),
+	c := cli.Command("add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]", cobra.ExactArgs(1),
 		"Give a person or a program access in the draft, and write their profile")
 	principal := principalFlags(c)
 	certificate := c.Flags().String("certificate", "", "SM2 certificate with which the person signs in, by TLCP or by signed requests, instead of a token")
@@ -69,7 +69,7 @@ func provinceAccessAdd() *cobra.Command {
 			return err
 		}
 		who.Name = args[0]
-		out := accessAddOutput{Name: who.Name, Authority: who.Asker(), Profile: cmp.Or(*file, who.Name+".profile")}
+		out := accessAddOutput{Name: who.Name, Authority: who.Requester(), Profile: cmp.Or(*file, who.Name+".profile")}
 		if *file == "" && filepath.Base(out.Profile) != out.Profile {
 			return errors.New("this name is no file name; name the profile with --out")
 		}
@@ -165,7 +165,7 @@ type accessEntry struct {
 
 func accessEntryOf(who access.Principal, state string) accessEntry {
 	e := accessEntry{
-		Name: who.Name, Role: cmp.Or(who.Role, access.RoleAuthority), Authority: who.Asker(), Kind: "token", Digest: who.Digest, State: state,
+		Name: who.Name, Role: cmp.Or(who.Role, access.RoleAuthority), Authority: who.Requester(), Kind: "token", Digest: who.Digest, State: state,
 		Region: who.Region, Address: who.Address, SubjectKeys: who.SubjectKeys,
 	}
 	if certificate := who.Enrolled(); certificate != nil {

@@ -73,7 +73,7 @@ func keyRotate() *cobra.Command {
   list, head     sign trust lists and heads; the coordinator must admit the new request
   operator       signs status changes for authorities that cannot
   subject        derives subjects from identifiers
-  encryption     decrypts questions and answers of other provinces
+  encryption     decrypts queries and answers of other provinces
   storage        encrypts the data and the backups of the nodes, or of the mirror NAME
   audit          signs the audit logs of the nodes, or of the mirror NAME
   secret         protects sessions, holders' codes, links and objections

@@ -19,8 +19,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/tools/licences"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // StoreCommand returns `hutong store`.
@@ -142,7 +142,7 @@ func storeAdd() *cobra.Command {
 	c := cli.Command("add FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
 	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, files []string) error {
 		cli.SayDir(c, c.Flag("dir").Value.String())
-		var added []ask.Found
+		var added []query.Found
 		for _, name := range files {
 			var l *licences.Licence
 			file, err := keydir.Read(name)
@@ -161,11 +161,11 @@ func storeAdd() *cobra.Command {
 func storeList() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Print the identifier and title of every licence")
 	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, _ []string) error {
-		all := []ask.Found{}
+		all := []query.Found{}
 		if err := s.Each(func(l *licences.Licence) { all = append(all, l.Summary()) }); err != nil {
 			return err
 		}
-		slices.SortFunc(all, func(a, b ask.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
+		slices.SortFunc(all, func(a, b query.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
 		return emitLicences(c, all)
 	})
 }
@@ -203,8 +203,8 @@ func storeCode() *cobra.Command {
 	})
 }
 
-func emitLicences(c *cobra.Command, all []ask.Found) error {
-	return cli.Emit(c, map[string][]ask.Found{"licences": all}, func(w words.Printer) {
+func emitLicences(c *cobra.Command, all []query.Found) error {
+	return cli.Emit(c, map[string][]query.Found{"licences": all}, func(w words.Printer) {
 		for _, l := range all {
 			w.Printf("%s  %q\n", l.Identifier, l.Name)
 		}

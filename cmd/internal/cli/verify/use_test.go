@@ -46,7 +46,7 @@ func run(t *testing.T, line string) string {
 		return err
 	})
 	var out strings.Builder
-	cli.Run(cli.Root(c, UseCommand(), Command(), AskCommand()), append([]string{"--lang=en"}, args...), nil, &out, &out)
+	cli.Run(cli.Root(c, UseCommand(), Command(), QueryCommand()), append([]string{"--lang=en"}, args...), nil, &out, &out)
 	return out.String()
 }
 
@@ -101,10 +101,10 @@ func TestProfiles(t *testing.T) {
 		{"backup --token-file token --node OWN_BY_NAME --cacert ca.pem", `127.0.0.1 ::1", not for this host`},
 		{"backup --token-file token --node GONE", "; is a node running there?"},
 		{"verify HT1:X --record r", "--record works only with --registry"},
-		{"ask mend", "must be an operation: status, compare"},
-		{"ask status", "type `hutong ask status IDENTIFIER`"},
-		{"ask status x --out f", "status takes no --out"},
-		{"ask copy x", "this command needs --out, --purpose"},
+		{"query mend", "must be an operation: status, compare"},
+		{"query status", "type `hutong query status IDENTIFIER`"},
+		{"query status x --out f", "status takes no --out"},
+		{"query copy x", "this command needs --out, --purpose"},
 
 		{"use nowhere.profile", "want the name of one existing profile"},
 		{"use token", "token is not a profile"},
@@ -122,7 +122,7 @@ func TestProfiles(t *testing.T) {
 		{"cd hall", ""}, // as if it came in an archive
 		{"backup", "plain got Bearer secret-3"},
 		{"verify HT1:X", "or pass --node URL"},
-		{"ask status x", "no node is known"},
+		{"query status x", "no node is known"},
 		{"HUTONG_TOKEN=variable backup", "get no other token"},
 		{"backup --token-file ../token", "get no other token"},
 		{"backup --token-file ../token --dir .", "plain got Bearer secret-2"},

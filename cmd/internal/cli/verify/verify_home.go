@@ -13,7 +13,7 @@ import (
 
 // describeHome adds what the home province said about its code.
 func describeHome(w words.Printer, about *cli.Table, h *verdict.HomeAnswer) {
-	about.Field("basis", phrase.New("the answer of %s to question %s", w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Question))
+	about.Field("basis", phrase.New("the answer of %s to query %s", w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Query))
 	if h.Match != "" {
 		about.Field("  match", string(h.Match))
 	}

@@ -106,7 +106,7 @@ func printReceipt(w words.Printer, types national.Catalogue, out receipt.Finding
 		about.Field("  issuer", string(r.IssuedIn)+": "+r.Issuer)
 	}
 	if h := r.Home; h != nil {
-		about.Field("basis", phrase.New("the answer of %s to question %s", r.IssuedIn, h.Question))
+		about.Field("basis", phrase.New("the answer of %s to query %s", r.IssuedIn, h.Query))
 		if h.Match != "" {
 			about.Field("  match", string(h.Match)+": "+strings.Join(h.Compared, ", "))
 		}

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // A Dialect is one of the two interfaces.
@@ -37,13 +37,13 @@ var (
 	Missing  = Codes{{4, "参数错误"}, {12, "必填参数为空"}}
 	Ended    = Codes{{11, "证照当前无效"}, {21, "证照当前无效"}} // not in force, for an unknown reason
 
-	Outcomes = map[ask.Outcome]Codes{
-		ask.NotAllowed:  {{1, "未获得授权"}, {100, "无访问该证权限"}},
-		ask.TryLater:    {{2, "服务超时"}, {99, "服务暂时不可用"}},
-		ask.NotFound:    {{3, "未检索到记录"}, {10, "未找到匹配的证照信息"}},
-		ask.Malformed:   {{4, "参数错误"}, {102, "参数值错误"}},
-		ask.Limited:     {{16, "访问数量已达到峰值"}, {99, "访问数量已达到峰值"}},
-		ask.NotProvided: {{17, "服务访问限制"}, {2, "证照源未提供此服务接口"}},
+	Outcomes = map[query.Outcome]Codes{
+		query.NotAllowed:  {{1, "未获得授权"}, {100, "无访问该证权限"}},
+		query.TryLater:    {{2, "服务超时"}, {99, "服务暂时不可用"}},
+		query.NotFound:    {{3, "未检索到记录"}, {10, "未找到匹配的证照信息"}},
+		query.Malformed:   {{4, "参数错误"}, {102, "参数值错误"}},
+		query.Limited:     {{16, "访问数量已达到峰值"}, {99, "访问数量已达到峰值"}},
+		query.NotProvided: {{17, "服务访问限制"}, {2, "证照源未提供此服务接口"}},
 	}
 
 	// NotInForce refuses the data of a licence, by its status.
@@ -66,10 +66,10 @@ var (
 		"expired":       both(3, "信息正确且证照已失效（已过期）"),
 	}
 
-	Matches = map[ask.Match]Codes{
-		ask.CannotTell: both(4, "信息不全无法验证"),
-		ask.NoRecord:   both(5, "查无此信息"),
-		ask.Different:  {{6, "信息不一致"}, {7, "部分信息有误或不完整"}},
+	Matches = map[query.Match]Codes{
+		query.CannotTell: both(4, "信息不全无法验证"),
+		query.NoRecord:   both(5, "查无此信息"),
+		query.Different:  {{6, "信息不一致"}, {7, "部分信息有误或不完整"}},
 	}
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/names"
+	"github.com/hutong-project/hutong/trust/query"
 )
 
 // Long names of GB/T 36903.
@@ -91,14 +91,14 @@ func (r *Reader) field(name string, v any) string {
 }
 
 // HolderIn returns the holder's fields, which are lists if a licence has several holders.
-func HolderIn(fields map[string]string) ask.Holder {
-	return ask.Holder{Name: fields[HolderName], Number: fields[HolderNumber], NumberType: fields[HolderType]}
+func HolderIn(fields map[string]string) query.Holder {
+	return query.Holder{Name: fields[HolderName], Number: fields[HolderNumber], NumberType: fields[HolderType]}
 }
 
 // Match compares a stated holder and fields with a licence's holders and fields, all by their long names. The stated fields complete h.
-func Match(h ask.Holder, stated map[string]string, holders []ask.Holder, stored map[string]string) ask.Match {
+func Match(h query.Holder, stated map[string]string, holders []query.Holder, stored map[string]string) query.Match {
 	more := HolderIn(stated)
-	h = ask.Holder{Name: cmp.Or(h.Name, more.Name), Number: cmp.Or(h.Number, more.Number), NumberType: cmp.Or(h.NumberType, more.NumberType)}
+	h = query.Holder{Name: cmp.Or(h.Name, more.Name), Number: cmp.Or(h.Number, more.Number), NumberType: cmp.Or(h.NumberType, more.NumberType)}
 	if lists := HolderIn(stored); len(holders) > 1 && (h.Name == lists.Name || h.Number == lists.Number) { // clients repeat a file's metadata
 		holders = append(slices.Clip(holders), lists)
 	}
@@ -113,18 +113,18 @@ func Match(h ask.Holder, stated map[string]string, holders []ask.Holder, stored 
 
 // Compare compares the stated value of a field with the stored one: names and numbers as package names does, and dates in any notation.
 // A stored value that is absent or masked agrees with nothing, not even with itself.
-func Compare(field, stated, stored string) ask.Match {
+func Compare(field, stated, stored string) query.Match {
 	switch {
 	case field == HolderNumber:
 		return names.CompareNumbers(stated, stored)
 	case strings.HasSuffix(field, "Name") || strings.HasSuffix(field, "姓名"):
 		return names.Compare(stated, stored)
 	case stored == "" || field != Identifier && names.Masked(stored):
-		return ask.CannotTell
+		return query.CannotTell
 	case stated == stored || strings.HasSuffix(field, "Date") && sameDay(stated, stored):
-		return ask.Same
+		return query.Same
 	}
-	return ask.Different
+	return query.Different
 }
 
 func sameDay(a, b string) bool {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/ask"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/query"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
@@ -70,10 +70,10 @@ func keyProof(message []byte) string {
 }
 
 func encryptedMessage(message []byte) string {
-	if !bytes.HasPrefix(message, []byte("hutong/ask/1")) {
+	if !bytes.HasPrefix(message, []byte("hutong/query/1")) {
 		return ""
 	}
-	if _, err := ask.ReadMessage(slices.Concat(message, make([]byte, sm2sig.RawSize))); err != nil {
+	if _, err := query.ReadMessage(slices.Concat(message, make([]byte, sm2sig.RawSize))); err != nil {
 		return ""
 	}
 	return "encrypted-message"

@@ -17,7 +17,7 @@ const lost = () => localVerdict("indeterminate", "unanswered",
 /** Returns the clerk's session headers, or null unless an office is signed in. */
 export async function officeHeaders() {
   const { user } = await api("../v1/session", { timeout: 5000 }).catch(() => ({}));
-  return ["asker", "authority"].includes(user?.role) ? { "Hutong-Session": user.id } : null;
+  return ["requester", "authority"].includes(user?.role) ? { "Hutong-Session": user.id } : null;
 }
 
 /**

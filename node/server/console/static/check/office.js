@@ -7,14 +7,14 @@ import { signInForm } from "../lib/signin.js";
 import { t } from "../lib/text.js";
 import { startErrand } from "../services/errand.js";
 
-const objection = (user) => !["asker", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
+const objection = (user) => !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
 
 // Shows the sign-in form in place of an element's content, until an office has signed in. It returns the user.
 async function signIn(element, state) {
   const before = [...element.childNodes];
   const { user } = await new Promise((onDone) => {
     fill(element, h("p", t("这一步要以本单位的身份办理。请登录，之后会自动继续。", "This step needs your office's sign-in. It continues afterwards.")),
-      signInForm(state, { role: "asker", objection, onDone }));
+      signInForm(state, { role: "requester", objection, onDone }));
     $("input", element)?.focus();
   });
   showUser(user);

@@ -32,7 +32,7 @@ function statement({ receipt: r, reasons = [] }, names) {
       pair(t("证照类型", "Type"), r.type ?? Object.values(r.home?.types ?? {}).flat().map((code) => names?.get(code) ?? code).join(", ")),
       pair(t("签发机关", "Issued by"), r.issuedIn && [provinceName(r.issuedIn), r.issuer].filter(Boolean).join(" · ")),
       pair(t("证照摘要", "Digest"), r.credential && h("span.mono", r.credential.slice(0, 16).match(/..../g).join(" "))),
-      pair(t("答复编号", "Question"), r.home && h("span.mono", r.home.question)),
+      pair(t("答复编号", "Query"), r.home && h("span.mono", r.home.query)),
       pair(t("回执签署于", "Receipt signed"), moment(r.evaluatedAt))),
   ];
 }

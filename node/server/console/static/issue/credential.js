@@ -94,7 +94,7 @@ function story(credential, events, issued) {
 
 const results = { valid: ["ok", t("有效", "Valid")], invalid: ["no", t("无效", "Invalid")], indeterminate: ["open", t("无法判定", "Undecided")] };
 
-// The operations and outcomes of questions.
+// The operations and outcomes of queries.
 const asked = {
   search: t("检索", "Search"), info: t("读取信息", "Fields"), compare: t("信息比对", "Comparison"), copy: t("调取加注件", "Copy"),
   status: t("查询状态", "Status"), identity: t("身份核验", "Identity check"), consent: t("请求授权", "Consent"), code: t("扫码核验", "Scanned code"),
@@ -118,7 +118,7 @@ function uses(query) {
       const page = await ask("credentials/uses", { ...query, before });
       const [all, missing] = [[...earlier, ...page.uses], new Set([...silent, ...(page.missing ?? [])])];
       const gaps = [...named, ...(page.gaps ?? []).filter((g) => !named.some((n) => n.province === g.province && n.from <= g.from && n.until >= g.until))];
-      const since = all.some((u) => u.time < page.since) ? page.questionsSince : page.since;
+      const since = all.some((u) => u.time < page.since) ? page.queriesSince : page.since;
       const [days, n] = [Math.round((Date.now() - new Date(since)) / 86_400_000), all.length + (page.next ? "+" : "")];
       fill(note, t(`最近 ${days} 天 ${n} 次，其他机关看不到`, `${n} in the last ${days} days; hidden from other authorities`));
       fill(body,

@@ -12,7 +12,7 @@ const renewEvery = 30_000; // milliseconds
 const roleNeeded = {
   operator: t("本页只供平台运维人员使用，请用运维人员的令牌或账号登录。", "This page is for platform operators. Sign in as an operator."),
   authority: t("本页只供签发机关使用，请用签发机关的令牌或账号登录。", "This page is for issuing authorities. Sign in as an officer of one."),
-  asker: t("本页只供办事单位和签发机关使用，请用其令牌或账号登录。", "This page is for offices and issuing authorities. Sign in for one."),
+  requester: t("本页只供办事单位和签发机关使用，请用其令牌或账号登录。", "This page is for offices and issuing authorities. Sign in for one."),
 };
 
 let state = null; // the latest response of /v1/session that had this page's user

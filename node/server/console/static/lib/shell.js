@@ -9,7 +9,7 @@ const pages = [
   { name: "operate", href: "operate.html", title: t("运行", "Operate"), roles: ["operator"], nodeOnly: true },
   { name: "country", href: "country.html", title: t("全国", "Country"), roles: ["operator"], nodeOnly: true },
   { name: "issue", href: "issue.html", title: t("证照状态", "Credential status"), roles: ["authority"], nodeOnly: true },
-  { name: "services", href: "services.html", title: t("跨省服务", "Services"), roles: ["asker", "authority"] },
+  { name: "services", href: "services.html", title: t("跨省服务", "Services"), roles: ["requester", "authority"] },
 ];
 
 const health = h("span.node");

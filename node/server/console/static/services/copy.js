@@ -3,13 +3,13 @@
 import { $, button, download, fill, h } from "../lib/dom.js";
 import { firstButton, pause } from "../lib/parts.js";
 import { clock, deskPurpose, t } from "../lib/text.js";
-import { answerSheet, ask, choiceField, listField, matterFields, matterOf, pair, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
+import { answerSheet, ask, choiceField, listField, matterFields, matterOf, pair, plain, queryForm, queryNumber, showField, textField, unanswered, watch } from "./form.js";
 
 const pollEvery = 2000; // milliseconds
 
 /** Returns the content of the screen. */
 export function copyScreen() {
-  const [form, answer] = questionForm([
+  const [form, answer] = queryForm([
     textField("identifier", t("证照标识", "Identifier")),
     textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: deskPurpose(), hint: t("会印在加注件上。", "It is printed on the copy.") }),
     listField("format", t("文件格式", "Format"), [["pdf", t("PDF（供阅读）", "PDF, for reading")], ["ofd", t("OFD（供归档）", "OFD, for archives")]]),
@@ -32,16 +32,16 @@ export function copyScreen() {
   async function send(values, result) {
     const [number, type] = [plain(values.identifier), plain(values.licenceType)];
     const licence = type ? { localNumber: number, type, issuer: plain(values.issuer) } : { identifier: number };
-    const question = { ...licence, purpose: values.purpose, ...matterOf(values) };
+    const query = { ...licence, purpose: values.purpose, ...matterOf(values) };
     if (values.ground === "phone") {
-      values.holderCode = await awaitConsent(question, result, ask);
+      values.holderCode = await awaitConsent(query, result, ask);
       if (!values.holderCode) return;
       // A failing store does not spend the code, so the form keeps it for another attempt.
       [ground.value, holderCode.value] = ["code", values.holderCode];
       update();
     }
-    const a = await ask("questions", { ...question, operation: "copy", format: values.format, holderCode: values.holderCode && plain(values.holderCode) });
-    fill(result, a.outcome === "answered" ? received(a, question) : unanswered(a));
+    const a = await ask("queries", { ...query, operation: "copy", format: values.format, holderCode: values.holderCode && plain(values.holderCode) });
+    fill(result, a.outcome === "answered" ? received(a, query) : unanswered(a));
     $(".first", result)?.focus(); // Another Enter saves the copy instead of discarding it.
   }
   const shortcut = t("不必手输证照标识：在“核验”页扫描证照，或先“查找证照”，再按“调取加注件”。", "You need not type the identifier: check or search the licence, and press “Get a copy”.");
@@ -49,8 +49,8 @@ export function copyScreen() {
 }
 
 /** Returns the holder's code. It returns nothing if result has been detached, or after it has shown there why there is no code. */
-export async function awaitConsent(question, result, ask) {
-  const request = (consent) => ask("questions", { ...question, operation: "consent", consent });
+export async function awaitConsent(query, result, ask) {
+  const request = (consent) => ask("queries", { ...query, operation: "consent", consent });
   let a = await request({ operation: "copy" });
   if (a.consent) {
     const until = clock(a.consent.expires);
@@ -77,7 +77,7 @@ export function received(a, { purpose }, onSaved) {
     onSaved?.();
   }
   return answerSheet("ok", t("已收到加注件", "Copy received"), t("请现在保存，节点不留存文件。", "Save it now. The nodes do not keep it."),
-    h("dl.pairs", pair(t("仅限用于", "Only for"), purpose), questionNumber(a)),
+    h("dl.pairs", pair(t("仅限用于", "Only for"), purpose), queryNumber(a)),
     firstButton(t("保存 ", "Save the ") + a.format.toUpperCase(), save),
     h("p.muted.small", t("是否有效以核验页的结果为准。持证人能看到这次调取。", "The Check page says whether it is valid. The holder can see this request.")));
 }

@@ -3,7 +3,7 @@
 import { $, button, fill, h } from "../lib/dom.js";
 import { clock, t } from "../lib/text.js";
 import { awaitConsent, received } from "./copy.js";
-import { answerSheet, failure, matterFields, matterOf, questionForm, unanswered } from "./form.js";
+import { answerSheet, failure, matterFields, matterOf, queryForm, unanswered } from "./form.js";
 import { filingForm } from "./objections.js";
 
 const lifetime = 15 * 60_000; // as that of an idle session
@@ -34,18 +34,18 @@ const filed = (o) => answerSheet("ok", t("异议已提交", "Objection filed"), 
 // Tries the holder's code or else the office's right, and asks the holder if the home wants consent. A code stays in licence until it is spent.
 async function getCopy(element, body, licence, ask) {
   const { identifier, province, purpose, matter } = licence;
-  const question = { identifier, province, purpose, matter, case: licence.case };
-  const request = () => ask("questions", { ...question, operation: "copy", format: "pdf", holderCode: licence.holderCode });
+  const query = { identifier, province, purpose, matter, case: licence.case };
+  const request = () => ask("queries", { ...query, operation: "copy", format: "pdf", holderCode: licence.holderCode });
   const again = (more) => getCopy(element, body, { ...licence, ...more }, ask);
   element.classList.add("pending");
   fill(body, h("p.muted", t("正在向签发省申请…", "Asking the home province…")));
   try {
     let a = await request();
     if (a.reason?.startsWith("code-") && body.isConnected) {
-      licence.holderCode = await awaitConsent(question, body, ask);
+      licence.holderCode = await awaitConsent(query, body, ask);
       a = licence.holderCode && (await request());
     }
-    if (a?.outcome === "answered") return fill(body, received(a, question, () => element.classList.remove("pending")));
+    if (a?.outcome === "answered") return fill(body, received(a, query, () => element.classList.remove("pending")));
     if (a) fill(body, unanswered(a));
     if (a?.reason === "store-refused" && !$("#matterCode")) body.append(matterForm(again));
     else if (!a || a.outcome === "try-later") body.append(button(t("再试一次", "Try again"), () => again()));
@@ -57,5 +57,5 @@ async function getCopy(element, body, licence, ask) {
 
 function matterForm(again) {
   const fields = Object.assign(matterFields(), { open: true });
-  return questionForm([fields], t("再试一次", "Try again"), async (values) => again(matterOf(values)))[0];
+  return queryForm([fields], t("再试一次", "Try again"), async (values) => again(matterOf(values)))[0];
 }

@@ -6,7 +6,7 @@ import { field } from "../lib/parts.js";
 import { authorized } from "../lib/session.js";
 import { t } from "../lib/text.js";
 
-/** Calls the API below /v1/. It posts json, if given. It never retries, because a question can spend a code or a quota. */
+/** Calls the API below /v1/. It posts json, if given. It never retries, because a query can spend a code or a quota. */
 export const ask = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: authorized, timeout: 30_000 });
 
 /** Removes spaces and full-width forms from a typed number. */
@@ -22,7 +22,7 @@ export const matterFields = () => h("details", h("summary", t("事项和办件�
   textField("matterName", t("事项名称", "Name of the matter"), { required: false }),
   textField("case", t("办件编号", "Case number"), { required: false }));
 
-/** Returns the members of a question that matterFields holds. */
+/** Returns the members of a query that matterFields holds. */
 export const matterOf = (values) => ({
   matter: values.matterCode || values.matterName ? { code: values.matterCode || undefined, name: values.matterName || undefined } : undefined,
   case: values.case || undefined,
@@ -49,12 +49,12 @@ export const pair = (term, value) => (value ? [h("dt", term), h("dd", value)] : 
 export const answerSheet = (kind, title, detail, ...children) =>
   h("section.sheet.pad", h("div.state", sign(kind), h("div", h("h2", title), h("p", detail))), children);
 
-/** Creates the pair with the number of a question. */
-export const questionNumber = ({ id }) => pair(t("查询编号", "Question"), id && h("span.mono.small", id));
+/** Creates the pair with the number of a query. */
+export const queryNumber = ({ id }) => pair(t("查询编号", "Query"), id && h("span.mono.small", id));
 
 /** Creates the sheet for an outcome other than answered. */
 export const unanswered = (a) => answerSheet("open", a.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "Not completed"),
-  t(a.zh, a.en), h("dl.pairs", questionNumber(a)));
+  t(a.zh, a.en), h("dl.pairs", queryNumber(a)));
 
 /** Creates the notice for an APIError. It throws any other error. */
 export function failure(error) {
@@ -67,7 +67,7 @@ export function failure(error) {
  * Creates a form and the region for its answer. On submission it calls send(values, result), which fills the element result.
  * Editing the form detaches that element, so an answer never appears beside other values.
  */
-export function questionForm(fields, verb, send) {
+export function queryForm(fields, verb, send) {
   const answer = h("div.answer", { "aria-live": "polite" });
   let running;
   async function onsubmit(event) {

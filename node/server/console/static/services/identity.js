@@ -3,7 +3,7 @@
 import { fill, h } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
 import { deskPurpose, t } from "../lib/text.js";
-import { answerSheet, ask, listField, matterFields, matterOf, plain, questionForm, questionNumber, textField, unanswered } from "./form.js";
+import { answerSheet, ask, listField, matterFields, matterOf, plain, queryForm, queryNumber, textField, unanswered } from "./form.js";
 
 const noEvidence = t("这不代表身份有问题，请查验实体证件。", "This is no evidence against the person. Ask for the card.");
 
@@ -19,7 +19,7 @@ export async function identityScreen() {
   const provinces = (node.state ?? (await ask("node"))).provinces.map(({ province }) => [province, provinceName(province)]);
   return [
     h("p.lead.muted", t("只回答是否一致，不返回个人信息。本人能看到这次核验。", "The answer contains no personal data. The person can see this check.")),
-    h("div.two", questionForm([
+    h("div.two", queryForm([
       listField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
       textField("name", t("姓名", "Name")),
       textField("number", t("公民身份号码", "Citizen's number")),
@@ -33,5 +33,5 @@ async function send(values, result) {
   const { province, name, purpose } = values;
   const a = await ask("identity-checks", { province, name, purpose, number: plain(values.number).toUpperCase(), ...matterOf(values) });
   const match = a.outcome === "answered" && matches[a.match];
-  fill(result, match ? answerSheet(...match, h("dl.pairs", questionNumber(a))) : unanswered(a));
+  fill(result, match ? answerSheet(...match, h("dl.pairs", queryNumber(a))) : unanswered(a));
 }

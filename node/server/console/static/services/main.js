@@ -1,4 +1,4 @@
-// The page for questions to a credential's home province. The address may name an objection, but never a credential or a person.
+// The page for queries to a credential's home province. The address may name an objection, but never a credential or a person.
 
 import { $, button, fill, h } from "../lib/dom.js";
 import { requireSession } from "../lib/session.js";
@@ -34,7 +34,7 @@ async function open() {
 }
 
 startShell({ page: "services" }).then(async () => {
-  await requireSession("asker", "authority");
+  await requireSession("requester", "authority");
   addEventListener("hashchange", open);
   open();
 });

@@ -4,7 +4,7 @@ import { button, fill, h, notice, sign } from "../lib/dom.js";
 import { sheet, table } from "../lib/parts.js";
 import { provinceName } from "../lib/shell.js";
 import { t, when } from "../lib/text.js";
-import { ask, choiceField, failure, listField, pair, plain, questionForm, showField, textField, watch } from "./form.js";
+import { ask, choiceField, failure, listField, pair, plain, queryForm, showField, textField, watch } from "./form.js";
 
 // Names of GB/T 36903. Other clients may send any name.
 const items = new Map([
@@ -59,7 +59,7 @@ async function showList(element, earlier, before) {
 /** Returns the form that files an objection with ask, and then calls onFiled. It has a field for the identifier unless one is given. */
 export function filingForm(identifier, ask, onFiled) {
   let key; // stays the same until the text changes, so that a retry files nothing twice
-  const [form, answer] = questionForm([
+  const [form, answer] = queryForm([
     !identifier && textField("identifier", t("证照标识", "Identifier")),
     choiceField("item", t("有误的事项", "Faulty item"), [...items]),
     textField("ground", t("补充说明", "Details"), { maxlength: 500, pattern: noScan, hint: t("选“其他”时必填。不要写姓名和号码。", "Needed only for “Other”. Give no names or numbers.") }),
@@ -107,7 +107,7 @@ function markNotice(id) {
 }
 
 function stepForm(o, onDone) {
-  const [form, answer] = questionForm([
+  const [form, answer] = queryForm([
     choiceField("state", t("处理为", "Decision"), o.next.map((name) => [name, states[name].word, states[name].hint])),
     textField("successor", t("新证照的标识", "Identifier of the successor")),
     textField("note", t("说明", "Note"), { maxlength: 500, hint: t("提出方能看到。", "The filer can read it.") }),

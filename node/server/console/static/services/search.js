@@ -5,7 +5,7 @@ import { node, provinceName } from "../lib/shell.js";
 import { deskPurpose, t } from "../lib/text.js";
 import { typeNames } from "../lib/types.js";
 import { startErrand } from "./errand.js";
-import { answerSheet, ask, listField, matterFields, matterOf, plain, questionForm, questionNumber, showField, textField, unanswered, watch } from "./form.js";
+import { answerSheet, ask, listField, matterFields, matterOf, plain, queryForm, queryNumber, showField, textField, unanswered, watch } from "./form.js";
 
 // Returns the types that a province's trust list grants, each with its name or else that of an issuer. They are only suggestions, so nothing is verified.
 async function listedTypes(province, names) {
@@ -22,7 +22,7 @@ async function listedTypes(province, names) {
 export async function searchScreen() {
   const state = node.state ?? (await ask("node"));
   const names = await typeNames();
-  const [form, answer] = questionForm([
+  const [form, answer] = queryForm([
     listField("province", t("签发省", "Issuing province"), [["", t("请选择", "Choose")], ...state.provinces.map(({ province }) => [province, provinceName(province)])]),
     listField("type", t("证照类型", "Type"), []),
     textField("typeCode", t("证照类型代码", "Type code")),
@@ -54,14 +54,14 @@ async function send(values, result, names) {
   const { province, name, purpose } = values;
   const type = plain(values.typeCode ?? values.type).toUpperCase();
   const common = { province, purpose, ...matterOf(values) };
-  const a = await ask("questions", { ...common, operation: "search", type, holder: { name, number: plain(values.number).toUpperCase() } });
+  const a = await ask("queries", { ...common, operation: "search", type, holder: { name, number: plain(values.number).toUpperCase() } });
   if (a.outcome === "answered" && a.found) return fill(result, hits(a, { ...common, holder: name, typeName: names.get(type) ?? type }));
   fill(result, a.outcome === "not-found" ? nothingFound(a) : a.reason === "right-needed" ? noRight(province) : unanswered(a));
 }
 
 const nothingFound = (a) => answerSheet("open", t("没有找到", "Nothing found"),
   t("该省没有姓名和号码都相符的此类证照。请核对输入，尝试次数有限。", "That province has no such licence with this name and number. Check your typing; attempts are limited."),
-  h("dl.pairs", questionNumber(a)));
+  h("dl.pairs", queryNumber(a)));
 
 const noRight = (province) => answerSheet("open", t("本单位没有查找权限", "This office may not search"),
   t(`${provinceName(province)}没有授权本单位查找此类证照。请持证人出示证照，在核验页继续办理。`,
@@ -84,5 +84,5 @@ function hits(a, common) {
   return answerSheet("paper", t(`找到 ${count} 份`, `${count} found`), t("找到不代表目前有效。", "Found does not mean in force."),
     a.match === "cannot-tell" && notice("open", t("号码相符，但姓名无法比对（可能含生僻字，或被隐去）。请对照实体证件核对姓名。",
       "The number matches, but the name could not be compared: it may have a rare character, or be masked. Compare it with the card.")),
-    h("ul.hits", a.found.map(row)), h("dl.pairs", questionNumber(a)));
+    h("ul.hits", a.found.map(row)), h("dl.pairs", queryNumber(a)));
 }

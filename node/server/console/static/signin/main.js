@@ -9,7 +9,7 @@ import { t } from "../lib/text.js";
 const roles = {
   operator: { title: t("平台运维：查看运行情况，管理节点和备份", "Operator: watches the platform, manages nodes and backups"), home: "operate.html" },
   authority: { title: t("签发机关：查询和改变本机关证照的状态", "Authority: looks up and changes the status of its credentials"), home: "issue.html" },
-  asker: { title: t("办事单位：调取加注件、核验身份、提出异议", "Office: requests copies, checks identities and files objections"), home: "./" },
+  requester: { title: t("办事单位：调取加注件、核验身份、提出异议", "Office: requests copies, checks identities and files objections"), home: "./" },
   holders: { title: t("持证人平台：只能通过接口办理", "Holder platform: works only through the API"), home: "./" },
 };
 

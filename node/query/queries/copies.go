@@ -1,0 +1,54 @@
+package queries
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+
+	"github.com/hutong-project/hutong/node/security/access/limit"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A copyChecker checks the files that a store or a home province returns.
+type copyChecker struct {
+	cfg   *Config
+	slots chan struct{} // bounds the memory of decompressed files
+}
+
+func newCopyChecker(cfg *Config) copyChecker {
+	return copyChecker{cfg, make(chan struct{}, limit.Files(runtime.GOMAXPROCS(0)))}
+}
+
+func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (err error) {
+	select {
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
+	case <-ctx.Done():
+		return errUnavailable
+	}
+	in := verdict.Input{Now: c.cfg.Now(), SubjectKeys: c.cfg.SubjectKeys, Budget: budget.New(verdict.MaxWork, ctx.Done())}
+	c.cfg.Registry.Read(func(v *registry.View, s registry.StatusReader) { err = copies.Check(v, s, q, file, in) })
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return errUnavailable
+	}
+	c.cfg.Logger.Warn("refused a copy", "home", q.Home, "error", err)
+	return errCopy
+}
+
+// byIdentifier replaces a local name with the identifier that the answer gives for it, because a copy carries only that.
+func byIdentifier(q query.Query, a *query.Answer) *query.Query {
+	if asked, _ := identifier.ParseName(q.Identifier); asked.LocalNumber() != "" && len(a.Found) == 1 {
+		if l, _, err := identifier.ParseLicence(a.Found[0].Identifier); err == nil && l.Type == asked.Type && l.Issuer == cmp.Or(asked.Issuer, l.Issuer) {
+			q.Identifier = l.Text()
+		}
+	}
+	return &q
+}

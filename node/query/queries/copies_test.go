@@ -1,0 +1,100 @@
+package queries
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestBothNodesCheckCopies(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings().Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	f.restart()
+	police, forger := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}, ofdtest.NewAuthority(t, f.police.Code).Signer
+	original := func(by ofdtest.Holder, id string) []byte {
+		seal := ofdtest.Seal{Version: 4, Maker: police, Signers: [][]byte{by.Certificate.Raw}, Created: f.now, From: f.now, Until: f.now + 1}
+		return trusttest.Must(trusttest.Must(ofdbuild.Document("ZZBS", id).Seal(seal.Make(t), by.Key, by.Certificate.Raw, f.now)).Zip())
+	}
+	copyOf := func(by ofdtest.Holder, id string) func(query.Query) []byte {
+		return func(q query.Query) []byte {
+			return trusttest.Must(copies.Make(original(by, id), copies.Order{Cause: copies.CauseOf(&q), Now: f.now}, copies.Sealer{Key: by.Key}))
+		}
+	}
+	asking := f.cfg
+	asking.Own = shanghai
+	for name, file := range map[string]func(query.Query) []byte{
+		"good":            copyOf(police, f.id),
+		"forged":          copyOf(forger, f.id),
+		"another licence": copyOf(police, f.other),
+		"another query":   func(query.Query) []byte { return copyOf(police, f.id)(f.query(query.Copy)) },
+		"the original":    func(query.Query) []byte { return original(police, f.id) },
+		"nothing":         func(query.Query) []byte { return nil },
+	} {
+		f.store = func(q query.Query) query.Answer {
+			return query.Answer{Outcome: query.Answered, Format: "pdf", File: file(q)}
+		}
+		want, format := "bad-copy", ""
+		if name == "good" {
+			want, format = "answered", "ofd"
+		}
+		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(asking, nil, f.store)} {
+			if a := node.Ask(t.Context(), f.query(query.Copy)); summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
+				t.Errorf("%s, %s: %s with %d bytes of %q, want %s %q", name, side, summary(a), len(a.File), a.Format, want, format)
+			}
+		}
+	}
+}
+
+func TestFilesInMemoryAreBounded(t *testing.T) {
+	f := newFixture(t)
+	f.cfg.Settings().Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
+	synctest.Test(t, func(t *testing.T) {
+		f.restart()
+		var fetched atomic.Int32
+		f.store = func(query.Query) query.Answer {
+			fetched.Add(1)
+			return query.Answer{Outcome: query.Answered, File: []byte("a file")}
+		}
+		slots := f.home.copies.slots
+		for range cap(slots) { // the checks are busy
+			slots <- struct{}{}
+		}
+		var requesters sync.WaitGroup
+		for range 2 * maxFiles {
+			requesters.Go(func() { f.home.Ask(t.Context(), f.query(query.Copy)) })
+		}
+		if synctest.Wait(); fetched.Load() != maxFiles {
+			t.Errorf("%d files wait for their check, want %d", fetched.Load(), maxFiles)
+		}
+		<-slots
+		if requesters.Wait(); fetched.Load() != 2*maxFiles {
+			t.Errorf("%d files were fetched in the end, want %d", fetched.Load(), 2*maxFiles)
+		}
+	})
+}
+
+func TestTheNodeNamesTheReceiver(t *testing.T) {
+	f := newFixture(t)
+	const hall, unknown = "12310000000000091A", "12310000000000092B"
+	cfg := f.cfg
+	cfg.Settings().Offices = map[string]string{hall: "示例区政务服务中心"}
+	listed := cfg.Registry.View().Provinces[cfg.Own].List.Evaluated().Anchors[0]
+	for code, want := range map[string]string{hall: "示例区政务服务中心", listed.Authority: listed.Name, unknown: ""} {
+		got := "not asked"
+		f.store = func(q query.Query) query.Answer { got = q.AuthorityName; return query.Answer{Outcome: query.NotFound} }
+		q := f.query(query.Copy)
+		q.Authority, q.AuthorityName = identifier.USCC(code), "chosen by the requester"
+		if NewSender(cfg, f.store, nil).Ask(t.Context(), q); got != want {
+			t.Errorf("the name of %s = %q, want %q", code, got, want)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package queries
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func (f *fixture) allowSearch() {
+	f.cfg.Settings().Rights = append(f.cfg.Settings().Rights, rightTo("search"))
+	f.restart()
+}
+
+func TestQueryHasOneMeaning(t *testing.T) {
+	f := newFixture(t)
+	for _, c := range []struct {
+		change func(*query.Query)
+		want   string
+	}{
+		{func(q *query.Query) { q.Fields = map[string]string{"ZZBS": f.other} }, "two-values"},
+		{func(q *query.Query) { q.Identifier, q.Fields = f.other, map[string]string{fieldIdentifier: f.id} }, "two-values"},
+		{func(q *query.Query) { q.Holder.Name, q.Fields = "示例乙", map[string]string{fieldName: name} }, "two-values"},
+		{func(q *query.Query) { q.Identifier, q.Holder.Name = "", "\u3000" }, "incomplete"},
+		{func(q *query.Query) { q.Type = "11990000000000001G002" }, "different"},
+		{func(q *query.Query) { q.Fields = map[string]string{"CZZT": name + " "} }, "same active"},
+		{func(q *query.Query) { q.Operation, q.Body = query.Consent, []byte(`{"scanned":"of an accomplice"}`) }, "bad-form"},
+	} {
+		q := f.query(query.Compare)
+		c.change(&q)
+		f.want(q, c.want)
+	}
+}
+
+func TestEveryRevealedMissCounts(t *testing.T) {
+	type store = func(*fixture, query.Query) query.Answer
+	for what, c := range map[string]struct {
+		op    query.Operation
+		store store
+		want  string
+	}{
+		"search by right": {query.Search, (*fixture).honest, "not-found"},
+		"the store's own code": {query.Compare, func(*fixture, query.Query) query.Answer {
+			return query.Answer{Outcome: query.NotProvided, Reason: "store-refused"}
+		}, "store-refused"},
+		"the second credential fails": {query.Compare, func(f *fixture, q query.Query) query.Answer {
+			if q.Identifier == f.other {
+				return query.Answer{Outcome: query.TryLater}
+			}
+			return query.Answer{Outcome: query.Answered, Match: query.Different, Found: []query.Found{{Identifier: f.id}, {Identifier: f.other}}}
+		}, "cannot-tell"},
+	} {
+		t.Run(what, func(t *testing.T) {
+			f := newFixture(t)
+			f.allowSearch()
+			f.store = func(q query.Query) query.Answer { return c.store(f, q) }
+			q := f.query(c.op)
+			for i := range defaultPerPerson {
+				q.Identifier, q.Holder.Number = "", strconv.Itoa(i)
+				f.want(q, c.want)
+			}
+			f.want(q, "too-many-guesses")
+			q.Holder.Name = "示例乙"
+			f.want(q, c.want)
+		})
+	}
+}
+
+func TestEndedCredentialHidesNoOther(t *testing.T) {
+	f := newFixture(t)
+	f.allowSearch()
+	found := []query.Found{{Identifier: f.other}, {Identifier: f.id}}
+	f.store = func(q query.Query) query.Answer {
+		if q.Operation == query.Search {
+			return query.Answer{Outcome: query.Answered, Found: found}
+		}
+		return f.honest(q) // denies f.other
+	}
+	f.want(f.query(query.Identity), "same")
+
+	f.logged, found[0], found[1] = statuslog.StatusRevoked, found[1], found[0]
+	if a := f.want(f.query(query.Search), "cannot-tell"); len(a.Found) != 2 || a.Found[0].Identifier != f.other {
+		t.Errorf("Found = %v, want the revoked credential last", a.Found)
+	}
+}
+
+func TestOnlyAnIssuerRevokes(t *testing.T) {
+	f := newFixture(t)
+	for credentialType, want := range map[string]string{cardType: "answered revoked", "11990000000000001G002": "answered unknown"} {
+		f.id, f.logged = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text(), statuslog.StatusRevoked
+		f.want(f.query(query.Status), want)
+	}
+}
+
+func TestOnlyTheHomeAnswers(t *testing.T) {
+	f := newFixture(t)
+	q := f.query(query.Status)
+	f.cfg.Own, q.Home = shanghai, "330000"
+	if got := summary(NewSender(f.cfg, nil, f.store).Ask(t.Context(), q)); got != "wrong-home" {
+		t.Errorf("Ask() = %s, want wrong-home", got)
+	}
+}

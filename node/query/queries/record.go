@@ -1,0 +1,61 @@
+package queries
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/hutong-project/hutong/federation/wire"
+	"github.com/hutong-project/hutong/trust/query"
+)
+
+// The grounds on which a Home answers.
+const (
+	groundNone = "none"
+	groundCode = "holder-code"
+	groundLaw  = "law"
+)
+
+// queryMark is the first reason in the record of a query. No verdict has this reason.
+const queryMark = "query"
+
+// Asked is the part of a record of use that describes a query.
+type Asked struct{ Query, Operation, Outcome, Ground string }
+
+// AskedIn returns the query that a record describes. It returns false for the record of a verdict.
+func AskedIn(u *wire.Use) (Asked, bool) {
+	if r := u.Reasons; len(r) == 5 && r[0] == queryMark {
+		return Asked{r[1], r[2], r[3], r[4]}, true
+	}
+	return Asked{}, false
+}
+
+// record durably stores a record of use for each credential that the query concerned, also after a refusal.
+func (in *inquiry) record(a *query.Answer) error {
+	if len(in.concerns) == 0 || a.Outcome == query.Limited { // a flood must not bury the holder's other records
+		return nil
+	}
+	q, uses := &in.q, []wire.Use(nil)
+	for _, c := range in.concerns {
+		use := wire.Use{
+			Time: in.cfg.Now(), Verifier: q.From, Requester: string(q.Authority), Home: q.Home, Authority: c.Issuer,
+			Result: wire.UseIndeterminate, Purpose: q.Purpose, Matter: clipped(cmp.Or(q.Matter.Code, q.Matter.Name)), Case: clipped(q.Case),
+			Reasons: []string{queryMark, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
+		}
+		for _, use.Subject = range c.subjects { // the holder finds it under either name
+			use.ID = random() // with the query's ID, a requester could replace an earlier record
+			uses = append(uses, use)
+		}
+	}
+	if err := wire.CheckUses(uses); err != nil {
+		return err
+	}
+	stored, err := in.cfg.Records.Asked(uses)
+	if err == nil && stored != len(uses) {
+		return errUnavailable
+	}
+	return err
+}
+
+func clipped(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), wire.MaxUseText)], "")
+}

@@ -1,0 +1,34 @@
+package queries
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/trust/query"
+)
+
+func TestAnIgnoredMemberIsRefused(t *testing.T) {
+	f := newFixture(t)
+	holder, fields := query.Holder{Name: name}, map[string]string{fieldName: name}
+	for i, c := range []struct {
+		q  api.Query
+		ok bool
+	}{
+		{api.Query{Operation: query.Status, Identifier: f.id, Type: cardType}, true},
+		{api.Query{Operation: query.Status, LocalNumber: "1", Type: cardType, Issuer: f.police.Code}, true},
+		{api.Query{Operation: query.Compare, Identifier: f.id, Type: "other", Holder: holder, Fields: fields}, true},
+		{api.Query{Operation: query.Status, Identifier: f.id, Type: "other"}, false},
+		{api.Query{Operation: query.Status, Identifier: f.id, Holder: holder}, false},
+		{api.Query{Operation: query.Status, Identifier: f.id, Until: f.now}, false},
+		{api.Query{Operation: query.Info, Identifier: f.id, Fields: fields}, false},
+		{api.Query{Operation: query.Info, Identifier: f.id, Issuer: f.police.Code}, false},
+		{api.Query{Operation: query.Copy, Identifier: f.id, Wanted: []string{fieldName}}, false},
+		{api.Query{Operation: query.Copy, Identifier: f.id, Consent: query.ConsentRequest{ID: "1"}}, false},
+		{api.Query{Operation: query.Search, Identifier: f.id, Type: cardType, Holder: holder}, false},
+		{api.Query{Operation: query.Code}, false},
+	} {
+		if err := checkMembers(&c.q); (err == nil) != c.ok {
+			t.Errorf("query %d (%s): checkMembers = %v, want accepted: %v", i, c.q.Operation, err, c.ok)
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package queries
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
+)
+
+func TestQueriesGetOneSpellingOfTheIdentifier(t *testing.T) {
+	const rootless = "11100000000013338W011.11430000006122244L.20230000403.001.U"
+	for _, q := range []query.Query{
+		{Operation: query.Status, Identifier: strings.ToLower(rootless)},
+		{Operation: query.Compare, Identifier: rootless, Fields: map[string]string{"ZZBS": strings.ToLower(rootless)}},
+	} {
+		if err := Normalize(&q); err != nil || q.Identifier != identifier.Root+"."+rootless {
+			t.Errorf("normalize(%s) = %q, %v, want the whole identifier in upper case", q.Operation, q.Identifier, err)
+		}
+	}
+}
+
+const rareName, oldNumber = "刘\u4dae", "990000900101001"
+
+func TestSpellingsOfAPerson(t *testing.T) {
+	for _, c := range []struct{ storedName, storedNumber, name, number, match, search string }{
+		{rareName, number, "\u202d刘\ue863\u202c", oldNumber, "same", "answered"},
+		{"刘\ue863", oldNumber, rareName, "９９" + number[2:], "same", "answered"},
+		{"刘?", number, rareName, number, "cannot-tell", "cannot-tell"},
+		{"刘?", number, "刘?", number, "cannot-tell", "name-unclear"},
+		{rareName, number, "刘\ue000", number, "cannot-tell", "name-unclear"},
+		{rareName, number, "李?", number, "different", "name-unclear"},
+		{rareName, number, "刘龑", number, "different", "not-found"},
+		{rareName, number, rareName, number[:17] + "8", "bad-number", "bad-number"},
+		{rareName, number[:17] + "8", rareName, number[:17] + "8", "same", "answered"},
+		{rareName, "990000********0017", rareName, "990000********0017", "bad-number", "bad-number"},
+		{rareName, number, rareName, "E12345678", "not-found", "not-found"},
+		{rareName, number, rareName, "\u200b", "incomplete", "incomplete"},
+	} {
+		f := newFixture(t)
+		f.withLibrary().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
+		for op, want := range map[query.Operation]string{query.Identity: c.match, query.Compare: c.match, query.Search: c.search} {
+			q := f.query(op)
+			q.Identifier, q.Holder = "", query.Holder{Name: c.name, Number: c.number}
+			if op == query.Compare && want == "same" {
+				want += " active"
+			}
+			if a := f.want(q, want); op == query.Search && a.Outcome == query.Answered && len(a.Found) != 1 {
+				t.Errorf("%+q finds %d licences, want 1", c.name, len(a.Found))
+			}
+		}
+	}
+}
+
+func TestSearchJoinsOldAndNewNumbers(t *testing.T) {
+	f := newFixture(t)
+	f.allowSearch()
+	for old, want := range map[query.Outcome]int{query.Answered: 2, query.Malformed: 1, query.TryLater: 0} {
+		f.store = func(q query.Query) query.Answer {
+			if q.Holder.Number != oldNumber {
+				return f.honest(q)
+			} else if old != query.Answered {
+				return query.Answer{Outcome: old}
+			}
+			return query.Answer{Outcome: old, Found: []query.Found{{Identifier: f.other}}}
+		}
+		if a := f.home.Ask(t.Context(), f.query(query.Search)); len(a.Found) != want {
+			t.Errorf("with %s for the old number: %s, %d licences, want %d", old, summary(a), len(a.Found), want)
+		}
+	}
+}
+
+func TestSpellingsShareTheLimit(t *testing.T) {
+	f := newFixture(t)
+	f.withLibrary().licences[0].Holders[0].Name = rareName
+	q := f.query(query.Identity)
+	for i := range defaultPerPerson {
+		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: []string{number, oldNumber, "９９" + oldNumber[2:]}[i%3]}
+		f.want(q, "cannot-tell")
+	}
+	q.Holder.Name = rareName
+	f.want(q, "too-many-guesses")
+}
+
+func TestPrivateCodesShareTheLimitOfAName(t *testing.T) {
+	f := newFixture(t)
+	f.withLibrary()
+	q := f.query(query.Identity)
+	for i := range defaultPerPerson {
+		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: "E" + strings.Repeat("1", i)}
+		f.want(q, "not-found")
+	}
+	q.Holder = query.Holder{Name: "刘??", Number: number}
+	f.want(q, "too-many-guesses")
+}
+
+// Shops have registration numbers of 15 digits, and some read as an old identity number.
+func TestOldNumberIsAskedAsACitizens(t *testing.T) {
+	f := newFixture(t)
+	f.allowSearch()
+	f.store = func(q query.Query) query.Answer {
+		if q.Holder.Number == oldNumber && q.Holder.NumberType == "" {
+			return query.Answer{Outcome: query.Answered, Found: []query.Found{{Identifier: f.other}}}
+		}
+		return query.Answer{Outcome: query.NotFound}
+	}
+	for stated, want := range map[string]string{number: "not-found", oldNumber: "answered"} {
+		q := f.query(query.Search)
+		q.Holder = query.Holder{Number: stated}
+		f.want(q, want)
+	}
+}

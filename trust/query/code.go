@@ -1,0 +1,93 @@
+package query
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// MaxShown bounds the licences in the answer to a Code query.
+const MaxShown = 32
+
+// A CodeRequest is the Body of a Code query. A live code is a bearer secret: it must never be logged, stored or sent twice.
+type CodeRequest struct {
+	Code     []byte `json:"code"`              // as scanned
+	Pattern  string `json:"pattern"`           // its ID in the home's trust list
+	Disclose bool   `json:"disclose,omitzero"` // also asks for the fields that the requester's right to Info allows
+}
+
+// Query returns q as the Code query with r as its body.
+func (r CodeRequest) Query(q Query) Query {
+	q.Operation = Code
+	q.Body, _ = strictjson.Marshal(r) // fails only for a Pattern that is not UTF-8; the home refuses an empty body
+	return q
+}
+
+// The reasons with which a home refuses a code that it knows. The outcome is NotAllowed.
+const (
+	ReasonCodeEnded = "code-ended"
+	ReasonCodeSpent = "code-spent"
+)
+
+// A CodeAnswer is the Body of the answer to a Code query. It has licences unless the answer's Match is other than Same.
+type CodeAnswer struct {
+	Licences []Shown `json:"licences,omitempty"`
+}
+
+// A Shown is what a home releases about one licence that a code stands for. It is personal data.
+type Shown struct {
+	Type          string            `json:"type"` // GB/T 36902
+	TypeName      string            `json:"typeName,omitempty"`
+	TypeNameEN    string            `json:"typeNameEn,omitempty"` // the requester's node sets it from the national catalogue
+	Authority     string            `json:"authority"`            // 统一社会信用代码 of the issuer, or the region code in its place
+	AuthorityName string            `json:"authorityName,omitempty"`
+	Status        string            `json:"status"`               // as in Answer
+	Reason        string            `json:"reason,omitempty"`     // why Status is unknown: the code of a verdict's finding
+	Holder        string            `json:"holder,omitempty"`     // the masked name, such as 张**
+	Fields        map[string]string `json:"fields,omitempty"`     // by the long names of GB/T 36903
+	Identifier    string            `json:"identifier,omitempty"` // only with HolderCode
+	HolderCode    string            `json:"holderCode,omitempty"` // for one Info or Copy query with the same purpose
+}
+
+// Shown returns the licences in the answer to a Code query, or none if the outcome is not Answered. The error is a Malformed refusal
+// without personal data.
+func (a *Answer) Shown() ([]Shown, error) {
+	if a.Outcome != Answered {
+		return nil, nil
+	}
+	var body CodeAnswer
+	if strictjson.Unmarshal(a.Body, &body) != nil {
+		return nil, trust.BadField("body", "want the licences of a code")
+	}
+	n := len(body.Licences)
+	err := require(n <= MaxShown && (n > 0) == (a.Match == "" || a.Match == Same), "licences", "1 to 32, or none without a match")
+	for _, l := range body.Licences {
+		err = cmp.Or(err, l.check())
+	}
+	if err != nil {
+		return nil, err
+	}
+	return body.Licences, nil
+}
+
+// typeLength is the length of a type code (GB/T 36902).
+const typeLength = 21
+
+func (l *Shown) check() error {
+	_, notUSCC := identifier.ParseUSCC(l.Authority)
+	_, placed := identifier.Home(l.Authority)
+	return cmp.Or(
+		require(len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength), "type", "a type code"),
+		require(notUSCC == nil || placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText), "authority", "a code"),
+		require(characters.Only(l.Status, characters.Lower+"-", maxCode), "status", "at most 64 of [a-z-]"),
+		require(l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode), "reason", "at most 64 of [a-z-]"),
+		checkText("licences", MaxText, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode),
+		require(len(l.Fields) <= MaxFields, "fields", "at most 256 entries"),
+		checkText("fields", MaxText, slices.Collect(maps.Keys(l.Fields))...),
+	)
+}

@@ -1,0 +1,33 @@
+package query
+
+import "github.com/hutong-project/hutong/trust"
+
+// A ConsentRequest is the Body of a Consent query. With ID it polls. Without ID it requests the holder's confirmation for the
+// query's Identifier.
+type ConsentRequest struct {
+	ID        string    `json:"id,omitempty"`
+	Operation Operation `json:"operation,omitempty"` // Info or Copy; empty means either
+}
+
+// The states of a consent.
+const (
+	ConsentPending = "pending"
+	ConsentGranted = "granted"
+	ConsentRefused = "refused"
+	ConsentExpired = "expired"
+)
+
+// A ConsentState is the Body of the answer to a Consent query.
+type ConsentState struct {
+	ID      string         `json:"id"`
+	State   string         `json:"state"`
+	Expires trust.Time     `json:"expires"`           // of the request and its codes
+	Purpose string         `json:"purpose,omitempty"` // the codes are valid only with this text
+	Grants  []ConsentGrant `json:"grants,omitempty"`
+}
+
+// A ConsentGrant is the holder's code for one credential.
+type ConsentGrant struct {
+	Identifier string `json:"identifier"`
+	HolderCode string `json:"holderCode"`
+}

@@ -1,0 +1,117 @@
+// Package query defines the queries that one province sends to the home province of a credential, and their answers.
+// docs/formats/query.md specifies the format.
+package query
+
+import (
+	"encoding/json"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+)
+
+// An Operation is the kind of a query.
+type Operation string
+
+// The operations. The first four correspond to query, queryinfo, verifyinfo and downloadfile of GB/T 36906.
+const (
+	Search    Operation = "search"    // lists a holder's credentials of one type
+	Info      Operation = "info"      // returns fields of a credential
+	Compare   Operation = "compare"   // compares the requester's fields with the store's
+	Copy      Operation = "copy"      // returns an annotated copy (加注件)
+	Status    Operation = "status"    // returns only the status
+	Identity  Operation = "identity"  // compares a name with a holder's number
+	Consent   Operation = "consent"   // requests the holder's confirmation, or polls for it
+	Objection Operation = "objection" // files an objection, or reads its state
+	Code      Operation = "code"      // resolves a province's own code
+)
+
+// A Query contains personal data. It must never be logged or stored.
+type Query struct {
+	ID            string            `json:"id"` // 32 random hex digits
+	Time          trust.Time        `json:"time"`
+	From          trust.Province    `json:"from"`
+	Home          trust.Province    `json:"home"`
+	Operation     Operation         `json:"operation"`
+	Authority     identifier.USCC   `json:"authority,omitempty"`     // the requester, as authenticated by From
+	AuthorityName string            `json:"authorityName,omitempty"` // Copy: the requester's name, as From knows it
+	Purpose       string            `json:"purpose,omitempty"`
+	Clerk         string            `json:"clerk,omitempty"` // the requester's reference to its clerk
+	Matter        Matter            `json:"matter,omitzero"`
+	Case          string            `json:"case,omitempty"`       // the requester's number of the case (办件编号)
+	HolderCode    string            `json:"holderCode,omitempty"` // the holder's single-use authorisation
+	Identifier    string            `json:"identifier,omitempty"` // GB/T 36904, or a local identifier.Name
+	Type          string            `json:"type,omitempty"`       // GB/T 36902
+	Holder        Holder            `json:"holder,omitzero"`
+	Wanted        []string          `json:"wanted,omitempty"` // Info: long names of GB/T 36903; empty means all
+	Fields        map[string]string `json:"fields,omitempty"` // Compare
+	Format        string            `json:"format,omitempty"` // Copy: "ofd" or "pdf"
+	Until         trust.Time        `json:"until,omitempty"`  // Copy: the requested expiry
+	Body          json.RawMessage   `json:"body,omitzero"`    // Consent, Objection and Code
+}
+
+// A Matter is the administrative service (政务服务事项) for which an office asks.
+type Matter struct {
+	Code string `json:"code,omitempty"` // 事项编码
+	Name string `json:"name,omitempty"`
+}
+
+// A Holder identifies a person or an organisation.
+type Holder struct {
+	Name       string `json:"name,omitempty"`
+	Number     string `json:"number,omitempty"`
+	NumberType string `json:"numberType,omitempty"` // for example 111 for a citizen's number
+}
+
+// An Outcome says whether the home province answered a query.
+type Outcome string
+
+// The outcomes.
+const (
+	Answered    Outcome = "answered"
+	NotFound    Outcome = "not-found" // the home store said so; never the result of a failure
+	NotAllowed  Outcome = "not-allowed"
+	NotProvided Outcome = "not-provided" // the home province does not offer the operation, or its store's answer was unusable
+	Malformed   Outcome = "malformed"
+	Limited     Outcome = "limited" // a quota is used up
+	TryLater    Outcome = "try-later"
+)
+
+// A Match is the result of Compare, Identity and Code.
+type Match string
+
+// The results of a comparison.
+const (
+	Same       Match = "same"
+	Different  Match = "different"
+	NoRecord   Match = "not-found"
+	CannotTell Match = "cannot-tell"
+)
+
+// And combines two comparisons that must both hold.
+func (m Match) And(other Match) Match {
+	if m == Same || other == Different {
+		return other
+	}
+	return m
+}
+
+// An Answer contains personal data. It must never be logged or stored.
+type Answer struct {
+	ID      string            `json:"id"` // of the query
+	Outcome Outcome           `json:"outcome"`
+	Reason  string            `json:"reason,omitempty"` // a fixed code that explains the outcome
+	Status  string            `json:"status,omitempty"` // active, not-yet-valid, suspended, expired, revoked or unknown
+	Match   Match             `json:"match,omitempty"`
+	Found   []Found           `json:"found,omitempty"`
+	Fields  map[string]string `json:"fields,omitempty"`
+	Format  string            `json:"format,omitempty"`
+	File    []byte            `json:"file,omitempty"`
+	Body    json.RawMessage   `json:"body,omitzero"`
+}
+
+// Found is one result of Search.
+type Found struct {
+	Identifier string `json:"identifier"`
+	LocalName  string `json:"localName,omitempty"` // if the licence has a local number; also in Identifier if it has no other
+	Name       string `json:"name"`                // the credential's title
+}
