@@ -124,7 +124,7 @@ func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 	return adapter.Found{Licences: []adapter.Licence{}}, nil
 }
 
-// No bound between a client in one province and the store of another is lower than the courier's.
+// No bound between a client in one province and the store of another is lower than the relay's.
 func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

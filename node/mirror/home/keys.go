@@ -28,7 +28,7 @@ func (g *keyGrant) set(ctx context.Context, granted bool) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error)
-	go func() { ended <- g.keeper.Run(ctx, courier{g.link}) }()
+	go func() { ended <- g.keeper.Run(ctx, homeSource{g.link}) }()
 	g.cancel = func() { cancel(); <-ended }
 }
 

@@ -80,7 +80,7 @@ func (l *Link) Run(ctx context.Context) error {
 	if l.cfg.Records == nil {
 		return l.keepInTouch(ctx)
 	}
-	return feature.Together(ctx, l.keepInTouch, func(ctx context.Context) error { return l.cfg.Records.Run(ctx, courier{l}) })
+	return feature.Together(ctx, l.keepInTouch, func(ctx context.Context) error { return l.cfg.Records.Run(ctx, homeSource{l}) })
 }
 
 // keepInTouch reports and follows the answers. A mirror without a token cannot learn that the operator has taken the keys back, so it
@@ -148,11 +148,11 @@ func (l *Link) Warnings() []string {
 	return nil
 }
 
-// A courier takes the place of the federation for the mirror's records and keys.
-type courier struct{ link *Link }
+// A homeSource takes the place of the federation for the mirror's records and keys.
+type homeSource struct{ link *Link }
 
 // SendUses implements records.Provinces. The node finds the province in each record.
-func (c courier) SendUses(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
+func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.Use) (int, error) {
 	var frame bytes.Buffer
 	if err := wire.Write(&frame, &wire.UseRequest{Uses: uses}); err != nil {
 		return 0, err
@@ -169,7 +169,7 @@ func (c courier) SendUses(ctx context.Context, _ trust.Province, uses []wire.Use
 }
 
 // SubjectKey implements subjectkeys.Source. The keeper checks the key against the digest from the trust list.
-func (c courier) SubjectKey(ctx context.Context, _ trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
+func (c homeSource) SubjectKey(ctx context.Context, _ trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
 	raw, err := c.link.call(ctx, mirrors.KeyPath+digest.String(), "", nil)
 	if err != nil {
 		return nil, err

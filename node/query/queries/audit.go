@@ -3,14 +3,14 @@ package queries
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/query/courier"
+	"github.com/hutong-project/hutong/node/query/relay"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// An auditedHome records the queries of other provinces, whose signatures the courier has verified.
+// An auditedHome records the queries of other provinces, whose signatures the relay has verified.
 type auditedHome struct {
-	courier.Home
+	relay.Home
 	log *auditlog.Log
 }
 

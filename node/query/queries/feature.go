@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/query/courier"
+	"github.com/hutong-project/hutong/node/query/relay"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -15,7 +15,7 @@ import (
 
 // A Federation carries encrypted queries between the provinces.
 type Federation interface {
-	courier.Network
+	relay.Network
 	// ServeQueries passes the queries of other provinces to answer from now on.
 	ServeQueries(answer func(context.Context, *query.Message) (*query.Message, error))
 }
@@ -54,17 +54,17 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 		Key:      key, Ledger: h.Published, Records: cfg.Records, Stores: cfg.Stores(), Objections: cfg.Objections,
 	}
 	s.home = NewHome(c)
-	var home courier.Home = s.home
+	var home relay.Home = s.home
 	if h.Audit != nil {
 		home = auditedHome{home, h.Audit}
 	}
-	carrier := courier.New(courier.Config{
+	remote := relay.New(relay.Config{
 		Own: c.Own, Cipher: query.NewCipher(c.Own, h.Keys.Operator, h.Keys.Encryption...), View: h.Published.View, Network: cfg.Federation, Home: home,
-		Clock: h.Clock, Logger: h.Log.With("part", "courier"),
+		Clock: h.Clock, Logger: h.Log.With("part", "relay"),
 	})
-	s.sender = NewSender(c, s.home, carrier)
-	cfg.Federation.ServeQueries(carrier.Receive)
-	return errors.Join(h.Metrics.Register(carrier), h.Metrics.Register(s.home.Collector()))
+	s.sender = NewSender(c, s.home, remote)
+	cfg.Federation.ServeQueries(remote.Receive)
+	return errors.Join(h.Metrics.Register(remote), h.Metrics.Register(s.home.Collector()))
 }
 
 // Ask is Sender.Ask.

@@ -29,7 +29,7 @@ var messages = map[string]message{
 	string(query.Different):   {"信息不一致", "The data differs"},
 	string(query.CannotTell):  {"无法判断", "The home province cannot tell"},
 
-	// Reasons of package courier that need more than the sentence of their outcome.
+	// Reasons of package relay that need more than the sentence of their outcome.
 	"no-encryption-key":          {"本省尚未配置加密密钥，无法跨省调用", "This province has no encryption key, so it cannot ask others"},
 	"home-has-no-encryption-key": {"发证省尚未开通跨省调用", "The home province has not published an encryption key"},
 	"trust-list-unusable":        {"信任清单当前不可用，请联系运维人员", "A trust list is unusable; contact the operator"},

@@ -45,7 +45,7 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	if _, _, err := codeOf(v, &q); err != nil {
 		return query.Answer{}, err
 	}
-	a := s.courier.Ask(ctx, q)
+	a := s.remote.Ask(ctx, q)
 	shown, err := a.Shown()
 	if err != nil || slices.ContainsFunc(shown, func(l query.Shown) bool { return !speaksFor(v, q.Home, l.Type, l.Authority) }) {
 		s.cfg.Logger.Warn("refused the answer about a code", "home", q.Home)

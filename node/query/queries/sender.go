@@ -25,14 +25,14 @@ const creditCodeLength = 18
 
 // A Sender sends the queries of this province's authorities. It is safe for concurrent use.
 type Sender struct {
-	cfg           Config
-	home, courier Answerer
-	copies        copyChecker
+	cfg          Config
+	home, remote Answerer
+	copies       copyChecker
 }
 
-// NewSender returns a Sender. home answers for the own province, and courier reaches the others.
-func NewSender(cfg Config, home, courier Answerer) *Sender {
-	return &Sender{cfg, home, courier, newCopyChecker(&cfg)}
+// NewSender returns a Sender. home answers for the own province, and remote reaches the others.
+func NewSender(cfg Config, home, remote Answerer) *Sender {
+	return &Sender{cfg, home, remote, newCopyChecker(&cfg)}
 }
 
 // Ask sets ID, Time, From and AuthorityName, and sends q to one province: q.Home, or else the identifier's Destination, or, without an identifier, the
@@ -87,7 +87,7 @@ func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err e
 	if belongsElsewhere(s.cfg.Registry.View(), q.Identifier, q.Home) { // a dishonest province would answer
 		return a, errWrongHome
 	}
-	if a = s.courier.Ask(ctx, q); q.Operation == query.Copy && a.Outcome == query.Answered {
+	if a = s.remote.Ask(ctx, q); q.Operation == query.Copy && a.Outcome == query.Answered {
 		a.Format = q.Format // the format that is checked, whatever the home calls it
 		return a, s.copies.check(ctx, byIdentifier(q, &a), a.File)
 	}

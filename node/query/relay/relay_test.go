@@ -1,4 +1,4 @@
-package courier
+package relay
 
 import (
 	"cmp"
@@ -19,17 +19,17 @@ import (
 
 const sh, zj, gd trust.Province = "310000", "330000", "440000"
 
-// A world is the Network and the Home of three couriers. Queries to zj hang.
+// A world is the Network and the Home of three relays. Queries to zj hang.
 type world struct {
-	view     *registry.View
-	couriers map[trust.Province]*Courier
-	outcome  query.Outcome
-	asked    int
-	turns    []uint32
+	view    *registry.View
+	relays  map[trust.Province]*Relay
+	outcome query.Outcome
+	asked   int
+	turns   []uint32
 }
 
 func newWorld() *world {
-	w, keys := &world{couriers: map[trust.Province]*Courier{}}, trusttest.NewWorld(trusttest.Config{})
+	w, keys := &world{relays: map[trust.Province]*Relay{}}, trusttest.NewWorld(trusttest.Config{})
 	for _, code := range []trust.Province{sh, zj, gd} {
 		keys.Admit(code)
 	}
@@ -40,7 +40,7 @@ func newWorld() *world {
 		view.Provinces[code] = &registry.Province{
 			Code: code, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, nil).Indexed(), Head: h, Log: registry.LogInfo{Root: h.Log.Root},
 		}
-		w.couriers[code] = New(Config{
+		w.relays[code] = New(Config{
 			Own: code, Cipher: query.NewCipher(code, p.OperatorKey(), p.EncryptionKey()), View: func() *registry.View { return w.view },
 			Network: w, Home: w, Clock: time.Now, Logger: slog.New(slog.DiscardHandler),
 		})
@@ -55,7 +55,7 @@ func (w *world) SendQuery(ctx context.Context, m *query.Message, turn uint32) (*
 		return nil, ctx.Err()
 	}
 	w.turns = append(w.turns, turn)
-	return w.couriers[m.To].Receive(ctx, m)
+	return w.relays[m.To].Receive(ctx, m)
 }
 
 func (w *world) Ask(context.Context, query.Query) query.Answer {
@@ -79,23 +79,23 @@ func TestOutcomes(t *testing.T) {
 		"five minutes old":        {func() { q.Time -= 300 }, query.Answered, "", 1},
 		"a second older":          {func() { q.Time -= 301 }, query.TryLater, ReasonRefused, 0},
 		"from the future":         {func() { q.Time += 61 }, query.TryLater, ReasonRefused, 0},
-		"replayed":                {func() { w.couriers[sh].Ask(context.Background(), q); time.Sleep(5 * time.Minute) }, query.TryLater, ReasonRefused, 1},
+		"replayed":                {func() { w.relays[sh].Ask(context.Background(), q); time.Sleep(5 * time.Minute) }, query.TryLater, ReasonRefused, 1},
 		"hanging home":            {func() { q.Home = zj }, query.TryLater, ReasonUnreachable, 0},
 		"unknown home":            {func() { q.Home = "650000" }, query.TryLater, ReasonNoList, 0},
 		"suspended home":          {func() { w.view.Provinces[gd].Entry.Status = national.Suspended }, query.TryLater, ReasonNoList, 0},
 		"revoked list keys":       {func() { w.view.Provinces[gd].ListKeysRevoked = true }, query.TryLater, ReasonNoList, 0},
 		"expired lists":           {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonNoList, 0},
 		"home lists no key":       {func() { w.view.Provinces[gd].List.Evaluated().EncryptionKey = nil }, query.NotProvided, ReasonNoHomeKey, 0},
-		"requester lacks its key": {func() { w.couriers[sh].cfg.Cipher = query.NewCipher(sh, nil) }, query.NotProvided, ReasonNoOwnKey, 0},
-		"home lacks its key":      {func() { w.couriers[gd].cfg.Cipher = query.NewCipher(gd, nil) }, query.TryLater, ReasonRefused, 0},
-		"another province":        {func() { w.couriers[gd] = w.couriers[zj] }, query.TryLater, ReasonRefused, 0},
+		"requester lacks its key": {func() { w.relays[sh].cfg.Cipher = query.NewCipher(sh, nil) }, query.NotProvided, ReasonNoOwnKey, 0},
+		"home lacks its key":      {func() { w.relays[gd].cfg.Cipher = query.NewCipher(gd, nil) }, query.TryLater, ReasonRefused, 0},
+		"another province":        {func() { w.relays[gd] = w.relays[zj] }, query.TryLater, ReasonRefused, 0},
 		"malformed query":         {func() { q.Operation = "" }, query.Malformed, ReasonMalformed, 0},
 		"malformed answer":        {func() { w.outcome = "yes" }, query.NotProvided, ReasonUnusableAnswer, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w, q = newWorld(), newQuery(gd)
 			c.change()
-			if a := w.couriers[sh].Ask(t.Context(), q); a.Outcome != c.outcome || a.Reason != c.reason || a.ID != q.ID || w.asked != c.asked {
+			if a := w.relays[sh].Ask(t.Context(), q); a.Outcome != c.outcome || a.Reason != c.reason || a.ID != q.ID || w.asked != c.asked {
 				t.Errorf("%s: %+v after %d calls at home, want %s %s after %d", name, a, w.asked, c.outcome, c.reason, c.asked)
 			}
 		})
@@ -104,7 +104,7 @@ func TestOutcomes(t *testing.T) {
 
 func TestHangingHomeDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, start := newWorld().couriers[sh], time.Now()
+		c, start := newWorld().relays[sh], time.Now()
 		var group sync.WaitGroup
 		defer group.Wait()
 		for range maxOpen + maxWaiting {
@@ -121,7 +121,7 @@ func TestHangingHomeDelaysNoOther(t *testing.T) {
 func TestTryLaterSelectsTheNextNode(t *testing.T) {
 	w := newWorld()
 	for _, w.outcome = range []query.Outcome{query.Answered, query.TryLater, query.Answered} {
-		w.couriers[sh].Ask(t.Context(), newQuery(gd))
+		w.relays[sh].Ask(t.Context(), newQuery(gd))
 	}
 	if w.turns[1] != w.turns[0] || w.turns[2] != w.turns[0]+1 {
 		t.Errorf("turns = %v, want n, n, n+1", w.turns)

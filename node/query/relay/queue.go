@@ -1,4 +1,4 @@
-package courier
+package relay
 
 import (
 	"math/rand/v2"
@@ -21,7 +21,7 @@ const (
 var homeLimits = slots.Limits{Own: ownOpen, Shared: sharedOpen, Most: maxOpen, Waiting: maxWaiting, Wait: maxWait}
 
 // turnOf returns a home's turn; see Network.
-func (c *Courier) turnOf(home trust.Province) *atomic.Uint32 {
+func (c *Relay) turnOf(home trust.Province) *atomic.Uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.turns[home] == nil {

@@ -1,4 +1,4 @@
-package courier
+package relay
 
 import (
 	"encoding/hex"

@@ -1,8 +1,8 @@
-// Package courier sends encrypted queries to their home province and answers those of other provinces (docs/formats/query.md).
+// Package relay sends encrypted queries to their home province and answers those of other provinces (docs/formats/query.md).
 //
 // It selects keys from the trust lists, rejects replays, and limits open queries per home, so that a hanging home delays no other.
 // It stores nothing, logs no content, and leaves the requester's rights to Config.Home.
-package courier
+package relay
 
 import (
 	"context"
@@ -27,7 +27,7 @@ const (
 	answerWithin = 6500 * time.Millisecond
 )
 
-// The reasons in answers that a Courier makes itself.
+// The reasons in answers that a Relay makes itself.
 const (
 	ReasonMalformed      = "malformed-query"
 	ReasonNoOwnKey       = "no-encryption-key"
@@ -49,7 +49,7 @@ type Network interface {
 	SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error)
 }
 
-// Config configures a Courier.
+// Config configures a Relay.
 type Config struct {
 	Own     trust.Province
 	Cipher  *query.Cipher
@@ -60,8 +60,8 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// A Courier is safe for concurrent use. It implements prometheus.Collector.
-type Courier struct {
+// A Relay is safe for concurrent use. It implements prometheus.Collector.
+type Relay struct {
 	cfg     Config
 	seen    seenIDs
 	homes   *slots.Pool
@@ -71,25 +71,25 @@ type Courier struct {
 	turns map[trust.Province]*atomic.Uint32
 }
 
-// New returns a Courier.
-func New(cfg Config) *Courier {
-	return &Courier{
+// New returns a Relay.
+func New(cfg Config) *Relay {
+	return &Relay{
 		cfg: cfg, homes: slots.New(homeLimits),
 		turns: map[trust.Province]*atomic.Uint32{}, queries: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_courier_queries_total", Help: "Encrypted queries, by direction, other province and result.",
+			Name: "hutong_relay_queries_total", Help: "Encrypted queries, by direction, other province and result.",
 		}, []string{"direction", "province", "result"}),
 	}
 }
 
 // Describe implements prometheus.Collector.
-func (c *Courier) Describe(ch chan<- *prometheus.Desc) { c.queries.Describe(ch) }
+func (c *Relay) Describe(ch chan<- *prometheus.Desc) { c.queries.Describe(ch) }
 
 // Collect implements prometheus.Collector.
-func (c *Courier) Collect(ch chan<- prometheus.Metric) { c.queries.Collect(ch) }
+func (c *Relay) Collect(ch chan<- prometheus.Metric) { c.queries.Collect(ch) }
 
 // Ask sends q to q.Home and returns within 7 s. Only the home's signed answer can be Answered, NotFound or NotAllowed. After TryLater
 // the home may have processed q, and another attempt needs a new ID.
-func (c *Courier) Ask(ctx context.Context, q query.Query) query.Answer {
+func (c *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
 	view := c.cfg.View()
@@ -130,7 +130,7 @@ func (c *Courier) Ask(ctx context.Context, q query.Query) query.Answer {
 }
 
 // exchange sends a query and opens the answer. The reason applies if there is an error.
-func (c *Courier) exchange(ctx context.Context, request *query.Message, home *list.List, turn uint32) (a query.Answer, reason string, err error) {
+func (c *Relay) exchange(ctx context.Context, request *query.Message, home *list.List, turn uint32) (a query.Answer, reason string, err error) {
 	reply, err := c.cfg.Network.SendQuery(ctx, request, turn)
 	if _, refused := trust.AsRefusal(err); refused {
 		return a, ReasonRefused, err
@@ -145,7 +145,7 @@ func (c *Courier) exchange(ctx context.Context, request *query.Message, home *li
 var errUnlisted = trust.Refuse(trust.NotReady, "the node lacks the encryption key or the operator key of the own trust list; install its newest bundle")
 
 // lists returns the trust lists of both ends of a query. Expired data is refused, because it may name a stolen key.
-func (c *Courier) lists(view *registry.View, from, to trust.Province) (requester, home *list.List, err error) {
+func (c *Relay) lists(view *registry.View, from, to trust.Province) (requester, home *list.List, err error) {
 	var both [2]*list.List
 	for i, code := range []trust.Province{from, to} {
 		entry, p, err := view.Member(code)
@@ -163,7 +163,7 @@ func (c *Courier) lists(view *registry.View, from, to trust.Province) (requester
 const resultOK = "ok"
 
 // count counts a query and logs err, if there is one.
-func (c *Courier) count(view *registry.View, direction string, other trust.Province, result string, err error) {
+func (c *Relay) count(view *registry.View, direction string, other trust.Province, result string, err error) {
 	if view.Provinces[other] == nil {
 		other = "unknown" // bounds the label
 	}

@@ -1,4 +1,4 @@
-package courier
+package relay
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 )
 
 // Receive returns the encrypted answer to an untrusted query.
-func (c *Courier) Receive(ctx context.Context, request *query.Message) (*query.Message, error) {
+func (c *Relay) Receive(ctx context.Context, request *query.Message) (*query.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	view := c.cfg.View()
@@ -24,7 +24,7 @@ func (c *Courier) Receive(ctx context.Context, request *query.Message) (*query.M
 	return reply, err
 }
 
-func (c *Courier) answer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
+func (c *Relay) answer(ctx context.Context, view *registry.View, request *query.Message) (*query.Message, error) {
 	if request.To != c.cfg.Own {
 		return nil, trust.Refuse(trust.ForeignProvince, "query for %s at a node of %s", request.To, c.cfg.Own)
 	}
