@@ -26,7 +26,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A published revocation that a trust list or a new epoch takes back is in doubt at every door of another province, and alarms it.
+// A published revocation that a trust list or a new epoch takes back is in doubt at every status endpoint of another province, and alarms it.
 func TestRevocationThatStopsCounting(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {

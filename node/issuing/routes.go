@@ -45,78 +45,78 @@ func New(s *route.Shared, cfg Config) *Handler {
 func (h *Handler) Routes() []route.Route {
 	return route.Noting(noteBody, []route.Route{
 		{
-			Pattern: "GET /v1/credentials/status", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.Door, Handle: h.statusByQuery,
+			Pattern: "GET /v1/credentials/status", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.statusByQuery,
 			ZH: "查询证照状态", EN: "Look up a credential's status", Query: "province handle consistency index",
 			Out: api.CredentialStatus{},
 		},
 		{ // a lookup by identifier needs a token
-			Pattern: "POST /v1/credentials/status", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.Door, Handle: h.statusByBody,
+			Pattern: "POST /v1/credentials/status", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.statusByBody,
 			ZH: "查询证照状态（可用证照标识）", EN: "Look up a credential's status, by identifier too",
 			Token: "authority or operator, by identifier", In: api.StatusRequest{}, Out: api.CredentialStatus{},
 		},
 		{
-			Pattern: "GET /v1/subject-keys", Policy: route.AuthorityOrOperator, Audit: route.AuditChange, Door: route.NoDoor,
+			Pattern: "GET /v1/subject-keys", Policy: route.AuthorityOrOperator, Audit: route.AuditChange, Class: route.OtherEndpoint,
 			Handle: h.subjectKeys,
 			ZH:     "读取主体密钥", EN: "Read the province's subject keys", Token: "authority or operator", Out: api.SubjectKeys{},
 		},
 		{
-			Pattern: "POST /v1/status-batches", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.push,
+			Pattern: "POST /v1/status-batches", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.push,
 			ZH: "提交状态变更", EN: "Push changes of status", Token: "authority", Query: "wait", Header: "Idempotency-Key",
 			In: api.Events{}, Media: api.BatchType, Out: api.Receipt{},
 		},
 		{
-			Pattern: "POST /v1/crls", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.importCRL,
+			Pattern: "POST /v1/crls", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.importCRL,
 			ZH: "导入证书吊销列表", EN: "Import a CRL of the authority's CA", Token: "authority", Media: "application/pkix-crl",
 			Out: api.CRLImport{},
 		},
 		{
-			Pattern: "GET /v1/authority", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.profile,
+			Pattern: "GET /v1/authority", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.profile,
 			ZH: "本机关的签名与复核方式", EN: "How the calling authority changes statuses", Token: "authority",
 			Out: api.AuthorityProfile{},
 		},
 		{ // not AuditChange: a heartbeat changes no status, and two durable entries for each would bury all others
-			Pattern: "POST /v1/issuer-heartbeats", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "POST /v1/issuer-heartbeats", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.heartbeat, Off: h.cfg.Heartbeats == nil,
 			ZH: "发送签发机关心跳", EN: "Send an issuer heartbeat", Token: "authority", In: api.IssuerHeartbeat{}, Media: api.EnvelopeType,
 			Out: api.AuthorityProfile{},
 		},
 		{
-			Pattern: "POST /v1/credentials/history", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.Door, Handle: h.history,
+			Pattern: "POST /v1/credentials/history", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.history,
 			ZH: "查询证照的全部状态记录", EN: "List all events about a credential", Token: "authority", In: api.HistoryRequest{},
 			Out: api.History{},
 		},
 		{
-			Pattern: "POST /v1/status-previews", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.preview,
+			Pattern: "POST /v1/status-previews", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.preview,
 			ZH: "预览状态变更", EN: "Check events without appending them", Token: "authority", In: api.Events{}, Out: []api.EventPreview{},
 		},
 		{
-			Pattern: "GET /v1/status-progress/{position}", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "GET /v1/status-progress/{position}", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.progress, Off: h.cfg.Confirmations == nil,
 			ZH: "各省生效情况", EN: "Which provinces have confirmed a log position", Token: "authority", Out: Progress{},
 		},
 		{
-			Pattern: "POST /v1/status-proposals", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Pattern: "POST /v1/status-proposals", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
 			Handle: h.propose, Off: h.cfg.Proposals == nil,
 			ZH: "提请复核", EN: "Propose changes to a second officer", Token: "authority", Header: "Idempotency-Key", In: api.Events{},
 			Out: api.Proposal{},
 		},
 		{
-			Pattern: "GET /v1/status-proposals", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "GET /v1/status-proposals", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.listProposals, Off: h.cfg.Proposals == nil,
 			ZH: "复核事项列表", EN: "List the authority's proposals, the newest first", Token: "authority", Out: []api.Proposal{},
 		},
 		{
-			Pattern: "GET /v1/status-proposals/{id}", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "GET /v1/status-proposals/{id}", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.showProposal, Off: h.cfg.Proposals == nil,
 			ZH: "读取复核事项", EN: "Read a proposal", Token: "authority", Out: api.Proposal{},
 		},
 		{
-			Pattern: "POST /v1/status-proposals/{id}/approve", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Pattern: "POST /v1/status-proposals/{id}/approve", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
 			Handle: h.decide(state.StageApproved), Off: h.cfg.Proposals == nil,
 			ZH: "复核同意并声明", EN: "Approve a proposal and append its events", Token: "authority", Out: api.Proposal{},
 		},
 		{
-			Pattern: "POST /v1/status-proposals/{id}/reject", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Pattern: "POST /v1/status-proposals/{id}/reject", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
 			Handle: h.decide(state.StageRejected), Off: h.cfg.Proposals == nil,
 			ZH: "退回或撤回", EN: "Reject or withdraw a proposal", Token: "authority", Out: api.Proposal{},
 		},

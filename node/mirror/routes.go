@@ -77,7 +77,7 @@ func (m *Mirror) deadlines() []expiry.Deadline {
 func nodeOnlyFeature() feature.Feature {
 	return feature.Feature{Routes: func(*route.Shared) []route.Route {
 		return []route.Route{{
-			Pattern: api.NodeOnly, Policy: route.Anyone, Audit: route.AuditNone, Door: route.NoDoor,
+			Pattern: api.NodeOnly, Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint,
 			Match: func(r *http.Request) bool {
 				return strings.HasPrefix(r.URL.Path, "/v1/") || r.Method == http.MethodPost
 			},

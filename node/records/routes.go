@@ -24,13 +24,13 @@ func Routes(s *route.Shared, records Finder) []route.Route {
 	h := &handler{s, records}
 	return route.Noting(noteBody, []route.Route{
 		{
-			Pattern: "POST /v1/credentials/uses", Policy: route.AuthorityOrHolders, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "POST /v1/credentials/uses", Policy: route.AuthorityOrHolders, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.find,
 			ZH:     "查询用证记录", EN: "Look up where a credential was verified", Token: "authority or holder platform",
 			In: api.UsesRequest{}, Out: api.Uses{},
 		},
 		{
-			Pattern: "GET /v1/cluster/records", Policy: route.OperatorOnly, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "GET /v1/cluster/records", Policy: route.OperatorOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: func(c *route.Call) error { return c.WriteJSON(records.State()) },
 			ZH:     "用证记录的存储状况", EN: "The state of the records of use", Token: "operator", Out: api.RecordsState{},
 		},

@@ -77,32 +77,32 @@ func (h *Handler) Routes() []route.Route {
 	query := strings.Trim(fmt.Sprint(allParameters), "[]")
 	return []route.Route{
 		{
-			Pattern: "POST /v1/verify", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.single,
+			Pattern: "POST /v1/verify", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.single,
 			ZH: "核验一份证照", EN: "Verify one credential", Query: query,
 			Media: "text/plain application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
 			In:    verdict.Request{}, Out: verdict.Verdict{},
 		},
 		{
-			Pattern: "POST /v1/verify/frame", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.frame,
+			Pattern: "POST /v1/verify/frame", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.frame,
 			ZH: "查看摄像头的一帧中有没有二维码", EN: "Tell whether a camera's frame shows a code", Media: "image/jpeg", Out: formats.Detection{},
 		},
 		{
-			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.batch,
+			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.batch,
 			ZH: "核验多份证照，一行一份", EN: "Verify many credentials, one per line", Query: query,
 			Media: "application/x-ndjson", Out: api.LineResponse{}, Answer: api.LinesType,
 		},
 		{
-			Pattern: "POST /v1/verify/pages/{number}", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.page,
+			Pattern: "POST /v1/verify/pages/{number}", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.page,
 			ZH: "核验一份证照并显示其字段和一页版面", EN: "Verify one credential and show its fields and one page", Query: query,
 			Media: "application/ofd application/pdf text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: disclosure.Showing{},
 		},
 		{
-			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Door: route.Door, Handle: h.receipt,
+			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.receipt,
 			ZH: "核验一份证照并签发回执", EN: "Verify one credential and sign a receipt", Query: query,
 			Media: "text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: api.SignedVerdict{},
 		},
-		{ // no door: a receipt repeats a past verdict, and no status is read
-			Pattern: "POST /v1/receipts/check", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.checkReceipt,
+		{ // no status endpoint: a receipt repeats a past verdict, and no status is read
+			Pattern: "POST /v1/receipts/check", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.checkReceipt,
 			ZH: "查验回执的真伪", EN: "Check that a receipt is genuine",
 			Media: "text/plain application/json image/png image/jpeg image/webp", Out: receipt.Finding{},
 		},

@@ -33,7 +33,7 @@ var kindsInEnglish = [len(national.Nationwide)]string{
 func Feature() feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
 		return []route.Route{{
-			Pattern: "GET /v1/credential-types", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "GET /v1/credential-types", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: (&handler{Shared: s}).types,
 			ZH:     "全国证照类型目录及各省签发情况", EN: "The catalogue of credential types, and who issues each",
 			Query: "issuers", Header: "If-None-Match", Out: api.CredentialTypes{},

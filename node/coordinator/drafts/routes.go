@@ -33,15 +33,15 @@ func (b *Board) Routes(s *route.Shared) []route.Route {
 	h := handler{s, b}
 	return []route.Route{
 		{
-			Pattern: "GET /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.list,
+			Pattern: "GET /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.list,
 			ZH: "等待签名的国家清单", EN: "The national lists that wait for signatures", Out: api.NationalDrafts{},
 		},
 		{
-			Pattern: "GET /v1/national-drafts/{digest}", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.read,
+			Pattern: "GET /v1/national-drafts/{digest}", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.read,
 			ZH: "读取一份等待签名的国家清单", EN: "Read a national list that waits for signatures", Answer: "application/json",
 		},
 		{
-			Pattern: "POST /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.post,
+			Pattern: "POST /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.post,
 			ZH: "提交国家清单的签名", EN: "Add signatures to a national list", Media: "application/json", Out: api.NationalDrafts{},
 		},
 	}

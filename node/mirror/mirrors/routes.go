@@ -41,19 +41,19 @@ func (b *Board) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
 	h := handler{shared, cfg, b}
 	return []route.Route{
 		{
-			Pattern: "POST " + ReportPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.report,
+			Pattern: "POST " + ReportPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.report,
 			ZH: "镜像节点报告数据进度", EN: "Report how current a mirror is", Token: "mirror", In: api.MirrorReport{}, Out: api.MirrorGrant{},
 		},
 		{
-			Pattern: "POST " + UsesPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.uses,
+			Pattern: "POST " + UsesPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.uses,
 			ZH: "镜像节点提交用证记录", EN: "Deliver a mirror's records of use", Token: "mirror", Media: BytesType, Out: api.KeptUses{},
 		},
 		{
-			Pattern: "POST " + CopyPath, Policy: route.MirrorsOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.copy,
+			Pattern: "POST " + CopyPath, Policy: route.MirrorsOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.copy,
 			ZH: "镜像节点向恢复中的集群交还数据", EN: "Give a recovering cluster a mirror's copy of its data", Token: "mirror", In: api.MirrorCopy{}, Out: api.MirrorGrant{},
 		},
 		{
-			Pattern: "GET " + KeyPath + "{id}", Policy: chosenMirrors, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.subjectKey,
+			Pattern: "GET " + KeyPath + "{id}", Policy: chosenMirrors, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.subjectKey,
 			ZH: "镜像节点获取主体密钥", EN: "Fetch a subject key for a mirror", Token: "mirror", Answer: BytesType,
 		},
 	}

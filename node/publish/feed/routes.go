@@ -31,7 +31,7 @@ func MirrorFeature(readers route.Policy) feature.Feature {
 
 func (h *handler) pageRoute() route.Route {
 	return route.Route{
-		Pattern: "GET /v1/feed/{province}", Policy: route.AnyToken, Audit: route.AuditLookup, Door: route.Door, Handle: h.page,
+		Pattern: "GET /v1/feed/{province}", Policy: route.AnyToken, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.page,
 		ZH: "订阅状态变更", EN: "Read a page of status changes", Token: "any", Query: "after limit wait", Out: api.Page{},
 	}
 }
@@ -41,7 +41,7 @@ func routes(s *route.Shared) []route.Route {
 	return []route.Route{
 		h.pageRoute(),
 		{
-			Pattern: "GET /v1/authority/batches", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Door: route.Door, Handle: h.own,
+			Pattern: "GET /v1/authority/batches", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.own,
 			ZH: "读取本机关的状态批次", EN: "Read a page of the calling authority's batches", Token: "authority", Query: "after", Out: api.OwnBatches{},
 		},
 	}

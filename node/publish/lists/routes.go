@@ -37,24 +37,24 @@ func Feature() feature.Feature {
 func (h *Handler) Routes() []route.Route {
 	return route.Noting(noteBody, []route.Route{
 		{
-			Pattern: "GET /v1/national-list", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.nationalList,
+			Pattern: "GET /v1/national-list", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.nationalList,
 			ZH: "读取国家清单", EN: "Read the national list", Query: "sequence", Header: "If-None-Match", Answer: "application/json",
 		},
 		{
-			Pattern: "POST /v1/national-list", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.adoptNational,
+			Pattern: "POST /v1/national-list", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.adoptNational,
 			ZH: "发布国家清单", EN: "Publish a national list", Media: "application/json", Out: api.Adopted{},
 		},
 		{
-			Pattern: "POST /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.publish,
+			Pattern: "POST /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.publish,
 			ZH: "发布省级信任清单", EN: "Publish a trust list", Media: "application/json", Out: api.Adopted{},
 		},
 		{
-			Pattern: "GET /v1/trust-lists/{province}", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.trustList,
+			Pattern: "GET /v1/trust-lists/{province}", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.trustList,
 			ZH: "读取某省信任清单", EN: "Read a province's trust list", Query: "digest", Header: "If-None-Match",
 			Answer: "application/json",
 		},
 		{
-			Pattern: "GET /v1/trust-lists/{province}/history", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor,
+			Pattern: "GET /v1/trust-lists/{province}/history", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.history,
 			ZH:     "某省本纪元的历史声明", EN: "Earlier heads of a province's epoch", Query: "skip", Out: api.ListHistory{},
 		},

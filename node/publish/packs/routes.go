@@ -47,7 +47,7 @@ func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 	h := &handler{Shared: s, makePack: makePack, making: limit.NewQueue(maxMaking), sending: limit.NewSlots(maxPacks, maxPacks/4)}
 	return []route.Route{
 		{
-			Pattern: "POST /v1/offline-pack", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.Door, Handle: h.download,
+			Pattern: "POST /v1/offline-pack", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.download,
 			ZH: "下载离线数据", EN: "Download an offline pack", In: api.PackRequest{}, Answer: "application/vnd.hutong.offline-pack+cbor",
 		},
 	}

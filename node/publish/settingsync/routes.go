@@ -27,15 +27,15 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	h := handler{shared, s}
 	return []route.Route{
 		{
-			Pattern: "GET " + Path, Policy: operatorsAndMirrors, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.show,
+			Pattern: "GET " + Path, Policy: operatorsAndMirrors, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.show,
 			ZH: "读取现行省级设置", EN: "Read the province settings in force", Token: "operator or mirror", Out: api.Settings{},
 		},
 		{
-			Pattern: "POST " + Path, Policy: route.Anyone, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.publish,
+			Pattern: "POST " + Path, Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.publish,
 			ZH: "发布省级设置", EN: "Publish signed province settings", Media: route.JSONType, Out: api.SettingsState{},
 		},
 		{
-			Pattern: "POST " + Path + "/removals", Policy: route.OperatorOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.remove,
+			Pattern: "POST " + Path + "/removals", Policy: route.OperatorOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.remove,
 			ZH: "立即撤销令牌或登录证书", EN: "Remove tokens or log-in certificates at once", Token: "operator", In: api.RemovalRequest{}, Out: api.Removed{},
 		},
 	}

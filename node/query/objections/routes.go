@@ -18,21 +18,21 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 	h := &handler{s, service}
 	return route.Noting(noteBody, []route.Route{
 		{
-			Pattern: "POST /v1/objections", Policy: filersOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.file,
+			Pattern: "POST /v1/objections", Policy: filersOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.file,
 			ZH: "提出异议", EN: "File an objection", Token: "authority, requester or holder platform", Header: "Idempotency-Key",
 			In: api.Complaint{}, Out: api.Objection{},
 		},
 		{
-			Pattern: "GET /v1/objections", Policy: filersOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.list,
+			Pattern: "GET /v1/objections", Policy: filersOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.list,
 			ZH: "提出和收到的异议", EN: "List the objections that the caller filed or received",
 			Token: "authority, requester or holder platform", Query: "before", Out: api.ObjectionPage{},
 		},
 		{
-			Pattern: "GET /v1/objections/{id}", Policy: filersOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.show,
+			Pattern: "GET /v1/objections/{id}", Policy: filersOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.show,
 			ZH: "查看异议", EN: "Read an objection", Token: "authority, requester or holder platform", Out: api.Objection{},
 		},
 		{
-			Pattern: "POST /v1/objections/{id}/steps", Policy: route.AuthorityOnly, Audit: route.AuditChange, Door: route.NoDoor,
+			Pattern: "POST /v1/objections/{id}/steps", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
 			Handle: h.decide,
 			ZH:     "处理异议", EN: "Accept, refuse or decide an objection", Token: "authority", In: api.Decision{}, Out: api.Objection{},
 		},

@@ -19,27 +19,27 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	h := &handler{s, sender, home}
 	return route.Noting(noteBody, []route.Route{
 		{ // a request for consent is a change
-			Pattern: "POST /v1/queries", Policy: route.RequestersOnly, Audit: route.AuditLookup, Door: route.Door, Handle: h.ask,
+			Pattern: "POST /v1/queries", Policy: route.RequestersOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.ask,
 			ZH: "向发证省调用证照", EN: "Ask a credential's home province", Token: "authority or requester", In: api.Query{},
 			Out: api.Answer{},
 		},
 		{
-			Pattern: "POST /v1/identity-checks", Policy: route.RequestersOnly, Audit: route.AuditLookup, Door: route.Door, Handle: h.checkIdentity,
+			Pattern: "POST /v1/identity-checks", Policy: route.RequestersOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.checkIdentity,
 			ZH: "身份核验", EN: "Check that a name and a number belong together", Token: "authority or requester", In: api.IdentityCheck{},
 			Out: api.Answer{},
 		},
 		{
-			Pattern: "POST /v1/holder-codes", Policy: route.HoldersOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.issueCode,
+			Pattern: "POST /v1/holder-codes", Policy: route.HoldersOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.issueCode,
 			ZH: "签发持证人授权码", EN: "Issue a holder's code", Token: "holder platform", In: api.HolderCodeRequest{},
 			Out: api.HolderCode{},
 		},
 		{
-			Pattern: "GET /v1/consents", Policy: route.HoldersOnly, Audit: route.AuditLookup, Door: route.NoDoor, Handle: h.listConsents,
+			Pattern: "GET /v1/consents", Policy: route.HoldersOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.listConsents,
 			ZH: "待持证人确认的请求", EN: "List the requests that wait for a holder", Token: "holder platform", Query: "after",
 			Out: api.Consents{},
 		},
 		{
-			Pattern: "POST /v1/consents/{id}", Policy: route.HoldersOnly, Audit: route.AuditChange, Door: route.NoDoor, Handle: h.decideConsent,
+			Pattern: "POST /v1/consents/{id}", Policy: route.HoldersOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.decideConsent,
 			ZH: "提交持证人的决定", EN: "Store a holder's decision", Token: "holder platform", In: api.ConsentDecision{},
 			Out: api.ConsentDecision{},
 		},

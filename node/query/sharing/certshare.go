@@ -15,20 +15,20 @@ const maxByHolder = 32
 const statusUnclear = "status-unclear"
 
 var certShareOperations = map[string]entry{
-	"/certshare/querycertinfo":             {noDoor, certData(infoByIdentifier)},
-	"/certshare/querycertinfobyholdercode": {noDoor, certData(infoByHolder)},
-	"/certshare/getdatabyholder":           {noDoor, certData(infoByHolder)},
-	"/certshare/querycertinfobyqrcode":     {door, certData(infoByQRCode)},
-	"/certshare/getdatebyqrcode":           {door, certData(infoByQRCode)},
-	"/certshare/querycertinfosbyverifytrx": {noDoor, certData(infoByConsent)},
-	"/certshare/downloadurl":               {noDoor, encrypted(linkByIdentifier)},
-	"/certshare/downloadurlsbyholdercode":  {noDoor, encrypted(linksByHolder)},
-	"/certshare/downloadfile":              {noDoor, downloadFile},
-	"/certshare/verifycertinfo":            {door, encrypted(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) })},
-	"/certshare/verifyfile":                {door, encrypted(verifyContent)},
-	"/certshare/getcertremarkinfo":         {noDoor, encrypted(dictionary)},
-	"/channelverify/begin/verify":          {noDoor, encrypted(beginConsent)},
-	"/channelverify/current/status":        {noDoor, encrypted(consentStatus)},
+	"/certshare/querycertinfo":             {otherEndpoint, certData(infoByIdentifier)},
+	"/certshare/querycertinfobyholdercode": {otherEndpoint, certData(infoByHolder)},
+	"/certshare/getdatabyholder":           {otherEndpoint, certData(infoByHolder)},
+	"/certshare/querycertinfobyqrcode":     {statusEndpoint, certData(infoByQRCode)},
+	"/certshare/getdatebyqrcode":           {statusEndpoint, certData(infoByQRCode)},
+	"/certshare/querycertinfosbyverifytrx": {otherEndpoint, certData(infoByConsent)},
+	"/certshare/downloadurl":               {otherEndpoint, encrypted(linkByIdentifier)},
+	"/certshare/downloadurlsbyholdercode":  {otherEndpoint, encrypted(linksByHolder)},
+	"/certshare/downloadfile":              {otherEndpoint, downloadFile},
+	"/certshare/verifycertinfo":            {statusEndpoint, encrypted(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) })},
+	"/certshare/verifyfile":                {statusEndpoint, encrypted(verifyContent)},
+	"/certshare/getcertremarkinfo":         {otherEndpoint, encrypted(dictionary)},
+	"/channelverify/begin/verify":          {otherEndpoint, encrypted(beginConsent)},
+	"/channelverify/current/status":        {otherEndpoint, encrypted(consentStatus)},
 }
 
 // encrypted encrypts the result of run to the client's key, if it has one.

@@ -12,12 +12,12 @@ import (
 )
 
 var nationalOperations = map[string]entry{
-	"query":          {noDoor, search},
-	"queryinfo":      {noDoor, queryInfo},
-	"downloadfile":   {noDoor, downloadFile},
-	"getdownloadurl": {noDoor, getDownloadURL},
-	"verifyinfo":     {door, func(x *exchange) (any, error) { return compare(x, "certificateData", "") }},
-	"verifyfile":     {door, func(x *exchange) (any, error) { return verifyFile(x, "certificate") }},
+	"query":          {otherEndpoint, search},
+	"queryinfo":      {otherEndpoint, queryInfo},
+	"downloadfile":   {otherEndpoint, downloadFile},
+	"getdownloadurl": {otherEndpoint, getDownloadURL},
+	"verifyinfo":     {statusEndpoint, func(x *exchange) (any, error) { return compare(x, "certificateData", "") }},
+	"verifyfile":     {statusEndpoint, func(x *exchange) (any, error) { return verifyFile(x, "certificate") }},
 }
 
 func search(x *exchange) (any, error) {

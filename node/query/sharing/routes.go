@@ -14,8 +14,8 @@ import (
 // Routes returns the one route that leads to all operations of h. Their files share the memory, queue and work budget of verifier.
 func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 	return []route.Route{{
-		// Each operation checks the token in its body, and says itself whether it is a door; see Doors.
-		Pattern: "sharing", Policy: route.Anyone, Audit: route.AuditLookup, Door: route.NoDoor, Match: h.Serves, Throttle: h.Throttle,
+		// Each operation checks the token in its body, and says itself whether it is a status endpoint; see StatusEndpoints.
+		Pattern: "sharing", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Match: h.Serves, Throttle: h.Throttle,
 		Handle: func(c *route.Call) error {
 			h.Serve(c.W, c.R, resourcesOf(c, verifier))
 			return nil

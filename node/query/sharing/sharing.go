@@ -106,20 +106,20 @@ type operation func(*exchange) (any, error)
 
 // An entry is a row in a dialect's table of operations.
 type entry struct {
-	// door is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/model.md). Operations that hand out
-	// fields or copies only relay a query, and queries are a door of their own.
-	door bool
-	run  operation
+	// reportsStatus is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/model.md). Operations that hand out
+	// fields or copies only relay a query, and queries are a status endpoint of their own.
+	reportsStatus bool
+	run           operation
 }
 
-// The values of entry.door.
-const door, noDoor = true, false
+// The values of entry.reportsStatus.
+const statusEndpoint, otherEndpoint = true, false
 
-// Doors returns the names of the operations that confirm that a licence is in force.
-func Doors() (names []string) {
+// StatusEndpoints returns the names of the operations that confirm that a licence is in force.
+func StatusEndpoints() (names []string) {
 	for _, table := range []map[string]entry{nationalOperations, certShareOperations} {
 		for name, e := range table {
-			if e.door {
+			if e.reportsStatus {
 				names = append(names, name)
 			}
 		}

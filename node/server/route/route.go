@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// A Route is one endpoint of the API. Pattern, Policy, Audit, Door, Handle and the summaries are required; see Check.
+// A Route is one endpoint of the API. Pattern, Policy, Audit, Class, Handle and the summaries are required; see Check.
 type Route struct {
 	Pattern string // as for http.ServeMux
 	Policy  Policy // checked before the body is read
 	Audit   AuditClass
-	Door    DoorClass
+	Class   EndpointClass
 	Handle  func(*Call) error // writes the response, or returns an error that becomes a problem response
 	Off     bool              // the node lacks what the route needs; the response is then 404
 
@@ -51,20 +51,20 @@ const (
 	AuditNone                           // probes and static content
 )
 
-// A DoorClass says whether a route's response can say that a credential is in force.
-type DoorClass int
+// An EndpointClass says whether a route's response can say that a credential is in force.
+type EndpointClass int
 
-// The classes of doors.
+// The classes of endpoints.
 const (
-	NoDoor DoorClass = iota + 1
-	Door             // TestModel must ask it (docs/evidence/model.md)
+	OtherEndpoint  EndpointClass = iota + 1
+	StatusEndpoint               // TestModel must ask it (docs/evidence/model.md)
 )
 
 // Check returns an error if rt leaves a decision open. No decision has a default, because a wrong one would not show.
 func (rt *Route) Check() error {
 	switch {
-	case rt.Pattern == "" || rt.Handle == nil || rt.Policy == nil || rt.Audit == 0 || rt.Door == 0 || rt.ZH == "" || rt.EN == "":
-		return fmt.Errorf("route %q: want Pattern, Policy, Audit, Door, Handle, ZH and EN", rt.Pattern)
+	case rt.Pattern == "" || rt.Handle == nil || rt.Policy == nil || rt.Audit == 0 || rt.Class == 0 || rt.ZH == "" || rt.EN == "":
+		return fmt.Errorf("route %q: want Pattern, Policy, Audit, Class, Handle, ZH and EN", rt.Pattern)
 	case rt.Audit == AuditNone && strings.HasPrefix(rt.Pattern, http.MethodPost):
 		return fmt.Errorf("route %q: the audit log must record a POST", rt.Pattern)
 	}

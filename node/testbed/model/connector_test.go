@@ -218,7 +218,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			return !l.truth.Forged && slices.Contains(l.subjects(l.home().subjectKeys), *e.Subject)
 		})
 		if len(named) == 0 || *e.Effective == statuslog.FirstEffective {
-			continue // the copy for a local name, which the doors check, or the event that only fixes a subject
+			continue // the copy for a local name, which the endpoints check, or the event that only fixes a subject
 		}
 		l := named[0]
 		f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: e.Status, Since: int64(*e.Effective), Expires: int64(e.Expires)}

@@ -80,7 +80,7 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 	w.calm = false
 	w.heal()
 	w.expect(l)
-	for _, v := range w.ask(l, cheapDoors[:1]) {
+	for _, v := range w.ask(l, cheapEndpoints[:1]) {
 		if v.Says != model.Invalid {
 			w.failf("the revocation is lost:%v", v)
 		}

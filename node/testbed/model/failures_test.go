@@ -98,7 +98,7 @@ func (w *world) restart(n *member) {
 	}
 	w.start(n)
 	w.touchProvince(n.home)
-	w.ask(w.recent[0], doors) // before it catches up
+	w.ask(w.recent[0], endpoints) // before it catches up
 }
 
 // loseSubjectKeys restarts a node without the subject keys of other provinces, and where it cannot fetch them.
@@ -111,7 +111,7 @@ func (w *world) loseSubjectKeys() bool {
 	w.start(n)
 	time.Sleep(election)
 	for _, l := range where(w.licences, func(l *licence) bool { return (l.identifier != "" || l.truth.File) && len(l.events) > 0 }) {
-		w.ask(l, cheapDoors)
+		w.ask(l, cheapEndpoints)
 	}
 	return true
 }

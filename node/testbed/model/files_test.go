@@ -43,7 +43,7 @@ func (w *world) issuePDF() bool { return w.issuePDFUnder(pick(w, "anchor", w.som
 // issuePDFUnder seals a PDF, and mostly affirms it.
 func (w *world) issuePDFUnder(a *anchor) bool {
 	l := w.newPDF(a, w.chance("two keys", 30))
-	w.ask(l, cheapDoors[:1]) // nobody has affirmed it yet
+	w.ask(l, cheapEndpoints[:1]) // nobody has affirmed it yet
 	if len(running(l.home().nodes)) > 0 && w.chance("affirmed", 75) {
 		w.speakOfPDF(l.authority(), l, model.Affirmation, "valid")
 	}

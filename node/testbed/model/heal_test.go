@@ -203,10 +203,10 @@ func (w *world) divide(side func(*member) int) {
 	w.network.Move(sides)
 }
 
-// expect waits until every door at every admitted node gives the model's answer about l. It follows heal.
+// expect waits until every endpoint at every admitted node gives the model's answer about l. It follows heal.
 func (w *world) expect(l *licence) {
 	if !w.admitted(l.home()) {
-		w.ask(l, doors) // its news reach nobody
+		w.ask(l, endpoints) // its news reach nobody
 		return
 	}
 	w.await(func() string {
@@ -216,7 +216,7 @@ func (w *world) expect(l *licence) {
 				w.heartbeat(a)
 			}
 		}
-		visits := w.ask(l, doors)
+		visits := w.ask(l, endpoints)
 		if h := w.lostDoubt(visits); h != nil {
 			return fmt.Sprintf("about %s, the upstream has a doubt:%v", l, h)
 		}
@@ -228,8 +228,8 @@ func (w *world) expect(l *licence) {
 			if h.Scope != model.Status { // a maker with an overdue heartbeat may not have sent the report of a lost seal; only some forms have one
 				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
-			refused := h.door.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
-			if h.door.neverInvalid && want&model.Invalid != 0 || refused || h.excused {
+			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
+			if h.endpoint.neverInvalid && want&model.Invalid != 0 || refused || h.excused {
 				want |= model.Unknown
 			}
 			if w.current(h.node) && h.Says&want == 0 {

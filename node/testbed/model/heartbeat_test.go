@@ -39,7 +39,7 @@ func (w *world) changeInterval() bool {
 	return a != nil
 }
 
-// changeHeartbeats has an authority report, stop its heartbeats and report again. All doors must follow each time.
+// changeHeartbeats has an authority report, stop its heartbeats and report again. All endpoints must follow each time.
 func (w *world) changeHeartbeats() bool {
 	a := w.coveredAuthority()
 	if a == nil {

@@ -34,7 +34,7 @@ var requiredCases = map[string][]model.Answer{
 	numberOnly: either, ofdTwoKeys: either, ofdStranger: either, pdfTwoKeys: either, pdfStranger: {model.Unknown, model.Invalid},
 }
 
-// TestModel drives a federation through random histories, and checks every door against the model after each step. See docs/evidence/model.md.
+// TestModel drives a federation through random histories, and checks every endpoint against the model after each step. See docs/evidence/model.md.
 func TestModel(t *testing.T) {
 	checkOnce(t)
 	counts, start := new(outcomes), time.Now()
@@ -45,24 +45,24 @@ func TestModel(t *testing.T) {
 	for name, answers := range requiredCases {
 		for _, a := range answers {
 			if *totalSteps >= 2000 && *only+*without == "" && counts.counts[[3]string{"cases", name, a.String()}] == 0 {
-				t.Errorf("no door has said %s in the case %q", a, name)
+				t.Errorf("no endpoint has said %s in the case %q", a, name)
 			}
 		}
 	}
 	if *totalSteps >= 2000 && *only+*without == "" && counts.counts[refusedRevocations] == 0 {
 		t.Error("no removed token was tried")
 	}
-	for _, d := range doors {
+	for _, d := range endpoints {
 		for _, route := range d.routes {
-			if route = d.name + ": " + route; *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"routes of doors", route, "valid"}] == 0 {
+			if route = d.name + ": " + route; *totalSteps**allEndpoints >= 100*100 && counts.counts[[3]string{"routes of endpoints", route, "valid"}] == 0 {
 				t.Errorf("%s has never said valid, so nothing about it was checked", route)
 			}
 		}
-		if d.at != nodesOnly && *totalSteps**allDoors >= 100*100 && counts.counts[[3]string{"doors of mirrors", d.name, "valid"}] == 0 {
+		if d.at != nodesOnly && *totalSteps**allEndpoints >= 100*100 && counts.counts[[3]string{"endpoints of mirrors", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never said valid at a mirror", d.name)
 		}
-		if takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid; takesPDF && *totalSteps**allDoors >= 200*100 &&
-			counts.counts[[3]string{"doors, about a PDF", d.name, "valid"}] == 0 {
+		if takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid; takesPDF && *totalSteps**allEndpoints >= 200*100 &&
+			counts.counts[[3]string{"endpoints, about a PDF", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never called a PDF valid", d.name)
 		}
 	}

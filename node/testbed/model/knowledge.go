@@ -126,7 +126,7 @@ func (w *World) Restore(province string, backup Knowledge) {
 	}
 }
 
-// Cut records that a new epoch starts from a log without f. A door that had to know an adverse f must not say valid.
+// Cut records that a new epoch starts from a log without f. An endpoint that had to know an adverse f must not say valid.
 func (w *World) Cut(f *Fact) {
 	if f.cut = true; !f.published {
 		clear(f.acknowledged)
@@ -162,15 +162,15 @@ func (w *World) Settle(f *Fact, logged bool, now int64) {
 	}
 }
 
-// A Statement is the answer of one door about one credential.
+// A Statement is the answer of one endpoint about one credential.
 type Statement struct {
-	Door  string
-	Scope Scope
-	Says  Answer
-	// AsOf is the time at which the door claims to have been up to date, or 0. It must know what the credential's province had acknowledged
+	Endpoint string
+	Scope    Scope
+	Says     Answer
+	// AsOf is the time at which the endpoint claims to have been up to date, or 0. It must know what the credential's province had acknowledged
 	// before that second.
 	AsOf int64
-	// Live is true if the door reads the node's current state. It must then know what the node must know. The other doors hand out dated
+	// Live is true if the endpoint reads the node's current state. It must then know what the node must know. The other endpoints hand out dated
 	// documents, or relay the answer of another cluster.
 	Live bool
 	// EventsOnly is true if valid means only that the log has nothing against the credential, whatever its authority has yet to report.
@@ -179,7 +179,7 @@ type Statement struct {
 	WrongDemand bool
 }
 
-// split returns the facts that bear on a statement, and those of them that the door may lack.
+// split returns the facts that bear on a statement, and those of them that the endpoint may lack.
 func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fact) {
 	for _, f := range w.facts {
 		if !f.concerns(c, s.Scope) {
@@ -207,7 +207,7 @@ func (w *World) lifted(f *Fact) bool {
 	})
 }
 
-// states yields each set of facts that a door may have. It receives the log, the trust lists and the national lists in order, so it
+// states yields each set of facts that an endpoint may have. It receives the log, the trust lists and the national lists in order, so it
 // lacks an end of each. It may also lack any open event. The slice is reused.
 func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 	return func(yield func([]*Fact) bool) {
@@ -237,14 +237,14 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 			continue
 		}
 		if s.WrongDemand && s.Says == Valid {
-			return fmt.Errorf("%s says valid; the request demands another holder", s.Door)
+			return fmt.Errorf("%s says valid; the request demands another holder", s.Endpoint)
 		}
 		if w.hidesOverdue(n, c, s) {
-			return fmt.Errorf("%s says valid; it must know that the authority's heartbeat is overdue", s.Door)
+			return fmt.Errorf("%s says valid; it must know that the authority's heartbeat is overdue", s.Endpoint)
 		}
 		needed, explained := w.explain(n, c, s, now)
 		if !explained {
-			return fmt.Errorf("%s says %s; by all that it must know, the answer is %s", s.Door, s.Says, w.answers(n, c, s, now))
+			return fmt.Errorf("%s says %s; by all that it must know, the answer is %s", s.Endpoint, s.Says, w.answers(n, c, s, now))
 		}
 		if s.Live {
 			proven = append(proven, needed...)
@@ -256,13 +256,13 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 	return nil
 }
 
-// Contradiction returns an error if one state of a node has made one door say valid and another invalid. The log may be in order
+// Contradiction returns an error if one state of a node has made one endpoint say valid and another invalid. The log may be in order
 // while a verdict fails for another reason.
 func Contradiction(statements []Statement) error {
 	for _, s := range statements {
 		for _, other := range statements {
 			if s.Live && other.Live && s.Says == Valid && other.Says == Invalid && other.Scope <= s.Scope {
-				return fmt.Errorf("%s says valid, and %s says invalid", s.Door, other.Door)
+				return fmt.Errorf("%s says valid, and %s says invalid", s.Endpoint, other.Endpoint)
 			}
 		}
 	}
@@ -291,7 +291,7 @@ func (w *World) answers(n *Node, c Credential, s Statement, now int64) (a Answer
 	return a
 }
 
-// Healed returns the answers that the doors of n must reach about c after Agree.
+// Healed returns the answers that the endpoints of n must reach about c after Agree.
 func (w *World) Healed(n *Node, c Credential, scope Scope, now int64) Answer {
 	a := w.answers(n, c, Statement{Scope: scope, Live: true}, now)
 	if slices.ContainsFunc(w.doubted, func(f *Fact) bool { return f.concerns(c, scope) }) {

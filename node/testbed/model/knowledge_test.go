@@ -31,7 +31,7 @@ func TestFold(t *testing.T) {
 func TestWhatANodeMustKnow(t *testing.T) {
 	const home, acknowledged, now = "310000", 100, 200
 	c := Credential{Licence: "licence", Province: home}
-	says := func(a Answer) Statement { return Statement{Door: "door", Says: a, Live: true} }
+	says := func(a Answer) Statement { return Statement{Endpoint: "endpoint", Says: a, Live: true} }
 	type scene struct {
 		*World
 		own, foreign *Node
@@ -107,8 +107,8 @@ func TestWhatANodeMustKnow(t *testing.T) {
 	}
 }
 
-func TestDoorsOfOneNodeAgree(t *testing.T) {
-	both := []Statement{{Door: "a", Says: Valid, Live: true}, {Door: "b", Says: Invalid, Live: true}}
+func TestEndpointsOfOneNodeAgree(t *testing.T) {
+	both := []Statement{{Endpoint: "a", Says: Valid, Live: true}, {Endpoint: "b", Says: Invalid, Live: true}}
 	if err := Contradiction(both); err == nil {
 		t.Error("Contradiction = nil for valid and invalid from one state")
 	}

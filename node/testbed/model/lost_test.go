@@ -54,7 +54,7 @@ func (w *world) loseEventDuringSuspension() {
 	w.restored = home
 	w.restoreFrom(home, home.backups[0])
 	heal()
-	visits := w.ask(l, doors)
+	visits := w.ask(l, endpoints)
 	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.node.home == suspended && v.Says == model.Invalid }) {
 		w.failf("%s does not apply the lost event, so this history checks nothing:%v", suspended.Code, visits)
 	}

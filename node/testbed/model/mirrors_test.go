@@ -22,7 +22,7 @@ import (
 
 // A chain of two mirrors follows the nodes of one province. To the model each is a cluster of its own that publishes nothing.
 
-// folderRoute stands for the door that is no route: `hutong verify --registry` and its library.
+// folderRoute stands for the endpoint that is no route: `hutong verify --registry` and its library.
 const folderRoute = "folder.Open"
 
 // A mirrorRole is what a mirror has beyond a member.
@@ -33,7 +33,7 @@ type mirrorRole struct {
 
 func (w *world) verifiers() []*member { return append(w.nodes(), w.mirrors...) }
 
-// current reports whether the doors of n must reach the model's answers after a heal.
+// current reports whether the endpoints of n must reach the model's answers after a heal.
 func (w *world) current(n *member) bool {
 	return w.admitted(n.home) && (n.mirror == nil || n.mirror.current)
 }
@@ -200,9 +200,9 @@ func (w *world) lostDoubt(visits []*visit) *visit {
 	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.inDoubt && slices.Contains(w.mirrors[0].home.nodes, v.node) }) {
 		return nil
 	}
-	w.outcomes.add("doors of mirrors", "the upstream has a doubt", "checked")
+	w.outcomes.add("endpoints of mirrors", "the upstream has a doubt", "checked")
 	for _, v := range visits {
-		if v.node.mirror != nil && v.node.mirror.current && v.door.source == ownState && v.Says == model.Valid {
+		if v.node.mirror != nil && v.node.mirror.current && v.endpoint.source == ownState && v.Says == model.Valid {
 			return v
 		}
 	}

@@ -22,10 +22,10 @@ import (
 )
 
 var (
-	only     = flag.String("only", "", "operations to use, separated by commas")
-	without  = flag.String("without", "", "operations to omit, separated by commas")
-	allDoors = flag.Int("all-doors", 100, "percentage of the steps after which all doors are asked; otherwise verify, batch and status look-up")
-	nodeLogs = flag.Bool("logs", false, "print the history and the nodes' logs as they happen")
+	only         = flag.String("only", "", "operations to use, separated by commas")
+	without      = flag.String("without", "", "operations to omit, separated by commas")
+	allEndpoints = flag.Int("all-endpoints", 100, "percentage of the steps after which all endpoints are asked; otherwise verify, batch and status look-up")
+	nodeLogs     = flag.Bool("logs", false, "print the history and the nodes' logs as they happen")
 )
 
 // An operation is one step of a history. run returns false if the state does not allow it.
@@ -140,20 +140,20 @@ func runHistory(t *testing.T, counts *outcomes, seed uint64, steps int) {
 	})
 }
 
-func TestEveryDoorIsAsked(t *testing.T) {
+func TestEveryEndpointIsAsked(t *testing.T) {
 	var asked []string
-	for _, d := range doors {
+	for _, d := range endpoints {
 		asked = append(asked, d.routes...)
 	}
-	declared := append(sharing.Doors(), folderRoute)
+	declared := append(sharing.StatusEndpoints(), folderRoute)
 	for _, rt := range node.Routes() {
-		if rt.Door == route.Door {
+		if rt.Class == route.StatusEndpoint {
 			declared = append(declared, rt.Pattern)
 		}
 	}
 	asked = slices.Compact(slices.Sorted(slices.Values(asked))) // a live code takes another way behind the same route
 	if slices.Sort(declared); !slices.Equal(asked, declared) {
-		t.Errorf("TestModel asks\n%q\nand the routes declare these doors:\n%q", asked, declared)
+		t.Errorf("TestModel asks\n%q\nand the routes declare these endpoints:\n%q", asked, declared)
 	}
 }
 
@@ -222,7 +222,7 @@ func (w *world) run(steps int) {
 	}
 }
 
-// step runs one operation and asks the doors: about the licence that it touched, about another, and about those of an affected province.
+// step runs one operation and asks the endpoints: about the licence that it touched, about another, and about those of an affected province.
 func (w *world) step(number int, urn []operation) {
 	for {
 		o, lines := pick(w, "operation", urn), len(w.history)
@@ -235,14 +235,14 @@ func (w *world) step(number int, urn []operation) {
 		w.history = slices.Delete(w.history, lines, lines+1)
 	}
 	time.Sleep(pick(w, "pause", []time.Duration{0, 0, 100 * time.Millisecond, 300 * time.Millisecond}))
-	other, asked := pick(w, "licence", w.licences), cheapDoors
-	if w.chance("all doors", *allDoors) {
-		asked = doors
+	other, asked := pick(w, "licence", w.licences), cheapEndpoints
+	if w.chance("all endpoints", *allEndpoints) {
+		asked = endpoints
 	}
 	w.ask(w.recent[0], asked)
-	w.ask(other, cheapDoors[:1])
+	w.ask(other, cheapEndpoints[:1])
 	for _, l := range where(w.licences, func(l *licence) bool { return l.home() == w.affected }) {
-		w.ask(l, cheapDoors[:1])
+		w.ask(l, cheapEndpoints[:1])
 	}
 	w.affected = nil
 	for _, p := range w.provinces {
@@ -290,7 +290,7 @@ func (w *world) someLicence(keep func(*licence) bool) *licence {
 	return pick(w, "licence", all)
 }
 
-// touch makes l the licence about which all doors are asked next.
+// touch makes l the licence about which all endpoints are asked next.
 func (w *world) touch(l *licence) {
 	w.recent = append([]*licence{l}, where(w.recent, func(other *licence) bool { return other != l })...)
 }

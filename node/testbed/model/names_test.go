@@ -66,7 +66,7 @@ func (w *world) newVersion() bool {
 	} else {
 		w.submit(w.draftEvent(func(other *licence) bool { return other == l }))
 	}
-	w.ask(l, cheapDoors)
+	w.ask(l, cheapEndpoints)
 	w.touch(old)
 	return true
 }
@@ -105,7 +105,7 @@ func (w *world) linkFile() bool {
 	if d := w.draftEvent(func(other *licence) bool { return other == l || other == file }); d != nil {
 		w.submit(d)
 	}
-	w.ask(l, cheapDoors)
+	w.ask(l, cheapEndpoints)
 	w.touch(file)
 	return true
 }
@@ -147,7 +147,7 @@ func (w *world) revokeByNumber() bool {
 	return true
 }
 
-// underNumber reports whether a door that takes one name is given the local name.
+// underNumber reports whether an endpoint that takes one name is given the local name.
 func (v *visit) underNumber() bool {
 	return v.licence.byNumber || v.licence.localNumber != "" && v.turn%5 < 2
 }

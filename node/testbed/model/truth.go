@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// An Answer is what a door says, or a set of such answers.
+// An Answer is what an endpoint says, or a set of such answers.
 type Answer uint8
 
 // The answers, from the best to the worst.
@@ -115,7 +115,7 @@ type Fact struct {
 	fate
 }
 
-// A Scope is the part of the truth that a door reports.
+// A Scope is the part of the truth that an endpoint reports.
 type Scope int
 
 // The scopes.
@@ -216,7 +216,7 @@ func judgeEvents(events []*Fact, now int64) Answer {
 	case e.Status == "valid" && (end == 0 || now <= end):
 		return Valid
 	case e.Status == "valid" && now == end+1:
-		return Valid | Invalid // the door may have read its clock in the second before
+		return Valid | Invalid // the endpoint may have read its clock in the second before
 	case e.Status == "transferred" || e.Status == "other":
 		return Unknown
 	}

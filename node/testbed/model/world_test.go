@@ -106,7 +106,7 @@ type authority struct {
 	ownType     string  // a type that only its anchors claim
 	covered     bool    // the log covers its credentials
 	hasInterval bool    // the latest trust list has an interval for it
-	reporting   bool    // it sends issuer heartbeats while the test waits for the doors
+	reporting   bool    // it sends issuer heartbeats while the test waits for the endpoints
 }
 
 type anchor struct {

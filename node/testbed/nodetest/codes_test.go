@@ -50,8 +50,8 @@ func (s *scanning) want(token string, q verdict.Request, want string) *verdict.V
 	return v
 }
 
-// everyDoor presents live codes at each door. Whatever does not reach the home must leave the code unspent.
-func (s *scanning) everyDoor() {
+// everyEndpoint presents live codes at each endpoint. Whatever does not reach the home must leave the code unspent.
+func (s *scanning) everyEndpoint() {
 	const valid = "valid home home-vouches"
 	token, q := s.requester.Token, s.show(0)
 	with := func(change func(*verdict.Request)) verdict.Request {

@@ -66,7 +66,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	copied, code := v.copyWithConsent(id)
 	v.otherServices(id)
 	scans := &scanning{visit: v, id: id}
-	scans.everyDoor()
+	scans.everyEndpoint()
 	v.revoke(id, copied.File)
 	scans.want(v.requester.Token, scans.show(0), "invalid home credential-revoked")
 

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// These doors hand out a copy of the data, from which the reader judges: the feed and offline packs.
+// These endpoints hand out a copy of the data, from which the reader judges: the feed and offline packs.
 
 // A feedReader keeps a table as docs/integrate/feed.md describes. It computes the subjects of its licences anew only after a reset.
 type feedReader struct {

@@ -18,11 +18,11 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// answerWithin is how long a client waits at a door. A door without a response has said "unknown".
+// answerWithin is how long a client waits at an endpoint. An endpoint without a response has said "unknown".
 const answerWithin = 300 * time.Millisecond
 
-// A door is one way to learn whether a credential is in force.
-type door struct {
+// An endpoint is one way to learn whether a credential is in force.
+type endpoint struct {
 	name         string
 	routes       []string // as the product declares them; each visit takes one
 	scope        model.Scope
@@ -33,7 +33,7 @@ type door struct {
 	ask          func(*visit)
 }
 
-// A source says whose state a door reads.
+// A source says whose state an endpoint reads.
 type source int
 
 const (
@@ -42,7 +42,7 @@ const (
 	dated                   // a document with a date
 )
 
-// A site says who has a door.
+// A site says who has an endpoint.
 type site int
 
 const (
@@ -53,7 +53,7 @@ const (
 
 func (s site) has(n *member) bool { return s == everywhere || (s == mirrorsOnly) == (n.mirror != nil) }
 
-var doors = []*door{
+var endpoints = []*endpoint{
 	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.Verdict, at: everywhere, ask: askVerify},
 	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, at: everywhere, ask: askBatch},
 	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, at: everywhere, ask: askStatus},
@@ -73,8 +73,8 @@ var doors = []*door{
 	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.Verdict, at: mirrorsOnly, ask: askFolder},
 }
 
-// cheapDoors need one signature check at most.
-var cheapDoors = doors[:3]
+// cheapEndpoints need one signature check at most.
+var cheapEndpoints = endpoints[:3]
 
 func always(*member, *licence) bool        { return true }
 func coded(_ *member, l *licence) bool     { return l.hasCodes() }
@@ -82,39 +82,39 @@ func stored(_ *member, l *licence) bool    { return l.identifier != "" }
 func atHome(n *member, l *licence) bool    { return n.home == l.home() }
 func inConsole(n *member, l *licence) bool { return atHome(n, l) && !l.truth.File }
 
-// A visit is one query at one door, and its answer.
+// A visit is one query at one endpoint, and its answer.
 type visit struct {
 	*world
 	model.Statement
-	door    *door
-	node    *member
-	licence *licence
-	route   string
-	turn    int // selects a form or a variant of the query
+	endpoint *endpoint
+	node     *member
+	licence  *licence
+	route    string
+	turn     int // selects a form or a variant of the query
 
-	form    string // empty unless the door is shown one
+	form    string // empty unless the endpoint is shown one
 	detail  string
 	inDoubt bool // the status look-up has found a void event
-	excused bool // the door cannot answer this query even if all is healed
+	excused bool // the endpoint cannot answer this query even if all is healed
 }
 
-// ask asks the doors about l at every running node, and checks the answers against the model. A node may make progress between two
-// answers, so doors contradict each other only if they do so twice.
-func (w *world) ask(l *licence, doors []*door) []*visit {
+// ask asks the endpoints about l at every running node, and checks the answers against the model. A node may make progress between two
+// answers, so endpoints contradict each other only if they do so twice.
+func (w *world) ask(l *licence, endpoints []*endpoint) []*visit {
 	turn := w.number("turn", 720)
 	for again := false; ; again = true {
-		all, contradiction := w.visitAll(l, doors, turn), false
+		all, contradiction := w.visitAll(l, endpoints, turn), false
 		for _, n := range running(w.verifiers()) {
 			var statements []model.Statement
 			visits := where(all, func(v *visit) bool { return v.node == n })
 			for _, v := range visits {
-				w.outcomes.add("doors", v.door.name, v.Says.String())
+				w.outcomes.add("endpoints", v.endpoint.name, v.Says.String())
 				if n.mirror != nil {
-					w.outcomes.add("doors of mirrors", v.door.name, v.Says.String())
+					w.outcomes.add("endpoints of mirrors", v.endpoint.name, v.Says.String())
 				}
-				w.outcomes.add("routes of doors", v.door.name+": "+v.route, v.Says.String())
+				w.outcomes.add("routes of endpoints", v.endpoint.name+": "+v.route, v.Says.String())
 				if l.truth.File {
-					w.outcomes.add("doors, about a PDF", v.door.name, v.Says.String())
+					w.outcomes.add("endpoints, about a PDF", v.endpoint.name, v.Says.String())
 				}
 				for _, c := range v.cases() {
 					w.outcomes.add("cases", c, v.Says.String())
@@ -140,18 +140,18 @@ func (w *world) ask(l *licence, doors []*door) []*visit {
 	}
 }
 
-// visitAll asks all doors at the same time.
-func (w *world) visitAll(l *licence, doors []*door, turn int) (all []*visit) {
+// visitAll asks all endpoints at the same time.
+func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*visit) {
 	synctest.Wait()
 	var group sync.WaitGroup
 	for i, n := range running(w.verifiers()) {
-		for j, d := range doors {
+		for j, d := range endpoints {
 			if !d.at.has(n) || !l.enrolled() && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
 				continue
 			}
-			v := &visit{world: w, door: d, node: n, licence: l, turn: turn + i + j}
+			v := &visit{world: w, endpoint: d, node: n, licence: l, turn: turn + i + j}
 			v.route = d.routes[v.turn/3%len(d.routes)]
-			v.Statement = model.Statement{Door: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || d.source == homeState && atHome(n, l) && n.mirror == nil}
+			v.Statement = model.Statement{Endpoint: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || d.source == homeState && atHome(n, l) && n.mirror == nil}
 			all = append(all, v)
 			group.Go(func() { d.ask(v) })
 		}
@@ -183,7 +183,7 @@ func (v *visit) cases() (names []string) {
 }
 
 func (v *visit) String() string {
-	return fmt.Sprintf("\t%s at %s says %s (%s)\n", v.Door, v.node.name, v.Says, v.detail)
+	return fmt.Sprintf("\t%s at %s says %s (%s)\n", v.Endpoint, v.node.name, v.Says, v.detail)
 }
 
 // send sends a request to the visit's route, unless it names another.
@@ -210,7 +210,7 @@ func (v *visit) choose(forms []form) form {
 	return f
 }
 
-// claimsFresh records that the door has called its data fresh.
+// claimsFresh records that the endpoint has called its data fresh.
 func (v *visit) claimsFresh() { v.AsOf = int64(now()) - maxHeadAge - 1 }
 
 // A judgement is the part of a verdict that the model reads.
@@ -263,7 +263,7 @@ func answerOf(status string) model.Answer {
 	return model.Invalid
 }
 
-// withEnd returns "expired" for a valid status whose end has passed. The doors that hand out events leave that comparison to their reader.
+// withEnd returns "expired" for a valid status whose end has passed. The endpoints that hand out events leave that comparison to their reader.
 func withEnd(status string, end trust.Time) string {
 	if status == "valid" && !end.IsZero() && end < now() {
 		return "expired"
