@@ -127,8 +127,8 @@ func checkUpdates(t *testing.T, n *nodetest.Node) {
 		_, _, arrived, err = pack.Receive(raw)
 		return raw, err
 	}
-	shelved := filepath.Join(n.DataDir(), "packs", "310000")
-	trustList := pack.RefOf(trusttest.Must(os.ReadFile(shelved))).Digest
+	cached := filepath.Join(n.DataDir(), "packs", "310000")
+	trustList := pack.RefOf(trusttest.Must(os.ReadFile(cached))).Digest
 	_, parts, err := packtest.Download(nil, ask)
 	if err != nil || arrived[trustList] == nil {
 		t.Fatalf("the first download: %v, with %d bytes of the trust list", err, len(arrived[trustList]))
@@ -137,7 +137,7 @@ func checkUpdates(t *testing.T, n *nodetest.Node) {
 		t.Fatalf("an update without a change: %v, with %d parts, want none", err, len(arrived))
 	}
 	delete(parts, trustList)
-	if err := os.WriteFile(shelved, []byte("damaged"), 0o600); err != nil {
+	if err := os.WriteFile(cached, []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err = packtest.Download(parts, ask); err != nil || len(arrived) != 1 || arrived[trustList] == nil {

@@ -105,7 +105,7 @@ func TestEverySizeContinuesEveryOther(t *testing.T) {
 // The subtrees of a base may arrive after deltas whose own subtrees never will.
 func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		dir, m := new(shelf), w.site()
+		dir, m := new(memoryDir), w.site()
 		dir.put(w, true)
 		link := new(tap).set(dir, func(_ context.Context, name string, raw []byte) ([]byte, error) {
 			if strings.HasSuffix(name, ".log") {
@@ -126,7 +126,7 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 
 func TestAGapEndsWithTheNextBase(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		dir, m := new(shelf), w.site()
+		dir, m := new(memoryDir), w.site()
 		dir.put(w, true)
 		m.follow(dir)
 		w.revoke(w.a, "lost")
@@ -210,9 +210,9 @@ func TestANewEpochWhileAway(t *testing.T) {
 		}
 
 		// A source that omits the events does not end the doubt while another has reported them, or has yet to answer.
-		omitting, witness := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Cut = nil })), new(tap).set(new(shelf), nil)
+		omitting, witness := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Cut = nil })), new(tap).set(new(memoryDir), nil)
 		away.follow(witness, omitting)
-		for _, answer := range []files.Source{new(shelf), w.origin.publisher} {
+		for _, answer := range []files.Source{new(memoryDir), w.origin.publisher} {
 			witness.set(answer, nil)
 			w.revoke(w.a, fmt.Sprint(w.a.position))
 			pass(5 * time.Second)

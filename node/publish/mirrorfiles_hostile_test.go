@@ -85,7 +85,7 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				m, bad, good := w.site(), (&tap{name: "bad"}).set(w.origin.publisher, test.lie), (&tap{name: "good"}).set(new(shelf), nil)
+				m, bad, good := w.site(), (&tap{name: "bad"}).set(w.origin.publisher, test.lie), (&tap{name: "good"}).set(new(memoryDir), nil)
 				f := m.follow(bad, good)
 				pass(time.Second)
 				if got := f.Status().Upstreams[0].Error; !strings.Contains(got, test.want) || m.has(w.a)() || m.has(w.b)() {
@@ -148,7 +148,7 @@ func (s *stalling) Fetch(ctx context.Context, name string) ([]byte, error) {
 
 func TestOldDataChangesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		old, m := new(shelf), w.site()
+		old, m := new(memoryDir), w.site()
 		old.put(w, true)
 		pass(2 * time.Minute)
 		w.nextEntry(w.a, func(*national.Province) {})
@@ -242,7 +242,7 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 
 func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		dir, m := new(shelf), w.site()
+		dir, m := new(memoryDir), w.site()
 		dir.put(w, true)
 		pointer := must(delta.ReadPointer(must(dir.Fetch(t.Context(), delta.PointerName))))
 		base := must(delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
@@ -272,7 +272,7 @@ func TestAHeadFromTheFutureIsTriedAgain(t *testing.T) {
 
 func TestANameKeepsItsContent(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		dir := new(shelf)
+		dir := new(memoryDir)
 		dir.put(w, true)
 		w.revoke(w.a, "a", "b")
 		dir.put(w, false)

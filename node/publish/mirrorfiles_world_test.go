@@ -254,15 +254,15 @@ func (t *tap) count(suffix string) (n int) {
 	return n
 }
 
-// A shelf is a source like a directory: it has only the files that were put there.
-type shelf struct {
+// A memoryDir is a source like a directory: it has only the files that were put there.
+type memoryDir struct {
 	files  sync.Map
 	walker files.Walker
 }
 
-func (s *shelf) String() string { return "shelf" }
+func (s *memoryDir) String() string { return "memoryDir" }
 
-func (s *shelf) Fetch(_ context.Context, name string) ([]byte, error) {
+func (s *memoryDir) Fetch(_ context.Context, name string) ([]byte, error) {
 	if raw, ok := s.files.Load(name); ok {
 		return raw.([]byte), nil
 	}
@@ -270,7 +270,7 @@ func (s *shelf) Fetch(_ context.Context, name string) ([]byte, error) {
 }
 
 // put copies the publisher's newest delta, or its newest base and the pointer, with their parts.
-func (s *shelf) put(w *world, base bool) {
+func (s *memoryDir) put(w *world, base bool) {
 	pass(3 * time.Second)
 	ctx, from := w.t.Context(), w.origin.publisher
 	pointer := must(from.Fetch(ctx, delta.PointerName))

@@ -47,7 +47,7 @@ type Maker struct {
 
 	turn              chan struct{} // its holder owns the other fields
 	scans, unfinished map[trust.Province]*scan
-	shelf             map[trust.Province]shelved
+	listCache         map[trust.Province]cachedList
 	budget            *budget.Budget // of the current request
 	parcel            *parcel        // of the current request
 }
@@ -56,7 +56,7 @@ type Maker struct {
 func New(cfg Config) *Maker {
 	return &Maker{
 		cfg: cfg, turn: make(chan struct{}, 1),
-		scans: map[trust.Province]*scan{}, unfinished: map[trust.Province]*scan{}, shelf: map[trust.Province]shelved{},
+		scans: map[trust.Province]*scan{}, unfinished: map[trust.Province]*scan{}, listCache: map[trust.Province]cachedList{},
 	}
 }
 

@@ -15,35 +15,35 @@ import (
 // compressByte is the price of compressing one byte of a trust list. One request can compress about ten lists of 2,000 anchors.
 const compressByte budget.Work = 30
 
-// A shelved is a trust list that has been compressed. The part is in a file named after its province, so that memory holds no list. The
+// A cachedList is a trust list that has been compressed. The part is in a file named after its province, so that memory holds no list. The
 // file is only a cache: if it is missing or damaged, or the disk is full, the list is compressed again.
-type shelved struct {
+type cachedList struct {
 	list trust.Digest
 	ref  pack.Ref
 }
 
 // listPart returns the part of a stored trust list. After state.ErrBusy, the next request continues.
 func (m *Maker) listPart(code trust.Province, digest trust.Digest) (part, error) {
-	if m.shelf[code].list != digest {
+	if m.listCache[code].list != digest {
 		if m.budget.Err() != nil {
 			return part{}, fmt.Errorf("%w: many trust lists are new; ask again to continue", state.ErrBusy)
 		}
-		if _, err := m.shelve(code, digest); err != nil {
+		if _, err := m.compressList(code, digest); err != nil {
 			return part{}, err
 		}
 	}
-	ref := m.shelf[code].ref
+	ref := m.listCache[code].ref
 	return part{ref, func() ([]byte, error) {
-		if content, err := os.ReadFile(m.shelfFile(code)); err == nil && pack.RefOf(content) == ref {
+		if content, err := os.ReadFile(m.cacheFile(code)); err == nil && pack.RefOf(content) == ref {
 			return content, nil
 		}
-		return m.shelve(code, digest)
+		return m.compressList(code, digest)
 	}}, nil
 }
 
-func (m *Maker) shelfFile(code trust.Province) string { return filepath.Join(m.cfg.Dir, string(code)) }
+func (m *Maker) cacheFile(code trust.Province) string { return filepath.Join(m.cfg.Dir, string(code)) }
 
-func (m *Maker) shelve(code trust.Province, digest trust.Digest) ([]byte, error) {
+func (m *Maker) compressList(code trust.Province, digest trust.Digest) ([]byte, error) {
 	raw, err := m.cfg.Source.ListRaw(code, digest)
 	if err != nil {
 		return nil, err
@@ -53,8 +53,8 @@ func (m *Maker) shelve(code trust.Province, digest trust.Digest) ([]byte, error)
 		return nil, err
 	}
 	_ = m.budget.Take(len(raw), compressByte) // stops the next list, so that every request advances
-	m.shelf[code] = shelved{digest, pack.RefOf(content)}
-	if err := errors.Join(os.MkdirAll(m.cfg.Dir, 0o700), os.WriteFile(m.shelfFile(code), content, 0o600)); err != nil {
+	m.listCache[code] = cachedList{digest, pack.RefOf(content)}
+	if err := errors.Join(os.MkdirAll(m.cfg.Dir, 0o700), os.WriteFile(m.cacheFile(code), content, 0o600)); err != nil {
 		m.cfg.Logger.Warn("cannot keep a compressed trust list for offline packs", "province", code, "error", err)
 	}
 	return content, nil
