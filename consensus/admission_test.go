@@ -35,14 +35,14 @@ type tcpCluster struct {
 	world   *consensustest.World
 	configs map[string]Config
 
-	switchboard
+	runningNodes
 	ended map[string]chan error // under mu
 }
 
 func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	w := &tcpCluster{t: t, ctx: ctx, world: consensustest.New(), configs: map[string]Config{}, switchboard: switchboard{nodes: registriesByID{}}, ended: map[string]chan error{}}
+	w := &tcpCluster{t: t, ctx: ctx, world: consensustest.New(), configs: map[string]Config{}, runningNodes: runningNodes{nodes: registriesByID{}}, ended: map[string]chan error{}}
 	var members []Member
 	for _, id := range ids {
 		members = append(members, Member{ID: id, Address: freeports.Address()})

@@ -20,8 +20,8 @@ func BenchmarkAppend(b *testing.B) {
 	for _, size := range []int{1, 1000} {
 		b.Run(fmt.Sprintf("events=%d", size), func(b *testing.B) {
 			w := consensustest.New()
-			_, board := threeOverTCP(b, w)
-			nodes := board.nodes
+			_, started := threeOverTCP(b, w)
+			nodes := started.nodes
 			ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 			defer cancel()
 			m := nodes[leaderOf(b, ctx, nodes)]
@@ -57,8 +57,8 @@ func BenchmarkAppend(b *testing.B) {
 // BenchmarkAbsentSubject looks up a subject without events, as nearly every check of a credential does.
 func BenchmarkAbsentSubject(b *testing.B) {
 	w := consensustest.New()
-	_, board := threeOverTCP(b, w)
-	nodes := board.nodes
+	_, started := threeOverTCP(b, w)
+	nodes := started.nodes
 	ctx := b.Context()
 	m := nodes[leaderOf(b, ctx, nodes)]
 	if err := m.AdoptNational(ctx, w.Raws()); err != nil {
@@ -93,8 +93,8 @@ func BenchmarkAbsentSubject(b *testing.B) {
 // majority has confirmed it for publication.
 func BenchmarkPublish(b *testing.B) {
 	w := consensustest.New()
-	_, board := threeOverTCP(b, w)
-	nodes := board.nodes
+	_, started := threeOverTCP(b, w)
+	nodes := started.nodes
 	for _, r := range nodes {
 		go r.Run(b.Context())
 	}

@@ -39,8 +39,8 @@ func BenchmarkSingles(b *testing.B) {
 
 func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, n int) error) {
 	w := consensustest.New()
-	_, board := threeOverTCP(b, w)
-	nodes := board.nodes
+	_, started := threeOverTCP(b, w)
+	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
 	m := nodes[leaderOf(b, ctx, nodes)]

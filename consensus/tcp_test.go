@@ -19,19 +19,19 @@ import (
 // registriesByID are the registries of one process.
 type registriesByID map[string]*Registry
 
-// A switchboard tracks the running registries of a test.
-type switchboard struct {
+// runningNodes tracks the running registries of a test.
+type runningNodes struct {
 	mu    sync.Mutex
 	nodes registriesByID // the writer may read it without mu
 }
 
-func (b *switchboard) put(id string, r *Registry) {
+func (b *runningNodes) put(id string, r *Registry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.nodes[id] = r
 }
 
-func (b *switchboard) take(id string) *Registry {
+func (b *runningNodes) take(id string) *Registry {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := b.nodes[id]
@@ -57,8 +57,8 @@ func insist(ctx context.Context, do func() error) error {
 // On real disks and ports, the cluster survives the loss of its leader, which catches up after a restart.
 func TestThreeNodesOverTCP(t *testing.T) {
 	w := consensustest.New()
-	configs, board := threeOverTCP(t, w)
-	nodes := board.nodes
+	configs, started := threeOverTCP(t, w)
+	nodes := started.nodes
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	var running sync.WaitGroup
@@ -79,7 +79,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 			if err := nodes[leader].Close(); err != nil {
 				t.Fatal(err)
 			}
-			board.take(leader)
+			started.take(leader)
 		}
 		for id, r := range nodes { // any node
 			batch := w.Provinces[own].Batch(number+1, consensustest.Revoked(string('a'+rune(number))))
@@ -93,7 +93,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	board.put(leader, r)
+	started.put(leader, r)
 	run(r)
 	newest := nodes[leaderOf(t, ctx, nodes)].Reading()
 	defer newest.Close()
@@ -113,9 +113,9 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	running.Wait()
 }
 
-func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *switchboard) {
+func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *runningNodes) {
 	t.Helper()
-	configs, board := map[string]Config{}, &switchboard{nodes: registriesByID{}}
+	configs, started := map[string]Config{}, &runningNodes{nodes: registriesByID{}}
 	var members []Member
 	for _, id := range []string{"n1", "n2", "n3"} {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
@@ -130,9 +130,9 @@ func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *swi
 		if err != nil {
 			t.Fatal(err)
 		}
-		board.put(m.ID, r)
+		started.put(m.ID, r)
 	}
-	return configs, board
+	return configs, started
 }
 
 func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
@@ -156,8 +156,8 @@ func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
 // Three nodes with TLS elect a leader, write, and accept the old leader again.
 func TestThreeNodesOverTLS(t *testing.T) {
 	w, ca := consensustest.New(), consensustest.NewCA()
-	board := &switchboard{nodes: registriesByID{}}
-	nodes := board.nodes
+	started := &runningNodes{nodes: registriesByID{}}
+	nodes := started.nodes
 	var members []Member
 	for _, id := range []string{"n1", "n2", "n3"} {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
@@ -173,7 +173,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		board.put(m.ID, r)
+		started.put(m.ID, r)
 	}
 	for _, r := range nodes {
 		running.Go(func() { r.Run(ctx) })

@@ -80,13 +80,13 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 			t.Fatal(err)
 		}
 	}
-	p, desk, guard := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp}), keyservertest.Start(t), nodetest.Guard
-	guard.KeyServer = desk.Client
+	p, server, guard := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp}), keyservertest.Start(t), nodetest.Guard
+	guard.KeyServer = server.Client
 	must(p.Close())
 	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), guard))
 	keyServers := map[*nodetest.Node]*faultyKeyServer{}
 	for _, n := range p.Clusters[0].Nodes {
-		keyServers[n] = &faultyKeyServer{KeyServer: desk.Sibling(t, keyclient.NodeRoles)}
+		keyServers[n] = &faultyKeyServer{KeyServer: server.Sibling(t, keyclient.NodeRoles)}
 		n.Config.Keys.PassphraseFile, n.Config.Keys.Server = "", keyServers[n].listen(t)
 		log := trusttest.Must(os.Create(n.ConfigFile + ".log"))
 		t.Cleanup(func() { log.Close() })

@@ -21,13 +21,13 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if len(names) == 0 {
 		t.Fatal("found no metric in federation/metrics.go: the test looks for the wrong thing")
 	}
-	known, err := os.ReadFile("server/knownkeys/keeper.go")
+	known, err := os.ReadFile("server/knownkeys/manager.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	whole := regexp.MustCompile(`"(hutong_known_[a-z_]+)"`).FindAllStringSubmatch(string(known), -1)
 	if len(whole) == 0 {
-		t.Fatal("found no metric in knownkeys/keeper.go: the test looks for the wrong thing")
+		t.Fatal("found no metric in knownkeys/manager.go: the test looks for the wrong thing")
 	}
 	uses, err := os.ReadFile("records/metrics.go")
 	if err != nil {

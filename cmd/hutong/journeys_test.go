@@ -47,7 +47,7 @@ func TestJourneys(t *testing.T) {
 		}
 		j.firstDay()
 		j.seeOverdue()
-		j.routine("desk", "")
+		j.routine("workstation", "")
 		// All disks are lost, so only the key directory knows of the removal.
 		j.restore("*", func(string) {})
 	})
@@ -56,8 +56,8 @@ func TestJourneys(t *testing.T) {
 		j, keyServer := newJourney(t, 4), keyservertest.Start(t)
 		j.flags["hutong province init"] = "--tlcp --signed-configuration"
 		j.flags["hutong use laptop.profile"] = "--login laptop.pem"
-		desk := j.person("desk")
-		desk.env = append(desk.env, keyfile.KeyServerVariable+"="+keyServer.Socket)
+		workstation := j.person("workstation")
+		workstation.env = append(workstation.env, keyfile.KeyServerVariable+"="+keyServer.Socket)
 		j.arrive = func(p *person) {
 			if slices.Contains(j.cluster(), p.name) {
 				p.env = append(p.env, keyfile.KeyServerVariable+"="+keyServer.Sibling(t, keyclient.NodeRoles).Socket)
@@ -85,11 +85,11 @@ func newJourney(t *testing.T, authorities int) *journey {
 	j.databases = [...]*servers.Database{servers.ForTest(t, servers.StartPostgreSQL), servers.ForTest(t, servers.StartMariaDB)}
 	j.pki = pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: authorities, Partitions: 4, LDAP: "ldap://" + j.directory.Address})
 	j.put("coordinator", "root.pem", trusttest.Must(os.ReadFile(j.pki.Root.File)))
-	j.put("desk", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.File)))
+	j.put("workstation", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.File)))
 	for partition := range j.pki.Partitions {
 		j.must(j.directory.PutCRL(j.pki.DN(partition), j.pki.CRL(partition)))
 	}
-	j.pki.WriteLicences(j.path("desk", "licences"), 3)
+	j.pki.WriteLicences(j.path("workstation", "licences"), 3)
 	var statements [2]strings.Builder
 	for i, a := range j.pki.Authorities {
 		sql := &statements[i%2]
@@ -97,7 +97,7 @@ func newJourney(t *testing.T, authorities int) *journey {
 		for n, status := range []string{"正常", "正常", "吊销"} {
 			id := j.pki.Identifier(pkitest.Licence{Signer: a, Serial: n + 1})
 			fmt.Fprintf(sql, "INSERT INTO %s VALUES (%d, '%s', '%s', now() - INTERVAL '30' DAY);", tableOf(i), n+1, id, status)
-			j.newest[licenceOf(a, n+1)] = j.path("desk", licenceOf(a, n+1))
+			j.newest[licenceOf(a, n+1)] = j.path("workstation", licenceOf(a, n+1))
 		}
 	}
 	for i, db := range j.databases {
@@ -124,7 +124,7 @@ func asOnWindows(text string) []byte {
 
 // awaitNodes stands for the time between two provinces' admissions.
 func (s *stage) awaitNodes(string) {
-	s.line("desk", "hutong status", "  national list 1, …\n")
+	s.line("workstation", "hutong status", "  national list 1, …\n")
 }
 
 func (j *journey) firstDay() {
@@ -158,7 +158,7 @@ func (j *journey) firstDay() {
 
 // editInExcel shortens the first authority's interval, and saves the file as Chinese Excel does: in GB 18030 with CRLF.
 func (j *journey) editInExcel(string) {
-	rows := readRows(j.path("desk", "anchors.csv"))
+	rows := readRows(j.path("workstation", "anchors.csv"))
 	for _, row := range rows {
 		if slices.Contains(row, j.pki.Authorities[0].Code) {
 			row[slices.Index(rows[0], "interval")] = "10s"
@@ -168,7 +168,7 @@ func (j *journey) editInExcel(string) {
 	w := csv.NewWriter(simplifiedchinese.GB18030.NewEncoder().Writer(&saved))
 	w.UseCRLF = true
 	j.must(w.WriteAll(rows))
-	j.put("desk", "anchors.csv", saved.Bytes())
+	j.put("workstation", "anchors.csv", saved.Bytes())
 }
 
 func readRows(path string) [][]string {
@@ -190,7 +190,7 @@ func (j *journey) verifyAll() {
 
 // at returns the flags with which a clerk reaches a node or the mirror of Shanghai.
 func (j *journey) at(address string) string {
-	j.put("desk", "trusted.pem", []byte(trusttest.Must(profile.Read(j.path("desk", profile.File))).CA))
+	j.put("workstation", "trusted.pem", []byte(trusttest.Must(profile.Read(j.path("workstation", profile.File))).CA))
 	return " --cacert trusted.pem --node " + j.addresses.Replace(address)
 }
 
@@ -203,7 +203,7 @@ func (j *journey) verifyAtMirror() {
 // seeOverdue checks the metric on which the alert about a stopped connector rests.
 func (j *journey) seeOverdue() {
 	ca := x509.NewCertPool()
-	ca.AppendCertsFromPEM(trusttest.Must(os.ReadFile(j.path("desk", "https-ca.pem"))))
+	ca.AppendCertsFromPEM(trusttest.Must(os.ReadFile(j.path("workstation", "https-ca.pem"))))
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca}, DisableKeepAlives: true}}
 	overdue := regexp.MustCompile(`(?m)^hutong_authority_heartbeat_overdue.* 1$`)
 	if !within(3*time.Minute, func() bool {
@@ -217,27 +217,27 @@ func (j *journey) seeOverdue() {
 
 // routine plays the routine work up to the loss of all data. operator saves the backup and then takes the hall's token away.
 func (j *journey) routine(operator, laptopFlags string) {
-	j.steps["yaml"] = func(text string) { j.put("desk", "settings.yaml", asOnWindows(text)) }
-	j.play("desk", section(j.T, operations, "Changing a setting"))
-	j.play("desk", section(j.T, maintenance, "Each month"))
+	j.steps["yaml"] = func(text string) { j.put("workstation", "settings.yaml", asOnWindows(text)) }
+	j.play("workstation", section(j.T, operations, "Changing a setting"))
+	j.play("workstation", section(j.T, maintenance, "Each month"))
 
 	lost := j.person("machine 3")
 	j.must(lost.job.Process.Kill())
 	<-lost.job.ended
 	delete(j.people, lost.name)
-	j.line("desk", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"), "310000-3  vote  …unhealthy…\n")
-	j.play("desk", section(j.T, maintenance, "A machine is lost"))
+	j.line("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"), "310000-3  vote  …unhealthy…\n")
+	j.play("workstation", section(j.T, maintenance, "A machine is lost"))
 	if !within(3*time.Minute, func() bool {
-		out, _ := j.run(j.person("desk"), "hutong status members")
+		out, _ := j.run(j.person("workstation"), "hutong status members")
 		return regexp.MustCompile(`310000-4  (vote|leader) `).MatchString(out)
 	}) {
 		j.Fatal("the new node gets no vote")
 	}
 
-	j.play("desk", section(j.T, maintenance, "Tokens"))
+	j.play("workstation", section(j.T, maintenance, "Tokens"))
 	j.checkToken(accepted)
-	j.line("desk", "hutong province access add laptop --operator "+laptopFlags, "")
-	j.play("desk", section(j.T, maintenance, "A desk without a network"))
+	j.line("workstation", "hutong province access add laptop --operator "+laptopFlags, "")
+	j.play("workstation", section(j.T, maintenance, "A workstation without a network"))
 	j.play(operator, section(j.T, maintenance, "Each day"))
 	j.play(operator, section(j.T, maintenance, "Taking a token away"))
 	j.checkToken(refused)
@@ -252,7 +252,7 @@ const (
 // checkToken asks with the hall's token at every node and at the mirror.
 func (j *journey) checkToken(want string) {
 	j.Helper()
-	hall := trusttest.Must(profile.Read(j.path("desk", "hall.profile")))
+	hall := trusttest.Must(profile.Read(j.path("workstation", "hall.profile")))
 	j.put("hall", "hall.token", []byte(hall.Token))
 	for _, address := range append(hall.Nodes, mirrorAddress) {
 		query := "hutong query status --token-file hall.token " + j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
@@ -272,8 +272,8 @@ func (j *journey) restore(suffix string, restored func(string)) {
 		}
 	}
 	j.steps["restored"] = restored
-	j.play("desk", section(j.T, maintenance, "All data is lost"))
+	j.play("workstation", section(j.T, maintenance, "All data is lost"))
 	j.checkToken(refused)
-	j.line("desk", "hutong use ./hutong.profile", "")
-	j.expect(j.person("desk"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1, "  credential-revoked: …\n")
+	j.line("workstation", "hutong use ./hutong.profile", "")
+	j.expect(j.person("workstation"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1, "  credential-revoked: …\n")
 }

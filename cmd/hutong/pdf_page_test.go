@@ -33,7 +33,7 @@ func TestPDFPage(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
 	for name, content := range pdfSamples(t) {
-		s.put("desk", name, content)
+		s.put("workstation", name, content)
 	}
 	s.steps = map[string]func(string){
 		"running": s.awaitNodes,
@@ -47,7 +47,7 @@ func TestPDFPage(t *testing.T) {
 				if *cell("roles") == "sealMaker" {
 					name = "maker.pem"
 				}
-				s.put("desk", name, []byte(*cell("certificate")))
+				s.put("workstation", name, []byte(*cell("certificate")))
 			})
 		},
 		"fill": func(string) {
@@ -62,7 +62,7 @@ func TestPDFPage(t *testing.T) {
 		},
 	}
 	s.play("", section(t, firstDay, "1. "))
-	s.play("desk", string(trusttest.Must(os.ReadFile("../../docs/operate/pdf.md"))))
+	s.play("workstation", string(trusttest.Must(os.ReadFile("../../docs/operate/pdf.md"))))
 }
 
 // pdfSamples returns the files that the page's reader has, by path. The central offices' certificates have the habits of the real ones.
@@ -101,11 +101,11 @@ func pdfSamples(t *testing.T) map[string][]byte {
 
 // editRows calls edit for each row of a spreadsheet, and saves it. cell returns the row's cell in a column.
 func (s *stage) editRows(file string, edit func(cell func(column string) *string)) {
-	rows := readRows(s.path("desk", file))
+	rows := readRows(s.path("workstation", file))
 	for _, row := range rows[1:] {
 		edit(func(column string) *string { return &row[slices.Index(rows[0], column)] })
 	}
 	var saved bytes.Buffer
 	s.must(csv.NewWriter(&saved).WriteAll(rows))
-	s.put("desk", file, saved.Bytes())
+	s.put("workstation", file, saved.Bytes())
 }

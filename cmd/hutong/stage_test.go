@@ -76,7 +76,7 @@ func (s *stage) must(err error) {
 }
 
 func (s *stage) person(name string) *person {
-	if name == "desk" {
+	if name == "workstation" {
 		name = "Shanghai"
 	}
 	if s.people[name] == nil {

@@ -103,7 +103,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	if p.list != nil && p.list.Digest == c.TrustList {
 		p.log.leafCount.facts = p.list.facts
 	} else {
-		p.list, p.shrunk, p.keeper, p.keyDropped = nil, "", trust.Digest{}, false
+		p.list, p.shrunk, p.lastComplete, p.keyDropped = nil, "", trust.Digest{}, false
 		b.Delete(store.FactsKey(p.code))
 	}
 	return p.log.recount(b)

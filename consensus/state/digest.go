@@ -159,7 +159,7 @@ func (p *province) summary(c canon) canon {
 	}
 	c = c.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.given).flag(p.log.diverged)
 	c = c.log(p.log.tree, p.log.end).digest(p.log.leafCount.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
-	c = c.digest(p.anchors.sum).flag(p.shrunk != "").flag(p.keyDropped).digest(p.keeper).digest(sha256.Sum256(p.pending))
+	c = c.digest(p.anchors.sum).flag(p.shrunk != "").flag(p.keyDropped).digest(p.lastComplete).digest(sha256.Sum256(p.pending))
 	var documents [5]trust.Digest // zero: there is none
 	if p.list != nil {
 		documents[0] = p.list.Digest

@@ -31,14 +31,14 @@ func FactsOf(d *list.Document, f list.Findings) *Facts {
 
 // NewList is the metadata that the leader proposes with a trust list.
 type NewList struct {
-	_          struct{} `cbor:",toarray"`
-	Facts      Facts
-	Before     trust.Digest // of the list in force that it was compared with; zero: none
-	Forgets    string       // describes what it omits from Before; empty: nothing. A local list must omit nothing
-	Shrunk     string       // describes what it omits from Keeper
-	Keeper     trust.Digest // the last list that omitted nothing; zero if Shrunk is empty
-	KeyDropped bool         // it omits a subject key of Keeper
-	Counted    *Counted     // the leaf count under the new list; nil: apply counts the log
+	_            struct{} `cbor:",toarray"`
+	Facts        Facts
+	Before       trust.Digest // of the list in force that it was compared with; zero: none
+	Forgets      string       // describes what it omits from Before; empty: nothing. A local list must omit nothing
+	Shrunk       string       // describes what it omits from LastComplete
+	LastComplete trust.Digest // the last list that omitted nothing; zero if Shrunk is empty
+	KeyDropped   bool         // it omits a subject key of LastComplete
+	Counted      *Counted     // the leaf count under the new list; nil: apply counts the log
 }
 
 // storedList is a trust list in force, with its facts.
@@ -92,11 +92,11 @@ func CheckFacts(stored, again *Facts) error {
 	return stored.Findings.Check(&again.Findings)
 }
 
-// Keeper returns the envelope of a province's last list that omitted nothing. It applies only if the list in force has shrunk.
-func Keeper(v store.Reader, p trust.Province) ([]byte, error) {
+// LastComplete returns the envelope of a province's last list that omitted nothing. It applies only if the list in force has shrunk.
+func LastComplete(v store.Reader, p trust.Province) ([]byte, error) {
 	var r record
 	if err := loadInto(v, store.ProvinceKey(p), &r); err != nil {
 		return nil, err
 	}
-	return ListRaw(v, p, r.Keeper)
+	return ListRaw(v, p, r.LastComplete)
 }

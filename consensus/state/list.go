@@ -70,7 +70,7 @@ func (n *NewList) check(r store.Reader, p *province) error {
 // setList puts a checked list in force. Omitting an anchor or key changes verdicts about the past, so the province is reported as
 // shrunk until a later list restores it.
 func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) error {
-	p.shrunk, p.keeper, p.keyDropped = n.Shrunk, n.Keeper, n.KeyDropped
+	p.shrunk, p.lastComplete, p.keyDropped = n.Shrunk, n.LastComplete, n.KeyDropped
 	p.list = newStoredList(raw, &n.Facts, roots)
 	p.list.put(b)
 	p.log.leafCount.facts, p.dirty = &n.Facts, true

@@ -13,19 +13,19 @@ import (
 
 // record is the stored form of a province, without documents and leaves. See province and statusLog for the fields.
 type record struct {
-	_          struct{} `cbor:",toarray"`
-	Epoch      uint64
-	List       trust.Digest
-	Tree       []byte // all leaves of the own province; the pinned leaves of a foreign one
-	End        logEnd
-	Staged     []byte // empty: nothing is staged
-	StagedEnd  logEnd
-	StagedList trust.Digest
-	Diverged   bool
-	Given      uint64
-	Shrunk     string
-	Keeper     trust.Digest
-	KeyDropped bool
+	_            struct{} `cbor:",toarray"`
+	Epoch        uint64
+	List         trust.Digest
+	Tree         []byte // all leaves of the own province; the pinned leaves of a foreign one
+	End          logEnd
+	Staged       []byte // empty: nothing is staged
+	StagedEnd    logEnd
+	StagedList   trust.Digest
+	Diverged     bool
+	Given        uint64
+	Shrunk       string
+	LastComplete trust.Digest
+	KeyDropped   bool
 }
 
 func (r *record) trees() (tree, staged *statuslog.Tree, err error) {
@@ -45,10 +45,10 @@ type province struct {
 	log        statusLog
 	heartbeats heartbeats // used only in the own province
 
-	list       *storedList  // in force; nil: none yet
-	keyDropped bool         // list omits a subject key of keeper
-	shrunk     string       // describes the entries of an earlier list that list omits; empty: none
-	keeper     trust.Digest // that earlier list
+	list         *storedList  // in force; nil: none yet
+	keyDropped   bool         // list omits a subject key of lastComplete
+	shrunk       string       // describes the entries of an earlier list that list omits; empty: none
+	lastComplete trust.Digest // that earlier list
 
 	head     *head.Document
 	floor    *head.Document // lower heads are rejected; may be nil
@@ -82,7 +82,7 @@ func (p *province) checkWritable() error {
 func (p *province) save(b *store.Batch) {
 	l := &p.log
 	r := record{
-		Epoch: p.epoch, Shrunk: p.shrunk, Keeper: p.keeper, KeyDropped: p.keyDropped,
+		Epoch: p.epoch, Shrunk: p.shrunk, LastComplete: p.lastComplete, KeyDropped: p.keyDropped,
 		End: l.end, StagedEnd: l.stagedEnd, StagedList: l.stagedList, Diverged: l.diverged, Given: l.given,
 	}
 	r.Tree, _ = l.tree.MarshalBinary() // never fails
@@ -97,7 +97,7 @@ func (p *province) save(b *store.Batch) {
 
 // load fills a new province from its record and the database. n is the national list in force.
 func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
-	p.epoch, p.shrunk, p.keeper, p.keyDropped = r.Epoch, r.Shrunk, r.Keeper, r.KeyDropped
+	p.epoch, p.shrunk, p.lastComplete, p.keyDropped = r.Epoch, r.Shrunk, r.LastComplete, r.KeyDropped
 	p.log = statusLog{
 		code: p.code, end: r.End, stagedEnd: r.StagedEnd, stagedList: r.StagedList, diverged: r.Diverged, given: r.Given,
 	}

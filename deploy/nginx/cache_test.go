@@ -73,8 +73,8 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		want                int
 	}{
 		{"a mirror", "127.0.0.1", "", http.StatusOK},
-		{"an office with a token", otherDesk, police.Token, http.StatusOK},
-		{"an office without one", otherDesk, "", http.StatusUnauthorized},
+		{"an office with a token", otherWorkstation, police.Token, http.StatusOK},
+		{"an office without one", otherWorkstation, "", http.StatusUnauthorized},
 		{"a stranger", stranger, "", http.StatusForbidden},
 	} {
 		header := []string{"X-Forwarded-For", "127.0.0.1"}

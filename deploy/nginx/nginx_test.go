@@ -40,8 +40,8 @@ import (
 
 // The addresses of clients. nginx itself connects from 127.0.0.1.
 const (
-	desk, otherDesk = "127.0.0.2", "127.0.0.3"
-	stranger        = "127.0.0.9"
+	workstation, otherWorkstation = "127.0.0.2", "127.0.0.3"
+	stranger                      = "127.0.0.9"
 )
 
 func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation {
@@ -81,7 +81,7 @@ func (f front) from(address string) *http.Client {
 }
 
 func (f front) client() *client.Client {
-	return trusttest.Must(client.New(f.URL, client.Config{HTTP: f.from(desk)}))
+	return trusttest.Must(client.New(f.URL, client.Config{HTTP: f.from(workstation)}))
 }
 
 // get returns the response after redirects, with a closed body.
@@ -169,14 +169,14 @@ func TestBehindNginx(t *testing.T) {
 		})
 		t.Run(name+"/redirects", func(t *testing.T) {
 			for _, path := range []string{"", "/", "/console"} {
-				resp := nginx.get(desk, path, "Accept", "text/html")
+				resp := nginx.get(workstation, path, "Accept", "text/html")
 				if got := resp.Request.URL.String(); resp.StatusCode != http.StatusOK || got != nginx.URL+"/console/" {
 					t.Errorf("GET %q leads to %s with %s, want the console", path, got, resp.Status)
 				}
 			}
 		})
 		t.Run(name+"/address filter", func(t *testing.T) {
-			for _, claimed := range []string{"", desk, "127.0.0.1", desk + ", 127.0.0.1"} {
+			for _, claimed := range []string{"", workstation, "127.0.0.1", workstation + ", 127.0.0.1"} {
 				if got := nginx.get(stranger, "/v1/node", "X-Forwarded-For", claimed).StatusCode; got != http.StatusForbidden {
 					t.Errorf("a stranger who claims to be %q gets %d, want 403", claimed, got)
 				}
@@ -203,7 +203,7 @@ func TestBehindNginx(t *testing.T) {
 	const lines = 30_000
 	batch := strings.Repeat(code+"\n", lines)
 	t.Run("batch in one request", func(t *testing.T) {
-		resp := trusttest.Must(root.from(desk).Post(root.URL+"/v1/verify/batch", api.LinesType, io.MultiReader(strings.NewReader(batch))))
+		resp := trusttest.Must(root.from(workstation).Post(root.URL+"/v1/verify/batch", api.LinesType, io.MultiReader(strings.NewReader(batch))))
 		wantValid(t, resp.Body, lines)
 	})
 	t.Run("batch of the command line", func(t *testing.T) {
@@ -215,7 +215,7 @@ func TestBehindNginx(t *testing.T) {
 	})
 	t.Run("a request that is too large harms nobody else", func(t *testing.T) {
 		for range f.Nodes() {
-			resp, err := root.from(otherDesk).Post(root.URL+"/v1/verify/batch", api.LinesType, bytes.NewReader(make([]byte, 17<<20)))
+			resp, err := root.from(otherWorkstation).Post(root.URL+"/v1/verify/batch", api.LinesType, bytes.NewReader(make([]byte, 17<<20)))
 			if err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {
 				t.Error("17 MiB were accepted")
 			}
@@ -233,7 +233,7 @@ func TestBehindNginx(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, address := range []string{"127.0.0.1", desk, otherDesk} {
+		for _, address := range []string{"127.0.0.1", workstation, otherWorkstation} {
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)
 			defer cancel()
 			c := trusttest.Must(client.New(below.URL, client.Config{HTTP: below.from(address)}))
@@ -248,7 +248,7 @@ func TestBehindNginx(t *testing.T) {
 func TestRateLimitBehindNginx(t *testing.T) {
 	const burst = 200 // the start of the nodes uses that of 127.0.0.1
 	nginx := startNginx(t, startNodes(t, 2, config.Rate{PerSecond: 0.0001, Burst: burst}), "/hutong")
-	c, served := nginx.from(desk), 0
+	c, served := nginx.from(workstation), 0
 	for i := range burst + 10 {
 		req := trusttest.Must(http.NewRequest(http.MethodHead, nginx.URL+"/v1/node", nil))
 		req.Header.Set("X-Forwarded-For", fmt.Sprintf("127.0.0.%d", i%4))
@@ -256,7 +256,7 @@ func TestRateLimitBehindNginx(t *testing.T) {
 			served++
 		}
 	}
-	if other := nginx.get(otherDesk, "/v1/node").StatusCode; served != burst || other != http.StatusOK {
+	if other := nginx.get(otherWorkstation, "/v1/node").StatusCode; served != burst || other != http.StatusOK {
 		t.Errorf("%d requests were served and another client gets %d, want %d and 200", served, other, burst)
 	}
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A node has a board, and adopts lists by the rules of the registry.
+// A node has a manager, and adopts lists by the rules of the registry.
 type node struct {
 	*trusttest.World
-	*drafts.Board
+	*drafts.Manager
 	t       *testing.T
 	dir     string
 	inForce *national.Document
 	failure error  // of Adopt
-	asked   func() // runs whenever the board asks for the list in force
+	asked   func() // runs whenever the manager asks for the list in force
 }
 
 func newNode(t *testing.T) *node {
@@ -37,7 +37,7 @@ func newNode(t *testing.T) *node {
 }
 
 func (n *node) open() {
-	n.Board = new(drafts.Board)
+	n.Manager = new(drafts.Manager)
 	err := n.Open(drafts.Config{
 		Dir: n.dir, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { n.asked(); return n.inForce },
 		Adopt: func(_ context.Context, chain [][]byte) error {

@@ -15,7 +15,7 @@ import (
 
 // homeFeature opens before the verifier, which needs its subject keys, its records and its relay.
 func (m *Mirror) homeFeature() feature.Feature {
-	var keeper *records.Keeper
+	var recorder *records.Manager
 	return feature.Feature{
 		Step: "setting up mirror.home",
 		Open: func(h *feature.Host) error {
@@ -23,9 +23,9 @@ func (m *Mirror) homeFeature() feature.Feature {
 			if err != nil {
 				return err
 			}
-			if keeper = m.openRecords(c); keeper != nil {
-				c.Records, m.verifying.Records = keeper, keeper
-				h.Metrics.MustRegister(keeper)
+			if recorder = m.openRecords(c); recorder != nil {
+				c.Records, m.verifying.Records = recorder, recorder
+				h.Metrics.MustRegister(recorder)
 			}
 			m.home = home.New(c)
 			m.verifying.Relay = m.home
@@ -34,10 +34,10 @@ func (m *Mirror) homeFeature() feature.Feature {
 		Routes: func(shared *route.Shared) []route.Route { return m.home.Routes(shared) },
 		Run:    func(ctx context.Context) error { return m.home.Run(ctx) },
 		Close: func() error {
-			if keeper == nil {
+			if recorder == nil {
 				return nil
 			}
-			return keeper.Close()
+			return recorder.Close()
 		},
 	}
 }
@@ -63,7 +63,7 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 }
 
 // openRecords returns nil if the mirror keeps no records of use. Without a token it could not deliver them.
-func (m *Mirror) openRecords(link home.Config) *records.Keeper {
+func (m *Mirror) openRecords(link home.Config) *records.Manager {
 	c, off := records.ConfigOf(&m.server.Host)
 	if off != nil || link.Token == "" {
 		return nil

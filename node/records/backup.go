@@ -25,7 +25,7 @@ type page struct {
 	Next []byte // the cursor of the next page; empty after the last
 }
 
-func (k *Keeper) serveQueries(_ context.Context, cursor []byte) (p page, err error) {
+func (k *Manager) serveQueries(_ context.Context, cursor []byte) (p page, err error) {
 	p.Uses, p.Next, err = k.store.Page(row.Queries, cursor, wire.MaxUses)
 	return p, err
 }
@@ -33,7 +33,7 @@ func (k *Keeper) serveQueries(_ context.Context, cursor []byte) (p page, err err
 // Backup returns the part of a backup that has the records of queries of all members that respond now. It returns nil with PostgreSQL,
 // which has a backup of its own. A member that is down must not prevent the backup of the registry, so it is only named.
 // One that fails halfway fails the backup, whose label has already called it complete.
-func (k *Keeper) Backup(ctx context.Context) *backup.Records {
+func (k *Manager) Backup(ctx context.Context) *backup.Records {
 	if k.cfg.Database != nil {
 		return nil
 	}
@@ -57,9 +57,9 @@ func (k *Keeper) Backup(ctx context.Context) *backup.Records {
 	}}
 }
 
-func (k *Keeper) writeQueries(ctx context.Context, id string, to *cbor.Encoder) error {
+func (k *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder) error {
 	for cursor := []byte{}; ; {
-		p, err := call(ctx, k, id, callQueries, (*Keeper).serveQueries, cursor)
+		p, err := call(ctx, k, id, callQueries, (*Manager).serveQueries, cursor)
 		if err == nil && len(p.Uses) > 0 {
 			err = to.Encode(p.Uses)
 		}

@@ -18,7 +18,7 @@ import (
 const expiredName = "expired"
 
 // maintain does all work that deletes rows, until ctx ends.
-func (k *Keeper) maintain(ctx context.Context) {
+func (k *Manager) maintain(ctx context.Context) {
 	var cleaned time.Time
 	every(ctx, moveInterval, k.moveNow, func() {
 		if k.cfg.Database != nil {
@@ -34,7 +34,7 @@ func (k *Keeper) maintain(ctx context.Context) {
 }
 
 // Cleanup deletes the records that have expired, and enforces MaxBytes. Run calls it every ten minutes; nobody else may meanwhile.
-func (k *Keeper) Cleanup(ctx context.Context) error {
+func (k *Manager) Cleanup(ctx context.Context) error {
 	k.verdicts.reset()
 	k.queries.reset()
 	if k.cfg.ClockInDoubt() {
@@ -60,12 +60,12 @@ func partitionsOf(usage map[local.Share]local.Usage) []row.Partition {
 	return slices.SortedFunc(maps.Keys(all), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
 }
 
-func (k *Keeper) remove(ctx context.Context, p row.Partition, selects func(local.Share) bool, take func([]wire.Use) error) error {
+func (k *Manager) remove(ctx context.Context, p row.Partition, selects func(local.Share) bool, take func([]wire.Use) error) error {
 	defer k.noteChange()
 	return k.store.Remove(ctx, local.Removal{Partition: p, Sender: k.cfg.senderOf, Selects: selects, Take: take})
 }
 
-func (k *Keeper) expire(ctx context.Context) (err error) {
+func (k *Manager) expire(ctx context.Context) (err error) {
 	usage, last := k.store.Usage(), map[row.Kind]row.Day{}
 	maps.DeleteFunc(usage, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= k.start(s.Kind) })
 	for s := range usage {
@@ -83,7 +83,7 @@ func (k *Keeper) expire(ctx context.Context) (err error) {
 }
 
 // noteExpiry remembers the last day that has expired. If the clock was ahead or the retention grows, answers name those days as a gap.
-func (k *Keeper) noteExpiry(kind row.Kind, day row.Day) error {
+func (k *Manager) noteExpiry(kind row.Kind, day row.Day) error {
 	k.mu.Lock()
 	k.expired[kind] = max(k.expired[kind], day.Last())
 	expired := maps.Clone(k.expired)
@@ -93,7 +93,7 @@ func (k *Keeper) noteExpiry(kind row.Kind, day row.Day) error {
 
 // shrink makes the rows of one kind fit into MaxBytes. It evicts the oldest day of the largest sender, so that a flood evicts only its
 // sender's records.
-func (k *Keeper) shrink(ctx context.Context, kind row.Kind) error {
+func (k *Manager) shrink(ctx context.Context, kind row.Kind) error {
 	for {
 		usage := k.store.Usage()
 		victim, total := oldestOfLargest(usage, kind)

@@ -24,7 +24,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A testCluster connects Keepers through their real calls.
+// A testCluster connects Managers through their real calls.
 type testCluster struct {
 	t      *testing.T
 	own    trust.Province
@@ -33,13 +33,13 @@ type testCluster struct {
 
 	mu      sync.Mutex
 	members []string
-	running map[string]*testKeeper
+	running map[string]*testManager
 	disks   map[string]*vfs.MemFS
 	cut     map[string]bool
 }
 
 func startCluster(t *testing.T, own trust.Province, to Provinces, change func(*Config)) *testCluster {
-	c := &testCluster{t: t, own: own, to: to, change: change, running: map[string]*testKeeper{}, disks: map[string]*vfs.MemFS{}, cut: map[string]bool{}}
+	c := &testCluster{t: t, own: own, to: to, change: change, running: map[string]*testManager{}, disks: map[string]*vfs.MemFS{}, cut: map[string]bool{}}
 	c.members = []string{"a", "b", "c"}
 	for _, id := range c.members {
 		c.start(id)
@@ -53,7 +53,7 @@ func (c *testCluster) locked(f func()) {
 	f()
 }
 
-func (c *testCluster) at(id string) (d *testKeeper) {
+func (c *testCluster) at(id string) (d *testManager) {
 	c.locked(func() { d = c.running[id] })
 	return d
 }
@@ -120,7 +120,7 @@ func (m member) Gone(id string) (gone bool) {
 }
 
 func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]byte, error) {
-	var d *testKeeper
+	var d *testManager
 	m.locked(func() {
 		if !m.cut[m.id] && !m.cut[to] {
 			d = m.running[to]
@@ -129,7 +129,7 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 	if d == nil {
 		return nil, transport.ErrNotReached
 	}
-	table := feature.Table([]feature.Feature{{Calls: Calls(func() *Keeper { return d.Keeper })}}, func(string) error { return nil })
+	table := feature.Table([]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}}, func(string) error { return nil })
 	return table.Serve(ctx, m.id, kind, request)
 }
 
@@ -167,7 +167,7 @@ func TestQueryAsksAllMembers(t *testing.T) {
 func TestLostDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		lists, abroad := new(founding), open(t, zj, asIs)
-		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testKeeper{zj: abroad}}, func(c *Config) { c.Registry = lists })
+		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testManager{zj: abroad}}, func(c *Config) { c.Registry = lists })
 		lists.Store(true)
 		later(time.Hour)
 		now := present()
@@ -207,7 +207,7 @@ func wantHoldsRecords(t *testing.T, err error, remedy string) {
 func TestRemovalSaysWhatItLoses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		lists, abroad := new(founding), open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*testKeeper{zj: abroad}, err: errors.New("out of reach")}
+		to := &provinces{at: map[trust.Province]*testManager{zj: abroad}, err: errors.New("out of reach")}
 		c := startCluster(t, sh, to, func(c *Config) { c.Registry = lists })
 		lists.Store(true)
 		c.join("d")
@@ -317,7 +317,7 @@ func TestFloodOfGaps(t *testing.T) {
 func TestOutgoingIsBounded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, func(c *Config) { c.MaxBytes = 4 << 10 })
-		to, then := &provinces{at: map[trust.Province]*testKeeper{sh: home}, err: errors.New("out of reach")}, present()
+		to, then := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}, present()
 		abroad.run(to)
 		for range 500 {
 			abroad.Judged(judged(sh, one, verdict.Valid), "")

@@ -37,7 +37,7 @@ type databaseState struct {
 }
 
 // moveAndReport calls move, and keeps its error for State.
-func (k *Keeper) moveAndReport(ctx context.Context) {
+func (k *Manager) moveAndReport(ctx context.Context) {
 	err := k.move(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -51,7 +51,7 @@ func (k *Keeper) moveAndReport(ctx context.Context) {
 
 // move writes this node's rows to the database and deletes them here, the newest partition first. It starts no further partition after
 // moveInterval, so that a backlog delays neither new records nor the cleanup for long.
-func (k *Keeper) move(ctx context.Context) error {
+func (k *Manager) move(ctx context.Context) error {
 	if err := k.checkDatabase(ctx); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (k *Keeper) move(ctx context.Context) error {
 
 // checkDatabase prepares the database. If it lacks writes that it has confirmed, it has returned to a backup. Their records are
 // nowhere any more, so their days become gaps.
-func (k *Keeper) checkDatabase(ctx context.Context) error {
+func (k *Manager) checkDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
 	if err := cmp.Or(k.store.Err(), k.cfg.Database.Prepare(ctx)); err != nil {
@@ -98,7 +98,7 @@ func (k *Keeper) checkDatabase(ctx context.Context) error {
 	})
 }
 
-func (k *Keeper) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use) error {
+func (k *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use) error {
 	ctx, cancel := context.WithTimeout(ctx, writeWithin)
 	defer cancel()
 	writes, err := k.cfg.Database.Write(ctx, postgres.Writer{ID: k.summary().Store, Writes: k.moved.Writes}, p, uses)
@@ -114,7 +114,7 @@ func (k *Keeper) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use
 }
 
 // saveMoved changes k.moved. The store makes that durable no later than the deletion of the rows, which follows.
-func (k *Keeper) saveMoved(change func(*moved)) error {
+func (k *Manager) saveMoved(change func(*moved)) error {
 	m, since := moved{Writes: k.moved.Writes, Days: map[row.Day]int64{}}, k.start(row.Gaps)
 	maps.Copy(m.Days, k.moved.Days)
 	change(&m)
@@ -125,7 +125,7 @@ func (k *Keeper) saveMoved(change func(*moved)) error {
 	return k.store.Save(movedName, m)
 }
 
-func (k *Keeper) expireDatabase(ctx context.Context) error {
+func (k *Manager) expireDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
 	dropped, err := k.cfg.Database.Expire(ctx, k.now(), k.retention)

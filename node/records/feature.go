@@ -23,12 +23,12 @@ type FeatureConfig struct {
 	Federation Provinces
 }
 
-// Feature opens the zero Keeper k, runs it and closes it. With records.off it deletes the old records instead, and k must not be used.
-func (k *Keeper) Feature(cfg FeatureConfig) feature.Feature {
+// Feature opens the zero Manager k, runs it and closes it. With records.off it deletes the old records instead, and k must not be used.
+func (k *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "opening the records of use", Open: k.openAtNode,
 		Routes: func(s *route.Shared) []route.Route { return Routes(s, k) },
-		Calls: Calls(func() *Keeper {
+		Calls: Calls(func() *Manager {
 			if k.store == nil {
 				return nil
 			}
@@ -54,7 +54,7 @@ func ConfigOf(h *feature.Host) (Config, error) {
 	return c, nil
 }
 
-func (k *Keeper) openAtNode(h *feature.Host) error {
+func (k *Manager) openAtNode(h *feature.Host) error {
 	c, err := ConfigOf(h)
 	if err != nil {
 		return err

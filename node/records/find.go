@@ -28,7 +28,7 @@ type Answer struct {
 }
 
 // search limits a query to the times that records can have.
-func (k *Keeper) search(q wire.UseQuery) *row.Search {
+func (k *Manager) search(q wire.UseQuery) *row.Search {
 	q.From = max(q.From, k.start(row.Queries))
 	if latest := wire.UsesUntil(k.now().Add(maxSkew)); q.Before.Compare(latest) > 0 {
 		q.Before = latest
@@ -37,7 +37,7 @@ func (k *Keeper) search(q wire.UseQuery) *row.Search {
 }
 
 // held searches this node's store. The gaps include those that it has not written.
-func (k *Keeper) held(ctx context.Context, q wire.UseQuery) (row.Found, error) {
+func (k *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) {
 	if err := q.Check(); err != nil {
 		return row.Found{}, err
 	}
@@ -55,11 +55,11 @@ func (k *Keeper) held(ctx context.Context, q wire.UseQuery) (row.Found, error) {
 	return search.Found, err
 }
 
-// Find searches all stores of the cluster. It fails only if ctx ends or the Keeper is closed.
+// Find searches all stores of the cluster. It fails only if ctx ends or the Manager is closed.
 //
 // It asks the database last, so it cannot miss rows that move there meanwhile. It asks the members before its own store, because their
 // summaries may reveal a loss.
-func (k *Keeper) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
+func (k *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
 	ctx, done, err := k.begin(ctx)
 	if err != nil {
 		return a, err
@@ -98,7 +98,7 @@ func (k *Keeper) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) 
 }
 
 // findInDatabase reports whether the database has answered. This node may lack the setting that other members have.
-func (k *Keeper) findInDatabase(ctx context.Context, search *row.Search) bool {
+func (k *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
 	if k.cfg.Database == nil {
 		return false
 	}
@@ -112,7 +112,7 @@ func (k *Keeper) findInDatabase(ctx context.Context, search *row.Search) bool {
 }
 
 // take adds what one store has found.
-func (k *Keeper) take(a *Answer, f row.Found) {
+func (k *Manager) take(a *Answer, f row.Found) {
 	a.Uses = append(a.Uses, f.Uses...)
 	for _, u := range f.Gaps {
 		p, cause := gapIn(&u)
@@ -129,7 +129,7 @@ func (k *Keeper) take(a *Answer, f row.Found) {
 }
 
 // unaccounted returns the periods of the stores that are missing, and the time before the oldest store that any member has known.
-func (k *Keeper) unaccounted(missing []string) (gaps []api.UseGap) {
+func (k *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	cause := gapLost

@@ -47,31 +47,31 @@ type noLists struct{}
 
 func (noLists) View() *registry.View { return &registry.View{} }
 
-// A testKeeper is one node's Keeper on fake time, in memory by default.
-type testKeeper struct {
-	*Keeper
+// A testManager is one node's Manager on fake time, in memory by default.
+type testManager struct {
+	*Manager
 	t    *testing.T
 	log  *bytes.Buffer
 	stop func()
 }
 
-func open(t *testing.T, own trust.Province, change func(*Config)) *testKeeper {
+func open(t *testing.T, own trust.Province, change func(*Config)) *testManager {
 	t.Helper()
-	d := &testKeeper{t: t, log: new(bytes.Buffer), stop: func() {}}
+	d := &testManager{t: t, log: new(bytes.Buffer), stop: func() {}}
 	cfg := Config{
 		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, KeepQueries: 1096 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
 		Registry: noLists{}, Logger: slog.New(slog.NewTextHandler(d.log, nil)), FS: vfs.NewMem(),
 	}
 	change(&cfg)
-	d.Keeper = Open(cfg)
+	d.Manager = Open(cfg)
 	t.Cleanup(d.close)
 	return d
 }
 
 func asIs(*Config) {}
 
-// run has the keeper work until close.
-func (d *testKeeper) run(to Provinces) {
+// run has the manager work until close.
+func (d *testManager) run(to Provinces) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- d.Run(ctx, to) }()
@@ -84,7 +84,7 @@ func (d *testKeeper) run(to Provinces) {
 	}
 }
 
-func (d *testKeeper) close() {
+func (d *testManager) close() {
 	d.stop()
 	if err := d.Close(); err != nil {
 		d.t.Errorf("Close = %v", err)
@@ -92,10 +92,10 @@ func (d *testKeeper) close() {
 }
 
 // counted returns a counter's value by its one label, or a gauge's.
-func (d *testKeeper) counted(name, label string) float64 {
+func (d *testManager) counted(name, label string) float64 {
 	d.t.Helper()
 	all := prometheus.NewRegistry()
-	all.MustRegister(d.Keeper)
+	all.MustRegister(d.Manager)
 	families, err := all.Gather()
 	if err != nil {
 		d.t.Fatal(err)
@@ -111,7 +111,7 @@ func (d *testKeeper) counted(name, label string) float64 {
 }
 
 // files reports whether a table or a log on the disk holds some bytes.
-func (d *testKeeper) files(holding []byte) bool {
+func (d *testManager) files(holding []byte) bool {
 	d.t.Helper()
 	fs := d.cfg.FS
 	names, err := fs.List(d.cfg.Dir)
@@ -140,7 +140,7 @@ func (d *testKeeper) files(holding []byte) bool {
 }
 
 // ask returns what the node holds about a subject of a province, at most limit records.
-func (d *testKeeper) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.Use {
+func (d *testManager) ask(home trust.Province, subject trust.Subject, limit uint64) []wire.Use {
 	d.t.Helper()
 	held, err := d.Held(d.t.Context(), about(home, subject, limit))
 	if err != nil {
@@ -150,15 +150,15 @@ func (d *testKeeper) ask(home trust.Province, subject trust.Subject, limit uint6
 }
 
 // Held returns this node's own records.
-func (d *testKeeper) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
+func (d *testManager) Held(ctx context.Context, q wire.UseQuery) ([]wire.Use, error) {
 	found, err := d.held(ctx, q)
 	return found.Uses, err
 }
 
-func (d *testKeeper) Since() trust.Time { return d.start(row.Verdicts) }
+func (d *testManager) Since() trust.Time { return d.start(row.Verdicts) }
 
 // find returns the cluster's answer about a credential of sh.
-func (d *testKeeper) find(subject trust.Subject) Answer {
+func (d *testManager) find(subject trust.Subject) Answer {
 	d.t.Helper()
 	a, err := d.Find(d.t.Context(), about(sh, subject, wire.MaxUses))
 	if err != nil {
@@ -174,14 +174,14 @@ func (a Answer) names(verifier trust.Province, at trust.Time, cause string) bool
 	})
 }
 
-func (d *testKeeper) receive(uses ...wire.Use) {
+func (d *testManager) receive(uses ...wire.Use) {
 	d.t.Helper()
 	if kept, err := d.Receive(d.t.Context(), uses); kept != len(uses) || err != nil {
 		d.t.Fatalf("Receive = %d, %v, want %d", kept, err, len(uses))
 	}
 }
 
-func (d *testKeeper) cleanup() {
+func (d *testManager) cleanup() {
 	d.t.Helper()
 	if err := d.Cleanup(d.t.Context()); err != nil {
 		d.t.Fatal(err)
@@ -189,7 +189,7 @@ func (d *testKeeper) cleanup() {
 }
 
 // outgoing returns the records that wait for delivery.
-func (d *testKeeper) outgoing() (uses []wire.Use) {
+func (d *testManager) outgoing() (uses []wire.Use) {
 	for q := range trusttest.Must(d.store.Queues()) {
 		trusttest.Must(0, d.store.Batches(q, func(b local.Batch) bool { uses = append(uses, b.Uses...); return true }))
 	}
@@ -223,7 +223,7 @@ func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time
 // provinces delivers records like the federation. err simulates an unreachable province.
 type provinces struct {
 	mu  sync.Mutex
-	at  map[trust.Province]*testKeeper
+	at  map[trust.Province]*testManager
 	err error
 }
 

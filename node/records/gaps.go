@@ -53,7 +53,7 @@ type loss struct {
 func isGap(u wire.Use) bool { return u.Subject == row.GapSubject }
 
 // gap returns a record for each day of p. verifier is empty at a mirror.
-func (k *Keeper) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
+func (k *Manager) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
 	for from, until := max(p.from, k.start(row.Gaps), 1), min(p.until, k.now().Add(maxSkew)); from <= until; from = row.DayOf(from).Last() + 1 {
 		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, row.DayOf(from).Last())}, cause)
 		_, _ = rand.Read(u.ID[:])
@@ -83,7 +83,7 @@ func gapIn(u *wire.Use) (p period, cause string) {
 	return p, cause
 }
 
-func (k *Keeper) gapsOf(losses map[loss]period) (uses []wire.Use) {
+func (k *Manager) gapsOf(losses map[loss]period) (uses []wire.Use) {
 	for l, p := range losses {
 		uses = append(uses, k.gap(k.cfg.Own, l.home, p, l.cause)...)
 	}
@@ -91,7 +91,7 @@ func (k *Keeper) gapsOf(losses map[loss]period) (uses []wire.Use) {
 }
 
 // homes returns the provinces whose credentials this node may have verified.
-func (k *Keeper) homes() (all []trust.Province) {
+func (k *Manager) homes() (all []trust.Province) {
 	if national := k.cfg.Registry.View().National; national != nil {
 		for i := range national.Provinces {
 			all = append(all, national.Provinces[i].Code)
@@ -110,7 +110,7 @@ type gapSource struct {
 
 // bounded returns a gap as its home stores it. Nothing evicts gaps, so a flood of them becomes one for the whole day. The id derives
 // from the content, so that a sender cannot replace a gap.
-func (k *Keeper) bounded(u wire.Use) wire.Use {
+func (k *Manager) bounded(u wire.Use) wire.Use {
 	source := gapSource{u.Verifier, row.DayOf(u.Time)}
 	p, cause := gapIn(&u)
 	k.mu.Lock()

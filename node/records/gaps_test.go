@@ -18,7 +18,7 @@ import (
 func TestSenderKeepsLessThanTheHome(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, func(c *Config) { c.Keep = 5 * time.Minute })
-		to, then := &provinces{at: map[trust.Province]*testKeeper{sh: home}, err: errors.New("out of reach")}, present()
+		to, then := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}, present()
 		abroad.run(to)
 		abroad.Judged(judged(sh, one, verdict.Valid), "")
 		later(3 * cleanupInterval)

@@ -16,7 +16,7 @@ const (
 )
 
 // Leaving reports whether the node is about to be removed. It must then give no verdict, because the record would be lost with it.
-func (k *Keeper) Leaving() bool {
+func (k *Manager) Leaving() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return time.Now().Before(k.leavingUntil)
@@ -24,11 +24,11 @@ func (k *Keeper) Leaving() bool {
 
 // HandOver lets the member id deliver its outgoing records and move the others to the database, and then calls remove. Unless lose is
 // set, it refuses with trust.HoldsRecords if the member is left with records or does not respond.
-func (k *Keeper) HandOver(ctx context.Context, id string, lose bool, remove func() error) error {
+func (k *Manager) HandOver(ctx context.Context, id string, lose bool, remove func() error) error {
 	if others := k.otherIDs(); len(others) == 0 || id != k.cfg.Node && !slices.Contains(others, id) {
 		return remove() // the last node and an unknown one are refused; one that never started has no records
 	}
-	left, err := call(ctx, k, id, callLeave, (*Keeper).serveLeave, true)
+	left, err := call(ctx, k, id, callLeave, (*Manager).serveLeave, true)
 	switch k.note(left); {
 	case lose || err == nil && len(left.Oldest) == 0:
 		err = remove()
@@ -42,14 +42,14 @@ func (k *Keeper) HandOver(ctx context.Context, id string, lose bool, remove func
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceWithin)
 		defer cancel()
-		left, _ = call(ctx, k, id, callLeave, (*Keeper).serveLeave, false) // or else it goes on after leavingFor
+		left, _ = call(ctx, k, id, callLeave, (*Manager).serveLeave, false) // or else it goes on after leavingFor
 		k.note(left)
 	}
 	return err
 }
 
 // serveLeave starts or cancels a handover, and returns the summary that the node has announced afterwards.
-func (k *Keeper) serveLeave(ctx context.Context, leave bool) (summary, error) {
+func (k *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
 	k.mu.Lock()
 	if k.leavingUntil = (time.Time{}); leave {
 		k.leavingUntil = time.Now().Add(leavingFor)
@@ -63,7 +63,7 @@ func (k *Keeper) serveLeave(ctx context.Context, leave bool) (summary, error) {
 }
 
 // drain hurries the deliveries and the move to the database, until they have nothing left to do or drainWithin has passed.
-func (k *Keeper) drain(ctx context.Context) {
+func (k *Manager) drain(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, drainWithin)
 	defer cancel()
 	every(ctx, 100*time.Millisecond, nil, func() { // the first pause lets running verdicts queue their records

@@ -43,25 +43,25 @@ type alone struct{ transport.Link }
 func (alone) Others() []string { return nil }
 func (alone) Gone(string) bool { return false }
 
-// Calls returns what a node answers to the other nodes. keeper returns nil if records are off; the calls then fail.
-func Calls(keeper func() *Keeper) []feature.Call {
+// Calls returns what a node answers to the other nodes. manager returns nil if records are off; the calls then fail.
+func Calls(manager func() *Manager) []feature.Call {
 	return []feature.Call{
-		serve(keeper, callUses, (*Keeper).serveUses),
-		serve(keeper, callQueries, (*Keeper).serveQueries),
-		serve(keeper, callLeave, (*Keeper).serveLeave),
+		serve(manager, callUses, (*Manager).serveUses),
+		serve(manager, callQueries, (*Manager).serveQueries),
+		serve(manager, callLeave, (*Manager).serveLeave),
 	}
 }
 
-func serve[Q, A any](keeper func() *Keeper, kind string, handle func(*Keeper, context.Context, Q) (A, error)) feature.Call {
+func serve[Q, A any](manager func() *Manager, kind string, handle func(*Manager, context.Context, Q) (A, error)) feature.Call {
 	return feature.Serve(kind, func(ctx context.Context, q Q) (none A, _ error) {
-		if k := keeper(); k != nil {
+		if k := manager(); k != nil {
 			return handleOpen(ctx, k, handle, q)
 		}
 		return none, errClosed
 	})
 }
 
-func handleOpen[Q, A any](ctx context.Context, k *Keeper, handle func(*Keeper, context.Context, Q) (A, error), q Q) (none A, _ error) {
+func handleOpen[Q, A any](ctx context.Context, k *Manager, handle func(*Manager, context.Context, Q) (A, error), q Q) (none A, _ error) {
 	ctx, done, err := k.begin(ctx)
 	if err != nil {
 		return none, err
@@ -71,7 +71,7 @@ func handleOpen[Q, A any](ctx context.Context, k *Keeper, handle func(*Keeper, c
 }
 
 // call sends a call to a member, which may be this node.
-func call[Q, A any](ctx context.Context, k *Keeper, id, kind string, handle func(*Keeper, context.Context, Q) (A, error), q Q) (A, error) {
+func call[Q, A any](ctx context.Context, k *Manager, id, kind string, handle func(*Manager, context.Context, Q) (A, error), q Q) (A, error) {
 	if id == k.cfg.Node {
 		return handleOpen(ctx, k, handle, q)
 	}
@@ -110,14 +110,14 @@ type saved struct {
 
 const savedName = "summaries"
 
-func (k *Keeper) summary() summary {
+func (k *Manager) summary() summary {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.own
 }
 
 // note keeps a member's summary. If the member has another store than before, or an older copy of it, it notes the loss.
-func (k *Keeper) note(s summary) {
+func (k *Manager) note(s summary) {
 	if s.Number == 0 || s.Node == k.cfg.Node || k.cfg.Members.Gone(s.Node) {
 		return
 	}
@@ -135,21 +135,21 @@ func (k *Keeper) note(s summary) {
 }
 
 // heard returns the ids of the nodes whose summaries this node has.
-func (k *Keeper) heard() []string {
+func (k *Manager) heard() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Collect(maps.Keys(k.others))
 }
 
 // otherIDs returns the other members that may have records. Members.Others omits some until they have started again after a restore.
-func (k *Keeper) otherIDs() []string {
+func (k *Manager) otherIDs() []string {
 	ids := slices.Concat(k.cfg.Members.Others(), slices.DeleteFunc(k.heard(), k.cfg.Members.Gone))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
 // noteRemovals notes the loss of the stores whose nodes have left the cluster.
-func (k *Keeper) noteRemovals() {
+func (k *Manager) noteRemovals() {
 	ids := slices.DeleteFunc(k.heard(), func(id string) bool { return !k.cfg.Members.Gone(id) })
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -163,7 +163,7 @@ func (k *Keeper) noteRemovals() {
 }
 
 // loseStore notes gaps for all that a store may have had alone. After a handover that is nothing. The caller holds mu.
-func (k *Keeper) loseStore(s *summary) {
+func (k *Manager) loseStore(s *summary) {
 	for _, home := range k.homes() {
 		if p := (period{s.from(home), k.now()}); p.from <= p.until {
 			k.losses[loss{home, gapLost}] = k.losses[loss{home, gapLost}].with(p)
@@ -187,7 +187,7 @@ type usesResponse struct {
 	Found   row.Found
 }
 
-func (k *Keeper) serveUses(ctx context.Context, r usesRequest) (response usesResponse, err error) {
+func (k *Manager) serveUses(ctx context.Context, r usesRequest) (response usesResponse, err error) {
 	if k.note(r.Summary); r.Query != nil {
 		response.Found, err = k.held(ctx, *r.Query)
 	}
@@ -197,7 +197,7 @@ func (k *Keeper) serveUses(ctx context.Context, r usesRequest) (response usesRes
 
 // exchange sends this node's summary and a query, which may be nil, to all other members at once. It notes their summaries, and returns
 // their responses and the ids of those that gave none.
-func (k *Keeper) exchange(ctx context.Context, q *wire.UseQuery) (responses map[string]usesResponse, missing []string) {
+func (k *Manager) exchange(ctx context.Context, q *wire.UseQuery) (responses map[string]usesResponse, missing []string) {
 	request, ids := usesRequest{Summary: k.summary(), Query: q}, k.otherIDs()
 	all, errs := make([]usesResponse, len(ids)), make([]error, len(ids))
 	var group sync.WaitGroup
@@ -219,7 +219,7 @@ func (k *Keeper) exchange(ctx context.Context, q *wire.UseQuery) (responses map[
 }
 
 // announce writes a new summary and sends it to the members that respond within a second.
-func (k *Keeper) announce(ctx context.Context) {
+func (k *Manager) announce(ctx context.Context) {
 	k.flush(true)
 	ctx, cancel := context.WithTimeout(ctx, announceWithin)
 	defer cancel()

@@ -68,7 +68,7 @@ var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
 }
 
 // State describes this node's records, as they were a few seconds ago.
-func (k *Keeper) State() api.RecordsState {
+func (k *Manager) State() api.RecordsState {
 	s := *k.metrics.stock.Load()
 	s.MaxBytes, s.Database = k.cfg.MaxBytes, k.cfg.Database != nil
 	s.KeepDays, s.KeepQueriesDays = int64(k.retention(row.Verdicts)/(24*time.Hour)), int64(k.retention(row.Queries)/(24*time.Hour))
@@ -81,7 +81,7 @@ func (k *Keeper) State() api.RecordsState {
 }
 
 // measure updates the figures of State, and returns summary.Oldest. The rate for the days that fit is that of the last week's busiest day.
-func (k *Keeper) measure() (oldest map[trust.Province]trust.Time, _ error) {
+func (k *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 	oldest = map[trust.Province]trust.Time{}
 	note := func(home trust.Province, t trust.Time) { oldest[home] = min(cmp.Or(oldest[home], t), t) }
 	queues, err := k.store.Queues()
@@ -112,7 +112,7 @@ func (k *Keeper) measure() (oldest map[trust.Province]trust.Time, _ error) {
 }
 
 // Describe implements prometheus.Collector.
-func (k *Keeper) Describe(to chan<- *prometheus.Desc) {
+func (k *Manager) Describe(to chan<- *prometheus.Desc) {
 	k.metrics.events.Describe(to)
 	k.metrics.lost.Describe(to)
 	for desc := range gauges {
@@ -123,7 +123,7 @@ func (k *Keeper) Describe(to chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector.
-func (k *Keeper) Collect(to chan<- prometheus.Metric) {
+func (k *Manager) Collect(to chan<- prometheus.Metric) {
 	k.metrics.events.Collect(to)
 	k.metrics.lost.Collect(to)
 	state := k.State()
@@ -139,7 +139,7 @@ func (k *Keeper) Collect(to chan<- prometheus.Metric) {
 }
 
 // waiting returns the age in seconds of the oldest undelivered record of each province.
-func (k *Keeper) waiting() map[trust.Province]int64 {
+func (k *Manager) waiting() map[trust.Province]int64 {
 	now, ages := k.now(), map[trust.Province]int64{}
 	for home, oldest := range k.summary().Oldest {
 		if home != k.cfg.Own {
@@ -150,7 +150,7 @@ func (k *Keeper) waiting() map[trust.Province]int64 {
 }
 
 // Backlog returns the age in seconds of the oldest undelivered record, and the number of records lost since Open.
-func (k *Keeper) Backlog() (seconds int64, lost uint64) {
+func (k *Manager) Backlog() (seconds int64, lost uint64) {
 	for _, age := range k.waiting() {
 		seconds = max(seconds, age)
 	}

@@ -26,7 +26,7 @@ func mirrorIn(u *wire.Use) (name string, reasons []string) {
 // wire.ErrBusy if the mirror has used up its quota.
 //
 // A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that names an office or a query is dropped.
-func (k *Keeper) FromMirror(name string, uses []wire.Use) (int, error) {
+func (k *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 	national := k.cfg.Registry.View().National
 	if national == nil {
 		return 0, wire.ErrBusy

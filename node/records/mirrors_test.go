@@ -31,7 +31,7 @@ func listed(c *Config) { c.Registry = twoProvinces{} }
 
 // lossyLink delivers a mirror's records to a node, and loses the first answers.
 type lossyLink struct {
-	node *testKeeper
+	node *testManager
 	lose int
 }
 
@@ -47,7 +47,7 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		subject := trust.Subject{1}
 		home, node, mirror := open(t, sh, listed), open(t, zj, listed), open(t, "", listed)
-		node.run(&provinces{at: map[trust.Province]*testKeeper{sh: home}})
+		node.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
 		mirror.run(&lossyLink{node, 100})
 		mirror.Judged(judged(sh, subject, verdict.Invalid), welfare)
 		later(35 * time.Second)

@@ -23,7 +23,7 @@ import (
 
 func withDatabase(t *testing.T, server *servers.Database) suite {
 	s := suite{server: server}
-	s.testKeeper = open(t, sh, func(c *Config) { c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{secret})) })
+	s.testManager = open(t, sh, func(c *Config) { c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{secret})) })
 	s.sql(`DROP TABLE IF EXISTS hutong_records, hutong_records_schema, hutong_records_writers`)
 	return s
 }
@@ -145,7 +145,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 			t.Fatal("Close waits for the database")
 		}
 		resume()
-		s.testKeeper = open(t, sh, func(c *Config) {
+		s.testManager = open(t, sh, func(c *Config) {
 			c.FS, c.Database = s.cfg.FS, trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
 		})
 		wantAll(t, s.settled().find(one), 3)

@@ -52,7 +52,7 @@ type Registry interface {
 	View() *registry.View // the newest applied one; never nil
 }
 
-// Config configures a Keeper.
+// Config configures a Manager.
 type Config struct {
 	Dir          string         // used only for records; created with mode 0700
 	Own          trust.Province // empty at a mirror, where all records wait for delivery
@@ -64,7 +64,7 @@ type Config struct {
 	SendEvery    time.Duration  // interval between delivery attempts
 	Registry     Registry
 	Members      Members         // nil: there are no other nodes
-	Database     *postgres.Store // may be nil; the Keeper closes it
+	Database     *postgres.Store // may be nil; the Manager closes it
 	Logger       *slog.Logger
 	Clock        func() time.Time // nil: time.Now
 	ClockInDoubt func() bool      // while it is true, nothing expires and no delivery is taken; may be nil
@@ -77,8 +77,8 @@ func (c Config) Files() cryptfs.Database {
 	return cryptfs.Database{Disk: c.FS, Keys: c.Keys, Name: "records"}
 }
 
-// A Keeper keeps the records of one node. Its methods are safe for concurrent use.
-type Keeper struct {
+// A Manager keeps the records of one node. Its methods are safe for concurrent use.
+type Manager struct {
 	cfg     Config
 	store   *local.Store
 	metrics *metrics
@@ -110,14 +110,14 @@ type Keeper struct {
 	verdicts, queries intake
 }
 
-// Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Keeper that stores nothing, so the node can run.
-func Open(cfg Config) *Keeper {
-	k := new(Keeper)
+// Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Manager that stores nothing, so the node can run.
+func Open(cfg Config) *Manager {
+	k := new(Manager)
 	k.open(cfg)
 	return k
 }
 
-func (k *Keeper) open(cfg Config) {
+func (k *Manager) open(cfg Config) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.Default
 	}
@@ -130,7 +130,7 @@ func (k *Keeper) open(cfg Config) {
 	if cfg.Members == nil {
 		cfg.Members = alone{}
 	}
-	*k = Keeper{
+	*k = Manager{
 		cfg: cfg, store: local.Open(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics(), sendNow: make(chan struct{}, 1), moveNow: make(chan struct{}, 1),
 		losses: map[loss]period{}, gapCounts: map[gapSource]int{}, expired: map[row.Kind]trust.Time{},
 	}
@@ -144,7 +144,7 @@ func (k *Keeper) open(cfg Config) {
 }
 
 // resume continues from what the last run has saved, or gives a new store its identity.
-func (k *Keeper) resume() {
+func (k *Manager) resume() {
 	last := saved{Others: map[string]summary{}}
 	err := cmp.Or(k.store.Load(savedName, &last), k.store.Load(movedName, &k.moved), k.store.Load(expiredName, &k.expired))
 	if err != nil && k.store.Err() == nil { // it then counts as a new store, whose past is a gap
@@ -165,10 +165,10 @@ func (k *Keeper) resume() {
 	k.own.Node, k.own.Run, k.own.Resumed, k.since = k.cfg.Node, rand.Int64(), k.own.Number, k.own.Since
 }
 
-func (k *Keeper) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }
+func (k *Manager) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }
 
 // retention returns how long records of a kind are kept. A gap may stand for records of either other kind.
-func (k *Keeper) retention(kind row.Kind) time.Duration {
+func (k *Manager) retention(kind row.Kind) time.Duration {
 	if kind == row.Verdicts {
 		return k.cfg.Keep
 	}
@@ -176,11 +176,11 @@ func (k *Keeper) retention(kind row.Kind) time.Duration {
 }
 
 // start returns the start of a kind's retention period.
-func (k *Keeper) start(kind row.Kind) trust.Time { return k.now().Add(-k.retention(kind)) }
+func (k *Manager) start(kind row.Kind) trust.Time { return k.now().Add(-k.retention(kind)) }
 
 // begin registers a use of the store, for which Close waits until done is called. Close ends the returned context, so that it need not
 // wait for a node or a database that hangs.
-func (k *Keeper) begin(ctx context.Context) (_ context.Context, done func(), _ error) {
+func (k *Manager) begin(ctx context.Context) (_ context.Context, done func(), _ error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closing.Err() != nil {
@@ -193,8 +193,8 @@ func (k *Keeper) begin(ctx context.Context) (_ context.Context, done func(), _ e
 }
 
 // Run writes queued records, delivers those of other provinces, moves the rest to the database and enforces the limits, until ctx ends or
-// the Keeper is closed.
-func (k *Keeper) Run(ctx context.Context, to Provinces) error {
+// the Manager is closed.
+func (k *Manager) Run(ctx context.Context, to Provinces) error {
 	ctx, done, closed := k.begin(ctx)
 	if closed == nil {
 		defer done()
@@ -235,7 +235,7 @@ func wake(early chan<- struct{}) {
 
 // Close cancels the running operations, writes the queue and closes the store. Rows that wait for the database stay on the disk for the next
 // run. It waits at most three seconds for the disk, and one for the database's connections. It is idempotent.
-func (k *Keeper) Close() error {
+func (k *Manager) Close() error {
 	k.mu.Lock()
 	was := k.closing.Err()
 	k.cancel()

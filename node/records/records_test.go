@@ -69,7 +69,7 @@ func TestStoppingLosesNothing(t *testing.T) {
 func TestDelivery(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*testKeeper{sh: home}, err: errors.New("out of reach")}
+		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
 		const many = wire.MaxUses + 10
 		for range many {
@@ -106,7 +106,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 		var subject trust.Subject
 		_, _ = rand.Read(subject[:])
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
-		to := &provinces{at: map[trust.Province]*testKeeper{sh: home}, err: errors.New("out of reach")}
+		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
 		abroad.Judged(judged(sh, subject, verdict.Valid), "")
 		later(2 * flushInterval)
@@ -127,7 +127,7 @@ func TestNothingStaysAbroad(t *testing.T) {
 func TestOddRecord(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
-		abroad.run(&provinces{at: map[trust.Province]*testKeeper{sh: home}})
+		abroad.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
 		odd := judged(sh, one, verdict.Valid)
 		odd.Issuer.Authority = strings.Repeat("x", 1000)
 		abroad.Judged(odd, "")

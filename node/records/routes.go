@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Finder finds records of use in the whole cluster; see Keeper.
+// A Finder finds records of use in the whole cluster; see Manager.
 type Finder interface {
 	Find(ctx context.Context, q wire.UseQuery) (Answer, error)
 	State() api.RecordsState

@@ -20,7 +20,7 @@ type Provinces interface {
 
 // sendAll periodically sends the outgoing records until ctx ends. Each queue has its own goroutine, so an unresponsive province delays no
 // other.
-func (k *Keeper) sendAll(ctx context.Context, to Provinces) {
+func (k *Manager) sendAll(ctx context.Context, to Provinces) {
 	var group sync.WaitGroup
 	var sending sync.Map
 	defer group.Wait()
@@ -41,7 +41,7 @@ func (k *Keeper) sendAll(ctx context.Context, to Provinces) {
 }
 
 // send delivers a queue, the oldest records first, until a message is not full.
-func (k *Keeper) send(ctx context.Context, q local.Queue, to Provinces) error {
+func (k *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 	for more := true; more; {
 		var batches []local.Batch
 		var uses []wire.Use
@@ -71,7 +71,7 @@ func (k *Keeper) send(ctx context.Context, q local.Queue, to Provinces) error {
 
 // limitOutgoing gives up the outgoing records that have expired. If the rest exceed a quarter of MaxBytes, it gives up the older half of
 // the largest queue.
-func (k *Keeper) limitOutgoing() error {
+func (k *Manager) limitOutgoing() error {
 	var total, most int64
 	var largest local.Queue
 	queues, err := k.store.Queues()
@@ -93,13 +93,13 @@ func (k *Keeper) limitOutgoing() error {
 }
 
 // hasExpired reports whether a batch is too old to wait. Gaps wait longer, because the home may keep records for longer than this node.
-func (k *Keeper) hasExpired(uses []wire.Use) bool {
+func (k *Manager) hasExpired(uses []wire.Use) bool {
 	return !slices.ContainsFunc(uses, func(u wire.Use) bool { return u.Time >= k.start(row.Verdicts) }) &&
 		slices.ContainsFunc(uses, func(u wire.Use) bool { return !isGap(u) || u.Time < k.start(row.Gaps) })
 }
 
 // giveUp replaces the unwanted batches of a queue with a gap.
-func (k *Keeper) giveUp(q local.Queue, reason string, unwanted func([]wire.Use) bool) error {
+func (k *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use) bool) error {
 	var batches []local.Batch
 	var lost period
 	count := 0

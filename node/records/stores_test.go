@@ -15,9 +15,9 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A suite drives one Keeper by hand.
+// A suite drives one Manager by hand.
 type suite struct {
-	*testKeeper
+	*testManager
 	server *servers.Database // nil for the embedded store
 }
 
@@ -119,6 +119,6 @@ var forBothStores = map[string]func(*testing.T, suite){
 
 func TestEmbeddedStore(t *testing.T) {
 	for name, test := range forBothStores {
-		t.Run(name, func(t *testing.T) { test(t, suite{testKeeper: open(t, sh, asIs)}) })
+		t.Run(name, func(t *testing.T) { test(t, suite{testManager: open(t, sh, asIs)}) })
 	}
 }

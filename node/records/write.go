@@ -22,7 +22,7 @@ const idleFlush = 10 * time.Second
 
 // Judged queues a record of a verdict without blocking. requester is the authority whose access token came with the request, or "".
 // Verdicts without a proven issuer leave no record, because a forgery can name anyone.
-func (k *Keeper) Judged(v *verdict.Verdict, requester string) {
+func (k *Manager) Judged(v *verdict.Verdict, requester string) {
 	if v.Issuer == nil || v.Subject.IsZero() {
 		return
 	}
@@ -56,21 +56,21 @@ var results = map[verdict.Result]wire.UseResult{
 }
 
 // lose notes a record that cannot be written. The caller holds mu.
-func (k *Keeper) lose(u *wire.Use, reason string) {
+func (k *Manager) lose(u *wire.Use, reason string) {
 	l := loss{u.Home, gapNotWritten}
 	k.losses[l] = k.losses[l].with(period{u.Time, u.Time})
 	k.metrics.lose(reason, 1)
 }
 
 // noteChange makes the next flush save a summary.
-func (k *Keeper) noteChange() {
+func (k *Manager) noteChange() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.changed = true
 }
 
 // flush durably writes the queue, the gaps for what was lost, and the summaries. It returns false if that fails.
-func (k *Keeper) flush(evenIfIdle bool) bool {
+func (k *Manager) flush(evenIfIdle bool) bool {
 	k.flushing.Lock()
 	defer k.flushing.Unlock()
 	k.mu.Lock()
@@ -114,7 +114,7 @@ func (k *Keeper) flush(evenIfIdle bool) bool {
 }
 
 // nextSummary returns a summary that lacks only Oldest. The caller holds mu.
-func (k *Keeper) nextSummary() summary {
+func (k *Manager) nextSummary() summary {
 	s := k.own
 	s.Number, s.Made, s.Since, s.Database = s.Number+1, k.now(), k.since, k.cfg.Database != nil || len(k.moved.Days) > 0
 	if s.Next = s.Made.Add(-lateness); time.Now().Before(k.leavingUntil) {
@@ -124,7 +124,7 @@ func (k *Keeper) nextSummary() summary {
 }
 
 // add writes records as rows or into their queues. kind is that of those that stay here and are no gaps. A sync must follow.
-func (k *Keeper) add(uses []wire.Use, kind row.Kind) error {
+func (k *Manager) add(uses []wire.Use, kind row.Kind) error {
 	var rows, gaps []wire.Use
 	queues := map[local.Queue][]wire.Use{}
 	for _, u := range uses {
@@ -146,21 +146,21 @@ func (k *Keeper) add(uses []wire.Use, kind row.Kind) error {
 }
 
 // addNow writes gaps durably.
-func (k *Keeper) addNow(gaps []wire.Use) error {
+func (k *Manager) addNow(gaps []wire.Use) error {
 	return cmp.Or(k.add(gaps, row.Gaps), k.store.Sync())
 }
 
 // Receive implements federation.Records. It returns how many records it stored durably.
-func (k *Keeper) Receive(ctx context.Context, uses []wire.Use) (int, error) {
+func (k *Manager) Receive(ctx context.Context, uses []wire.Use) (int, error) {
 	return k.keep(ctx, uses, row.Verdicts, &k.verdicts, intakeShare)
 }
 
 // Asked durably stores the records of a query. It returns how many it stored.
-func (k *Keeper) Asked(uses []wire.Use) (int, error) {
+func (k *Manager) Asked(uses []wire.Use) (int, error) {
 	return k.keep(context.Background(), uses, row.Queries, &k.queries, intakeShare)
 }
 
-func (k *Keeper) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota *intake, share int64) (int, error) {
+func (k *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota *intake, share int64) (int, error) {
 	ctx, done, err := k.begin(ctx)
 	if err != nil {
 		return 0, err
@@ -186,7 +186,7 @@ func (k *Keeper) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota
 }
 
 // timely returns the records within the retention period. Those from the future were probably made in the last day, and leave a gap there.
-func (k *Keeper) timely(uses []wire.Use) (good, gaps []wire.Use) {
+func (k *Manager) timely(uses []wire.Use) (good, gaps []wire.Use) {
 	now, since, misdated := k.now(), k.start(row.Verdicts), map[[2]trust.Province]bool{}
 	for _, u := range uses {
 		switch route := [2]trust.Province{u.Verifier, u.Home}; {

@@ -41,7 +41,7 @@ type Server struct {
 
 	own       *config.Config // without the shared settings
 	keyRounds int
-	known     *knownkeys.Keeper
+	known     *knownkeys.Manager
 	owner     Owner
 	features  []feature.Feature // those that are open and on
 	keyServer *keyServerWatch

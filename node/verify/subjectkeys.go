@@ -22,8 +22,8 @@ type SubjectKeysConfig struct {
 
 // SubjectKeys are the subject keys of a node: its own, and those that it has fetched. The zero value is ready for Feature.
 type SubjectKeys struct {
-	host   *feature.Host
-	keeper *subjectkeys.Keeper
+	host  *feature.Host
+	cache *subjectkeys.Cache
 }
 
 // Feature opens k, fetches the keys that it lacks, and gives listed keys to the other nodes.
@@ -31,25 +31,25 @@ func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 	return feature.Feature{
 		Step: "setting up the caches", Open: k.open,
 		Calls: []feature.Call{feature.Serve(callSubjectKey, k.Listed)},
-		Run:   func(ctx context.Context) error { return k.keeper.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
+		Run:   func(ctx context.Context) error { return k.cache.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
 	}
 }
 
 func (k *SubjectKeys) open(h *feature.Host) (err error) {
 	k.host = h
-	k.keeper, err = subjectkeys.Open(subjectkeys.Config{
+	k.cache, err = subjectkeys.Open(subjectkeys.Config{
 		Dir: filepath.Join(h.Config.DataDir, subjectkeys.Folder), Guard: h.Guard, Own: h.Keys.Subject,
 		Registry: h.Published, Logger: h.Log.With("part", "subjectkeys"),
 	})
 	if err != nil {
 		return err
 	}
-	return h.Metrics.Register(k.keeper.Collector())
+	return h.Metrics.Register(k.cache.Collector())
 }
 
 // SubjectKey returns the key with the given SM3, or nil.
 func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
-	return k.keeper.SubjectKey(digest)
+	return k.cache.SubjectKey(digest)
 }
 
 // Listed returns the bytes of a key, or nil unless the node holds it and an adopted trust list names it. It never fails.

@@ -85,7 +85,7 @@ func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *stat
 	}
 	kept := held
 	if p.Shrunk != "" {
-		raw, err := state.Keeper(d.Store(), p.Code)
+		raw, err := state.LastComplete(d.Store(), p.Code)
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *stat
 		}
 	}
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(kept)); shrunk {
-		n.Shrunk, n.Keeper = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail), kept.Digest
+		n.Shrunk, n.LastComplete = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail), kept.Digest
 		n.KeyDropped = doc.CheckKeepsSubjectKeys(&kept.List) != nil
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 )
 
 // Feature opens b in the data directory, runs it and serves its routes.
-func (b *Board) Feature() feature.Feature {
+func (b *Manager) Feature() feature.Feature {
 	return feature.Feature{
 		Step: "opening the drafts of the national list",
 		Open: func(h *feature.Host) error {
@@ -29,7 +29,7 @@ func (b *Board) Feature() feature.Feature {
 }
 
 // Routes returns the routes of b. They need no token, because the signatures authorize a draft.
-func (b *Board) Routes(s *route.Shared) []route.Route {
+func (b *Manager) Routes(s *route.Shared) []route.Route {
 	h := handler{s, b}
 	return []route.Route{
 		{
@@ -49,17 +49,17 @@ func (b *Board) Routes(s *route.Shared) []route.Route {
 
 type handler struct {
 	*route.Shared
-	board *Board
+	manager *Manager
 }
 
-func (h handler) list(c *route.Call) error { return c.WriteJSON(h.board.Waiting()) }
+func (h handler) list(c *route.Call) error { return c.WriteJSON(h.manager.Waiting()) }
 
 func (h handler) read(c *route.Call) error {
 	digest, err := trust.ParseDigest(c.R.PathValue("digest"))
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "digest: want the digest of a national list")
 	}
-	d := h.board.state().find(digest)
+	d := h.manager.state().find(digest)
 	if d == nil {
 		return route.NotFound("This node has no such national list")
 	}
@@ -73,7 +73,7 @@ func (h handler) post(c *route.Call) error {
 	}
 	ctx, cancel := c.Proposing()
 	defer cancel()
-	if err := h.board.Post(ctx, raw); err != nil {
+	if err := h.manager.Post(ctx, raw); err != nil {
 		return err
 	}
 	return h.list(c)

@@ -56,7 +56,7 @@ type imported struct{ complete, delta *certs.CRL }
 
 // importFor imports the partition's complete CRLs, and then its delta CRLs. It fails if the address has CRLs of a kind and none of them
 // was accepted. The result is valid in either case.
-func (k *keeper) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
+func (k *scheduler) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
 	complete := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.crl.Delta })
 	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.Delta })
 	foreign := false // a delta CRL often has an entry of its own
@@ -78,7 +78,7 @@ func (k *keeper) importFor(ctx context.Context, u use, all []found) (got importe
 
 // importKind imports the partition's CRLs among all, and returns the newest that was accepted. It fails if none was. foreign means that
 // the address looks like another partition's.
-func (k *keeper) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
+func (k *scheduler) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
 	chosen, first := choose(u.partition, all)
 	for _, f := range chosen {
 		if !f.crl.Scope.Named && foreign {
@@ -95,7 +95,7 @@ func (k *keeper) importKind(ctx context.Context, u use, all []found, foreign boo
 	return newest, nil
 }
 
-func (k *keeper) importOne(ctx context.Context, u use, crl *certs.CRL) (err error) {
+func (k *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err error) {
 	for complete := false; !complete && err == nil; {
 		err = k.withLog(ctx, func(log *crlimport.Log) error {
 			in, err := log.Fetched(crl, u.partition, u.address)
@@ -116,7 +116,7 @@ func (k *keeper) importOne(ctx context.Context, u use, crl *certs.CRL) (err erro
 }
 
 // withLog calls change with a log that includes all earlier changes.
-func (k *keeper) withLog(ctx context.Context, change func(*crlimport.Log) error) error {
+func (k *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) error) error {
 	k.importing.Lock()
 	defer k.importing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)

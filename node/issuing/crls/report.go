@@ -30,7 +30,7 @@ type result struct {
 	DeltaAddresses  []string
 }
 
-func (k *keeper) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
+func (k *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
 	if !k.leading() {
 		return leaderResults{}, consensus.ErrNoLeader
 	}
@@ -51,7 +51,7 @@ func (k *keeper) serveResults(_ context.Context, fetchNow bool) (leaderResults, 
 }
 
 // partitions describes the own province's partitions, the worst first. results is nil if the leader is unknown.
-func (k *keeper) partitions(results map[target]result) ([]api.CRLPartition, error) {
+func (k *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
 	reading := k.host.Registry.Reading()
 	defer reading.Close()
 	all, view := []api.CRLPartition{}, reading.View
@@ -160,7 +160,7 @@ var (
 	nextMetric       = prometheus.NewDesc("hutong_crl_next_update_timestamp_seconds", "Next update of the CRL at such an address, or 0.", []string{"address"}, nil)
 )
 
-type collector struct{ *keeper }
+type collector struct{ *scheduler }
 
 func (collector) Describe(out chan<- *prometheus.Desc) {
 	out <- partitionsMetric

@@ -24,7 +24,7 @@ const callResults = "crls"
 
 // Feature fetches CRLs while its node leads, and reports on them on every node.
 func Feature() feature.Feature {
-	k := new(keeper)
+	k := new(scheduler)
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
 			k.open(h, newFetcher(guardOf(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
@@ -62,7 +62,7 @@ func guardOf(cfg *config.Config) guard {
 	return g
 }
 
-func (k *keeper) routes() []route.Route {
+func (k *scheduler) routes() []route.Route {
 	return []route.Route{
 		{
 			Pattern: "GET /v1/crls", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
@@ -78,7 +78,7 @@ func (k *keeper) routes() []route.Route {
 }
 
 // report joins the leader's results with this node's log. Without a leader, the log alone still tells what is overdue.
-func (k *keeper) report(c *route.Call, fetchNow bool) error {
+func (k *scheduler) report(c *route.Call, fetchNow bool) error {
 	ctx := c.R.Context()
 	leader, results, err := k.askLeader(ctx, fetchNow)
 	if err != nil && fetchNow {
@@ -103,7 +103,7 @@ func (k *keeper) report(c *route.Call, fetchNow bool) error {
 	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
 }
 
-func (k *keeper) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
+func (k *scheduler) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
 	switch id, _, self := k.host.Registry.Leader(); {
 	case id == "":
 		return "", results, consensus.ErrNoLeader

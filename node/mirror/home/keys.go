@@ -6,18 +6,18 @@ import (
 	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 )
 
-// A keyGrant runs the keeper of subject keys while the operator allows them. Link.Run owns it.
+// A keyGrant runs the cache of subject keys while the operator allows them. Link.Run owns it.
 type keyGrant struct {
 	link   *Link
-	keeper *subjectkeys.Keeper
-	cancel func() // ends the keeper's Run and waits for it; nil unless it runs
+	cache  *subjectkeys.Cache
+	cancel func() // ends the cache's Run and waits for it; nil unless it runs
 }
 
 // set starts fetching keys, or stops it and deletes them.
 func (g *keyGrant) set(ctx context.Context, granted bool) {
 	if !granted {
 		g.stop()
-		g.keeper.Drop()
+		g.cache.Drop()
 		return
 	}
 	if g.cancel != nil {
@@ -28,7 +28,7 @@ func (g *keyGrant) set(ctx context.Context, granted bool) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error)
-	go func() { ended <- g.keeper.Run(ctx, homeSource{g.link}) }()
+	go func() { ended <- g.cache.Run(ctx, homeSource{g.link}) }()
 	g.cancel = func() { cancel(); <-ended }
 }
 

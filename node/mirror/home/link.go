@@ -38,7 +38,7 @@ type Config struct {
 	Token    string // the mirror's own; without it the link only passes requests on
 	Dir      string // the mirror's folder
 	Guard    keyfile.Guard
-	Records  *records.Keeper // with an empty Own; nil if the mirror keeps none
+	Records  *records.Manager // with an empty Own; nil if the mirror keeps none
 	Registry subjectkeys.Registry
 	Store    Store
 	Settings *inforce.Store
@@ -51,7 +51,7 @@ type Link struct {
 	cfg   Config
 	nodes nodes
 	// keys opens the stored subject keys. Each takes a key derivation, so only a verdict that needs one waits for them.
-	keys    func() (*subjectkeys.Keeper, error)
+	keys    func() (*subjectkeys.Cache, error)
 	problem atomic.Pointer[string] // why the last report failed; nil if it did not
 }
 
@@ -60,7 +60,7 @@ func New(cfg Config) *Link {
 	l := &Link{cfg: cfg}
 	l.nodes.all = cfg.Nodes
 	l.nodes.first.Store(rand.Int32N(int32(max(len(cfg.Nodes), 1))))
-	l.keys = sync.OnceValues(func() (*subjectkeys.Keeper, error) {
+	l.keys = sync.OnceValues(func() (*subjectkeys.Cache, error) {
 		return subjectkeys.Open(subjectkeys.Config{Dir: filepath.Join(cfg.Dir, subjectkeys.Folder), Guard: cfg.Guard, Registry: cfg.Registry, Logger: cfg.Logger})
 	})
 	return l
@@ -68,11 +68,11 @@ func New(cfg Config) *Link {
 
 // SubjectKey implements registry.SubjectKeys.
 func (l *Link) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
-	keeper, err := l.keys()
+	cache, err := l.keys()
 	if err != nil { // Run returns it
 		return nil
 	}
-	return keeper.SubjectKey(digest)
+	return cache.SubjectKey(digest)
 }
 
 // Run delivers records, reports and keeps the subject keys until ctx ends.
@@ -86,16 +86,16 @@ func (l *Link) Run(ctx context.Context) error {
 // keepInTouch reports and follows the answers. A mirror without a token cannot learn that the operator has taken the keys back, so it
 // deletes them.
 func (l *Link) keepInTouch(ctx context.Context) error {
-	keeper, err := l.keys()
+	cache, err := l.keys()
 	if err != nil {
 		return err
 	}
 	if l.cfg.Token == "" {
-		keeper.Drop()
+		cache.Drop()
 		<-ctx.Done()
 		return nil
 	}
-	keys := keyGrant{link: l, keeper: keeper}
+	keys := keyGrant{link: l, cache: cache}
 	defer keys.stop()
 	for {
 		grant, err := l.report(ctx)
@@ -168,7 +168,7 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 	return out.Kept, nil
 }
 
-// SubjectKey implements subjectkeys.Source. The keeper checks the key against the digest from the trust list.
+// SubjectKey implements subjectkeys.Source. The cache checks the key against the digest from the trust list.
 func (c homeSource) SubjectKey(ctx context.Context, _ trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
 	raw, err := c.link.call(ctx, mirrors.KeyPath+digest.String(), "", nil)
 	if err != nil {

@@ -23,8 +23,8 @@ type FeatureConfig struct {
 	Settings func() api.SettingsStamp
 }
 
-// Feature opens the zero Board b, runs it and answers the province's mirrors.
-func (b *Board) Feature(cfg FeatureConfig) feature.Feature {
+// Feature opens the zero Tracker b, runs it and answers the province's mirrors.
+func (b *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "reading the reports of the mirrors",
 		Open: func(h *feature.Host) error {

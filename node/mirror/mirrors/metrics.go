@@ -19,14 +19,14 @@ var (
 )
 
 // Describe implements prometheus.Collector.
-func (b *Board) Describe(to chan<- *prometheus.Desc) {
+func (b *Tracker) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{heardDesc, lagDesc, lackingDesc, waitingDesc, lostDesc} {
 		to <- d
 	}
 }
 
 // Collect implements prometheus.Collector. A mirror that has never reported has no lag, because 0 would look healthy.
-func (b *Board) Collect(to chan<- prometheus.Metric) {
+func (b *Tracker) Collect(to chan<- prometheus.Metric) {
 	for _, m := range b.States() {
 		set := func(d *prometheus.Desc, value float64) {
 			to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, m.Name, m.Region)

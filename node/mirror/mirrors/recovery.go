@@ -64,7 +64,7 @@ func storedLog(p *registry.Province) registry.LogInfo {
 
 // Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new epoch pins. The cluster cannot take
 // those, so that mirror stays awaited, and the report names it.
-func (b *Board) Awaited(v *registry.View) (names []string) {
+func (b *Tracker) Awaited(v *registry.View) (names []string) {
 	has, admitted := recovered(v), b.cfg.Admitted()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -83,7 +83,7 @@ func (h handler) copy(c *route.Call) error {
 	}
 	ctx, cancel := context.WithTimeout(c.R.Context(), route.ProposeTimeout)
 	defer cancel()
-	r := h.board.cfg.Registry
+	r := h.tracker.cfg.Registry
 	if err := takeCopy(ctx, r, &in); err != nil {
 		return err
 	}

@@ -31,13 +31,13 @@ const maxUsesBody = 3 << 20
 var chosenMirrors = route.RequireToken(func(p access.Principal) bool { return p.Mirror() && p.SubjectKeys },
 	route.Forbidden("This requires the access token of a mirror that may hold subject keys"))
 
-// Records keeps the records of use of mirrors; see records.Keeper.FromMirror.
+// Records keeps the records of use of mirrors; see records.Manager.FromMirror.
 type Records interface {
 	FromMirror(name string, uses []wire.Use) (kept int, err error)
 }
 
 // routes returns the routes that only mirrors may call.
-func (b *Board) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
+func (b *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
 	h := handler{shared, cfg, b}
 	return []route.Route{
 		{
@@ -62,7 +62,7 @@ func (b *Board) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
 type handler struct {
 	*route.Shared
 	FeatureConfig
-	board *Board
+	tracker *Tracker
 }
 
 func (h handler) report(c *route.Call) error {
@@ -70,9 +70,9 @@ func (h handler) report(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
-	h.board.Note(c.Principal.Name, &in)
+	h.tracker.Note(c.Principal.Name, &in)
 	c.Audit.Routine()
-	return h.grant(c, h.board.cfg.View())
+	return h.grant(c, h.tracker.cfg.View())
 }
 
 func (h handler) grant(c *route.Call, v *registry.View) error {

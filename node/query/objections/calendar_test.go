@@ -26,8 +26,8 @@ func TestIncompleteCalendar(t *testing.T) {
 func TestUnknownHolidaysReachTheFiler(t *testing.T) {
 	for _, unknown := range []bool{true, false} {
 		w := newWorld(t)
-		keeper := map[bool]*province{true: w.away, false: w.home}[unknown]
-		keeper.cfg.Settings().Holidays = []string{"2027-10-01"}
+		configured := map[bool]*province{true: w.away, false: w.home}[unknown]
+		configured.cfg.Settings().Holidays = []string{"2027-10-01"}
 		if o := w.file(); o.HolidaysUnknown != unknown {
 			t.Errorf("HolidaysUnknown = %v, want %v", o.HolidaysUnknown, unknown)
 		}

@@ -27,8 +27,8 @@ const (
 	closedType            = "11990000000000001G009"
 )
 
-// A desk asks a Home about codes. It is also the home's resolver, and its status log.
-type desk struct {
+// A codeFixture asks a Home about codes. It is also the home's resolver, and its status log.
+type codeFixture struct {
 	*fixture
 	adapter.Adapter
 	resolution adapter.Resolution
@@ -38,8 +38,8 @@ type desk struct {
 	revoked    string // a name
 }
 
-func newDesk(t *testing.T) *desk {
-	d := &desk{fixture: newFixture(t)}
+func newCodeFixture(t *testing.T) *codeFixture {
+	d := &codeFixture{fixture: newFixture(t)}
 	codes := []pattern.Pattern{
 		{ID: "app", Name: "示例码", Start: "https://app.example/", MinLength: 21, MaxLength: 64, Alphabet: pattern.Alphanumeric, Kind: pattern.Live},
 		{ID: "paper", Name: "纸件", Start: "https://paper.example/", MinLength: 23, MaxLength: 200, Alphabet: pattern.ASCII, Kind: pattern.Printed},
@@ -54,7 +54,7 @@ func newDesk(t *testing.T) *desk {
 	return d
 }
 
-func (d *desk) card() adapter.Licence {
+func (d *codeFixture) card() adapter.Licence {
 	return adapter.Licence{
 		Identifier: d.id, Authority: d.police.Code, Type: cardType, Status: active, Holders: []query.Holder{{Name: name, Number: number}},
 		Fields: map[string]string{"certificateName": "示例证", "certificateNumber": "粤A123456789", "certificateExpiringDate": "2036-01-01", "address": "某路"},
@@ -62,29 +62,29 @@ func (d *desk) card() adapter.Licence {
 }
 
 // local returns a licence that has only a local number.
-func (d *desk) local(credentialType, authority string) adapter.Licence {
+func (d *codeFixture) local(credentialType, authority string) adapter.Licence {
 	l := d.card()
 	l.Identifier, l.LocalNumber, l.Type, l.Authority = "", "L1", credentialType, authority
 	return l
 }
 
-func (d *desk) show(licences ...adapter.Licence) {
+func (d *codeFixture) show(licences ...adapter.Licence) {
 	d.resolution = adapter.Resolution{State: adapter.Good, Licences: licences}
 }
 
-func (d *desk) Resolve(context.Context, adapter.ResolveRequest) (adapter.Resolution, error) {
+func (d *codeFixture) Resolve(context.Context, adapter.ResolveRequest) (adapter.Resolution, error) {
 	d.calls++
 	return d.resolution, d.failure
 }
 
-func (d *desk) Find(context.Context, adapter.FindRequest) (adapter.Found, error) {
+func (d *codeFixture) Find(context.Context, adapter.FindRequest) (adapter.Found, error) {
 	d.calls++
 	return adapter.Found{Licences: append([]adapter.Licence{}, d.kept...)}, nil
 }
 
-func (d *desk) Read(read func(*registry.View, registry.StatusReader)) { read(d.view, d) }
+func (d *codeFixture) Read(read func(*registry.View, registry.StatusReader)) { read(d.view, d) }
 
-func (d *desk) Events(_ trust.Province, _ string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (d *codeFixture) Events(_ trust.Province, _ string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	if d.revoked == "" || s != d.key.Subject(d.revoked) {
 		return nil, nil
 	}
@@ -92,14 +92,14 @@ func (d *desk) Events(_ trust.Province, _ string, kind statuslog.Kind, s trust.S
 	return []statuslog.Entry{{Authority: d.police.Code, Recorded: d.now, Event: e}}, nil
 }
 
-func (d *desk) about(code string) query.Query {
+func (d *codeFixture) about(code string) query.Query {
 	id := strings.TrimPrefix(strings.Split(code, ".")[0], "https://")
 	q := query.Query{ID: query.NewID(), Time: d.now, From: shanghai, Home: guangdong, Authority: hall, Purpose: purpose}
 	return query.CodeRequest{Code: []byte(code), Pattern: id}.Query(q)
 }
 
 // wantShown checks the reason, match or outcome of the answer, and the status and masked name of each licence.
-func (d *desk) wantShown(what string, q query.Query, want string) []query.Shown {
+func (d *codeFixture) wantShown(what string, q query.Query, want string) []query.Shown {
 	d.Helper()
 	a := d.home.Ask(d.Context(), q)
 	got := summary(a)
@@ -114,7 +114,7 @@ func (d *desk) wantShown(what string, q query.Query, want string) []query.Shown 
 }
 
 func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	q := d.about(liveCode)
 	a := d.home.Ask(t.Context(), q)
 	want := fmt.Sprintf(`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
@@ -128,7 +128,7 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 }
 
 func TestWhatTheResolverSays(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	for state, want := range map[adapter.State]string{adapter.Expired: "code-ended", adapter.Used: "code-spent", adapter.Unknown: "not-found", adapter.Good: "bad-store-answer", "": "bad-store-answer"} {
 		d.resolution = adapter.Resolution{State: state}
 		d.wantShown(string(state), d.about(liveCode), want)
@@ -142,7 +142,7 @@ func TestWhatTheResolverSays(t *testing.T) {
 }
 
 func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	noPurpose, asPrinted := d.about(liveCode), query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.Query(d.about(liveCode))
 	noPurpose.Purpose = ""
 	d.wantShown("a look-alike", d.about("https://app.example.net/Secret01"), "not-its-code")
@@ -157,7 +157,7 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 }
 
 func TestNoRevocationEscapesThroughACode(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	both, local := d.card(), identifier.LocalName(cardType, d.police.Code, "L1")
 	both.LocalNumber = "l1  "
 	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"address"}, HolderCode: []string{"info"}}}
@@ -181,14 +181,14 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 }
 
 // verdictOnCode returns the clerk's verdict on the live code.
-func (d *desk) verdictOnCode() *verdict.Verdict {
+func (d *codeFixture) verdictOnCode() *verdict.Verdict {
 	q := d.about(liveCode)
 	a := d.home.Ask(d.Context(), q)
 	return verdict.OfHome(d.view, verdict.Input{Now: d.now}, verdict.HomeAnswer{Pattern: "app"}, &q, &a)
 }
 
 func TestARecordWithoutItsIdentifier(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	d.show(d.local(cardType, d.police.Code))
 	if v := d.verdictOnCode(); v.Result != verdict.Valid {
 		t.Errorf("from a store that reports all identifiers: %s %v, want valid", v.Result, v.Reasons)
@@ -209,7 +209,7 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 }
 
 func TestTheNodeAppliesARecordsDates(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	today := d.now.Std().In(trust.China).Format(time.DateOnly)
 	for _, c := range [][3]string{
 		{"certificateExpiringDate", "1999-01-01", expired}, {"certificateExpiringDate", today + " 00:00:00", active}, {"certificateExpiringDate", "长期", active},
@@ -223,7 +223,7 @@ func TestTheNodeAppliesARecordsDates(t *testing.T) {
 }
 
 func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	d.cfg.Settings().Rights = []config.Right{rightTo("status")}
 	d.restart()
 	requester := d.cfg
@@ -274,13 +274,13 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 		"no type stated":        {own, holders{{Name: name, Number: number, NumberType: "118"}}, "same active:示**"},
 		"another kind of paper": {query.Holder{Number: "E1234567", NumberType: "414"}, holders{{Number: "E1234567", NumberType: "114"}}, "different"},
 	} {
-		d := newDesk(t)
+		d := newCodeFixture(t)
 		l, q := d.card(), d.about(liveCode)
 		l.Holders, q.Holder = c.stored, c.stated
 		d.show(l)
 		d.wantShown(what, q, c.want)
 	}
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	q := d.about(liveCode)
 	q.Type = "11990000000000001G002"
 	d.wantShown("another type", q, "different")
@@ -289,7 +289,7 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 }
 
 func TestClosedTypesStayClosed(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	sensitive, typed := d.local(closedType, d.police.Code), d.about(liveCode)
 	typed.Type = closedType
 	if d.wantShown("asked for", typed, "right-needed"); d.calls != 0 {
@@ -311,7 +311,7 @@ func TestClosedTypesStayClosed(t *testing.T) {
 }
 
 func TestReleasesOfACode(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	release := func(code string, disclose bool) query.Shown {
 		t.Helper()
 		q := d.about(code)
@@ -345,7 +345,7 @@ func TestReleasesOfACode(t *testing.T) {
 }
 
 func TestTenThousandGuessedCodes(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	d.resolution = adapter.Resolution{State: adapter.Unknown}
 	guess := func(i int) query.Query {
 		q := d.about(fmt.Sprint(liveCode, i))
@@ -373,8 +373,8 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 	d.wantShown("one more", q, "too-many-guesses")
 }
 
-func TestTheKeepersStatusCountsForACode(t *testing.T) {
-	d := newDesk(t)
+func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
+	d := newCodeFixture(t)
 	resolver, kept := d.cfg.Stores[0], d.card()
 	kept.Status = revoked
 	d.kept, d.cfg.Stores = []adapter.Licence{kept}, []Store{{Adapter: d}, resolver}
@@ -395,7 +395,7 @@ func TestTheKeepersStatusCountsForACode(t *testing.T) {
 
 // A file that carries a local number in place of an identifier is revoked under the bare number.
 func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	d.revoked, d.kept = "L1", []adapter.Licence{d.local(cardType, d.police.Code)}
 	d.cfg.Stores[0].Settings.LocalNumbers = true
 	d.restart()
@@ -406,7 +406,7 @@ func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
 
 func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 	for state, failure := range map[adapter.State]error{adapter.Expired: nil, adapter.Used: nil, "refused": adapter.ErrRefused, "HTML": adapter.ErrBadAnswer} {
-		d := newDesk(t)
+		d := newCodeFixture(t)
 		d.cfg.Settings().MissesPerRequester, d.resolution, d.failure = 2, adapter.Resolution{State: state}, failure
 		d.restart()
 		for i := range 100 {
@@ -419,7 +419,7 @@ func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 }
 
 func TestAGoodCodeWithoutTheTypeIsNoGuess(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	d.cfg.Settings().MissesPerRequester = 2
 	d.restart()
 	q := d.about(liveCode)
@@ -430,7 +430,7 @@ func TestAGoodCodeWithoutTheTypeIsNoGuess(t *testing.T) {
 }
 
 func TestAPrintedCodeHidesAClosedType(t *testing.T) {
-	d := newDesk(t)
+	d := newCodeFixture(t)
 	d.show(d.local(closedType, d.police.Code))
 	q := d.about(printedCode)
 	d.wantShown("any type", q, "not-found")

@@ -242,10 +242,10 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 
 // shown looks up a licence that a resolver returned. If another store keeps it, only that store knows all its names and its status.
 func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter.Licence) (logged, error) {
-	switch keeper := in.home.storeOf(l.Type, l.Authority); {
-	case keeper == nil || keeper == resolver:
-	case keeper.Adapter == nil && l.Identifier != "":
-		a, err := in.askDialect(ctx, keeper, query.Query{Operation: query.Status, Identifier: l.Names()[0]})
+	switch owner := in.home.storeOf(l.Type, l.Authority); {
+	case owner == nil || owner == resolver:
+	case owner.Adapter == nil && l.Identifier != "":
+		a, err := in.askDialect(ctx, owner, query.Query{Operation: query.Status, Identifier: l.Names()[0]})
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == query.TryLater {
 			return logged{}, err
 		}

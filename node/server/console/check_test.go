@@ -27,7 +27,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// TestCheck opens the page as a desk does: from another machine, without HTTPS.
+// TestCheck opens the page as a workstation does: from another machine, without HTTPS.
 func TestCheck(t *testing.T) {
 	c := newCounter(t)
 	url := strings.Replace(browsertest.URL(c.node, ""), "127.0.0.1", browsertest.RemoteHost, 1)
@@ -207,14 +207,14 @@ func (c *counter) testPrivacy(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.valid)
 	p.WaitText(".verdict.ok", "有效")
 	p.Press("设置与帮助")
-	p.Fill("#desk", c.revoked)
+	p.Fill("#workstation", c.revoked)
 	p.WaitText(".wait", "请扫描")
-	wantNoTrace("after a scan into the desk's name")
+	wantNoTrace("after a scan into the workstation's name")
 }
 
 func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 	p.Press("设置与帮助")
-	p.Fill("#desk", "政务服务中心 3 号窗口")
+	p.Fill("#workstation", "政务服务中心 3 号窗口")
 	p.Keys(kb.Enter)
 	for want, code := range map[verdict.Result]string{verdict.Invalid: c.revoked, verdict.NotRead: "6901234567892"} {
 		counterPaste(p, code)

@@ -36,7 +36,7 @@ func TestErrands(t *testing.T) {
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.must(err)
-	v.desk = browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.Script(keepDownloads))
+	v.workstation = browsertest.Open(t, browsertest.URL(v.here, ""), browsertest.Script(keepDownloads))
 	v.awaitVerdict(verdict.Valid, false)
 	bare, _ := f.Provinces["310000"].Authorities[0].Issue()
 
@@ -50,10 +50,10 @@ func TestErrands(t *testing.T) {
 
 func (v *visit) seeErrand(text, state string) {
 	v.Helper()
-	v.desk.WaitText("#main", text)
-	v.desk.Audit("errand-" + state)
+	v.workstation.WaitText("#main", text)
+	v.workstation.Audit("errand-" + state)
 	var kept string
-	v.desk.Eval(`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`, &kept)
+	v.workstation.Eval(`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`, &kept)
 	for _, secret := range []string{v.identifier, citizen, citizenNumber} {
 		if strings.Contains(kept, secret) {
 			v.Errorf("%s: the browser keeps %q", state, secret)
@@ -63,21 +63,21 @@ func (v *visit) seeErrand(text, state string) {
 
 func (v *visit) consent(granted bool) {
 	v.Helper()
-	v.desk.WaitText(".errand", "等待持证人确认")
+	v.workstation.WaitText(".errand", "等待持证人确认")
 	pending := trusttest.Must(v.home.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
 	if len(pending) != 1 || pending[0].Identifier != v.identifier || pending[0].Purpose != "政务服务事项办理" {
-		v.Fatalf("the holder is asked %+v, want one request with her licence and the desk's purpose", pending)
+		v.Fatalf("the holder is asked %+v, want one request with her licence and the workstation's purpose", pending)
 	}
 	v.must(v.home.Client.DecideConsent(v.Context(), v.store.HoldersToken, pending[0].ID, api.ConsentDecision{Granted: granted}))
 }
 
 func (v *visit) checkOriginal() {
-	v.desk.Upload("#files", counterFile(v.T, v.TempDir(), "licence.ofd", v.original))
-	v.desk.WaitText(".verdict.ok", "调取加注件")
+	v.workstation.Upload("#files", counterFile(v.T, v.TempDir(), "licence.ofd", v.original))
+	v.workstation.WaitText(".verdict.ok", "调取加注件")
 }
 
 func (v *visit) copyFromFile(token, bare string) {
-	p := v.desk
+	p := v.workstation
 	var plain, disclosed struct{ Credential map[string]any }
 	v.must(json.Unmarshal(postTo(v.here, "/v1/verify", "application/ofd", string(v.original)), &plain))
 	v.must(json.Unmarshal(postTo(v.here, "/v1/verify?disclose=true", "application/ofd", string(v.original)), &disclosed))
@@ -107,7 +107,7 @@ func (v *visit) copyFromFile(token, bare string) {
 }
 
 func (v *visit) objectFromFile(token string) {
-	p := v.desk
+	p := v.workstation
 	v.checkOriginal()
 	p.Wait(`!document.querySelector(".errand")`)
 	p.Press("提出异议")
@@ -128,7 +128,7 @@ func (v *visit) objectFromFile(token string) {
 
 // A sign-in in another window wakes every sign-in form. It must not send the request for a person who has left.
 func (v *visit) abandonBeforeSignIn(token, next string) {
-	p := v.desk
+	p := v.workstation
 	p.Eval(`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`, nil)
 	v.checkOriginal()
 	p.Press("提出异议")
@@ -154,7 +154,7 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 }
 
 func (v *visit) copyFromLiveCode() {
-	p := v.desk
+	p := v.workstation
 	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], v.identifier)))
 	p.WaitText(".shown", "调取加注件")
 	p.Press("调取加注件")
@@ -170,14 +170,14 @@ func (v *visit) copyFromLiveCode() {
 func (v *visit) copyByLaw(store *nodetest.Store) {
 	_, file, err := store.Issue(citizen, citizenNumber)
 	v.must(err)
-	v.desk.Upload("#files", counterFile(v.T, v.TempDir(), "other.ofd", file))
-	v.desk.WaitText(".verdict.ok", "浙江")
-	v.desk.Press("调取加注件")
-	v.desk.WaitText(".errand", "已收到加注件")
+	v.workstation.Upload("#files", counterFile(v.T, v.TempDir(), "other.ofd", file))
+	v.workstation.WaitText(".verdict.ok", "浙江")
+	v.workstation.Press("调取加注件")
+	v.workstation.WaitText(".errand", "已收到加注件")
 }
 
 func (v *visit) search() {
-	p := v.desk
+	p := v.workstation
 	p.Go(browsertest.URL(v.here, "services.html#search"))
 	find := func(province, name, want, state string) {
 		p.Fill("#name", name)

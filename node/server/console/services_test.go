@@ -24,11 +24,11 @@ const keepDownloads = `URL.createObjectURL = (blob) => { window.saved = blob; re
 // A visit is that of a citizen from 广东 to a counter in 上海.
 type visit struct {
 	*testing.T
-	here, home           *nodetest.Node
-	store                *nodetest.Store
-	clerk, officer, desk *browsertest.Page
-	identifier, copyPath string
-	original             []byte
+	here, home                  *nodetest.Node
+	store                       *nodetest.Store
+	clerk, officer, workstation *browsertest.Page
+	identifier, copyPath        string
+	original                    []byte
 }
 
 func TestServices(t *testing.T) {
@@ -42,7 +42,7 @@ func TestServices(t *testing.T) {
 	v.officer = browsertest.Open(t, browsertest.URL(v.home, "services.html#objections"))
 	v.officer.SignIn(v.store.Authority.Token)
 	v.see(v.officer, "没有异议", "no-objections")
-	v.desk = browsertest.Open(t, browsertest.URL(v.here, ""))
+	v.workstation = browsertest.Open(t, browsertest.URL(v.here, ""))
 	v.awaitVerdict(verdict.Valid, false)
 
 	v.requestCopy()
@@ -79,7 +79,7 @@ func chooseRadio(p *browsertest.Page, id string) {
 // awaitVerdict waits until the counter's node judges the original as given.
 func (v *visit) awaitVerdict(result verdict.Result, disputed bool) {
 	v.Helper()
-	v.desk.Wait(fmt.Sprintf(`await fetch("/v1/verify", { method: "POST", headers: { "Content-Type": "application/ofd" },
+	v.workstation.Wait(fmt.Sprintf(`await fetch("/v1/verify", { method: "POST", headers: { "Content-Type": "application/ofd" },
 		body: Uint8Array.from("%x".match(/../g), (b) => parseInt(b, 16)) })
 		.then((r) => r.json()).then((v) => v.result === %q && "disputedSince" in v === %t)`, v.original, result, disputed))
 }
@@ -142,10 +142,10 @@ func (v *visit) object() {
 	v.officer.Wait(`!document.querySelector(".notice")`)
 
 	v.awaitVerdict(verdict.Valid, true)
-	v.desk.Upload("#files", v.copyPath)
-	v.desk.WaitText(".verdict.ok", "起有异议")
-	v.desk.Press("查看证照")
-	v.see(v.desk, "办理居住证", "disputed-copy")
+	v.workstation.Upload("#files", v.copyPath)
+	v.workstation.WaitText(".verdict.ok", "起有异议")
+	v.workstation.Press("查看证照")
+	v.see(v.workstation, "办理居住证", "disputed-copy")
 }
 
 func (v *visit) correct() {

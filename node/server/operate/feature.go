@@ -50,7 +50,7 @@ func keyIDs(keys *feature.Keys) (ids []trust.Digest) {
 	return ids
 }
 
-// Records are the records of use; see records.Keeper.
+// Records are the records of use; see records.Manager.
 type Records interface {
 	HandOver(ctx context.Context, id string, lose bool, remove func() error) error
 	Backup(ctx context.Context) *backup.Records

@@ -22,7 +22,7 @@ type Browser string
 // The browsers.
 const (
 	Chromium   Browser = "chromium"   // Debian's current one
-	Chromium87 Browser = "chromium87" // in Qt WebEngine: the nearest to what government desks have
+	Chromium87 Browser = "chromium87" // in Qt WebEngine: the nearest to what government workstations have
 	Firefox    Browser = "firefox"    // Debian's ESR
 )
 

@@ -41,7 +41,7 @@ const (
 // A Province is the running sample. Its methods are safe for concurrent use.
 type Province struct {
 	Registry *consensus.Registry
-	Known    *knownkeys.Keeper
+	Known    *knownkeys.Manager
 	CA       *trusttest.CA          // the provincial CA, which certifies the issuers
 	Issuers  []*trusttest.Authority // the last one is operated; the others sign their own batches
 

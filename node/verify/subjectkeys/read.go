@@ -16,7 +16,7 @@ import (
 // Folder is the directory of the fetched keys in the data directory of a node or mirror.
 const Folder = "subject-keys"
 
-// A Reader reads the keys that a Keeper has stored, also while that runs. It changes no file, and decrypts a key at its first use. It is
+// A Reader reads the keys that a Cache has stored, also while that runs. It changes no file, and decrypts a key at its first use. It is
 // safe for concurrent use.
 type Reader struct {
 	dir   string

@@ -21,10 +21,10 @@ import (
 
 var pictures = flag.String("pictures", "", "keep the copies and their renderings in this directory")
 
-// A desk runs programs that see no font of the machine.
-type desk string
+// A workDir runs programs that see no font of the machine.
+type workDir string
 
-func (dir desk) run(t *testing.T, line string) string {
+func (dir workDir) run(t *testing.T, line string) string {
 	t.Helper()
 	words := strings.Fields(line)
 	command := exec.Command(tier.Need(t, words[0]), words[1:]...)
@@ -36,7 +36,7 @@ func (dir desk) run(t *testing.T, line string) string {
 	return string(out)
 }
 
-func (dir desk) write(t *testing.T, name string, data []byte) {
+func (dir workDir) write(t *testing.T, name string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(string(dir), name), data, 0o600); err != nil {
 		t.Fatal(err)
@@ -46,9 +46,9 @@ func (dir desk) write(t *testing.T, name string, data []byte) {
 // TestPDFInOtherPrograms needs Poppler, MuPDF, qpdf, ZXingReader and Noto Serif CJK. No font has the character U+E000.
 func TestPDFInOtherPrograms(t *testing.T) {
 	const holder, issuer = "王𠅤明", "示例市行政审批局"
-	dir := desk(*pictures)
+	dir := workDir(*pictures)
 	if dir == "" {
-		dir = desk(t.TempDir())
+		dir = workDir(t.TempDir())
 	}
 	a, o, gaps := ofdtest.NewAuthority(t, authority), asPDF(order), Gaps{}
 	o.Warn = func(g Gaps) { gaps = g }

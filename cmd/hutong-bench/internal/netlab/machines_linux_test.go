@@ -169,18 +169,18 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 // add creates and installs node i for machine i. It joins the cluster if that runs.
 func (h *machines) add(i int) {
 	h.t.Helper()
-	h.atTheDesk("node", "add", IP(i))
+	h.atTheWorkstation("node", "add", IP(i))
 	h.install("sh", i)
 }
 
 // allow publishes the province settings at the node on a machine, so that api.allow has the added machines.
 func (h *machines) allow(machine int) {
 	h.t.Helper()
-	h.atTheDesk("publish", "--settings-only", "--yes", "--node", url(machine))
+	h.atTheWorkstation("publish", "--settings-only", "--yes", "--node", url(machine))
 }
 
-// atTheDesk repeats a command of `hutong province` on machine 1 until it succeeds or reports that a step remains.
-func (h *machines) atTheDesk(args ...string) {
+// atTheWorkstation repeats a command of `hutong province` on machine 1 until it succeeds or reports that a step remains.
+func (h *machines) atTheWorkstation(args ...string) {
 	h.t.Helper()
 	h.until(func(err error) bool {
 		exit, ok := errors.AsType[*exec.ExitError](err)

@@ -85,7 +85,7 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 }
 
 // fill closes k and returns some of the subjects.
-func fill(ctx context.Context, k *records.Keeper) (wanted []trust.Subject, err error) {
+func fill(ctx context.Context, k *records.Manager) (wanted []trust.Subject, err error) {
 	for day := 0; day < days && err == nil; day++ {
 		uses := randomUses(trust.TimeOf(time.Now().Truncate(24*time.Hour))-trust.Time(days-day)*86400, perDay)
 		if day%12 == 0 {

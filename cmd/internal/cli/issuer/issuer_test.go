@@ -30,16 +30,16 @@ const (
 	handle  = "000102030405060708090a0b0c0d0e0f"
 )
 
-// A desk is a current directory and a remembered profile. Its node names the token's authority and rejects all other requests.
-type desk struct {
+// A workstation is a current directory and a remembered profile. Its node names the token's authority and rejects all other requests.
+type workstation struct {
 	*testing.T
 	mu       sync.Mutex
 	listed   api.AuthorityProfile
 	rejected []string // paths
 }
 
-func newDesk(t *testing.T) *desk {
-	d := &desk{T: t, listed: api.AuthorityProfile{Province: "310000", Authority: police, Name: "上海市公安局"}}
+func newWorkstation(t *testing.T) *workstation {
+	d := &workstation{T: t, listed: api.AuthorityProfile{Province: "310000", Authority: police, Name: "上海市公安局"}}
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -62,7 +62,7 @@ func newDesk(t *testing.T) *desk {
 }
 
 // run runs `hutong issuer` and checks its exit code and a part of what it prints.
-func (d *desk) run(line string, code int, want string) {
+func (d *workstation) run(line string, code int, want string) {
 	d.Helper()
 	var out strings.Builder
 	if got := clitest.Run(Command(), strings.Fields("issuer "+line), strings.NewReader(""), &out, &out); got != code || !strings.Contains(out.String(), want) {
@@ -70,14 +70,14 @@ func (d *desk) run(line string, code int, want string) {
 	}
 }
 
-func (d *desk) write(name, text string) {
+func (d *workstation) write(name, text string) {
 	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 		d.Fatal(err)
 	}
 }
 
 func TestInitBesideTheProfile(t *testing.T) {
-	d := newDesk(t)
+	d := newWorkstation(t)
 	d.run("init --authority "+seals, cli.ExitCouldNotRun, "the token belongs to authority "+police)
 	d.run("init", cli.ExitDone, "上海市公安局 ("+police+")")
 	first, _ := authority.Load(".", keyfile.Guard{})
@@ -105,13 +105,13 @@ func TestInitBesideTheProfile(t *testing.T) {
 }
 
 func TestARequestAloneIsNoKeyDirectory(t *testing.T) {
-	d := newDesk(t)
+	d := newWorkstation(t)
 	d.write(authority.RequestFile, "{}")
 	d.run("revoke --handle "+handle, cli.ExitCouldNotRun, "the cluster does not sign for authority "+police)
 }
 
 func TestArgumentNamesTheCredential(t *testing.T) {
-	d := newDesk(t)
+	d := newWorkstation(t)
 	d.write(licence+".txt", "HT1:FILE")
 	d.write("LOCAL:11100000000013338W011:"+police+":2", "HT1:FILE")
 	for argument, want := range map[string]credentialFlags{
@@ -126,7 +126,7 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 }
 
 func TestEachSourceHasItsState(t *testing.T) {
-	d := newDesk(t)
+	d := newWorkstation(t)
 	d.listed.Operated = true
 	for name, text := range map[string]string{
 		"a.url": "postgres://u:SECRET@127.0.0.1/a", "renewed.url": "postgres://u:NEW@127.0.0.1/a", "b.url": "postgres://u:SECRET@127.0.0.1/b",
@@ -152,7 +152,7 @@ func TestEachSourceHasItsState(t *testing.T) {
 }
 
 func TestImportTellsCRLsFromSeals(t *testing.T) {
-	d := newDesk(t)
+	d := newWorkstation(t)
 	d.listed.Operated = true
 	d.write("ended.csv", "sealCode,sealName,revocationTime,invalidType\n31010100000001,章,2020-11-20 17:00:00,1\n")
 	d.write("other.csv", "a,b\n1,2\n")

@@ -68,7 +68,7 @@ func (c *Client) Begin(ctx context.Context, role string) (address, encrypted str
 		return "", "", err
 	}
 	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Role: role, Expires: c.cfg.Clock().Add(attemptTimeout)}
-	// Without prompt=login, anybody at an unattended desk could unlock a page with the provider's own session.
+	// Without prompt=login, anybody at an unattended workstation could unlock a page with the provider's own session.
 	address = c.oauth(provider).AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("prompt", "login"))
 	encrypted, err = c.cfg.Key.Encrypt(a)
 	return address, encrypted, err

@@ -119,7 +119,7 @@ func wide(char rune) bool {
 	return char >= 'A' && char <= 'Z' && char != 'I' && char != 'J' || strings.ContainsRune("mw%@&", char)
 }
 
-// rare reports whether a character is a Chinese one beyond GB 18030-2000, which a desk's fonts may lack. A font may draw nothing for a
+// rare reports whether a character is a Chinese one beyond GB 18030-2000, which a workstation's fonts may lack. A font may draw nothing for a
 // missing character, and an image cannot find out. So such a character gets a thin frame.
 func rare(char rune) bool {
 	return char >= 0x20000 && char < 0x40000 || char > 0x9fa5 && char <= 0x9fff || char > 0x4db5 && char <= 0x4dbf

@@ -2,7 +2,7 @@
 
 import { api } from "../lib/api.js";
 import { button, h } from "../lib/dom.js";
-import { deskPurpose, setting, t } from "../lib/text.js";
+import { workstationPurpose, setting, t } from "../lib/text.js";
 import { localVerdict } from "./verify.js";
 
 /** Returns the verdict on a code that cannot be sent because no office is signed in. */
@@ -27,7 +27,7 @@ export async function officeHeaders() {
 export async function sendHome(credential, { province, pattern }, headers) {
   const body = new FormData();
   body.set("credential", credential);
-  for (const [name, value] of Object.entries({ province, pattern, purpose: deskPurpose(), clerk: setting("desk") })) {
+  for (const [name, value] of Object.entries({ province, pattern, purpose: workstationPurpose(), clerk: setting("workstation") })) {
     if (value) body.set(name, value);
   }
   api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => {}); // Scanning counts as work.
@@ -35,7 +35,7 @@ export async function sendHome(credential, { province, pattern }, headers) {
     return await api("../v1/verify/receipt", { method: "POST", headers, body, timeout: 30_000 });
   } catch ({ status, message }) {
     if (status !== 400) return { verdict: [401, 403].includes(status) ? signIn() : lost() };
-    return { verdict: localVerdict("indeterminate", "refused", { zh: message, en: message }, { zh: "请检查“设置与帮助”中的内容。", en: "Check the settings of this desk." }) };
+    return { verdict: localVerdict("indeterminate", "refused", { zh: message, en: message }, { zh: "请检查“设置与帮助”中的内容。", en: "Check the settings of this workstation." }) };
   }
 }
 

@@ -10,7 +10,7 @@ import { textOf } from "../lib/verdict.js";
 import { listenForPaging } from "../lib/viewer.js";
 import { Batch, jobsOf } from "./batch.js";
 import { choices, officeHeaders, sendHome, signIn } from "./code.js";
-import { record, startDesk } from "./desk.js";
+import { record, startWorkstation } from "./workstation.js";
 import { tidyErrands } from "./onward.js";
 import { Result } from "./result.js";
 import { pending, sight, verify } from "./verify.js";
@@ -38,7 +38,7 @@ const showMessage = (title, text, action) => show({ element: h("div.wait", sign(
 
 function showWaiting() {
   const title = [
-    h("span.desk-only", t("请扫描对方的亮证码", "Scan the code on the holder's phone")),
+    h("span.workstation-only", t("请扫描对方的亮证码", "Scan the code on the holder's phone")),
     h("span.phone-only", t("请拍对方的亮证码", "Take a photo of the code")),
   ];
   const back = batch && button(t("返回文件清单", "Back to the files"), () => show(batch));
@@ -148,7 +148,7 @@ document.addEventListener("click", ({ target }) => target.closest(".button") && 
 document.addEventListener("node", showConnection);
 listenForPaging(() => view.viewer);
 document.addEventListener("viewed", keepResult); // Reading a page starts the minute again.
-for (const id of ["#desk", "#purpose"]) $(id).addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
+for (const id of ["#workstation", "#purpose"]) $(id).addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
 $("#errands").addEventListener("input", ({ target }) => target.type === "radio" || showWaiting()); // Nor one that lands here.
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
 // Timers stop while a device sleeps.
@@ -169,7 +169,7 @@ new MutationObserver(() => {
 }).observe($("#result"), { childList: true, subtree: true });
 
 startShell({ page: "check" });
-startDesk();
+startWorkstation();
 showWaiting();
 listenForScans(field, { onStart: showReading, onScan: check, onCancel: showWaiting });
 listenForDrops(checkFiles);

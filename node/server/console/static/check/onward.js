@@ -2,7 +2,7 @@
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { holderIn } from "../lib/fields.js";
-import { deskPurpose, t } from "../lib/text.js";
+import { workstationPurpose, t } from "../lib/text.js";
 import { isFile, typeNameOf, typeOf } from "../lib/verdict.js";
 import { officeHeaders } from "./code.js";
 import { post } from "./verify.js";
@@ -56,7 +56,7 @@ export function onwardFrom(v, credential) {
     const shown = await post("../v1/verify?disclose=true", credential, await officeHeaders()).catch(() => null); // The identifier is personal data.
     const { identifier, face = [] } = shown?.credential ?? {};
     if (!identifier) return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
-    return { identifier, province: v.issuer.province, typeName: typeOf(v), holder: holderIn(face), purpose: deskPurpose() };
+    return { identifier, province: v.issuer.province, typeName: typeOf(v), holder: holderIn(face), purpose: workstationPurpose() };
   });
 }
 
@@ -66,5 +66,5 @@ export function onwardFromHome({ province }, licence) {
   if (!identifier?.startsWith("1.2.156.3005.2.")) {
     return searchInstead(t("发码省没有给出证照标识，不能由此调取加注件或提出异议。", "The home gave no identifier, so no copy or objection can start here."));
   }
-  return errandButtons(true, async () => ({ identifier, province, typeName: typeNameOf(licence), holder, holderCode, purpose: deskPurpose() }));
+  return errandButtons(true, async () => ({ identifier, province, typeName: typeNameOf(licence), holder, holderCode, purpose: workstationPurpose() }));
 }

@@ -24,7 +24,7 @@ export function renderReceipt({ verdict: v, province, node, envelope, png }, onC
       pair(t("签发机关", "Issued by"), v.issuer ? `${provinceOf(v)} · ${v.issuer.name}` : provinceOf(v)),
       pair(t(isFile(v) ? "文件摘要" : "证照摘要", "Digest"), v.credential && h("span.mono", v.credential.digest.slice(0, 16).match(/..../g).join(" "))),
       pair(t("答复编号", "Query"), v.home && h("span.mono", v.home.query)),
-      pair(t("核验单位", "Desk"), setting("desk")),
+      pair(t("核验单位", "Workstation"), setting("workstation")),
       pair(t("核验节点", "Node"), `${provinceName(province)} ${node}`),
       pair(t("数据依据", "Evidence"), evidenceOf(v))),
     h("div.proof", qrCode(png), h("div",

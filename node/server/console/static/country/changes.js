@@ -1,6 +1,6 @@
 // What the members have changed in their trust lists, and what looks wrong.
 
-import { count, headline, sheet } from "../lib/board.js";
+import { count, headline, sheet } from "../lib/dashboard.js";
 import { h, notice, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { t, when } from "../lib/text.js";

@@ -1,6 +1,6 @@
 // One member: what is due for it, its state, the evidence against it, its authorities and its history.
 
-import { columns, count, headline, pairs, redraw, sheet } from "../lib/board.js";
+import { columns, count, headline, pairs, redraw, sheet } from "../lib/dashboard.js";
 import { h, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";
 import { ago, date, duration, t, when } from "../lib/text.js";

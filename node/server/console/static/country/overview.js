@@ -1,7 +1,7 @@
 // The state of the country: one sentence, what is due, lists that wait for signatures, warnings, and the members.
 
 import { nodeAddress } from "../lib/api.js";
-import { columns, count, headline, linkGrid, pairs, redraw, scrolling, sheet } from "../lib/board.js";
+import { columns, count, headline, linkGrid, pairs, redraw, scrolling, sheet } from "../lib/dashboard.js";
 import { h, sign } from "../lib/dom.js";
 import { date, duration, t, when } from "../lib/text.js";
 import { warningSheet } from "./changes.js";

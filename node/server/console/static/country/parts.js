@@ -1,7 +1,7 @@
 // What the coordinator's screens share.
 
 import { api } from "../lib/api.js";
-import { redraw } from "../lib/board.js";
+import { redraw } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 

@@ -1,6 +1,6 @@
 // Which members issue each type of credential, starting with the ten that all should recognize.
 
-import { count, headline, scrolling, sheet } from "../lib/board.js";
+import { count, headline, scrolling, sheet } from "../lib/dashboard.js";
 import { fill, h } from "../lib/dom.js";
 import { placeName } from "../lib/provinces.js";
 import { t } from "../lib/text.js";

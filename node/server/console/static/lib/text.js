@@ -1,6 +1,6 @@
 // The user's settings and language, and times in that language.
 
-/** Returns a setting (language, large, desk or tones), or "" if it is not set. */
+/** Returns a setting (language, large, workstation or tones), or "" if it is not set. */
 export function setting(name) {
   try {
     return localStorage.getItem(name) ?? "";
@@ -16,8 +16,8 @@ export function saveSetting(name, value) {
   } catch {}
 }
 
-/** Returns the purpose that the desk sends to other provinces. */
-export const deskPurpose = () => setting("purpose").trim() || "政务服务事项办理";
+/** Returns the purpose that the workstation sends to other provinces. */
+export const workstationPurpose = () => setting("purpose").trim() || "政务服务事项办理";
 
 // A link chooses the language with ?lang=zh or ?lang=en. The parameter leaves the address, or it would undo the user's next switch.
 function linkedLanguage() {

@@ -90,7 +90,7 @@ function nextStep(v) {
   const check = isFile(v)
     ? t("核对文件的内容和当事人，然后办理。", "Check what the file says and about whom, then proceed.")
     : t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed.");
-  return v.credential?.intact ? [t(`按“${showLabel(v)}”`, `Press “${showLabel(v)}”`), h("span.desk-only", t("（F2）", " (F2)")), t("，", ". "), check] : check;
+  return v.credential?.intact ? [t(`按“${showLabel(v)}”`, `Press “${showLabel(v)}”`), h("span.workstation-only", t("（F2）", " (F2)")), t("，", ". "), check] : check;
 }
 
 // Returns the fields that the issuing province shows without a request.

@@ -1,6 +1,6 @@
 // The CRLs that the province fetches: a task, a sheet of the overview, and a screen with every address.
 
-import { columns, headline, redraw, scrolling, sheet } from "../lib/board.js";
+import { columns, headline, redraw, scrolling, sheet } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
 import { clock, date, t } from "../lib/text.js";
 import { ask } from "./data.js";

@@ -1,6 +1,6 @@
 // Nodes and backup: the members of the cluster, and changes to them.
 
-import { columns, headline, pairs, redraw, scrolling } from "../lib/board.js";
+import { columns, headline, pairs, redraw, scrolling } from "../lib/dashboard.js";
 import { button, fill, h, notice, sign } from "../lib/dom.js";
 import { duration, t, when } from "../lib/text.js";
 import { ask } from "./data.js";

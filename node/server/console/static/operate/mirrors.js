@@ -1,6 +1,6 @@
 // The province's mirrors: a task, and a sheet of the overview.
 
-import { columns, count, scrolling, sheet } from "../lib/board.js";
+import { columns, count, scrolling, sheet } from "../lib/dashboard.js";
 import { h } from "../lib/dom.js";
 import { clock, date, duration, t } from "../lib/text.js";
 

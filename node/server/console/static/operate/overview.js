@@ -1,6 +1,6 @@
 // The overview: one sentence, what is due, the provinces, the nodes and the plots.
 
-import { count, headline, linkGrid, redraw, sheet } from "../lib/board.js";
+import { count, headline, linkGrid, redraw, sheet } from "../lib/dashboard.js";
 import { h } from "../lib/dom.js";
 import { clock, date, duration, t } from "../lib/text.js";
 import { crlSheet } from "./crls.js";

@@ -1,6 +1,6 @@
 // Elements and units that the operator's screens share.
 
-import { count } from "../lib/board.js";
+import { count } from "../lib/dashboard.js";
 import { h } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 

@@ -1,6 +1,6 @@
 // Plots of the last 24 hours, over all nodes that responded.
 
-import { sheet } from "../lib/board.js";
+import { sheet } from "../lib/dashboard.js";
 import { h, svg } from "../lib/dom.js";
 import { t } from "../lib/text.js";
 import { size } from "./parts.js";

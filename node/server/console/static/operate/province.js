@@ -1,6 +1,6 @@
 // One province: its standing, what to do, and its issuing authorities.
 
-import { columns, count, headline, pairs, scrolling, sheet } from "../lib/board.js";
+import { columns, count, headline, pairs, scrolling, sheet } from "../lib/dashboard.js";
 import { fill, h, sign } from "../lib/dom.js";
 import { date, t, when } from "../lib/text.js";
 import { namesIn } from "../lib/types.js";

@@ -2,7 +2,7 @@
 
 import { $, button, download, fill, h } from "../lib/dom.js";
 import { firstButton, pause } from "../lib/parts.js";
-import { clock, deskPurpose, t } from "../lib/text.js";
+import { clock, workstationPurpose, t } from "../lib/text.js";
 import { answerSheet, ask, choiceField, listField, matterFields, matterOf, pair, plain, queryForm, queryNumber, showField, textField, unanswered, watch } from "./form.js";
 
 const pollEvery = 2000; // milliseconds
@@ -11,7 +11,7 @@ const pollEvery = 2000; // milliseconds
 export function copyScreen() {
   const [form, answer] = queryForm([
     textField("identifier", t("证照标识", "Identifier")),
-    textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: deskPurpose(), hint: t("会印在加注件上。", "It is printed on the copy.") }),
+    textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose(), hint: t("会印在加注件上。", "It is printed on the copy.") }),
     listField("format", t("文件格式", "Format"), [["pdf", t("PDF（供阅读）", "PDF, for reading")], ["ofd", t("OFD（供归档）", "OFD, for archives")]]),
     choiceField("ground", t("授权方式", "Authorization"), [
       ["phone", t("请持证人在手机上确认", "The holder confirms on the phone"), t("在签发省的应用里，10 分钟内", "In the home province's app, within 10 minutes")],

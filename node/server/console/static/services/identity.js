@@ -2,7 +2,7 @@
 
 import { fill, h } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
-import { deskPurpose, t } from "../lib/text.js";
+import { workstationPurpose, t } from "../lib/text.js";
 import { answerSheet, ask, listField, matterFields, matterOf, plain, queryForm, queryNumber, textField, unanswered } from "./form.js";
 
 const noEvidence = t("这不代表身份有问题，请查验实体证件。", "This is no evidence against the person. Ask for the card.");
@@ -23,7 +23,7 @@ export async function identityScreen() {
       listField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
       textField("name", t("姓名", "Name")),
       textField("number", t("公民身份号码", "Citizen's number")),
-      textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: deskPurpose() }),
+      textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),
       matterFields(),
     ], t("比对", "Compare"), send)),
   ];

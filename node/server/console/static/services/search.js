@@ -2,7 +2,7 @@
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
-import { deskPurpose, t } from "../lib/text.js";
+import { workstationPurpose, t } from "../lib/text.js";
 import { typeNames } from "../lib/types.js";
 import { startErrand } from "./errand.js";
 import { answerSheet, ask, listField, matterFields, matterOf, plain, queryForm, queryNumber, showField, textField, unanswered, watch } from "./form.js";
@@ -28,7 +28,7 @@ export async function searchScreen() {
     textField("typeCode", t("证照类型代码", "Type code")),
     textField("name", t("姓名", "Name")),
     textField("number", t("公民身份号码", "Citizen's number")),
-    textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: deskPurpose() }),
+    textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),
     matterFields(),
   ], t("查找", "Search"), (values, result) => send(values, result, names));
   const { province, type, typeCode } = form.elements;

@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Config holds the dependencies of a Board.
+// Config holds the dependencies of a Manager.
 type Config struct {
 	Dir     string                                          // for the signatures
 	InForce func() *national.Document                       // nil before the first list
@@ -29,8 +29,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// A Board is the drafts that were posted to one node. It is safe for concurrent use. The zero value must be opened first.
-type Board struct {
+// A Manager is the drafts that were posted to one node. It is safe for concurrent use. The zero value must be opened first.
+type Manager struct {
 	cfg   Config
 	store store
 
@@ -49,16 +49,16 @@ type state struct {
 }
 
 // Open creates cfg.Dir if necessary. The drafts that it contains wait again.
-func (b *Board) Open(cfg Config) (err error) {
+func (b *Manager) Open(cfg Config) (err error) {
 	b.cfg = cfg
 	b.store, err = openStore(cfg.Dir)
 	return err
 }
 
 // Waiting returns the lists that wait for signatures. It is cheap unless they have changed. The caller must not modify the result.
-func (b *Board) Waiting() api.NationalDrafts { return b.state().waiting }
+func (b *Manager) Waiting() api.NationalDrafts { return b.state().waiting }
 
-func (b *Board) state() *state {
+func (b *Manager) state() *state {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := &state{inForce: b.cfg.InForce(), waiting: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
@@ -118,7 +118,7 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 // Post durably stores the signatures of an untrusted envelope, and publishes the lists that they complete. It ignores signatures by
 // unknown keys and those that it has, and stops at the first invalid one. So a forgery costs one verification, and a repetition none.
 // Refusals: NotReady, TooLarge, Malformed, UnknownKey, BadSignature, and those of national.Document.CheckContinues.
-func (b *Board) Post(ctx context.Context, raw []byte) error {
+func (b *Manager) Post(ctx context.Context, raw []byte) error {
 	s := b.state()
 	if s.inForce == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been adopted")
@@ -146,7 +146,7 @@ func (b *Board) Post(ctx context.Context, raw []byte) error {
 }
 
 // add fills the slots of the keys that have signed e, and reports whether there are any.
-func (b *Board) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed bool, _ error) {
+func (b *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed bool, _ error) {
 	known := s.find(digest)
 	for _, key := range s.keys {
 		if _, signed := draft.SignatureOf(e, key.ID()); !signed {
@@ -167,7 +167,7 @@ func (b *Board) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed boo
 }
 
 // put stores d, the result of s.check for key, unless the slot has a later list. It then deletes the obsolete slots, which bounds the store.
-func (b *Board) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
+func (b *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
 	b.writing.Lock()
 	defer b.writing.Unlock()
 	at := slot{d.Sequence, key.ID()}
@@ -198,7 +198,7 @@ func (s *state) find(digest trust.Digest) *draft.Draft {
 }
 
 // publish puts complete drafts in force.
-func (b *Board) publish(ctx context.Context) error {
+func (b *Manager) publish(ctx context.Context) error {
 	for _, d := range b.state().drafts {
 		if d.Missing() > 0 || d.Previous != b.cfg.InForce().Digest {
 			continue
@@ -211,7 +211,7 @@ func (b *Board) publish(ctx context.Context) error {
 }
 
 // Run publishes the lists whose publication failed, or whose predecessor has taken effect through another node, until ctx ends.
-func (b *Board) Run(ctx context.Context) error {
+func (b *Manager) Run(ctx context.Context) error {
 	failing := false
 	for tick := time.Tick(time.Second); ; {
 		select {

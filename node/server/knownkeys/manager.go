@@ -1,6 +1,6 @@
 // Package knownkeys speeds up signature checks with precomputed tables (sm2sig.Tables) for anchors, status signers and head keys.
 //
-// A Keeper knows the keys of the anchors that are in memory. In the background it builds a table for each key that has verified 64
+// A Manager knows the keys of the anchors that are in memory. In the background it builds a table for each key that has verified 64
 // signatures, and drops those of keys that left. Verdicts never wait: the library verifies for a key without a table.
 package knownkeys
 
@@ -24,7 +24,7 @@ import (
 // DefaultBudget is the default memory limit of all tables, in bytes: enough for 256 keys.
 const DefaultBudget = 256 * sm2sig.TableSize
 
-// Registry provides the state that a Keeper watches.
+// Registry provides the state that a Manager watches.
 type Registry interface {
 	// View returns the newest applied view.
 	View() *registry.View
@@ -32,8 +32,8 @@ type Registry interface {
 	Changed() <-chan struct{}
 }
 
-// A Keeper maintains the tables for one registry while Run is running.
-type Keeper struct {
+// A Manager maintains the tables for one registry while Run is running.
+type Manager struct {
 	registry Registry
 	log      *slog.Logger
 	open     func(budget int64) (*sm2sig.Tables, error)
@@ -47,20 +47,20 @@ type Keeper struct {
 	tables *sm2sig.Tables // nil until the self-test has passed
 }
 
-// New returns a Keeper whose tables use at most budget bytes; 0 disables them.
-func New(r Registry, budget int64, log *slog.Logger) *Keeper {
-	return newKeeper(r, budget, log, sm2sig.NewTables)
+// New returns a Manager whose tables use at most budget bytes; 0 disables them.
+func New(r Registry, budget int64, log *slog.Logger) *Manager {
+	return newManager(r, budget, log, sm2sig.NewTables)
 }
 
-func newKeeper(r Registry, budget int64, log *slog.Logger, open func(int64) (*sm2sig.Tables, error)) *Keeper {
-	k := &Keeper{registry: r, log: log, open: open, changed: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
+func newManager(r Registry, budget int64, log *slog.Logger, open func(int64) (*sm2sig.Tables, error)) *Manager {
+	k := &Manager{registry: r, log: log, open: open, changed: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
 	k.SetBudget(budget)
 	return k
 }
 
 // SetBudget changes the memory limit. Excess tables are dropped immediately, and Run builds additional ones. It is safe during
 // verification and changes no verdict.
-func (k *Keeper) SetBudget(budget int64) {
+func (k *Manager) SetBudget(budget int64) {
 	if budget < sm2sig.TableSize {
 		budget = 0
 	}
@@ -76,14 +76,14 @@ func (k *Keeper) SetBudget(budget int64) {
 	}
 }
 
-func (k *Keeper) currentTables() *sm2sig.Tables {
+func (k *Manager) currentTables() *sm2sig.Tables {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.tables
 }
 
 // openTables runs the self-test when the tables are first enabled. It returns nil if they never were, or if the test failed.
-func (k *Keeper) openTables() *sm2sig.Tables {
+func (k *Manager) openTables() *sm2sig.Tables {
 	k.mu.Lock()
 	tables, budget := k.tables, k.budget
 	k.mu.Unlock()
@@ -108,7 +108,7 @@ const loadPause = 200 * time.Millisecond
 
 // Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms before it builds the first table, so the
 // test does not delay the node's start. If the test fails, Run logs an error and builds no tables.
-func (k *Keeper) Run(ctx context.Context) error {
+func (k *Manager) Run(ctx context.Context) error {
 	var pause <-chan time.Time // while it runs, loaded keys wait
 	for {
 		changed, tables := k.registry.Changed(), k.openTables()
@@ -138,7 +138,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 }
 
 // follow registers the keys that v's lists have in memory, unless k.lists has those lists.
-func (k *Keeper) follow(v *registry.View) {
+func (k *Manager) follow(v *registry.View) {
 	lists := make(map[trust.Province]*list.Indexed, len(v.Provinces))
 	for code, p := range v.Provinces {
 		if p != nil && p.List != nil {
@@ -163,7 +163,7 @@ func (k *Keeper) follow(v *registry.View) {
 }
 
 // Stats returns the statistics of the tables, or zero if they are disabled.
-func (k *Keeper) Stats() sm2sig.TablesStats {
+func (k *Manager) Stats() sm2sig.TablesStats {
 	tables := k.currentTables()
 	if tables == nil {
 		return sm2sig.TablesStats{}
@@ -171,8 +171,8 @@ func (k *Keeper) Stats() sm2sig.TablesStats {
 	return tables.Stats()
 }
 
-// Register registers the Keeper's metrics; docs/reference/metrics.md lists them.
-func (k *Keeper) Register(r prometheus.Registerer) error {
+// Register registers the Manager's metrics; docs/reference/metrics.md lists them.
+func (k *Manager) Register(r prometheus.Registerer) error {
 	gauge := func(name, help string, value func(sm2sig.TablesStats) float64) error {
 		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(k.Stats()) }))
 	}

@@ -110,7 +110,7 @@ func keys(n int) (all []*sm2sig.PrivateKey) {
 	return all
 }
 
-func TestKeeperFollowsTheLists(t *testing.T) {
+func TestManagerFollowsTheLists(t *testing.T) {
 	all := keys(5)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -158,7 +158,7 @@ func TestKeeperFollowsTheLists(t *testing.T) {
 	})
 }
 
-func TestKeeperOff(t *testing.T) {
+func TestManagerOff(t *testing.T) {
 	var logged bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&logged, nil))
 	for _, c := range []struct {
@@ -174,7 +174,7 @@ func TestKeeperOff(t *testing.T) {
 		logged.Reset()
 		synctest.Test(t, func(t *testing.T) {
 			f := newFake()
-			k := newKeeper(f, c.budget, log, c.open)
+			k := newManager(f, c.budget, log, c.open)
 			key := keys(1)[0]
 			l := held(here, key)
 			f.set(view(map[trust.Province]*list.Indexed{here: l}))
@@ -194,7 +194,7 @@ func TestKeeperOff(t *testing.T) {
 	}
 }
 
-// TestSwitch turns the tables on, off and on again while the Keeper runs.
+// TestSwitch turns the tables on, off and on again while the Manager runs.
 func TestSwitch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()

@@ -59,12 +59,12 @@ type attempt struct {
 	deltaAddresses  []string        // that the complete CRL names
 	failures        int             // in a row
 	pauses          backoff.BackOff // after those failures
-	round           int             // of the keeper, at the start
+	round           int             // of the scheduler, at the start
 	next            time.Time       // by the system's clock, like all timers
 }
 
-// A keeper schedules the fetches.
-type keeper struct {
+// A scheduler decides when each CRL is fetched.
+type scheduler struct {
 	host      *feature.Host
 	fetcher   *fetcher
 	interval  time.Duration
@@ -82,21 +82,21 @@ type keeper struct {
 	attempts map[target]attempt
 }
 
-func (k *keeper) open(h *feature.Host, f *fetcher, interval time.Duration) {
+func (k *scheduler) open(h *feature.Host, f *fetcher, interval time.Duration) {
 	k.host, k.fetcher, k.interval = h, f, interval
 	k.wake, k.slots = make(chan struct{}, 1), make(chan struct{}, maxFetches)
 	k.busy, k.attempts = map[string]bool{}, map[target]attempt{}
 }
 
-func (k *keeper) leading() bool {
+func (k *scheduler) leading() bool {
 	_, _, self := k.host.Registry.Leader()
 	return self
 }
 
-func (k *keeper) now() trust.Time { return trust.TimeOf(k.host.Clock()) }
+func (k *scheduler) now() trust.Time { return trust.TimeOf(k.host.Clock()) }
 
 // run fetches from due addresses until ctx ends.
-func (k *keeper) run(ctx context.Context) error {
+func (k *scheduler) run(ctx context.Context) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	var servers sync.WaitGroup
@@ -115,7 +115,7 @@ func (k *keeper) run(ctx context.Context) error {
 	}
 }
 
-func (k *keeper) wakeUp() {
+func (k *scheduler) wakeUp() {
 	select {
 	case k.wake <- struct{}{}:
 	default:
@@ -123,7 +123,7 @@ func (k *keeper) wakeUp() {
 }
 
 // plan derives the jobs from the trust list, and forgets the attempts for other targets. A node that does not lead has no jobs.
-func (k *keeper) plan() {
+func (k *scheduler) plan() {
 	var held *list.Indexed
 	view := k.host.Registry.View()
 	own := view.Provinces[view.Own]
@@ -164,7 +164,7 @@ func jobsOf(partitions []*registry.Partition) (jobs []*job) {
 }
 
 // claimDue returns the due jobs of all idle servers, and marks those servers busy.
-func (k *keeper) claimDue() map[string][]*job {
+func (k *scheduler) claimDue() map[string][]*job {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	due, now := map[string][]*job{}, time.Now()
@@ -185,7 +185,7 @@ func (k *keeper) claimDue() map[string][]*job {
 
 // fetchFrom does the jobs of one server while this node leads, and then marks the server idle. A server that hangs occupies only
 // maxPerServer slots, and waits its turn for the next.
-func (k *keeper) fetchFrom(ctx context.Context, server string, jobs []*job) {
+func (k *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
 	var group errgroup.Group
 	group.SetLimit(maxPerServer)
 	for _, j := range jobs {
@@ -206,7 +206,7 @@ func (k *keeper) fetchFrom(ctx context.Context, server string, jobs []*job) {
 }
 
 // do fetches from one address and imports the CRL for each partition that names it.
-func (k *keeper) do(ctx context.Context, j *job) {
+func (k *scheduler) do(ctx context.Context, j *job) {
 	k.mu.Lock()
 	round := k.round
 	k.mu.Unlock()
@@ -224,7 +224,7 @@ func (k *keeper) do(ctx context.Context, j *job) {
 }
 
 // record stores the result of an attempt and schedules the next. It logs only the first of consecutive failures.
-func (k *keeper) record(u use, round int, got imported, err error) {
+func (k *scheduler) record(u use, round int, got imported, err error) {
 	k.mu.Lock()
 	a, now := k.attempts[u.target], k.now()
 	if a.complete, a.delta = got.complete != nil, got.delta != nil; a.complete {

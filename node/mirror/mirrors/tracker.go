@@ -31,7 +31,7 @@ const (
 	saveEvery = time.Minute
 )
 
-// Config configures a Board.
+// Config configures a Tracker.
 type Config struct {
 	File     string                    // keeps the last reports
 	Admitted func() []access.Principal // the mirrors, ordered by name
@@ -44,8 +44,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// A Board holds the last report of each mirror. It is safe for concurrent use.
-type Board struct {
+// A Tracker holds the last report of each mirror. It is safe for concurrent use.
+type Tracker struct {
 	cfg Config
 
 	mu   sync.Mutex
@@ -69,13 +69,13 @@ func (m report) after(other report) bool {
 }
 
 // Open reads the reports in cfg.File. A missing or damaged file counts as none.
-func Open(cfg Config) *Board {
-	b := new(Board)
+func Open(cfg Config) *Tracker {
+	b := new(Tracker)
 	b.open(cfg)
 	return b
 }
 
-func (b *Board) open(cfg Config) {
+func (b *Tracker) open(cfg Config) {
 	b.cfg, b.last = cfg, map[string]report{}
 	if data, err := os.ReadFile(cfg.File); err == nil {
 		b.merge(data)
@@ -83,7 +83,7 @@ func (b *Board) open(cfg Config) {
 }
 
 // Note stores a report of the mirror with a name.
-func (b *Board) Note(name string, r *api.MirrorReport) {
+func (b *Tracker) Note(name string, r *api.MirrorReport) {
 	v := b.cfg.View()
 	m := report{AdmittedMirror: api.AdmittedMirror{Heard: b.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
 	m.Settings = r.Settings
@@ -137,7 +137,7 @@ func lag(ours, theirs []api.HeldHead, now trust.Time) (seconds int64, lacking in
 }
 
 // States returns the admitted mirrors, ordered by name.
-func (b *Board) States() (all []api.AdmittedMirror) {
+func (b *Tracker) States() (all []api.AdmittedMirror) {
 	admitted, now := b.cfg.Admitted(), b.cfg.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -160,7 +160,7 @@ func (b *Board) States() (all []api.AdmittedMirror) {
 }
 
 // Settings returns the province settings that the admitted mirrors have reported, ordered by name.
-func (b *Board) Settings() (all []api.SettingsPeer) {
+func (b *Tracker) Settings() (all []api.SettingsPeer) {
 	admitted := b.cfg.Admitted()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -171,14 +171,14 @@ func (b *Board) Settings() (all []api.SettingsPeer) {
 }
 
 // Marshal returns the reports for another member or the file. They are JSON, so that nodes of different versions can read them.
-func (b *Board) Marshal() ([]byte, error) {
+func (b *Tracker) Marshal() ([]byte, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return json.Marshal(b.last)
 }
 
 // merge keeps the newer report of each admitted mirror, and forgets all others. A report from a clock that is ahead would hide later ones.
-func (b *Board) merge(data []byte) {
+func (b *Tracker) merge(data []byte) {
 	var theirs map[string]report
 	if json.Unmarshal(data, &theirs) != nil {
 		return
@@ -197,7 +197,7 @@ func (b *Board) merge(data []byte) {
 }
 
 // Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it does neither.
-func (b *Board) Run(ctx context.Context) error {
+func (b *Tracker) Run(ctx context.Context) error {
 	saved := time.Now()
 	return feature.Poll(ctx, b.cfg.Every, func(ctx context.Context) bool {
 		if len(b.cfg.Admitted()) == 0 {
@@ -214,7 +214,7 @@ func (b *Board) Run(ctx context.Context) error {
 	})
 }
 
-func (b *Board) save() {
+func (b *Tracker) save() {
 	data, err := b.Marshal()
 	if err == nil {
 		err = atomicfile.Replace(b.cfg.File, data, func(string) error { return nil })

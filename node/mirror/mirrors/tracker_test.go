@@ -55,7 +55,7 @@ func config(t *testing.T) Config {
 	}
 }
 
-func wantStandings(t *testing.T, b *Board, want ...api.MirrorStanding) {
+func wantStandings(t *testing.T, b *Tracker, want ...api.MirrorStanding) {
 	t.Helper()
 	var got []api.MirrorStanding
 	for _, m := range b.States() {

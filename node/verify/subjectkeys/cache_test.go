@@ -97,8 +97,8 @@ func (s *source) give(as trust.Digest, k *statuslog.SubjectKey) {
 	s.gives[as] = k
 }
 
-// running opens a keeper and runs it until the test ends or stop is called.
-func running(t *testing.T, cfg Config, from Source) (k *Keeper, stop func()) {
+// running opens a cache and runs it until the test ends or stop is called.
+func running(t *testing.T, cfg Config, from Source) (k *Cache, stop func()) {
 	t.Helper()
 	k, err := Open(cfg)
 	if err != nil {
@@ -122,7 +122,7 @@ func later(d time.Duration) {
 	synctest.Wait()
 }
 
-func TestKeeper(t *testing.T) {
+func TestCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		own, one, two := key(1), key(2), key(3)
@@ -249,7 +249,7 @@ func TestStallingProvince(t *testing.T) {
 
 func TestWrongPassphraseCostsNoKey(t *testing.T) {
 	one, dir := key(1), t.TempDir()
-	open := func(passphrase string) *Keeper {
+	open := func(passphrase string) *Cache {
 		t.Helper()
 		k, err := Open(Config{Dir: dir, Guard: keyfile.Under(passphrase), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {

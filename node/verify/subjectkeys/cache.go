@@ -47,7 +47,7 @@ type Source interface {
 	SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error)
 }
 
-// Config configures a Keeper.
+// Config configures a Cache.
 type Config struct {
 	Dir      string                  // for fetched keys; created if absent, mode 0700
 	Guard    keyfile.Guard           // encrypts the stored keys
@@ -56,8 +56,8 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// A Keeper holds subject keys. Its methods are safe for concurrent use.
-type Keeper struct {
+// A Cache holds subject keys. Its methods are safe for concurrent use.
+type Cache struct {
 	cfg Config
 	own map[trust.Digest]bool
 
@@ -78,8 +78,8 @@ type listing struct {
 
 // Open loads previously fetched keys. Run fetches unreadable ones again. Until then their files stay, because a mistyped passphrase must
 // not cost a mirror without a link its keys.
-func Open(cfg Config) (*Keeper, error) {
-	k := &Keeper{
+func Open(cfg Config) (*Cache, error) {
+	k := &Cache{
 		cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{},
 		busy: map[trust.Province]bool{}, tried: map[listing]time.Time{},
 	}
@@ -108,7 +108,7 @@ func Open(cfg Config) (*Keeper, error) {
 }
 
 // load reads a stored key, or notes that its file is unreadable.
-func (k *Keeper) load(digest trust.Digest) error {
+func (k *Cache) load(digest trust.Digest) error {
 	key, err := loadKey(k.path(digest), digest, k.cfg.Guard)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return err
@@ -123,14 +123,14 @@ func (k *Keeper) load(digest trust.Digest) error {
 }
 
 // SubjectKey returns the key with the given SM3, or nil.
-func (k *Keeper) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+func (k *Cache) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return k.held[digest]
 }
 
 // Missing returns the number of listed keys that this node lacks.
-func (k *Keeper) Missing() int {
+func (k *Cache) Missing() int {
 	missing := 0
 	for digest := range wanted(k.cfg.Registry.View()) {
 		if k.SubjectKey(digest) == nil {
@@ -142,7 +142,7 @@ func (k *Keeper) Missing() int {
 
 // Run fetches missing keys and drops unlisted ones until ctx ends. Provinces are fetched independently, so a slow one delays only its
 // own keys.
-func (k *Keeper) Run(ctx context.Context, from Source) error {
+func (k *Cache) Run(ctx context.Context, from Source) error {
 	pace := time.NewTicker(backoff / 2)
 	defer pace.Stop()
 	var fetchers sync.WaitGroup
@@ -183,7 +183,7 @@ func wanted(view *registry.View) map[trust.Digest][]trust.Province {
 }
 
 // claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It skips provinces that are already busy.
-func (k *Keeper) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
+func (k *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
 	named, due := wanted(view), map[trust.Province][]trust.Digest{}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -201,7 +201,7 @@ func (k *Keeper) claimDue(view *registry.View) map[trust.Province][]trust.Digest
 }
 
 // fetchAll fetches keys of one province and then clears its busy mark.
-func (k *Keeper) fetchAll(ctx context.Context, from Source, code trust.Province, digests []trust.Digest) {
+func (k *Cache) fetchAll(ctx context.Context, from Source, code trust.Province, digests []trust.Digest) {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrent)
 	for _, digest := range digests {
@@ -223,7 +223,7 @@ func (k *Keeper) fetchAll(ctx context.Context, from Source, code trust.Province,
 }
 
 // keep stores a fetched key. If the write fails, the key stays in memory until the node stops.
-func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
+func (k *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
 		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
 	}
@@ -246,7 +246,7 @@ func (k *Keeper) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 }
 
 // forget deletes fetched keys that are no longer listed. It does nothing until a national list is adopted.
-func (k *Keeper) forget(view *registry.View) {
+func (k *Cache) forget(view *registry.View) {
 	if view.National == nil {
 		return
 	}
@@ -254,9 +254,9 @@ func (k *Keeper) forget(view *registry.View) {
 }
 
 // Drop deletes all fetched keys from memory and disk. Run must not be running.
-func (k *Keeper) Drop() { k.keepOnly(nil) }
+func (k *Cache) Drop() { k.keepOnly(nil) }
 
-func (k *Keeper) keepOnly(named map[trust.Digest][]trust.Province) {
+func (k *Cache) keepOnly(named map[trust.Digest][]trust.Province) {
 	maps.DeleteFunc(k.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
 	k.files.Lock()
 	defer k.files.Unlock()
@@ -276,11 +276,11 @@ func (k *Keeper) keepOnly(named map[trust.Digest][]trust.Province) {
 	}
 }
 
-func (k *Keeper) path(digest trust.Digest) string {
+func (k *Cache) path(digest trust.Digest) string {
 	return filepath.Join(k.cfg.Dir, digest.String()+extension)
 }
 
-func (k *Keeper) remove(digest trust.Digest) error {
+func (k *Cache) remove(digest trust.Digest) error {
 	err := os.Remove(k.path(digest))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -1,4 +1,4 @@
-// The column beside the result: the last checks, and the desk's name and tones.
+// The column beside the result: the last checks, and the workstation's name and tones.
 
 import { $, fill, h, sign } from "../lib/dom.js";
 import { clock, date, saveSetting, setting, t } from "../lib/text.js";
@@ -11,11 +11,11 @@ let checks = [];
 let audio;
 
 /** Shows the stored checks and connects the settings. */
-export function startDesk() {
+export function startWorkstation() {
   try {
     checks = JSON.parse(sessionStorage.getItem("checks")) ?? [];
   } catch {} // The list starts empty.
-  for (const name of ["desk", "purpose"]) {
+  for (const name of ["workstation", "purpose"]) {
     const input = $(`#${name}`);
     input.value = setting(name);
     input.oninput = () => {
@@ -44,7 +44,7 @@ export function record(v) {
 }
 
 function render() {
-  fill($(".log h2"), setting("desk") || t("最近核验", "Last checks"), h("span.nowrap", t(`今天 ${countToday()} 次`, `${countToday()} today`)));
+  fill($(".log h2"), setting("workstation") || t("最近核验", "Last checks"), h("span.nowrap", t(`今天 ${countToday()} 次`, `${countToday()} today`)));
   fill($(".log ol"), checks.slice(0, shown).map((check) => {
     const { kind, word } = faceOf(check);
     const note = [check.province, check.reason && textOf(check.reason)].filter(Boolean).join(" · ");
