@@ -165,7 +165,7 @@ func checkConsent(t *testing.T, phone, counter *browsertest.Page, c Console) {
 		}
 		phone.Audit("demo-phone-asked")
 		phone.Press(step.button)
-		counter.WaitText(".errand", step.atCounter)
+		counter.WaitText(".follow-up", step.atCounter)
 		counter.Audit("demo-copy-" + step.state)
 		phone.WaitText(".decided", "已"+step.button)
 		phone.Audit("demo-phone-" + step.state)

@@ -11,7 +11,7 @@ import { listenForPaging } from "../lib/viewer.js";
 import { Batch, jobsOf } from "./batch.js";
 import { choices, officeHeaders, sendHome, signIn } from "./code.js";
 import { record, startWorkstation } from "./workstation.js";
-import { tidyErrands } from "./onward.js";
+import { tidyFollowUps } from "./onward.js";
 import { Result } from "./result.js";
 import { pending, sight, verify } from "./verify.js";
 
@@ -47,7 +47,7 @@ function showWaiting() {
 
 function showReading() {
   if (!lost) fill($("#connection"));
-  tidyErrands();
+  tidyFollowUps();
   scrollTo(0, 0);
   return showMessage(t("正在读取…", "Reading…"), t("上一个结果已收起。", "The last result has been put away."));
 }
@@ -122,7 +122,7 @@ function dismiss() {
     batch = null;
   }
   $("#settings").open = false;
-  if (!$(".receipt")) tidyErrands();
+  if (!$(".receipt")) tidyFollowUps();
   if (!view.closeReceipt?.()) showWaiting();
   field.focus();
 }
@@ -149,7 +149,7 @@ document.addEventListener("node", showConnection);
 listenForPaging(() => view.viewer);
 document.addEventListener("viewed", keepResult); // Reading a page starts the minute again.
 for (const id of ["#workstation", "#purpose"]) $(id).addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
-$("#errands").addEventListener("input", ({ target }) => target.type === "radio" || showWaiting()); // Nor one that lands here.
+$("#follow-ups").addEventListener("input", ({ target }) => target.type === "radio" || showWaiting()); // Nor one that lands here.
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
 // Timers stop while a device sleeps.
 document.addEventListener("visibilitychange", () => view instanceof Result && Date.now() - shownAt > resultLifetime && showWaiting());

@@ -1,11 +1,11 @@
-// Runs an errand in the name of the office. The check page needs no session, so it never locks: the sign-in form appears in the errand.
+// Runs a follow-up in the name of the office. The check page needs no session, so it never locks: the sign-in form appears in the follow-up.
 
 import { api } from "../lib/api.js";
 import { $, fill, h } from "../lib/dom.js";
 import { showUser } from "../lib/shell.js";
 import { signInForm } from "../lib/signin.js";
 import { t } from "../lib/text.js";
-import { startErrand } from "../services/errand.js";
+import { startFollowUp } from "../services/followup.js";
 
 const objection = (user) => !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
 
@@ -22,18 +22,18 @@ async function signIn(element, state) {
   return user;
 }
 
-// Returns the ask of services/form.js for one errand.
+// Returns the ask of services/form.js for one follow-up.
 function askIn(element) {
-  let renewed = false; // Starting an errand counts as work, but polling does not.
+  let renewed = false; // Starting a follow-up counts as work, but polling does not.
   return async (path, json, more) => {
     const state = await api("../v1/session", { timeout: 5000 });
     const user = objection(state.user) ? await signIn(element, state) : state.user;
     const headers = { "Hutong-Session": user.id };
     if (!renewed) renewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
-    if (!element.isConnected) return new Promise(() => {}); // The errand has ended. A sign-in in another window still wakes its form.
+    if (!element.isConnected) return new Promise(() => {}); // The follow-up has ended. A sign-in in another window still wakes its form.
     return api(`../v1/${path}`, { json, headers: { ...headers, ...more }, timeout: 30_000 });
   };
 }
 
-/** Like startErrand. */
-export const startForOffice = (kind, licence) => startErrand(kind, licence, askIn);
+/** Like startFollowUp. */
+export const startForOffice = (kind, licence) => startFollowUp(kind, licence, askIn);

@@ -1,4 +1,4 @@
-// Leads from a result to a copy or an objection. These errands stay on this page, below the result, so nothing is stored or put in an address.
+// Leads from a result to a copy or an objection. These follow-ups stay on this page, below the result, so nothing is stored or put in an address.
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { holderIn } from "../lib/fields.js";
@@ -7,44 +7,44 @@ import { isFile, typeNameOf, typeOf } from "../lib/verdict.js";
 import { officeHeaders } from "./code.js";
 import { post } from "./verify.js";
 
-const tray = $("#errands");
+const tray = $("#follow-ups");
 
-/** Removes the errands, except those that wait or have an unsaved copy. It marks these, so that they do not pass for the next person's. */
-export function tidyErrands() {
-  for (const errand of [...tray.children]) {
-    if (!errand.classList.contains("pending")) errand.remove();
-    else if (!$(".earlier", errand)) errand.prepend(h("p.earlier", t("这是此前的申请，不属于上面的结果。", "This is an earlier request. It does not belong to the result above.")));
+/** Removes the follow-ups, except those that wait or have an unsaved copy. It marks these, so that they do not pass for the next person's. */
+export function tidyFollowUps() {
+  for (const followUp of [...tray.children]) {
+    if (!followUp.classList.contains("pending")) followUp.remove();
+    else if (!$(".earlier", followUp)) followUp.prepend(h("p.earlier", t("这是此前的申请，不属于上面的结果。", "This is an earlier request. It does not belong to the result above.")));
   }
 }
 
 addEventListener("pagehide", () => fill(tray));
 
-// find resolves to a licence of services/errand.js, or to a sentence that says why there is none.
-function errandButton(kind, find) {
-  let errand;
+// find resolves to a licence of services/followup.js, or to a sentence that says why there is none.
+function followUpButton(kind, find) {
+  let followUp;
   const control = button(kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "Object"), async () => {
-    if (errand?.isConnected) return errand.scrollIntoView();
+    if (followUp?.isConnected) return followUp.scrollIntoView();
     for (const other of tray.querySelectorAll(":scope > :not(.pending)")) other.remove();
-    const place = (errand = tray.appendChild(h("p.muted", t("正在读取…", "Loading…"))));
+    const place = (followUp = tray.appendChild(h("p.muted", t("正在读取…", "Loading…"))));
     const [module, licence] = await Promise.all([import("./office.js").catch(() => null), find()]);
     if (!place.isConnected) return;
-    if (module && licence.identifier) errand = module.startForOffice(kind, licence);
-    else errand = notice("open", module ? licence : t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."));
-    place.replaceWith(errand);
-    errand.scrollIntoView({ block: "nearest" });
-    $("h2", errand)?.focus({ preventScroll: true });
-    if (!licence.identifier || !module) errand = null; // The next press tries again.
+    if (module && licence.identifier) followUp = module.startForOffice(kind, licence);
+    else followUp = notice("open", module ? licence : t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."));
+    place.replaceWith(followUp);
+    followUp.scrollIntoView({ block: "nearest" });
+    $("h2", followUp)?.focus({ preventScroll: true });
+    if (!licence.identifier || !module) followUp = null; // The next press tries again.
   });
   return control;
 }
 
-const remark = (...text) => h("p.small.muted.no-errand", text);
+const remark = (...text) => h("p.small.muted.no-follow-up", text);
 
 const searchInstead = (why) => remark(why, " ", h("a", { href: "services.html#search", target: "_blank" }, t("按姓名和号码查找", "Search by name and number")));
 
-function errandButtons(inForce, find) {
+function followUpButtons(inForce, find) {
   if (!isSecureContext) return [remark(t("调取加注件和提出异议需要登录，请使用 https:// 开头的地址。", "Copies and objections need a sign-in, and so the https:// address."))];
-  return [inForce && errandButton("copy", find), errandButton("object", find)];
+  return [inForce && followUpButton("copy", find), followUpButton("object", find)];
 }
 
 /** Returns the buttons that lead on from the verdict on a credential, or a sentence that says why there are none. */
@@ -52,7 +52,7 @@ export function onwardFrom(v, credential) {
   if (!v.credential?.identified) {
     return v.result === "valid" && !v.home && !isFile(v) && searchInstead(t("此证照不带证照标识，不能由此调取加注件或提出异议。", "It carries no identifier, so no copy or objection can start here."));
   }
-  return errandButtons(v.result === "valid", async () => {
+  return followUpButtons(v.result === "valid", async () => {
     const shown = await post("../v1/verify?disclose=true", credential, await officeHeaders()).catch(() => null); // The identifier is personal data.
     const { identifier, face = [] } = shown?.credential ?? {};
     if (!identifier) return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
@@ -66,5 +66,5 @@ export function onwardFromHome({ province }, licence) {
   if (!identifier?.startsWith("1.2.156.3005.2.")) {
     return searchInstead(t("发码省没有给出证照标识，不能由此调取加注件或提出异议。", "The home gave no identifier, so no copy or objection can start here."));
   }
-  return errandButtons(true, async () => ({ identifier, province, typeName: typeNameOf(licence), holder, holderCode, purpose: workstationPurpose() }));
+  return followUpButtons(true, async () => ({ identifier, province, typeName: typeNameOf(licence), holder, holderCode, purpose: workstationPurpose() }));
 }

@@ -56,7 +56,7 @@ export async function awaitConsent(query, result, ask) {
     const until = clock(a.consent.expires);
     fill(result, answerSheet("unread", t("等待持证人确认", "Waiting for the holder"),
       t(`请持证人在 ${until} 前打开签发省的应用确认。确认后这里会自动继续。`, `Ask the holder to confirm in the home province's app by ${until}. This then continues by itself.`),
-      button(t("不再等待", "Stop waiting"), () => (result.closest(".errand") ?? result).remove())));
+      button(t("不再等待", "Stop waiting"), () => (result.closest(".follow-up") ?? result).remove())));
   }
   while (a.consent?.state === "pending" && result.isConnected) {
     await pause(pollEvery);

@@ -4,7 +4,7 @@ import { $, button, fill, h, notice } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
 import { workstationPurpose, t } from "../lib/text.js";
 import { typeNames } from "../lib/types.js";
-import { startErrand } from "./errand.js";
+import { startFollowUp } from "./followup.js";
 import { answerSheet, ask, listField, matterFields, matterOf, plain, queryForm, queryNumber, showField, textField, unanswered, watch } from "./form.js";
 
 // Returns the types that a province's trust list grants, each with its name or else that of an issuer. They are only suggestions, so nothing is verified.
@@ -72,8 +72,8 @@ function hits(a, common) {
     const place = h("div");
     const licence = { ...common, identifier, typeName: name || common.typeName };
     const start = (kind) => () => {
-      for (const other of document.querySelectorAll(".errand:not(.pending)")) other.remove();
-      if (!place.firstChild) fill(place, startErrand(kind, licence, () => ask));
+      for (const other of document.querySelectorAll(".follow-up:not(.pending)")) other.remove();
+      if (!place.firstChild) fill(place, startFollowUp(kind, licence, () => ask));
       $("h2", place).focus();
     };
     return h("li", h("h3", licence.typeName), h("p", h("code.small", identifier)), identifier.startsWith("1.2.156.3005.2.")

@@ -1,4 +1,4 @@
-// An errand gets a copy of a known licence, or objects to it, with nothing typed. The check page and the search start errands.
+// A follow-up gets a copy of a known licence, or objects to it, with nothing typed. The check page and the search start follow-ups.
 
 import { $, button, fill, h } from "../lib/dom.js";
 import { clock, t } from "../lib/text.js";
@@ -8,19 +8,19 @@ import { filingForm } from "./objections.js";
 
 const lifetime = 15 * 60_000; // as that of an idle session
 
-// Keeps the first character, as a home does. An errand may stay on the screen while the next person is served.
+// Keeps the first character, as a home does. A follow-up may stay on the screen while the next person is served.
 const masked = (name) => (name.includes("*") ? name : [...name].map((c, i, all) => (i === 0 && all.length > 1 ? c : "*")).join(""));
 
 /**
- * Starts an errand of the kind "copy" or "object" and returns its element, which the caller attaches at once. Removing it ends the errand.
+ * Starts a follow-up of the kind "copy" or "object" and returns its element, which the caller attaches at once. Removing it ends the follow-up.
  * It has the class "pending" while that would lose something.
  * licence is { identifier, province, typeName, holder, purpose, holderCode?, matter?, case? }. askIn(body) returns a function like ask.
  */
-export function startErrand(kind, licence, askIn) {
+export function startFollowUp(kind, licence, askIn) {
   const body = h("div.pad", { "aria-live": "polite" });
   const about = [licence.typeName, masked(licence.holder ?? ""), clock(Date.now())].filter(Boolean).join(" · ");
   const title = kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "Object");
-  const element = h("section.sheet.errand",
+  const element = h("section.sheet.follow-up",
     h("div.head", h("div", h("h2", { tabindex: -1 }, title), h("p", about)), button(t("关闭", "Close"), () => element.remove())), body);
   setTimeout(() => element.remove(), lifetime);
   if (kind === "copy") getCopy(element, body, { ...licence }, askIn(body));

@@ -20,8 +20,8 @@ import (
 // localType is a type that only the trust list of 上海 knows.
 const localType = "11990000000000001G001"
 
-// TestErrands follows a clerk in 上海 from results and hits to copies and objections. 广东 lets her search; 浙江 lets her only copy.
-func TestErrands(t *testing.T) {
+// TestFollowUps follows a clerk in 上海 from results and hits to copies and objections. 广东 lets her search; 浙江 lets her only copy.
+func TestFollowUps(t *testing.T) {
 	open := func(c *config.Config) {
 		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
 		c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"copy"}}}
@@ -48,10 +48,10 @@ func TestErrands(t *testing.T) {
 	v.search()
 }
 
-func (v *visit) seeErrand(text, state string) {
+func (v *visit) seeFollowUp(text, state string) {
 	v.Helper()
 	v.workstation.WaitText("#main", text)
-	v.workstation.Audit("errand-" + state)
+	v.workstation.Audit("follow-up-" + state)
 	var kept string
 	v.workstation.Eval(`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`, &kept)
 	for _, secret := range []string{v.identifier, citizen, citizenNumber} {
@@ -63,7 +63,7 @@ func (v *visit) seeErrand(text, state string) {
 
 func (v *visit) consent(granted bool) {
 	v.Helper()
-	v.workstation.WaitText(".errand", "等待持证人确认")
+	v.workstation.WaitText(".follow-up", "等待持证人确认")
 	pending := trusttest.Must(v.home.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
 	if len(pending) != 1 || pending[0].Identifier != v.identifier || pending[0].Purpose != "政务服务事项办理" {
 		v.Fatalf("the holder is asked %+v, want one request with her licence and the workstation's purpose", pending)
@@ -85,23 +85,23 @@ func (v *visit) copyFromFile(token, bare string) {
 		v.Errorf("verdicts have %v and %v, want the identifier only with disclose", plain, disclosed)
 	}
 	v.checkOriginal()
-	v.seeErrand("提出异议", "offered")
+	v.seeFollowUp("提出异议", "offered")
 	p.Press("调取加注件")
-	v.seeErrand("请登录，之后会自动继续", "sign-in")
+	v.seeFollowUp("请登录，之后会自动继续", "sign-in")
 	p.SignIn(token)
 	v.consent(false)
-	v.seeErrand("持证人没有同意", "declined")
+	v.seeFollowUp("持证人没有同意", "declined")
 	p.Press("再试一次")
-	v.seeErrand("等待持证人确认", "waiting")
+	v.seeFollowUp("等待持证人确认", "waiting")
 
 	counterPaste(p, bare) // the next person does not end the wait
 	p.WaitText(".verdict.ok", "不带证照标识")
-	if text := p.Text(".verdict > .buttons"); strings.Contains(p.Text(".errand"), citizen) || !strings.Contains(text, "按姓名和号码查找") {
-		v.Errorf("the page offers %q beside %q, want the search and a masked name", text, p.Text(".errand"))
+	if text := p.Text(".verdict > .buttons"); strings.Contains(p.Text(".follow-up"), citizen) || !strings.Contains(text, "按姓名和号码查找") {
+		v.Errorf("the page offers %q beside %q, want the search and a masked name", text, p.Text(".follow-up"))
 	}
-	p.WaitText(".errand", "不属于上面的结果")
+	p.WaitText(".follow-up", "不属于上面的结果")
 	v.consent(true)
-	v.seeErrand("已收到加注件", "received")
+	v.seeFollowUp("已收到加注件", "received")
 	p.Press("保存 PDF")
 	p.Wait(`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`)
 }
@@ -109,17 +109,17 @@ func (v *visit) copyFromFile(token, bare string) {
 func (v *visit) objectFromFile(token string) {
 	p := v.workstation
 	v.checkOriginal()
-	p.Wait(`!document.querySelector(".errand")`)
+	p.Wait(`!document.querySelector(".follow-up")`)
 	p.Press("提出异议")
 	chooseRadio(p, "certificateExpiringDate")
-	v.seeErrand("有误的事项", "objection")
+	v.seeFollowUp("有误的事项", "objection")
 	p.Fill("#ground", "HT1:6BF")
-	p.Wait(`!document.querySelector(".verdict") && !document.querySelector(".errand form").checkValidity()`)
+	p.Wait(`!document.querySelector(".verdict") && !document.querySelector(".follow-up form").checkValidity()`)
 	p.Fill("#ground", "")
 	p.Eval(`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`, nil)
 	p.Press("提交给签发机关")
 	p.SignIn(token)
-	v.seeErrand("异议已提交", "filed")
+	v.seeFollowUp("异议已提交", "filed")
 	got := trusttest.Must(client.Objections{Client: v.home.Client, Token: v.store.Authority.Token}.List(v.Context(), "")).Objections
 	if len(got) != 1 || got[0].Claim.Identifier != v.identifier || got[0].Claim.Item != "certificateExpiringDate" {
 		v.Errorf("the issuer has %+v, want one objection to the expiry of the licence", got)
@@ -134,7 +134,7 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 	p.Press("提出异议")
 	chooseRadio(p, "status")
 	p.Press("提交给签发机关")
-	p.WaitText(".errand", "请登录")
+	p.WaitText(".follow-up", "请登录")
 	p.Eval(`document.querySelector("#code").focus()`, nil)
 	counterPaste(p, next)
 	p.WaitText(".verdict.ok", "不带证照标识")
@@ -149,7 +149,7 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 	v.checkOriginal() // takes longer than the objection would
 	var sent bool
 	if p.Eval(`asked.some((address) => address.endsWith("/objections"))`, &sent); sent {
-		v.Error("the objection of a removed errand was sent")
+		v.Error("the objection of a removed follow-up was sent")
 	}
 }
 
@@ -158,13 +158,13 @@ func (v *visit) copyFromLiveCode() {
 	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], v.identifier)))
 	p.WaitText(".shown", "调取加注件")
 	p.Press("调取加注件")
-	v.seeErrand("已收到加注件", "live-code") // showing the code was the consent
+	v.seeFollowUp("已收到加注件", "live-code") // showing the code was the consent
 	p.Press("关闭")
 
 	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[1], v.identifier)))
 	p.WaitText("#result", "没有送往任何省份") // a bare number, although only one province has its shape
 	p.Press("广东")
-	v.seeErrand("发码省没有给出证照标识", "live-code-without")
+	v.seeFollowUp("发码省没有给出证照标识", "live-code-without")
 }
 
 func (v *visit) copyByLaw(store *nodetest.Store) {
@@ -173,7 +173,7 @@ func (v *visit) copyByLaw(store *nodetest.Store) {
 	v.workstation.Upload("#files", counterFile(v.T, v.TempDir(), "other.ofd", file))
 	v.workstation.WaitText(".verdict.ok", "浙江")
 	v.workstation.Press("调取加注件")
-	v.workstation.WaitText(".errand", "已收到加注件")
+	v.workstation.WaitText(".follow-up", "已收到加注件")
 }
 
 func (v *visit) search() {
@@ -186,7 +186,7 @@ func (v *visit) search() {
 		p.Eval(`Object.assign(document.querySelector("#type"), { value: "other" }).dispatchEvent(new Event("input", { bubbles: true }))`, nil)
 		p.Fill("#typeCode", nodetest.LicenceType)
 		p.Eval(`document.querySelector("form").requestSubmit()`, nil)
-		v.seeErrand(want, "search-"+state)
+		v.seeFollowUp(want, "search-"+state)
 	}
 	find("330000", citizen, "本单位没有查找权限", "no-right")
 	find("440000", "示例乙", "没有找到", "other-name")
@@ -194,10 +194,10 @@ func (v *visit) search() {
 	p.Wait(`audit.focus(".hits button", "调取加注件")`)
 	p.Keys(" ")
 	v.consent(true)
-	v.seeErrand("已收到加注件", "search-copy")
+	v.seeFollowUp("已收到加注件", "search-copy")
 	p.Press("保存 PDF")
 	p.Press("提出异议")
-	v.seeErrand("有误的事项", "search-objection")
+	v.seeFollowUp("有误的事项", "search-objection")
 
 	p.Eval(`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`, nil)
 	p.Wait(fmt.Sprintf(`document.querySelector("#type option[value='%s']")`, localType))
