@@ -98,7 +98,7 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		"a foreign batch":     {func(*cluster, *node) []byte { return store.PartKey(consensustest.Foreign, 0, 0) }, 5, "leaf 0 of the log of 330000"},
 		"a subtree's root":    {func(*cluster, *node) []byte { return store.NodeKey(own, 3, 1) }, 7, "root 1 of level 3 of the log of 310000: it is stored as"},
 		"a larger one's":      {func(*cluster, *node) []byte { return store.NodeKey(own, 4, 0) }, 32, "root 0 of level 4 of the log of 310000"},
-		"a mark":              {func(*cluster, *node) []byte { return store.MarkKey(own, 2) }, 3, "leaf 2 of the log of 310000"},
+		"leaf metadata":       {func(*cluster, *node) []byte { return store.LeafMetadataKey(own, 2) }, 3, "leaf 2 of the log of 310000"},
 		"an event": {func(*cluster, *node) []byte {
 			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
 		}, 0, "leaf 1 of the log of 310000: event 0"},

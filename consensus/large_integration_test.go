@@ -19,7 +19,7 @@ import (
 // A foreign key can validate any number of leaves. Each command marks a bounded number, so other writes are not delayed.
 func TestLeavesAreMarkedInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const leaves = state.MaxMarks + 100
+		const leaves = state.MaxVerifiedLeaves + 100
 		var mu sync.Mutex
 		var marked []int
 		c := startCluster(t, 1, func(cfg *Config) {
@@ -57,13 +57,13 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 		if err := m.AdoptUpdate(t.Context(), update(p, l, leaves)); err != nil {
 			t.Fatal(err)
 		}
-		if want := []int{0, state.MaxMarks, 100}; !slices.Equal(marked, want) {
+		if want := []int{0, state.MaxVerifiedLeaves, 100}; !slices.Equal(marked, want) {
 			t.Errorf("commands mark %d leaves, want %d", marked, want)
 		}
 		if n := len(m.View().Provinces[foreign].NotCounting); n != 0 {
 			t.Errorf("%d leaves do not count, want none", n)
 		}
-		for _, number := range []int{0, state.MaxMarks - 1, state.MaxMarks, leaves - 1} {
+		for _, number := range []int{0, state.MaxVerifiedLeaves - 1, state.MaxVerifiedLeaves, leaves - 1} {
 			checkEvents(t, m, foreign, consensustest.Revoked(fmt.Sprint(number)), 1)
 		}
 	})

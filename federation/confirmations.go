@@ -8,28 +8,28 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// maxMarks bounds the marks of one target. A leaf before the oldest mark gets that mark's time.
-const maxMarks = 1024
+// maxConfirmations bounds the confirmations of one target. A leaf before the oldest confirmation gets that confirmation's time.
+const maxConfirmations = 1024
 
-// A mark is the time at which a target first confirmed a size of the own log.
-type mark struct {
+// A confirmation is the time at which a target first confirmed a size of the own log.
+type confirmation struct {
 	epoch, size uint64
 	at          time.Time
 }
 
-// mark records that the target has adopted doc. The caller holds pusher.mu.
-func (t *target) mark(doc *head.Document) {
+// confirm records that the target has adopted doc. The caller holds pusher.mu.
+func (t *target) confirm(doc *head.Document) {
 	t.owing = time.Time{}
-	marks := t.marks
-	if n := len(marks); n > 0 {
-		if last := marks[n-1]; last.epoch != doc.Epoch {
-			marks = nil
+	confirmations := t.confirmations
+	if n := len(confirmations); n > 0 {
+		if last := confirmations[n-1]; last.epoch != doc.Epoch {
+			confirmations = nil
 		} else if last.size >= doc.Log.Size {
 			return
 		}
 	}
-	marks = append(marks, mark{doc.Epoch, doc.Log.Size, time.Now()})
-	t.marks = marks[max(0, len(marks)-maxMarks):]
+	confirmations = append(confirmations, confirmation{doc.Epoch, doc.Log.Size, time.Now()})
+	t.confirmations = confirmations[max(0, len(confirmations)-maxConfirmations):]
 }
 
 // Confirmations returns the provinces that have confirmed a head that pins at least size leaves of the own log, each with a time
@@ -37,11 +37,11 @@ func (t *target) mark(doc *head.Document) {
 func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
-	pins := func(m mark) bool { return m.epoch == epoch && m.size >= size }
+	pins := func(m confirmation) bool { return m.epoch == epoch && m.size >= size }
 	confirmed := map[trust.Province]time.Time{}
 	for to, t := range n.pusher.targets {
-		if i := slices.IndexFunc(t.marks, pins); i >= 0 {
-			confirmed[to] = t.marks[i].at
+		if i := slices.IndexFunc(t.confirmations, pins); i >= 0 {
+			confirmed[to] = t.confirmations[i].at
 		}
 	}
 	return confirmed
@@ -62,8 +62,8 @@ func (p *pusher) stillWorking(t *target) {
 
 // confirmedSize returns the number of leaves of the own log that the target has confirmed. The caller holds pusher.mu.
 func (t *target) confirmedSize(epoch uint64) uint64 {
-	if n := len(t.marks); n > 0 {
-		if last := t.marks[n-1]; last.epoch == epoch {
+	if n := len(t.confirmations); n > 0 {
+		if last := t.confirmations[n-1]; last.epoch == epoch {
 			return last.size
 		}
 	}

@@ -34,13 +34,13 @@ type pusher struct {
 
 // A target is a province that receives heads. pusher.mu guards it.
 type target struct {
-	code    trust.Province
-	waiting *head.Document // the newest head that has not been sent, or nil
-	offered trust.Digest   // the last head that was queued
-	has     estimate
-	marks   []mark    // in ascending order of size
-	owing   time.Time // since when it has neither confirmed nor worked on a queued head; zero: it owes none
-	running bool
+	code          trust.Province
+	waiting       *head.Document // the newest head that has not been sent, or nil
+	offered       trust.Digest   // the last head that was queued
+	has           estimate
+	confirmations []confirmation // in ascending order of size
+	owing         time.Time      // since when it has neither confirmed nor worked on a queued head; zero: it owes none
+	running       bool
 }
 
 // An estimate is the log and the trust list that a target probably holds.
@@ -260,7 +260,7 @@ func (p *pusher) observe(code trust.Province, ours *head.Document, theirs wire.P
 	has := estimate{theirs.Size, t.has.list}
 	if theirs.Digest == ours.Digest {
 		has.list = ours.TrustList.Digest
-		t.mark(ours)
+		t.confirm(ours)
 	}
 	t.has = has
 }
@@ -271,7 +271,7 @@ func (p *pusher) confirm(t *target, doc *head.Document) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t.has = estimate{doc.Log.Size, doc.TrustList.Digest}
-	t.mark(doc)
+	t.confirm(doc)
 	if p.confirmed == nil || older(p.confirmed, doc) {
 		p.confirmed = doc
 		close(p.changed)

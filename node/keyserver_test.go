@@ -212,7 +212,7 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	becomes(t, ctx, leader, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
 }
 
-func TestRestoreBelowAMark(t *testing.T) {
+func TestRestoreBelowAHighWaterMark(t *testing.T) {
 	p, keyServers := startHeld(t, t.Context(), 1, false)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -235,6 +235,6 @@ func TestRestoreBelowAMark(t *testing.T) {
 		report := examine(ctx, p.here)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys repair"), nil
 	}))
-	trusttest.Must(keyServers[p.here].Server.ResetMark("head/"+string(home), "restored"))
+	trusttest.Must(keyServers[p.here].Server.ResetHighWaterMark("head/"+string(home), "restored"))
 	awaitHeads(t, ctx, p.there)
 }

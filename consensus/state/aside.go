@@ -23,8 +23,8 @@ func (l *statusLog) setAside(b *store.Batch, from uint64) error {
 		if err != nil {
 			return err
 		}
-		var k mark
-		if err := loadInto(b, l.db().markKey(index), &k); err != nil {
+		var k leafMetadata
+		if err := loadInto(b, l.db().metadataKey(index), &k); err != nil {
 			return err
 		}
 		b.Set(store.AsideKey(l.code, k.Position), encode(asideLeaf{Raw: raw, Verified: k.Verified}))

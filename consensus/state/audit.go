@@ -34,7 +34,7 @@ func LogOf(v store.Reader, p trust.Province) (l Log, ok bool, err error) {
 // At returns the tree of the first size leaves, which may include staged ones. The leaves must be stored.
 func (l Log) At(v store.Reader, size uint64) (*statuslog.Tree, error) { return l.db.tree(v, size) }
 
-// CheckStored compares a stored leaf with the mark and the events derived from it. It returns the batch and whether the mark records a
+// CheckStored compares a stored leaf with the metadata and the events derived from it. It returns the batch and whether the metadata records a
 // verified signature. It does not verify the signature.
 func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*statuslog.SignedBatch, bool, error) {
 	leaf, s, err := readLeaf(raw)
@@ -44,12 +44,12 @@ func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*s
 	if leaf.Position < index {
 		return nil, false, fmt.Errorf("the leaf says position %d, want at least %d", leaf.Position, index)
 	}
-	var k mark
-	if err := loadInto(v, store.MarkKey(p, index), &k); err != nil {
-		return nil, false, fmt.Errorf("reading its mark: %w", err)
+	var k leafMetadata
+	if err := loadInto(v, store.LeafMetadataKey(p, index), &k); err != nil {
+		return nil, false, fmt.Errorf("reading its metadata: %w", err)
 	}
-	if k != markOf(s, leaf.Position, k.Verified) {
-		return nil, false, fmt.Errorf("its mark says batch %d of %s, the leaf has %d of %s", k.Number, k.Authority, s.Number, s.Authority)
+	if k != metadataOf(s, leaf.Position, k.Verified) {
+		return nil, false, fmt.Errorf("its metadata says batch %d of %s, the leaf has %d of %s", k.Number, k.Authority, s.Number, s.Authority)
 	}
 	check := func(what string, n int, key, want []byte) {
 		same := false

@@ -117,12 +117,12 @@ type StageLeaves struct {
 type MarkLeaves struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
-	Verified []uint64 // indexes in the log, staged leaves included; at most MaxMarks
+	Verified []uint64 // indexes in the log, staged leaves included; at most MaxVerifiedLeaves
 }
 
-// MaxMarks bounds the leaves that one command marks as verified. Another province controls their number and could otherwise stall all
+// MaxVerifiedLeaves bounds the leaves that one command marks as verified. Another province controls their number and could otherwise stall all
 // writes.
-const MaxMarks = 4096
+const MaxVerifiedLeaves = 4096
 
 // RecordEquivocation stores two validly signed heads of one epoch that contradict each other.
 type RecordEquivocation struct {

@@ -75,8 +75,8 @@ func keepCut(b *store.Batch, l *statusLog, from uint64) (err error) {
 	}
 	lengths := map[history]int{}
 	for index := from; index < l.tree.Size(); index++ {
-		var k mark
-		if err := loadInto(b, l.db().markKey(index), &k); err != nil {
+		var k leafMetadata
+		if err := loadInto(b, l.db().metadataKey(index), &k); err != nil {
 			return err
 		}
 		if !k.Verified || k.Province != l.code {

@@ -114,7 +114,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 
 	change(func(b *store.Batch) {
 		b.Set(key, kept)
-		b.DeleteRange(store.MarkKey(code, 0), store.MarkKey(code, countStep)) // reading them now fails
+		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, countStep)) // reading them now fails
 	})
 	m.reload()
 	r.cutHead(later + 2)

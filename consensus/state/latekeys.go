@@ -44,7 +44,7 @@ func (l Log) StagedVerifiable(v store.Reader, c *statuslog.Counter, to uint64, b
 }
 
 func (db logStore) verifiable(v store.Reader, c *statuslog.Counter, from, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
-	err = db.eachMark(v, from, to, func(index uint64, k *mark) error {
+	err = db.eachMetadata(v, from, to, func(index uint64, k *leafMetadata) error {
 		good, err := bad.verify(v, db.code, k, c)
 		if good {
 			indexes = append(indexes, index)
@@ -66,7 +66,7 @@ type BadLeaves struct {
 const maxBadLeaves = 1 << 19
 
 // verify reports whether a leaf that is marked as unverified verifies under the keys of c.
-func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *mark, c *statuslog.Counter) (bool, error) {
+func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *leafMetadata, c *statuslog.Counter) (bool, error) {
 	key, _ := c.Key(k.meta())
 	if k.Verified || key == nil {
 		return false, nil
@@ -112,10 +112,10 @@ func (m *Machine) markLeaves(b *store.Batch, c *MarkLeaves) error {
 	return p.log.setVerified(b, c.Verified)
 }
 
-// checkIndexes rejects more than MaxMarks indexes, and indexes beyond the log.
+// checkIndexes rejects more than MaxVerifiedLeaves indexes, and indexes beyond the log.
 func checkIndexes(indexes []uint64, size uint64) error {
-	if len(indexes) > MaxMarks {
-		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d", len(indexes), MaxMarks)
+	if len(indexes) > MaxVerifiedLeaves {
+		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d", len(indexes), MaxVerifiedLeaves)
 	}
 	for _, index := range indexes {
 		if index >= size {
@@ -128,8 +128,8 @@ func checkIndexes(indexes []uint64, size uint64) error {
 // setVerified marks stored leaves as verified. The caller has checked the indexes.
 func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
 	for _, index := range indexes {
-		var k mark
-		key := l.db().markKey(index)
+		var k leafMetadata
+		key := l.db().metadataKey(index)
 		if err := loadInto(b, key, &k); err != nil {
 			return err
 		}

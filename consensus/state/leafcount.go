@@ -37,7 +37,7 @@ func (t *leafCount) counting() (*statuslog.Counter, error) {
 }
 
 // add counts the next leaf of the log.
-func (t *leafCount) add(k *mark) error {
+func (t *leafCount) add(k *leafMetadata) error {
 	if t.facts == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (t *leafCount) addStored(r store.Reader, db logStore, from, to uint64) erro
 	if t.facts == nil {
 		return nil
 	}
-	return db.eachMark(r, from, to, func(_ uint64, k *mark) error { return t.add(k) })
+	return db.eachMetadata(r, from, to, func(_ uint64, k *leafMetadata) error { return t.add(k) })
 }
 
 // under reports whether t counts under the trust list with this digest.
@@ -105,7 +105,7 @@ func Count(v store.Reader, p *registry.Province, f *Facts, verified []uint64) (*
 	for _, index := range verified {
 		added[index] = true
 	}
-	err := logStore{p.Code}.eachMark(v, 0, p.Log.Size, func(index uint64, k *mark) error {
+	err := logStore{p.Code}.eachMetadata(v, 0, p.Log.Size, func(index uint64, k *leafMetadata) error {
 		k.Verified = k.Verified || added[index]
 		return t.add(k)
 	})
@@ -245,7 +245,7 @@ func (l *statusLog) loadCount(v store.Reader) error {
 	return nil
 }
 
-// recount counts all leaves again from their marks.
+// recount counts all leaves again from their metadata.
 func (l *statusLog) recount(r store.Reader) error {
 	l.leafCount = leafCount{facts: l.leafCount.facts}
 	return l.countFrom(r, 0)

@@ -41,9 +41,9 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	}
 
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.Batch(held.Log.Size+1, consensustest.Revoked("meanwhile"))}})
-	marks := map[string][]byte{}
-	first, last := store.MarkKey(code, 0), store.MarkKey(code, held.Log.Size)
-	if err := v.Scan(first, last, func(key, value []byte) error { marks[string(key)] = append([]byte(nil), value...); return nil }); err != nil {
+	metadata := map[string][]byte{}
+	first, last := store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, held.Log.Size)
+	if err := v.Scan(first, last, func(key, value []byte) error { metadata[string(key)] = append([]byte(nil), value...); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	b := m.store.NewBulkBatch()
@@ -58,7 +58,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	}
 
 	b = m.store.NewBulkBatch()
-	for key, value := range marks {
+	for key, value := range metadata {
 		b.Set([]byte(key), value)
 	}
 	if err := b.Commit(); err != nil {

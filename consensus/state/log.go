@@ -52,11 +52,11 @@ type newLeaf struct {
 	signed *statuslog.SignedBatch
 }
 
-// putLeaf stores a leaf with its mark, batch key and events, and adds the events to the entry's digest. It does not extend the tree.
+// putLeaf stores a leaf with its metadata, batch key and events, and adds the events to the entry's digest. It does not extend the tree.
 func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 	s := leaf.signed
 	StoreLeaf(l.code, leaf.Leaf, leaf.raw, s, b.Set)
-	b.Set(l.db().markKey(leaf.index), StoredMark(s, leaf.Position, verified))
+	b.Set(l.db().metadataKey(leaf.index), StoredLeafMetadata(s, leaf.Position, verified))
 	b.Set(store.BatchKey(l.code, s.Digest), encode(leaf.Position))
 	keys, key := store.NewLeafIndex(l.code, s.Authority, leaf.Position), []byte(nil)
 	for i := range s.Events {
@@ -85,7 +85,7 @@ func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, position ui
 	l.putLeaf(b, &newLeaf{leaf, index, raw, s}, verified)
 	l.tree.AppendNoting(raw, l.db().putNodes(b))
 	l.end = endAfter(leaf)
-	k := markOf(s, leaf.Position, verified)
+	k := metadataOf(s, leaf.Position, verified)
 	return receipt(index, leaf, s), l.leafCount.add(&k)
 }
 

@@ -15,10 +15,10 @@ type logStore struct {
 	code trust.Province
 }
 
-func (s logStore) markKey(index uint64) []byte { return store.MarkKey(s.code, index) }
+func (s logStore) metadataKey(index uint64) []byte { return store.LeafMetadataKey(s.code, index) }
 
-// A mark contains the data needed to count a leaf, so that a new trust list does not require parsing all leaves.
-type mark struct {
+// leafMetadata contains the data needed to count a leaf, so that a new trust list does not require parsing all leaves.
+type leafMetadata struct {
 	_         struct{} `cbor:",toarray"`
 	Province  trust.Province
 	Authority string
@@ -26,22 +26,22 @@ type mark struct {
 	KeyID     trust.KeyID
 	Operator  bool
 	Verified  bool   // the signature verifies under the key with this id
-	Position  uint64 // at least the leaf's index, which is in the mark's key
+	Position  uint64 // at least the leaf's index, which is in the metadata's key
 }
 
-func markOf(s *statuslog.SignedBatch, position uint64, verified bool) mark {
-	return mark{
+func metadataOf(s *statuslog.SignedBatch, position uint64, verified bool) leafMetadata {
+	return leafMetadata{
 		Province: s.Province, Authority: s.Authority, Number: s.Number, KeyID: s.KeyID, Operator: s.Operator,
 		Verified: verified, Position: position,
 	}
 }
 
-// StoredMark returns the value of a leaf's store.MarkKey.
-func StoredMark(s *statuslog.SignedBatch, position uint64, verified bool) []byte {
-	return encode(markOf(s, position, verified))
+// StoredLeafMetadata returns the value of a leaf's store.LeafMetadataKey.
+func StoredLeafMetadata(s *statuslog.SignedBatch, position uint64, verified bool) []byte {
+	return encode(metadataOf(s, position, verified))
 }
 
-func (k *mark) meta() statuslog.LeafMeta {
+func (k *leafMetadata) meta() statuslog.LeafMeta {
 	return statuslog.LeafMeta{
 		Position: k.Position, Province: k.Province, Authority: k.Authority, Number: k.Number,
 		KeyID: k.KeyID, Operator: k.Operator,
@@ -87,29 +87,29 @@ func (s logStore) prefix(r store.Reader, size uint64) (*statuslog.Tree, logEnd, 
 	return tree, endAfter(last), err
 }
 
-// eachMark calls f with the marks at [from, to), all of which must exist.
-func (s logStore) eachMark(r store.Reader, from, to uint64, f func(index uint64, k *mark) error) error {
+// eachMetadata calls f with the metadata at [from, to), all of which must exist.
+func (s logStore) eachMetadata(r store.Reader, from, to uint64, f func(index uint64, k *leafMetadata) error) error {
 	if from == to {
 		return nil
 	}
 	index := from
-	err := scan(r, s.markKey(from), s.markKey(to), func(_ []byte, k *mark) error {
+	err := scan(r, s.metadataKey(from), s.metadataKey(to), func(_ []byte, k *leafMetadata) error {
 		index++
 		return f(index-1, k)
 	})
 	if err == nil && index != to {
-		err = fmt.Errorf("the database has marks of %s up to %d, want %d", s.code, index, to)
+		err = fmt.Errorf("the database has leaf metadata of %s up to %d, want %d", s.code, index, to)
 	}
 	return err
 }
 
-// find returns the index and mark of the leaf with a position. The mark is nil if there is no such leaf. The search covers the indexes
+// find returns the index and metadata of the leaf with a position. The metadata is nil if there is no such leaf. The search covers the indexes
 // from low to position, because positions rise with the index and are never below it.
-func (s logStore) find(r store.Reader, position, low, size uint64) (uint64, *mark, error) {
+func (s logStore) find(r store.Reader, position, low, size uint64) (uint64, *leafMetadata, error) {
 	for high := min(position+1, size); low < high; {
 		index := low + (high-low)/2
-		var k mark
-		switch found, err := loadOptional(r, s.markKey(index), &k); {
+		var k leafMetadata
+		switch found, err := loadOptional(r, s.metadataKey(index), &k); {
 		case err != nil:
 			return 0, nil, err
 		case !found || k.Position > position:
@@ -143,13 +143,13 @@ func (s logStore) receipt(r store.Reader, digest trust.Digest) (Receipt, bool, e
 	return receipt(index, leaf, signed), true, nil
 }
 
-// dropLeaf deletes a leaf with its mark, batch key and events, and returns the number of keys. It leaves the tree nodes.
+// dropLeaf deletes a leaf with its metadata, batch key and events, and returns the number of keys. It leaves the tree nodes.
 func (s logStore) dropLeaf(b *store.Batch, index uint64) (keys int, err error) {
 	leaf, signed, err := s.batch(b, index)
 	if err != nil {
 		return 0, err
 	}
-	b.Delete(s.markKey(index))
+	b.Delete(s.metadataKey(index))
 	b.Delete(store.BatchKey(s.code, signed.Digest))
 	for n := range partsOf(signed) {
 		b.Delete(store.PartKey(s.code, leaf.Position, uint8(n)))
@@ -175,7 +175,7 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 // EachLeafMeta calls f with the metadata of each leaf of p's log at the indexes [from, to), and with whether its signature was verified,
 // until f returns an error. It reads no leaf.
 func EachLeafMeta(r store.Reader, p *registry.Province, from, to uint64, f func(index uint64, m statuslog.LeafMeta, verified bool) error) error {
-	return logStore{p.Code}.eachMark(r, from, to, func(index uint64, k *mark) error { return f(index, k.meta(), k.Verified) })
+	return logStore{p.Code}.eachMetadata(r, from, to, func(index uint64, k *leafMetadata) error { return f(index, k.meta(), k.Verified) })
 }
 
 // LeafAt returns the leaf with a position in p's log, and its index. The leaf is nil if the log has no such position.

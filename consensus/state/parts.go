@@ -150,8 +150,8 @@ func leafAt(r store.Reader, code trust.Province, position uint64) (leaf []byte, 
 	return leaf, err
 }
 
-// marksAhead bounds the marks that EachLeaf reads before their leaves.
-const marksAhead = 64
+// metadataAhead bounds the metadata that EachLeaf reads before their leaves.
+const metadataAhead = 64
 
 // EachLeaf calls f with the stored leaves at the indexes [from, to), until f returns an error. f must not keep raw.
 func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw []byte) error) error {
@@ -159,12 +159,12 @@ func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw [
 		return nil
 	}
 	var first, end uint64 // consecutive positions, which one scan reads
-	err := scan(r, store.MarkKey(code, from), store.MarkKey(code, to), func(key []byte, k *mark) (err error) {
-		if string(key) != string(store.MarkKey(code, from)) {
-			return fmt.Errorf("the database lacks the mark of leaf %d of %s", from, code)
+	err := scan(r, store.LeafMetadataKey(code, from), store.LeafMetadataKey(code, to), func(key []byte, k *leafMetadata) (err error) {
+		if string(key) != string(store.LeafMetadataKey(code, from)) {
+			return fmt.Errorf("the database lacks the metadata of leaf %d of %s", from, code)
 		}
 		from++
-		if k.Position != end || end-first == marksAhead {
+		if k.Position != end || end-first == metadataAhead {
 			err = joinParts(r, code, first, end, f)
 			first = k.Position
 		}
@@ -179,8 +179,8 @@ func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw [
 
 // Leaf returns the bytes of the leaf at an index, which must exist.
 func Leaf(r store.Reader, code trust.Province, index uint64) ([]byte, error) {
-	var k mark
-	if err := loadInto(r, store.MarkKey(code, index), &k); err != nil {
+	var k leafMetadata
+	if err := loadInto(r, store.LeafMetadataKey(code, index), &k); err != nil {
 		return nil, err
 	}
 	return leafAt(r, code, k.Position)

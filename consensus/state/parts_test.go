@@ -217,17 +217,17 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 }
 
 // A survey that skipped a leaf would omit its revocations from an offline pack.
-func TestMissingMarkIsAnError(t *testing.T) {
+func TestMissingLeafMetadataIsAnError(t *testing.T) {
 	for index := range uint64(3) {
 		r := newReplicas(t, 1, 2)
 		b := r.all[0].store.NewBatch()
-		b.Delete(store.MarkKey(consensustest.Own, index))
+		b.Delete(store.LeafMetadataKey(consensustest.Own, index))
 		if err := b.Commit(); err != nil {
 			t.Fatal(err)
 		}
 		v, p := r.read()
 		if NewSurvey(p).Continue(v, p, func(_, _ int) error { return nil }, func([]statuslog.Entry) {}) == nil {
-			t.Errorf("Continue() without mark %d succeeds, want an error", index)
+			t.Errorf("Continue() without the metadata of leaf %d succeeds, want an error", index)
 		}
 	}
 }

@@ -188,10 +188,10 @@ groups:
         annotations: {summary: "An objection has missed its deadline.", summary_zh: "有异议逾期未办结。"}
 
       - alert: HutongObjectionsStuck
-        expr: max by (job, condition) (hutong_objections{condition=~"mark-pending|unreadable"}) > 0
+        expr: max by (job, condition) (hutong_objections{condition=~"flag-pending|unreadable"}) > 0
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "An objection cannot be marked or decrypted.", summary_zh: "有异议无法标注或解密。"}
+        annotations: {summary: "An objection cannot be flagged or decrypted.", summary_zh: "有异议无法标注或解密。"}
 
       # A series starts with its first refusal, so increase() alone would miss a burst between two scrapes.
       - alert: HutongGuessing

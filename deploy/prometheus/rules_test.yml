@@ -297,7 +297,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, condition: unreadable, severity: warning}
-            exp_annotations: {summary: "An objection cannot be marked or decrypted.", summary_zh: "有异议无法标注或解密。"}
+            exp_annotations: {summary: "An objection cannot be flagged or decrypted.", summary_zh: "有异议无法标注或解密。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_services_answers_total{job="hutong",province="310000",outcome="limited"}', values: _x60 9990x60}

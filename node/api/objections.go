@@ -57,7 +57,7 @@ type Objection struct {
 	Overdue         bool             `json:"overdue"`
 	HolidaysUnknown bool             `json:"holidaysUnknown,omitzero"` // Due counts holidays as working days, because the calendar lacks that year
 	Reason          string           `json:"reason,omitzero"`          // why the last exchange with the home province failed
-	MarkPending     bool             `json:"markPending,omitzero"`     // at home: the status log has yet to follow the state
+	FlagPending     bool             `json:"flagPending,omitzero"`     // at home: the status log has yet to follow the state
 	Next            []ObjectionState `json:"next"`                     // the states that the caller may choose
 }
 

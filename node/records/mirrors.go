@@ -10,12 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// mirrorMark is the first reason in a record from a mirror, and the mirror's name is the second. No verdict has this reason.
-const mirrorMark = "from-mirror"
+// mirrorTag is the first reason in a record from a mirror, and the mirror's name is the second. No verdict has this reason.
+const mirrorTag = "from-mirror"
 
 // mirrorIn returns the name of the mirror that reported u, or "", and the remaining reasons.
 func mirrorIn(u *wire.Use) (name string, reasons []string) {
-	if r := u.Reasons; len(r) >= 2 && r[0] == mirrorMark {
+	if r := u.Reasons; len(r) >= 2 && r[0] == mirrorTag {
 		return r[1], r[2:]
 	}
 	return "", u.Reasons
@@ -39,7 +39,7 @@ func (k *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 		}
 		id := sm3.Sum(append(u.ID[:], name...)) // with an id of its choice, a mirror could replace the record of another
 		u.ID, u.Verifier = [16]byte(id[:]), k.cfg.Own
-		u.Reasons = slices.Concat([]string{mirrorMark, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
+		u.Reasons = slices.Concat([]string{mirrorTag, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
 		good = append(good, u)
 	}
 	return k.keep(context.Background(), good, row.Verdicts, &k.verdicts, mirrorShare)

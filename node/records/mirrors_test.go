@@ -91,7 +91,7 @@ func TestMirrorForgesNothing(t *testing.T) {
 
 	genuine := told(sh, trust.Subject{2}, 1, now)
 	forged := genuine
-	forged.Verifier, forged.Reasons = zj, []string{mirrorMark, "hangzhou"}
+	forged.Verifier, forged.Reasons = zj, []string{mirrorTag, "hangzhou"}
 	_, err := node.Receive(t.Context(), []wire.Use{genuine})
 	if _, err2 := node.FromMirror("pudong", []wire.Use{forged}); err != nil || err2 != nil {
 		t.Fatal(err, err2)

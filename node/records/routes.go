@@ -93,7 +93,7 @@ func showUse(u *wire.Use) api.Use {
 	var reasons []string
 	shown.Mirror, reasons = mirrorIn(u)
 	for _, code := range reasons {
-		if code == disclosureMark {
+		if code == disclosureTag {
 			shown.Disclosed = true
 			continue
 		}

@@ -34,7 +34,7 @@ func (k *Manager) Judged(v *verdict.Verdict, requester string) {
 		u.Verifier, u.Requester = u.Home, ""
 	}
 	if v.Disclosed() {
-		u.Reasons = []string{disclosureMark}
+		u.Reasons = []string{disclosureTag}
 	}
 	for _, r := range v.Reasons[:min(len(v.Reasons), wire.MaxUseReasons-len(u.Reasons))] {
 		u.Reasons = append(u.Reasons, string(r.Code))
@@ -48,8 +48,8 @@ func (k *Manager) Judged(v *verdict.Verdict, requester string) {
 	k.pending = append(k.pending, u)
 }
 
-// disclosureMark is the first reason in the record of a verdict that disclosed the credential. No verdict has this reason.
-const disclosureMark = "disclosed"
+// disclosureTag is the first reason in the record of a verdict that disclosed the credential. No verdict has this reason.
+const disclosureTag = "disclosed"
 
 var results = map[verdict.Result]wire.UseResult{
 	verdict.Valid: wire.UseValid, verdict.Invalid: wire.UseInvalid, verdict.Indeterminate: wire.UseIndeterminate,

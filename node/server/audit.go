@@ -34,13 +34,13 @@ func (s *Server) OpenAudit(r Audited) error {
 	if err := s.Config.CheckAudit(); err != nil || s.Keys.Audit == nil {
 		return err
 	}
-	mark, err := auditMark(s.Config)
+	mark, err := auditHighWaterMark(s.Config)
 	if err != nil {
 		return err
 	}
 	a := s.Config.AuditSettings()
 	s.Audit, err = auditlog.Open(auditlog.Config{
-		Dir: a.Dir, Name: auditName(s.Config), Checkpoint: a.Checkpoint, Mark: mark, Key: s.Keys.Audit, Readers: a.ReaderKeys(),
+		Dir: a.Dir, Name: auditName(s.Config), Checkpoint: a.Checkpoint, HighWaterMark: mark, Key: s.Keys.Audit, Readers: a.ReaderKeys(),
 		Keep: time.Duration(a.KeepDays) * 24 * time.Hour, Anonymous: int64(a.AnonymousMiB) << 20, MinFree: uint64(a.MinFreeMiB) << 20,
 		Now: s.Now, ClockInDoubt: r.ClockInDoubt, Logger: s.Log.With("part", "auditlog"),
 		Secret: func(kind, value string) bool {
@@ -62,8 +62,8 @@ func (s *Server) OpenAudit(r Audited) error {
 	return s.Metrics.Register(s.Audit)
 }
 
-// auditMark returns the key server's mark. It returns the zero Witness if the audit key is not held.
-func auditMark(cfg *config.Config) (mark auditlog.Witness, err error) {
+// auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the audit key is not held.
+func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 	file, err := os.ReadFile(cfg.Keys.Audit)
 	if err != nil || !keyclient.IsFile(file) {
 		return mark, err
@@ -74,12 +74,12 @@ func auditMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 	if err != nil {
 		return mark, err
 	}
-	held, err := keyclient.MarkOf(key, "audit/"+auditName(cfg))
+	held, err := keyclient.HighWaterMarkOf(key, "audit/"+auditName(cfg))
 	return auditlog.Witness{Number: held.Number, Digest: held.Payload}, err
 }
 
 // AuditCheck describes the audit log of a node on this machine for auditlog.Verify and auditlog.Export. Its witnesses are the checkpoint
-// file and the key server's mark. The node may be running. trusted must not come from the node.
+// file and the key server's high-water mark. The node may be running. trusted must not come from the node.
 func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check, error) {
 	a := cfg.AuditSettings()
 	c := auditlog.Check{Dir: a.Dir, Log: auditName(cfg), Keys: trusted, Now: trust.TimeOf(time.Now())}
@@ -90,7 +90,7 @@ func AuditCheck(cfg *config.Config, trusted []*sm2sig.PublicKey) (auditlog.Check
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return c, fmt.Errorf("reading %s: %w", a.Checkpoint, err)
 	}
-	mark, err := auditMark(cfg)
+	mark, err := auditHighWaterMark(cfg)
 	c.Witnesses = []auditlog.Witness{kept, mark}
 	return c, err
 }

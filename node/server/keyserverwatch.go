@@ -20,12 +20,12 @@ const keyServerProbeEvery = 5 * time.Second
 
 // A keyServerWatch reports whether the key server works. A failure lasts until a whole interval and its probe pass without one.
 type keyServerWatch struct {
-	log      *slog.Logger
-	probe    func() error
-	calls    *prometheus.HistogramVec
-	failures atomic.Uint64
-	failing  atomic.Bool
-	marked   atomic.Bool // a mark caused the last failure
+	log        *slog.Logger
+	probe      func() error
+	calls      *prometheus.HistogramVec
+	failures   atomic.Uint64
+	failing    atomic.Bool
+	doubleSign atomic.Bool // a high-water mark caused the last failure
 }
 
 func newKeyServerWatch(log *slog.Logger, metrics prometheus.Registerer) *keyServerWatch {
@@ -43,7 +43,7 @@ func newKeyServerWatch(log *slog.Logger, metrics prometheus.Registerer) *keyServ
 	return w
 }
 
-// observe counts a call. Only a mark's refusal is a failure, because a stranger can cause others with a bad ciphertext.
+// observe counts a call. Only a high-water mark's refusal is a failure, because a stranger can cause others with a bad ciphertext.
 func (w *keyServerWatch) observe(operation string, took time.Duration, err error) {
 	outcome := "ok"
 	if errors.Is(err, sm2sig.ErrUnavailable) {
@@ -52,7 +52,7 @@ func (w *keyServerWatch) observe(operation string, took time.Duration, err error
 	} else if err != nil {
 		outcome = "refused"
 	}
-	if errors.Is(err, keyclient.ErrMarked) {
+	if errors.Is(err, keyclient.ErrDoubleSign) {
 		w.fail(err)
 	}
 	w.calls.WithLabelValues(operation, outcome).Observe(took.Seconds())
@@ -63,14 +63,14 @@ func (w *keyServerWatch) warning() string {
 	switch {
 	case !w.failing.Load():
 		return ""
-	case w.marked.Load():
-		return operate.MarkWarning
+	case w.doubleSign.Load():
+		return operate.DoubleSignWarning
 	}
 	return operate.KeyServerWarning
 }
 
 func (w *keyServerWatch) fail(err error) {
-	w.marked.Store(errors.Is(err, keyclient.ErrMarked))
+	w.doubleSign.Store(errors.Is(err, keyclient.ErrDoubleSign))
 	w.failures.Add(1)
 	if !w.failing.Swap(true) {
 		w.log.Error("the key server does not work", "error", err)

@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	lostMarks = "?\ufffd\u25a1\u3013" // question mark, replacement character, white square, geta mark
-	dots      = ".\u00b7\u0387\u1427\u16eb\u2022\u2024\u2027\u2219\u22c5\u25aa\u25cf\u2981\u2e31\u2e33\u30fb\ua78f\ufe52\uff65"
+	lostCharacterSigns = "?\ufffd\u25a1\u3013" // question mark, replacement character, white square, geta mark
+	dots               = ".\u00b7\u0387\u1427\u16eb\u2022\u2024\u2027\u2219\u22c5\u25aa\u25cf\u2981\u2e31\u2e33\u30fb\ua78f\ufe52\uff65"
 )
 
 // ranges is a list of inclusive ranges.
@@ -95,7 +95,7 @@ func letters(name string) (all []letter) {
 	for len(runes) > 0 {
 		n := 1
 		switch {
-		case strings.ContainsRune(lostMarks, runes[0]):
+		case strings.ContainsRune(lostCharacterSigns, runes[0]):
 			all = append(all, lost)
 		case strings.ContainsRune(dots, runes[0]):
 			all = append(all, dot)

@@ -34,7 +34,7 @@ func NumberKey(number string) string {
 
 // Partial reports whether a part of a number is masked or lost. Such a number fits many people.
 func Partial(number string) bool {
-	return Masked(number) || strings.ContainsAny(strings.Map(plain, number), lostMarks)
+	return Masked(number) || strings.ContainsAny(strings.Map(plain, number), lostCharacterSigns)
 }
 
 // CompareNumbers is like Compare. A number has no rare characters, so only an empty or partial stored number gives CannotTell.

@@ -36,7 +36,7 @@ func (v *View) Searched(c *credential.Credential) (found []*Province) {
 // Signers yields the anchors of p that may have signed c directly. The caller must still verify the signature.
 func (p *Province) Signers(c *credential.Credential) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
-		for a := range p.hinted(c).Marked(list.Direct).Anchors() {
+		for a := range p.hinted(c).Flagged(list.Direct).Anchors() {
 			if names(c, a) && Signs(a, c) && !yield(a) {
 				return
 			}
@@ -60,7 +60,7 @@ func (p *Province) Candidates(s Search) []*list.Anchored {
 // verifier parse a whole list. That includes anchors whose hint only has the same term. In a surveyed list, a number above limit may be
 // too high.
 func (p *Province) CountCandidates(s Search, limit int) int {
-	return p.coveringCAs(s).Or(p.hinted(s.Credential).Marked(list.Direct)).Count(limit)
+	return p.coveringCAs(s).Or(p.hinted(s.Credential).Flagged(list.Direct)).Count(limit)
 }
 
 // names reports whether c names a, or no anchor.
@@ -74,7 +74,7 @@ func (p *Province) hinted(c *credential.Credential) list.Selection {
 	case c.Anchor != "":
 		return p.List.Select(list.ByID(c.Anchor))
 	case len(c.KID) == 0:
-		return p.List.Marked(list.Direct)
+		return p.List.Flagged(list.Direct)
 	case len(c.KID) >= list.HintSize:
 		return p.List.Select(list.ByKey(c.KID))
 	}
@@ -87,7 +87,7 @@ func (p *Province) coveringCAs(s Search) list.Selection {
 	for i, name := range s.Issuers {
 		terms[i] = list.ByName(name)
 	}
-	cas := p.List.Select(terms...).Marked(list.CoveringCA)
+	cas := p.List.Select(terms...).Flagged(list.CoveringCA)
 	if id := s.Credential.Anchor; id != "" && len(terms) > 0 {
 		return cas.And(p.List.Select(list.ByID(id)))
 	}

@@ -71,7 +71,7 @@ type partitions struct {
 }
 
 func (x *index) findPartitions() (found partitions) {
-	if !x.of.HasMarked(list.WithCRLs) {
+	if !x.of.HasFlagged(list.WithCRLs) {
 		return found
 	}
 	found.whole = x.of.Evaluated()
@@ -131,7 +131,7 @@ func (p *Province) Partitions() []*Partition {
 // PartitionOf returns the partition that covers c, with only CA, Point and Series, or nil. For an anchor's certificate, the anchor
 // decides. Any other certificate is covered if it names the same points as a partition, or one of them that has an address.
 func (p *Province) PartitionOf(c *certs.Certificate) *Partition {
-	if p.index == nil || !p.List.HasMarked(list.WithCRLs) {
+	if p.index == nil || !p.List.HasFlagged(list.WithCRLs) {
 		return nil
 	}
 	listed := false
@@ -173,7 +173,7 @@ func (x *index) atPoint(at partitionID) (id partitionID, found bool) {
 func (x *index) findPoints() map[partitionID]partitionID {
 	var ids []partitionID
 	points, addressed := map[partitionID][]crladdress.Point{}, map[[2]partitionID]bool{}
-	for a := range x.of.Marked(list.WithCRLs).Anchors() {
+	for a := range x.of.Flagged(list.WithCRLs).Anchors() {
 		id := idOf(a)
 		if points[id] == nil {
 			ids, points[id] = append(ids, id), a.CRLPoints()

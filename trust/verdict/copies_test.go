@@ -107,7 +107,7 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 		"nothing":          {func(c *copying) { c.copy = nil }, copies.ErrFormat},
 		"HTML":             {func(c *copying) { c.copy = []byte("<html></html>") }, copies.ErrFormat},
 		"OFD for PDF":      {func(c *copying) { c.query.Format = copies.PDF }, copies.ErrFormat},
-		"the original":     {func(c *copying) { c.copy = c.file }, copies.ErrUnmarked},
+		"the original":     {func(c *copying) { c.copy = c.file }, copies.ErrNotAnnotated},
 		"another licence":  {func(c *copying) { c.query.Identifier += "1" }, copies.ErrOtherLicence},
 		"another home":     {func(c *copying) { c.query.Home = "440000" }, copies.ErrOtherLicence},
 		"another query":    {func(c *copying) { c.query.ID = query.NewID() }, copies.ErrOtherCause},

@@ -172,7 +172,7 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 func (j *judgement) judgeTheftElsewhere(v *Verdict, use *keyUse) {
 	for _, code := range j.view.Codes() {
 		p := j.view.Provinces[code]
-		if p == use.province || !p.List.HasMarked(list.Stolen) || !p.Counts() {
+		if p == use.province || !p.List.HasFlagged(list.Stolen) || !p.Counts() {
 			continue
 		}
 		for _, a := range p.ListedKey(use.path[0]).Stolen {

@@ -54,7 +54,7 @@ func (j *judgement) partyStanding(issuer *signer, k credential.KeyUse) (best cre
 func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 	use := j.signingIn(issuer.province)
 	use.at, use.undated = at, false
-	for a := range issuer.province.List.Marked(list.RoleTimeStamp.Mark()).Anchors() {
+	for a := range issuer.province.List.Flagged(list.RoleTimeStamp.Flag()).Anchors() {
 		if !use.logOpen || a.Certificate.CA || !named(a.Certificate) {
 			continue
 		}
@@ -95,7 +95,7 @@ func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing
 // covering yields the anchors with a role that speak for c. It does not check that a CA has issued c.
 func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
-		for a := range p.List.Select(list.Covering(c)...).Marked(role.Mark()).Anchors() {
+		for a := range p.List.Select(list.Covering(c)...).Flagged(role.Flag()).Anchors() {
 			if a.Covers(c) && !yield(a) {
 				return
 			}

@@ -194,7 +194,7 @@ type Credential struct {
 	Face         []Claim        `json:"face,omitzero"`      // only if disclosed
 }
 
-// A Copy contains the marks of an annotated copy (加注件).
+// A Copy contains the annotations of an annotated copy (加注件).
 type Copy struct {
 	Until trust.Time `json:"until,omitzero"`
 	Cause string     `json:"cause,omitzero"` // receiver and purpose; only if disclosed

@@ -98,8 +98,8 @@ func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 			if want := slices.Contains(strings.Fields(s.roles), string(role)); (err == nil) != want {
 				t.Errorf("Sign(%s, %.70q) = %v, want allowed: %t", role, s.message, err, want)
 			}
-			if m := got.Mark; err == nil && (m == nil && s.series != "" || m != nil && (m.Series != s.series || m.Number == 0)) {
-				t.Errorf("the mark of %s = %v, want one of %q", got.Kind, m, s.series)
+			if m := got.HighWaterMark; err == nil && (m == nil && s.series != "" || m != nil && (m.Series != s.series || m.Number == 0)) {
+				t.Errorf("the high-water mark of %s = %v, want one of %q", got.Kind, m, s.series)
 			}
 			if longer := slices.Concat(s.message, []byte("\n!")); err == nil {
 				if _, err := policy.Sign(role, longer); err == nil {
@@ -110,7 +110,7 @@ func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 	}
 }
 
-// No message that a verifier could take for a head gets past the marks.
+// No message that a verifier could take for a head gets past the high-water marks.
 func FuzzSign(f *testing.F) {
 	for _, s := range samples() {
 		f.Add(s.message)
@@ -119,7 +119,7 @@ func FuzzSign(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		for _, role := range keyclient.AllRoles {
 			s, err := policy.Sign(role, message)
-			if err == nil && !role.Handshake() && strings.HasPrefix(string(message), prefix) && (role != keyclient.RoleHead || s.Mark == nil) {
+			if err == nil && !role.Handshake() && strings.HasPrefix(string(message), prefix) && (role != keyclient.RoleHead || s.HighWaterMark == nil) {
 				t.Errorf("%s signs %q as %+v", role, message, s)
 			}
 		}

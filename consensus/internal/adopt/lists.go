@@ -155,11 +155,11 @@ func (a *Adopter) BasisOf(d *state.Reading, p *registry.Province, l *list.Docume
 
 // markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
 func (a *Adopter) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
-	for len(verified) > state.MaxMarks {
-		if _, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Verified: verified[:state.MaxMarks]}); err != nil {
+	for len(verified) > state.MaxVerifiedLeaves {
+		if _, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Verified: verified[:state.MaxVerifiedLeaves]}); err != nil {
 			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
 		}
-		verified = verified[state.MaxMarks:]
+		verified = verified[state.MaxVerifiedLeaves:]
 	}
 	return verified, nil
 }

@@ -46,7 +46,7 @@ func (w *writer) sync(sync func() error) error {
 	if err := cmp.Or(w.to.Flush(), sync()); err != nil {
 		return err
 	}
-	return w.to.Mark()
+	return w.to.WriteMarker()
 }
 
 func (w *writer) Close() error {

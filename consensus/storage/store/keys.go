@@ -21,7 +21,7 @@ const (
 	tableEvidence     = 'q' // province → two heads of its epoch that contradict each other
 	tablePast         = 'g' // province, epoch → the same, kept forever
 	tableLeaf         = 'b' // province, position, part → part of a leaf
-	tableMark         = 'i' // province, index → position of a leaf, and metadata for counting it
+	tableLeafMetadata = 'i' // province, index → position of a leaf, and metadata for counting it
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
 	tableFloor        = 'f' // province → lowest head that may be adopted
 	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
@@ -129,9 +129,9 @@ func PastEvidence(p trust.Province) (lower, upper []byte) {
 	return PastEvidenceKey(p, 0), append(PastEvidenceKey(p, 1<<64-1), 0)
 }
 
-// MarkKey returns the key of the metadata for counting a leaf.
-func MarkKey(p trust.Province, index uint64) []byte {
-	return binary.BigEndian.AppendUint64(provinceKey(tableMark, p), index)
+// LeafMetadataKey returns the key of the metadata for counting a leaf.
+func LeafMetadataKey(p trust.Province, index uint64) []byte {
+	return binary.BigEndian.AppendUint64(provinceKey(tableLeafMetadata, p), index)
 }
 
 // NodeKey returns the key of the root of a perfect subtree of a log.
@@ -139,9 +139,9 @@ func NodeKey(p trust.Province, level uint, index uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(provinceKey(tableNode, p), byte(level)), index)
 }
 
-// WholeLog returns the key ranges of a province's leaves, marks, tree nodes, batches and events.
+// WholeLog returns the key ranges of a province's leaves, leaf metadata, tree nodes, batches and events.
 func WholeLog(p trust.Province) (all [][2][]byte) {
-	for _, table := range []byte{tableLeaf, tableMark, tableNode, tableBatch, tableEvent} {
+	for _, table := range []byte{tableLeaf, tableLeafMetadata, tableNode, tableBatch, tableEvent} {
 		lower := provinceKey(table, p)
 		upper := append(provinceKey(table, p), bytes.Repeat([]byte{0xff}, maxEventKey)...)
 		all = append(all, [2][]byte{lower, upper})

@@ -23,7 +23,7 @@ const (
 	restFactor   = 9                      // maintenance uses at most a tenth of the time
 )
 
-// Run performs the leader's duties until ctx ends. Exchanges have their own goroutine, so a slow province delays no mark.
+// Run performs the leader's duties until ctx ends. Exchanges have their own goroutine, so a slow province delays no flag.
 func (s *Service) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
@@ -92,7 +92,7 @@ func (s *Service) exchangeAll(ctx context.Context) error {
 	return err
 }
 
-// maintain writes marks, deletes expired objections, encrypts for new keys, and updates the metrics.
+// maintain writes flags, deletes expired objections, encrypts for new keys, and updates the metrics.
 func (s *Service) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundEvery)
 	defer cancel()
@@ -124,8 +124,8 @@ func (s *Service) maintain(ctx context.Context) error {
 		if r.Active {
 			counts.add(side, "open", isOpen(r.state()))
 			counts.add(side, "overdue", s.overdue(r))
-			counts.add(side, "mark-pending", r.MarkPending)
-			if id := r.Filing.Claim.Identifier; side == sideHome && (r.MarkPending || disputes(r.state())) {
+			counts.add(side, "flag-pending", r.FlagPending)
+			if id := r.Filing.Claim.Identifier; side == sideHome && (r.FlagPending || disputes(r.state())) {
 				credentials[id] = append(credentials[id], r)
 			}
 		}
@@ -135,7 +135,7 @@ func (s *Service) maintain(ctx context.Context) error {
 	}
 	s.publish(counts)
 	for _, records := range credentials {
-		err = cmp.Or(err, s.mark(ctx, records))
+		err = cmp.Or(err, s.flag(ctx, records))
 	}
 	for _, r := range outdated {
 		err = cmp.Or(err, s.storage.save(ctx, r))
@@ -163,7 +163,7 @@ func (t objectionCounts) add(side, condition string, applies bool) {
 
 func (s *Service) publish(t objectionCounts) {
 	for _, side := range []string{sideHome, sideFiling} {
-		for _, condition := range []string{"open", "overdue", "mark-pending", "old-key", "unreadable"} {
+		for _, condition := range []string{"open", "overdue", "flag-pending", "old-key", "unreadable"} {
 			s.counts.WithLabelValues(side, condition).Set(t[[2]string{side, condition}])
 		}
 	}

@@ -1,8 +1,8 @@
 // Package objections handles objections (异议) to the content of a credential; see docs/integrate/objections.md.
 //
 // The home province owns an objection, and the issuing authority decides it. The filing province stores a copy and refreshes it by
-// sending the filing again. Both store it encrypted in their registry. The leader at home derives the marks in the status log from the
-// stored objections, so a crash between a decision and its mark loses nothing.
+// sending the filing again. Both store it encrypted in their registry. The leader at home derives the flags in the status log from the
+// stored objections, so a crash between a decision and its flag loses nothing.
 package objections
 
 import (

@@ -36,7 +36,7 @@ type Ledger interface {
 	PutObjection(context.Context, *state.PutObjection) error
 }
 
-// A StatusLog receives marks, which only the leader appends, and corrections, which need the issuer's token in ctx.
+// A StatusLog receives flags, which only the leader appends, and corrections, which need the issuer's token in ctx.
 type StatusLog interface {
 	Leader() (id, address string, self bool)
 	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (state.Receipt, error)
@@ -64,7 +64,7 @@ type Service struct {
 	counts  *prometheus.GaugeVec
 }
 
-// New returns a Service. Retries, marks and expiry need Run.
+// New returns a Service. Retries, flags and expiry need Run.
 func New(cfg Config) *Service {
 	s := new(Service)
 	s.open(cfg)
@@ -173,7 +173,7 @@ func (s *Service) Decide(ctx context.Context, who Caller, id trust.Digest, d api
 	if err := checkDecision(d); err != nil {
 		return o, err
 	}
-	for range 3 { // the leader may write the same record to note its mark
+	for range 3 { // the leader may write the same record to note its flag
 		if o, err = s.decideOnce(ctx, who, id, d); !refusedAs(err, state.Conflict) {
 			break
 		}
@@ -197,7 +197,7 @@ func (s *Service) decideOnce(ctx context.Context, who Caller, id trust.Digest, d
 			return none, err
 		}
 	}
-	r.Changed, r.MarkPending = s.cfg.Now(), r.MarkPending || disputes(r.state()) != disputes(d.State)
+	r.Changed, r.FlagPending = s.cfg.Now(), r.FlagPending || disputes(r.state()) != disputes(d.State)
 	r.Steps = append(r.Steps, api.ObjectionStep{State: d.State, Time: r.Changed, Note: d.Note, Successor: d.Successor})
 	if err := s.storage.save(ctx, r); err != nil {
 		return none, err
@@ -232,7 +232,7 @@ func (s *Service) show(who Caller, r *record) api.Objection {
 	current := states[r.state()]
 	o := api.Objection{
 		ID: r.id, From: r.from, Filer: r.filer, Home: r.Home, Issuer: r.Issuer, Claim: r.Filing.Claim, State: r.state(), ZH: current.zh, EN: current.en,
-		Steps: r.Steps, Due: s.due(r), Overdue: s.overdue(r), Reason: r.Reason, MarkPending: r.MarkPending,
+		Steps: r.Steps, Due: s.due(r), Overdue: s.overdue(r), Reason: r.Reason, FlagPending: r.FlagPending,
 		HolidaysUnknown: s.holidaysUnknown(r),
 	}
 	if zh, en := queries.Explain(query.Answer{Reason: r.Reason}); zh != "" {

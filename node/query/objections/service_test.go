@@ -39,7 +39,7 @@ func TestWorkingDays(t *testing.T) {
 	}
 }
 
-func TestSeveralObjectionsShareOneMark(t *testing.T) {
+func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 	w := newWorld(t)
 	first, second, third := w.file(), trusttest.Must(w.home.File(t.Context(), Caller{Filer: Holders}, "", w.claim)), w.file()
 	w.want(w.decide(first, uphold), state.Conflict)
@@ -84,7 +84,7 @@ func TestCorrectionFollowsTheVersions(t *testing.T) {
 	w.want(w.decide(first, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3)}), "")
 }
 
-func TestMarkSurvivesFailures(t *testing.T) {
+func TestFlagSurvivesFailures(t *testing.T) {
 	for _, row := range []struct {
 		written, decided bool
 		err              error
@@ -107,12 +107,12 @@ func TestMarkSurvivesFailures(t *testing.T) {
 			}
 			return row.err
 		}
-		if w.home.maintain(t.Context()) == nil || !w.home.all(w.police)[0].MarkPending {
-			t.Errorf("%+v: want an error and a pending mark", row)
+		if w.home.maintain(t.Context()) == nil || !w.home.all(w.police)[0].FlagPending {
+			t.Errorf("%+v: want an error and a pending flag", row)
 		}
 		w.home.restart(w.home.cfg.Keys...)
-		if w.wantLog(row.want); w.home.all(w.police)[0].MarkPending {
-			t.Errorf("%+v: the mark is still pending", row)
+		if w.wantLog(row.want); w.home.all(w.police)[0].FlagPending {
+			t.Errorf("%+v: the flag is still pending", row)
 		}
 	}
 }
@@ -250,8 +250,8 @@ func TestMissingTrustListIsTemporary(t *testing.T) {
 	w.want(err, trust.NotReady)
 }
 
-// The backup has an accepted objection. Its closing is lost, but the settled mark has come back from another province.
-func TestMarksWaitForAnOfficerAfterARestore(t *testing.T) {
+// The backup has an accepted objection. Its closing is lost, but the settled flag has come back from another province.
+func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
 	w := newWorld(t)
 	o := w.file()
 	w.want(w.decide(o, accept), "")

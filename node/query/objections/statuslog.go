@@ -31,34 +31,34 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 	return nil, errNoSubject
 }
 
-// mark makes the status log agree with the objections to one credential. A decision in the meantime keeps MarkPending set, because it
+// flag makes the status log agree with the objections to one credential. A decision in the meantime keeps FlagPending set, because it
 // changes the revision.
 //
-// A restore may have lost the later decisions on an objection, and whole objections, while their marks came back. So an objection from
-// before the last recovery changes no mark until an officer takes a step on it.
-func (s *Service) mark(ctx context.Context, records []*record) error {
+// A restore may have lost the later decisions on an objection, and whole objections, while their flags came back. So an objection from
+// before the last recovery changes no flag until an officer takes a step on it.
+func (s *Service) flag(ctx context.Context, records []*record) error {
 	loss := s.cfg.Registry.View().Loss
 	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool { return loss != nil && r.Changed < loss.Finished })
 	disputing := func(r *record) bool { return disputes(r.state()) }
 	disputed := slices.ContainsFunc(records, disputing)
-	events, err := s.missingMarks(records[0].Filing.Claim.Identifier, disputed)
+	events, err := s.missingFlags(records[0].Filing.Claim.Identifier, disputed)
 	if len(events) > 0 && (len(sure) == 0 || disputed && !slices.ContainsFunc(sure, disputing)) {
 		return nil
 	}
 	if err == nil && len(events) > 0 {
-		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events) // a repeated mark has no effect
+		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events) // a repeated flag has no effect
 	}
 	for _, r := range records {
-		if err == nil && r.MarkPending {
-			r.MarkPending = false
+		if err == nil && r.FlagPending {
+			r.FlagPending = false
 			err = s.storage.save(ctx, r)
 		}
 	}
 	return err
 }
 
-// missingMarks settles a dispute under the subject that has it, which may belong to an earlier subject key.
-func (s *Service) missingMarks(id string, disputed bool) (events []statuslog.Event, _ error) {
+// missingFlags settles a dispute under the subject that has it, which may belong to an earlier subject key.
+func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Event, _ error) {
 	subjects, err := s.subjects(id)
 	err = cmp.Or(err, s.read(func(log *registry.Log) error {
 		for _, subject := range subjects {

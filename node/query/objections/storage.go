@@ -35,7 +35,7 @@ type envelope struct {
 	Home             trust.Province
 	Issuer           string
 	Created, Changed trust.Time
-	Active           bool     // the objection is open, or its mark is pending
+	Active           bool     // the objection is open, or its flag is pending
 	Keys             [][]byte // the content's key, encrypted under each key of the writing node
 	Sealed           []byte
 }
@@ -46,7 +46,7 @@ type content struct {
 	Due             trust.Time          `json:"due,omitzero"`             // of a copy: as the home province stated it
 	HolidaysUnknown bool                `json:"holidaysUnknown,omitzero"` // likewise
 	Reason          string              `json:"reason,omitzero"`
-	MarkPending     bool                `json:"markPending,omitzero"`
+	FlagPending     bool                `json:"flagPending,omitzero"`
 }
 
 func (c *content) state() api.ObjectionState { return c.Steps[len(c.Steps)-1].State }
@@ -137,7 +137,7 @@ func (s *storage) save(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	r.Active, r.Keys, r.Sealed = isOpen(r.state()) || r.MarkPending, nil, sm4.New(raw).Encrypt(plain, r.id[:])
+	r.Active, r.Keys, r.Sealed = isOpen(r.state()) || r.FlagPending, nil, sm4.New(raw).Encrypt(plain, r.id[:])
 	for _, key := range s.keys {
 		r.Keys = append(r.Keys, key.Encrypt(raw[:], r.id[:]))
 	}

@@ -15,15 +15,15 @@ const (
 	groundLaw  = "law"
 )
 
-// queryMark is the first reason in the record of a query. No verdict has this reason.
-const queryMark = "query"
+// queryTag is the first reason in the record of a query. No verdict has this reason.
+const queryTag = "query"
 
 // Asked is the part of a record of use that describes a query.
 type Asked struct{ Query, Operation, Outcome, Ground string }
 
 // AskedIn returns the query that a record describes. It returns false for the record of a verdict.
 func AskedIn(u *wire.Use) (Asked, bool) {
-	if r := u.Reasons; len(r) == 5 && r[0] == queryMark {
+	if r := u.Reasons; len(r) == 5 && r[0] == queryTag {
 		return Asked{r[1], r[2], r[3], r[4]}, true
 	}
 	return Asked{}, false
@@ -39,7 +39,7 @@ func (in *inquiry) record(a *query.Answer) error {
 		use := wire.Use{
 			Time: in.cfg.Now(), Verifier: q.From, Requester: string(q.Authority), Home: q.Home, Authority: c.Issuer,
 			Result: wire.UseIndeterminate, Purpose: q.Purpose, Matter: clipped(cmp.Or(q.Matter.Code, q.Matter.Name)), Case: clipped(q.Case),
-			Reasons: []string{queryMark, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
+			Reasons: []string{queryTag, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
 		}
 		for _, use.Subject = range c.subjects { // the holder finds it under either name
 			use.ID = random() // with the query's ID, a requester could replace an earlier record

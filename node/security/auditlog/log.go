@@ -27,14 +27,14 @@ const (
 	commitWithin = 5 * time.Second
 )
 
-// Config holds the settings and dependencies of a Log. Only Mark and Secret are optional.
+// Config holds the settings and dependencies of a Log. Only HighWaterMark and Secret are optional.
 type Config struct {
-	Dir        string // one process at a time may use it
-	Name       string // province/node
-	Checkpoint string // file outside Dir that receives the latest signature
-	Mark       Witness
-	Key        *sm2sig.PrivateKey
-	Readers    []*sm2sig.PublicKey
+	Dir           string // one process at a time may use it
+	Name          string // province/node
+	Checkpoint    string // file outside Dir that receives the latest signature
+	HighWaterMark Witness
+	Key           *sm2sig.PrivateKey
+	Readers       []*sm2sig.PublicKey
 
 	Keep      time.Duration // at least MinKeep
 	Anonymous int64         // bytes a day for the entries of anonymous clients

@@ -81,7 +81,7 @@ func (s *site) Sign(message []byte) ([]byte, error) {
 
 func (s *site) open() *Log {
 	cfg := s.cfg
-	cfg.Key, cfg.Mark = sm2sig.NewRemote(s.key.Public(), s), *s.mark.Load()
+	cfg.Key, cfg.HighWaterMark = sm2sig.NewRemote(s.key.Public(), s), *s.mark.Load()
 	l := must(Open(cfg))
 	s.t.Cleanup(l.Close)
 	return l

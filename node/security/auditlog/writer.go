@@ -43,7 +43,7 @@ type writer struct {
 
 // resume compares the end of the log with its witnesses, and begins a segment that records the result. It returns the findings.
 func (w *writer) resume() (*Report, error) {
-	s := &scanner{check: Check{Dir: w.cfg.Dir, Log: w.cfg.Name, Witnesses: []Witness{w.cfg.Mark}}}
+	s := &scanner{check: Check{Dir: w.cfg.Dir, Log: w.cfg.Name, Witnesses: []Witness{w.cfg.HighWaterMark}}}
 	kept, err := ReadCheckpoint(w.cfg.Checkpoint)
 	if _, damaged := trust.AsRefusal(err); err != nil && !damaged && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -57,7 +57,7 @@ func (w *writer) resume() (*Report, error) {
 		return nil, err
 	}
 	h := header{Segment: s.segment + 1, Start: true, Found: s.contradicted}
-	switch newest := max(w.cfg.Mark.Number, kept.Number); {
+	switch newest := max(w.cfg.HighWaterMark.Number, kept.Number); {
 	case newest == 0 && s.Signatures > 0:
 		h.Found = WitnessMissing
 		s.find(h.Found, s.Lines.To)
@@ -73,7 +73,7 @@ func (w *writer) resume() (*Report, error) {
 			h.Segment--
 		}
 	}
-	w.number, w.chain = max(s.Lines.To, w.cfg.Mark.last(), kept.last()), s.chain // a key server refuses lower numbers
+	w.number, w.chain = max(s.Lines.To, w.cfg.HighWaterMark.last(), kept.last()), s.chain // a key server refuses lower numbers
 	return &s.Report, w.begin(h)
 }
 
@@ -206,7 +206,7 @@ func (w *writer) write() (err error) {
 	return nil
 }
 
-// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the key server's mark ahead of the disk.
+// sign adds a signature and returns it. Nothing may be pending, or a crash could leave the key server's high-water mark ahead of the disk.
 func (w *writer) sign() ([]byte, error) {
 	envelope, err := signatureFormat.Sign(encode(statement{w.cfg.Name, w.number, w.chain}), w.cfg.Key)
 	if err == nil {

@@ -53,7 +53,7 @@ func federationProvince(v *registry.View, p *registry.Province, sync ProvinceSyn
 		Oldest: known.Oldest, Epoch: known.Epoch, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
 		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
 		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: formatVersion(v, p, sync.Peers),
-		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Marked(list.Uncovered).Count(0),
+		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Flagged(list.Uncovered).Count(0),
 		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
 	}
 	if operator {

@@ -178,8 +178,8 @@ func (h *Handler) clockDoubt(v *registry.View) string {
 // KeyServerWarning is among a node's warnings while its key server fails.
 const KeyServerWarning = "the key server does not work: this node cannot sign or decrypt, and must not be restarted"
 
-// MarkWarning is among a node's warnings while a mark of its key server forbids the next head or audit signature.
-const MarkWarning = "the key server refuses a number that it has passed, so revocations may not reach other provinces"
+// DoubleSignWarning is among a node's warnings while a high-water mark of its key server forbids the next head or audit signature.
+const DoubleSignWarning = "the key server refuses a number that it has passed, so revocations may not reach other provinces"
 
 // warnings returns the problems that need an operator although this node's verdicts are reliable.
 func (h *Handler) warnings(v *registry.View) (all []string) {

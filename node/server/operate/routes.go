@@ -36,7 +36,7 @@ type Config struct {
 
 	DoubtWarnings    func() []string // about statuses in doubt
 	PairWarnings     func() []string // about the pair in tlcp-federation.pem
-	KeyServerWarning func() string   // returns KeyServerWarning, MarkWarning or ""
+	KeyServerWarning func() string   // returns KeyServerWarning, DoubleSignWarning or ""
 	// RecoveryWarning is called while the cluster recovers, and may return "".
 	RecoveryWarning func(*registry.View) string
 

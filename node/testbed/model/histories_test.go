@@ -118,7 +118,7 @@ func (w *world) loseDecisions() {
 	var objection struct{ ID string }
 	step := func(state api.ObjectionState, disputed bool) {
 		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
-		w.expectMark(l, disputed)
+		w.expectDisputeFlag(l, disputed)
 	}
 	heal := func() { w.calm = false; w.heal() }
 
@@ -137,7 +137,7 @@ func (w *world) loseDecisions() {
 	p.loss.passes = append(p.loss.passes, spent...)
 	w.restoreFrom(p, p.backups[0])
 	heal()
-	w.expectMark(l, false)
+	w.expectDisputeFlag(l, false)
 	step(api.ObjectionChecking, true)
 	w.spendPasses(p)
 

@@ -116,8 +116,8 @@ func (w *world) spendPasses(p *province) []pass {
 	return spent
 }
 
-// expectMark lets the leader look at the objections twice. Then every node must show l as disputed, or none.
-func (w *world) expectMark(l *licence, disputed bool) {
+// expectDisputeFlag lets the leader look at the objections twice. Then every node must show l as disputed, or none.
+func (w *world) expectDisputeFlag(l *licence, disputed bool) {
 	time.Sleep(time.Minute)
 	w.await(func() string {
 		for _, n := range w.nodes() {

@@ -177,10 +177,10 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	case r.key.kind() == 0, r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):
 		return nil, r.flaw
 	case r.flaw.hidesStatus():
-		want = row{key: r.key, status: statuslog.StatusOther, word: mark + ":" + r.flaw.String()}
+		want = row{key: r.key, status: statuslog.StatusOther, word: sourceCodePrefix + ":" + r.flaw.String()}
 	case r.effective > now.Add(clockSlack):
 		return nil, NotYet
-	case adverse && s.Status == statuslog.StatusOther && marked(s.Entry): // it stood for a bad row, which this one corrects
+	case adverse && s.Status == statuslog.StatusOther && fromConnector(s.Entry): // it stood for a bad row, which this one corrects
 	case logged, !news && (r.status == s.Status || s.Final && r.status.Final()):
 		return nil, r.flaw
 	case e.Corrects != nil, r.status.Final():

@@ -11,19 +11,19 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// mark starts the source code of the events that follow from a table. Every other event is a person's statement.
-const mark = "sync"
+// sourceCodePrefix starts the source code of the events that follow from a table. Every other event is a person's statement.
+const sourceCodePrefix = "sync"
 
-func marked(e *statuslog.Entry) bool {
-	return e.SourceCode == mark || strings.HasPrefix(e.SourceCode, mark+":")
+func fromConnector(e *statuslog.Entry) bool {
+	return e.SourceCode == sourceCodePrefix || strings.HasPrefix(e.SourceCode, sourceCodePrefix+":")
 }
 
-// markedWord returns the source code of an event that follows from a table.
-func markedWord(word string) string {
-	if word == "" || len(mark)+1+len(word) > statuslog.MaxSourceCodeBytes {
-		return mark
+// sourceCode returns the source code of an event that follows from a table.
+func sourceCode(word string) string {
+	if word == "" || len(sourceCodePrefix)+1+len(word) > statuslog.MaxSourceCodeBytes {
+		return sourceCodePrefix
 	}
-	return mark + ":" + word
+	return sourceCodePrefix + ":" + word
 }
 
 // merge returns the one row that a table has about a licence. Rows that differ in their status leave it unknown.
@@ -133,7 +133,7 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	reaches, corrects := reach(r, &h, s)
 	if problem.hidesStatus() {
 		want = row{key: r.key, status: statuslog.StatusOther, word: problem.String()}
-	} else if corrects != "" && marked(s.Entry) {
+	} else if corrects != "" && fromConnector(s.Entry) {
 		want.links = corrects
 	}
 	open := s.Status == statuslog.StatusValid || s.Status == statuslog.StatusInDoubt // any adverse event applies
@@ -157,7 +157,7 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	if !want.status.Final() && (want.status != statuslog.StatusValid || !due(want.expires, now)) {
 		want.expires = 0
 	}
-	want.word = markedWord(want.word)
+	want.word = sourceCode(want.word)
 	e, full := eventFor(&want, h, s, now)
 	return e, cmp.Or(full, problem)
 }
@@ -166,14 +166,14 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 	at := trust.Time(r.at / 1e6)
 	switch {
-	case marked(e) && e.Status == statuslog.StatusOther && r.status != statuslog.StatusValid:
+	case fromConnector(e) && e.Status == statuslog.StatusOther && r.status != statuslog.StatusValid:
 	case r.at <= r.before: // the database was restored, or its times are too coarse to show that it was not
 		return Older
 	case r.effective > now.Add(clockSlack):
 		return NotYet
-	case !marked(e) && (!r.turned || at < e.Recorded):
+	case !fromConnector(e) && (!r.turned || at < e.Recorded):
 		return ByPerson
-	case !marked(e), aboutRow(e):
+	case !fromConnector(e), aboutRow(e):
 	case e.Status != statuslog.StatusOther && at < e.Effective:
 		return Older
 	case e.Number > r.batch && (r.undated || at <= e.Recorded || !r.effective.IsZero() && r.effective < e.Effective):
@@ -186,7 +186,7 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 
 // aboutRow reports whether e stands for a fault that has no time in the source, and so ends with that fault.
 func aboutRow(e *statuslog.Entry) bool {
-	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed, ByPerson}, func(p Problem) bool { return e.SourceCode == markedWord(p.String()) })
+	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed, ByPerson}, func(p Problem) bool { return e.SourceCode == sourceCode(p.String()) })
 }
 
 // eventFor returns the event that gives a licence in state s the status of r. It returns nil if the history has no room.

@@ -46,7 +46,7 @@ func play(t *testing.T, story string) string {
 		if stated {
 			entry.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: status, Effective: entry.Recorded}
 			if who == "unseen" {
-				entry.Effective, entry.SourceCode = dayOne, mark
+				entry.Effective, entry.SourceCode = dayOne, sourceCodePrefix
 			}
 			h.entries = append(h.entries, entry)
 			continue

@@ -214,7 +214,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	}
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
 	s := h.state()
-	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: mark, Expires: r.expires}
+	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCodePrefix, Expires: r.expires}
 	if r.other != nil {
 		licence := v.historyOf(statuslog.KindCredential, r.other...).subject
 		if s.Licence == nil {
@@ -225,7 +225,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 			}
 		}
 	}
-	if r.expires.IsZero() && s.Entry != nil && !marked(s.Entry) { // a table without that column must not undo a person's date
+	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) { // a table without that column must not undo a person's date
 		e.Expires, e.SourceCode = s.Expires, ""
 	} else if v.endedByPerson(r, s.Entry) {
 		e.Expires, e.SourceCode, problem = s.Expires, "", overruled(r, s, now)

@@ -101,8 +101,8 @@ func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 // opposed reports whether a person has stated something against the licence under its other name only. s is the state under this name.
 func (h *history) opposed(s statuslog.State) bool {
 	o := h.other
-	return o.Entry != nil && o.Status != statuslog.StatusValid && o.Status != statuslog.StatusSuperseded && !marked(o.Entry) &&
-		(s.Status == statuslog.StatusValid || marked(s.Entry))
+	return o.Entry != nil && o.Status != statuslog.StatusValid && o.Status != statuslog.StatusSuperseded && !fromConnector(o.Entry) &&
+		(s.Status == statuslog.StatusValid || fromConnector(s.Entry))
 }
 
 // notice is how long before its end a licence gets that end in the log. Far ends would cost an event for every licence.
@@ -137,7 +137,7 @@ func (h *history) lastEnd() *statuslog.Entry {
 // endedByPerson reports whether last is a person's statement of an earlier end than the row's. That end stays until the row's is edited,
 // or else an unchanged table would undo it.
 func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
-	if last == nil || last.Expires.IsZero() || marked(last) || r.stated || r.expires <= last.Expires {
+	if last == nil || last.Expires.IsZero() || fromConnector(last) || r.stated || r.expires <= last.Expires {
 		return false
 	}
 	_, edited := v.editedEnd(r)
@@ -200,8 +200,8 @@ func overruled(r *row, s statuslog.State, now trust.Time) Problem {
 // replaced at once, because a later pass could not tell that the row was edited.
 func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Event {
 	last := h.lastEnd()
-	renewed := !last.Expires.IsZero() && !marked(last) && r.expires > last.Expires
-	e := &statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: markedWord(r.word)}
+	renewed := !last.Expires.IsZero() && !fromConnector(last) && r.expires > last.Expires
+	e := &statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCode(r.word)}
 	if r.stated {
 		e.SourceCode = r.word
 	}
@@ -215,7 +215,7 @@ func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Even
 		return nil
 	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return l.Expires == end })):
 		return nil // a list of changes may be sent again after a renewal
-	case r.expires.IsZero() && (r.flaw >= BadTime || !marked(last)): // the row does not say that there is no end
+	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(last)): // the row does not say that there is no end
 		return nil
 	case room < 1, room == 1 && !due(r.expires, now): // the last place is kept for an event against the licence
 		return nil

@@ -216,7 +216,7 @@ func (o *outbox) propose(ctx context.Context, events []statuslog.Event) error {
 	if o.cfg.DryRun {
 		return nil
 	}
-	key := fmt.Sprint(mark, "-", o.number) // the same events may be needed again after a later batch
+	key := fmt.Sprint(sourceCodePrefix, "-", o.number) // the same events may be needed again after a later batch
 	p, err := ask(ctx, o.Connector, func() (api.Proposal, error) { return o.cfg.Node.Propose(ctx, o.cfg.Token, key, o.request(events)) })
 	switch {
 	case hasCode(err, state.Conflict) || hasCode(err, trust.TooLarge):

@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-var resetMark = advice{administrator, "After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen."}
+var resetHighWaterMark = advice{administrator, "After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen."}
 
 var startKeyServer = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
 

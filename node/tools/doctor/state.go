@@ -77,8 +77,8 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 		r.add(Problem, "loss", s.Loss.String(), advice{operator, "Read `hutong status loss`, tell the authorities, and acknowledge it."})
 	}
 	for _, warning := range s.Warnings {
-		if warning == operate.MarkWarning {
-			r.add(Problem, "key-server", warning, resetMark)
+		if warning == operate.DoubleSignWarning {
+			r.add(Problem, "key-server", warning, resetHighWaterMark)
 			continue
 		}
 		if warning == operate.KeyServerWarning {

@@ -2,7 +2,7 @@
 // use (docs/secure/key-holder.md).
 //
 // It stores master keys and its record. Each request brings the key file, which binds the key to its role. No result leaves before the
-// record has admitted it. Destroy, ResetMark and ChangePassphrase cannot be reached through the socket.
+// record has admitted it. Destroy, ResetHighWaterMark and ChangePassphrase cannot be reached through the socket.
 package keyserver
 
 import (
@@ -58,7 +58,7 @@ type Server struct {
 }
 
 // Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong passphrase, and keylog.ErrDamaged
-// if the marks cannot be trusted.
+// if the high-water marks cannot be trusted.
 func Open(cfg Config) (*Server, error) {
 	cfg.Logger, cfg.RecordMiB = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.RecordMiB, DefaultRecordMiB)
 	if cfg.Roles == nil {
@@ -117,7 +117,7 @@ func (s *Server) Close() (err error) {
 // Report verifies the record and returns the register. If the device does not answer, Device has the reason.
 func (s *Server) Report() *keyclient.Report {
 	r := &keyclient.Report{Roles: s.cfg.Roles, Record: s.record.Verify()}
-	r.Keys, r.Marks = s.record.Register()
+	r.Keys, r.HighWaterMarks = s.record.Register()
 	if s.device != nil {
 		var err error
 		if r.Device, err = s.device.Info(); err != nil {
@@ -148,12 +148,12 @@ func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 	return keys[0], s.record.Append(keylog.Entry{Op: keylog.OpDestroy, By: operator(), Key: keys[0].ID, Role: keys[0].Role, Reason: reason})
 }
 
-// ResetMark forgets the mark of a series and returns it. The next statement of the series may have any number.
-func (s *Server) ResetMark(series, reason string) (keyclient.Mark, error) {
-	if m, found := s.record.Mark(series); found {
-		return m, s.record.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), Mark: &m, Reason: reason})
+// ResetHighWaterMark forgets the high-water mark of a series and returns it. The next statement of the series may have any number.
+func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterMark, error) {
+	if m, found := s.record.HighWaterMark(series); found {
+		return m, s.record.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), HighWaterMark: &m, Reason: reason})
 	}
-	return keyclient.Mark{}, fmt.Errorf("there is no mark %.40q; see `hutong keys report`", series)
+	return keyclient.HighWaterMark{}, fmt.Errorf("there is no high-water mark %.40q; see `hutong keys report`", series)
 }
 
 // ChangePassphrase wraps the master keys of a software key server again. Key files stay valid.

@@ -36,7 +36,7 @@ func want(t *testing.T, what string, got, want error) {
 
 var signHead = keyservertest.SignHead
 
-func TestMarks(t *testing.T) {
+func TestHighWaterMarks(t *testing.T) {
 	h := keyservertest.Start(t)
 	key, file := h.Key(keyclient.RoleHead)
 	rotated, _ := h.Key(keyclient.RoleHead)
@@ -46,7 +46,7 @@ func TestMarks(t *testing.T) {
 	want(t, "same payload, next key", signHead(rotated, "310000", 2, 5, 0), nil)
 	want(t, "other payload", signHead(key, "310000", 2, 5, 1), refused)
 	want(t, "other payload, next key", signHead(rotated, "310000", 2, 5, 1), refused)
-	want(t, "lower number", signHead(key, "310000", 2, 4, 0), keyclient.ErrMarked)
+	want(t, "lower number", signHead(key, "310000", 2, 4, 0), keyclient.ErrDoubleSign)
 	want(t, "lower epoch", signHead(key, "310000", 1, 9, 0), refused)
 	want(t, "another province", signHead(key, "440000", 1, 1, 0), nil)
 
@@ -57,13 +57,13 @@ func TestMarks(t *testing.T) {
 
 	want(t, "poison", signHead(key, "310000", 1<<53-1, 1<<53-1, 0), nil)
 	want(t, "after poison", signHead(key, "310000", 3, 2, 0), refused)
-	must(h.Server.ResetMark("head/310000", "test"))
+	must(h.Server.ResetHighWaterMark("head/310000", "test"))
 	h.Restart()
 	want(t, "after reset", signHead(key, "310000", 3, 2, 0), nil)
 	want(t, "the other province after reset", signHead(key, "440000", 1, 1, 1), refused)
 	for series, number := range map[string]uint64{"head/310000": 2, "national": 0} {
-		if m := must(keyclient.MarkOf(key, series)); m.Number != number {
-			t.Errorf("MarkOf(%s) = %d, want %d", series, m.Number, number)
+		if m := must(keyclient.HighWaterMarkOf(key, series)); m.Number != number {
+			t.Errorf("HighWaterMarkOf(%s) = %d, want %d", series, m.Number, number)
 		}
 	}
 

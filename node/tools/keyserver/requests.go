@@ -26,7 +26,7 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 	case errors.As(err, new(keylog.Refusal)):
 		s.cfg.Logger.Warn("the key server refused a request", "operation", request.Code.String(), "by", by, "error", err)
 		if errors.As(err, new(policy.Conflict)) {
-			return frame.Frame{Code: frame.Marked, Data: []byte(err.Error())}
+			return frame.Frame{Code: frame.DoubleSign, Data: []byte(err.Error())}
 		}
 		return frame.Frame{Code: frame.Refused, Data: []byte(err.Error())}
 	}
@@ -36,7 +36,7 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 
 // execute performs and records a request. With an error, the result must not leave the key server.
 //
-// A signature is made before its mark is set. A device that fails therefore uses up no number, and signatures run concurrently.
+// A signature is made before its high-water mark is set. A device that fails therefore uses up no number, and signatures run concurrently.
 func (s *Server) execute(request frame.Frame, by string) (result []byte, err error) {
 	e := keylog.Entry{Op: request.Code.String(), By: by}
 	switch request.Code {
@@ -47,8 +47,8 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 		return nil, err
 	case frame.Report:
 		return strictjson.Marshal(s.Report())
-	case frame.Mark:
-		m, _ := s.record.Mark(string(request.Data))
+	case frame.HighWaterMark:
+		m, _ := s.record.HighWaterMark(string(request.Data))
 		return strictjson.Marshal(m)
 	case frame.Generate, frame.Import, frame.Wrap:
 		s.creating.Lock()
@@ -110,7 +110,7 @@ func compute(private privateKey, request frame.Frame, e *keylog.Entry) ([]byte, 
 	switch request.Code {
 	case frame.Sign:
 		statement, err := policy.Sign(e.Role, request.Data)
-		if e.Kind, e.Mark = statement.Kind, statement.Mark; err != nil {
+		if e.Kind, e.HighWaterMark = statement.Kind, statement.HighWaterMark; err != nil {
 			return nil, refuse(err)
 		}
 		return private.SignRaw(request.Data)

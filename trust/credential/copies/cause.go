@@ -27,14 +27,14 @@ func splitCause(cause string) (receiver, purpose, number string) {
 	return "", cause, ""
 }
 
-const markTitle = "加注件 Annotated copy"
+const watermarkTitle = "加注件 Annotated copy"
 
-// visibleMark returns the paragraphs of the watermark.
-func visibleMark(o Order) []string {
-	mark := []string{markTitle, o.Cause}
+// watermarkText returns the paragraphs of the watermark.
+func watermarkText(o Order) []string {
+	watermark := []string{watermarkTitle, o.Cause}
 	if receiver, purpose, number := splitCause(o.Cause); number != "" {
 		codes := max(0, strings.LastIndex(receiver, "（")) // keep them on one line
-		mark = []string{markTitle, "仅供" + receiver[:codes], receiver[codes:], "用于：" + purpose, "编号 " + number}
+		watermark = []string{watermarkTitle, "仅供" + receiver[:codes], receiver[codes:], "用于：" + purpose, "编号 " + number}
 	}
-	return append(mark, "有效期至 Valid until "+chinaTime(o.Until))
+	return append(watermark, "有效期至 Valid until "+chinaTime(o.Until))
 }

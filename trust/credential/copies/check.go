@@ -18,7 +18,7 @@ import (
 var (
 	ErrFormat       = errors.New("the file is not a sealed document of the requested format")
 	ErrOtherLicence = errors.New("the file belongs to another credential or province")
-	ErrUnmarked     = errors.New("the file is not marked as a copy")
+	ErrNotAnnotated = errors.New("the file is not marked as a copy")
 	ErrOtherCause   = errors.New("the copy was made for another query")
 	ErrCopyOfCopy   = errors.New("a copy of a copy is not allowed")
 	ErrExpiry       = errors.New("a copy must expire in the future, within 90 days and no later than requested")
@@ -38,7 +38,7 @@ func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byt
 	if err != nil || c.File != nil && c.File.Flaw != nil {
 		return ErrFormat // err may quote a path in the file
 	}
-	if err := checkMarks(c, q, in.Now); err != nil {
+	if err := checkAnnotations(c, q, in.Now); err != nil {
 		return err
 	}
 	found := verdict.Judge(v, s, c, in)
@@ -59,12 +59,12 @@ func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byt
 	return nil
 }
 
-func checkMarks(c *credential.Credential, q *query.Query, now trust.Time) error {
+func checkAnnotations(c *credential.Credential, q *query.Query, now trust.Time) error {
 	switch {
 	case c.Identifier == "" || c.Identifier != q.Identifier:
 		return ErrOtherLicence
 	case len(c.CopyCauses) == 0:
-		return ErrUnmarked
+		return ErrNotAnnotated
 	case len(c.CopyCauses) > 1:
 		return ErrCopyOfCopy
 	}

@@ -37,8 +37,8 @@ type draft struct {
 	lastID   uint64                    // the highest object ID in use
 }
 
-// newDraft returns the content that lock covers, with the mark on every page.
-func newDraft(p *ofd.Package, lock *ofd.Signature, mark []string) (*draft, error) {
+// newDraft returns the content that lock covers, with the watermark on every page.
+func newDraft(p *ofd.Package, lock *ofd.Signature, watermark []string) (*draft, error) {
 	d := &draft{original: p, paths: p.Content(lock), edited: map[string]*etree.Element{}}
 	entry, _ := d.edit("/", entryFile)
 	signature := d.parse(lock.File)
@@ -51,7 +51,7 @@ func newDraft(p *ofd.Package, lock *ofd.Signature, mark []string) (*draft, error
 		stamp.Space = "ofd"
 		d.stamps = append(d.stamps, string(serialize(stamp)))
 	}
-	return d, d.markPages(mark)
+	return d, d.watermarkPages(watermark)
 }
 
 // parse returns the root element of one of the original's files, or nil.

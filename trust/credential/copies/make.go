@@ -110,7 +110,7 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	if items = append(items, marks...); o.Format == PDF {
 		return makePDF(original, lock, items, o, s)
 	}
-	d, err := newDraft(p, lock, visibleMark(o))
+	d, err := newDraft(p, lock, watermarkText(o))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOriginal, err)
 	}

@@ -108,7 +108,7 @@ func (n *notes) write(doc *pdfdraw.Document) {
 // newPage starts a page. It has no watermark, which would cross the code; its heading says the same.
 func (n *notes) newPage() {
 	n.page = n.doc.AddPage(pageWidth, pageHeight)
-	n.page.Text(left, top, 6.5, markTitle)
+	n.page.Text(left, top, 6.5, watermarkTitle)
 	n.page.Text(left, bottom+9, 2.8, "有效期至 Valid until "+chinaTime(n.order.Until))
 	n.y = top + 1.4*lineHeight
 	n.rule()

@@ -20,9 +20,9 @@ var (
 	badPicture = draw.Omission{Code: "picture", ZH: "有图像无法解码或过大。", EN: "An image is damaged or too large."}
 )
 
-// drawPages adds the original's pages with the mark across each. A page that cannot be drawn does not stop the copy: its signed fields
+// drawPages adds the original's pages with the watermark across each. A page that cannot be drawn does not stop the copy: its signed fields
 // still serve, and it says what is missing.
-func drawPages(doc *pdfdraw.Document, original []byte, mark []string) (omitted []omission) {
+func drawPages(doc *pdfdraw.Document, original []byte, watermark []string) (omitted []omission) {
 	b := budget.New(verdict.MaxWork, nil)
 	licence, err := draw.OpenOwn(original, b)
 	if err != nil {
@@ -34,7 +34,7 @@ func drawPages(doc *pdfdraw.Document, original []byte, mark []string) (omitted [
 			return append(omitted, omission{n, laterPages})
 		}
 		page := doc.AddPage(list.Width, list.Height)
-		if !page.Draw(list.Marks, b) {
+		if !page.Draw(list.Elements, b) {
 			omitted = append(omitted, omission{n, badPicture})
 		}
 		for _, o := range list.Omitted {
@@ -42,18 +42,18 @@ func drawPages(doc *pdfdraw.Document, original []byte, mark []string) (omitted [
 				omitted = append(omitted, omission{n, o})
 			}
 		}
-		markPage(doc, page, box{0, 0, list.Width, list.Height}, mark)
+		watermarkPage(doc, page, box{0, 0, list.Width, list.Height}, watermark)
 	}
 	return omitted
 }
 
-// markPage writes the mark as draft.draw does.
-func markPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, mark []string) {
-	size := area.markSize()
-	lines := wrap(doc.Ems, markWidth, mark...)
+// watermarkPage writes the watermark as draft.draw does.
+func watermarkPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, watermark []string) {
+	size := area.watermarkSize()
+	lines := wrap(doc.Ems, watermarkWidth, watermark...)
 	for i, line := range lines {
-		start := draw.Matrix{size, 0, 0, size, -size * doc.Ems(line) / 2, markLeading * size * float64(i-len(lines)/2)}
-		page.Line(start.Then(area.markMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
+		start := draw.Matrix{size, 0, 0, size, -size * doc.Ems(line) / 2, watermarkLeading * size * float64(i-len(lines)/2)}
+		page.Line(start.Then(area.watermarkMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
 	}
 }
 

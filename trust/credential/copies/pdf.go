@@ -37,7 +37,7 @@ func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s 
 		return nil, err
 	}
 	doc := pdfdraw.New(s.Fonts)
-	n.omitted = drawPages(doc, original, visibleMark(o))
+	n.omitted = drawPages(doc, original, watermarkText(o))
 	n.write(doc)
 	file, err := sealPDF(doc, signature)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// markPages adds a foreground layer with the mark to every page (GB/T 33190, 7.7). An annotation would be simpler, but viewers can hide it.
-func (d *draft) markPages(mark []string) error {
+// watermarkPages adds a foreground layer with the watermark to every page (GB/T 33190, 7.7). An annotation would be simpler, but viewers can hide it.
+func (d *draft) watermarkPages(watermark []string) error {
 	document, path := d.edit(entryFile, child(d.body, "DocRoot").Text())
 	if document == nil || document.FindElement("Pages/Page") == nil {
 		return errStructure
@@ -37,7 +37,7 @@ func (d *draft) markPages(mark []string) error {
 				return errStructure
 			}
 		}
-		d.draw(add(child(page, "Content"), "Layer", "ID", d.newID(), "Type", "Foreground"), area, font, mark)
+		d.draw(add(child(page, "Content"), "Layer", "ID", d.newID(), "Type", "Foreground"), area, font, watermark)
 	}
 	maxID.SetText(strconv.FormatUint(d.lastID, 10))
 	return nil
@@ -63,20 +63,20 @@ func (d *draft) resources(common *etree.Element, document string) *etree.Element
 type box struct{ x, y, width, height float64 }
 
 // The length of a watermark's lines and their distance, in ems.
-const markWidth, markLeading = 26, 1.4
+const watermarkWidth, watermarkLeading = 26, 1.4
 
-// markSize returns the em with which the longest mark fits within the shorter side.
-func (b box) markSize() float64 { return min(b.width, b.height) / 36 }
+// watermarkSize returns the em with which the longest watermark fits within the shorter side.
+func (b box) watermarkSize() float64 { return min(b.width, b.height) / 36 }
 
-// markMatrix rotates by 30° and moves to the centre.
-func (b box) markMatrix() [6]float64 {
+// watermarkMatrix rotates by 30° and moves to the centre.
+func (b box) watermarkMatrix() [6]float64 {
 	return [6]float64{.866, -.5, .5, .866, b.width / 2, b.height / 2}
 }
 
-// draw writes the mark across a page.
-func (d *draft) draw(layer *etree.Element, page box, font string, mark []string) {
-	size, matrix := page.markSize(), page.markMatrix()
-	lines := wrap(ems, markWidth, mark...)
+// draw writes the watermark across a page.
+func (d *draft) draw(layer *etree.Element, page box, font string, watermark []string) {
+	size, matrix := page.watermarkSize(), page.watermarkMatrix()
+	lines := wrap(ems, watermarkWidth, watermark...)
 	for i, line := range lines {
 		text := add(layer, "TextObject", "ID", d.newID(), "Font", font, "Size", numbers(size), "Alpha", "110",
 			"Boundary", numbers(page.x, page.y, page.width, page.height), "CTM", numbers(matrix[:]...))
@@ -85,7 +85,7 @@ func (d *draft) draw(layer *etree.Element, page box, font string, mark []string)
 		for _, r := range line {
 			advances = append(advances, size*ems(string(r)))
 		}
-		y := markLeading * size * float64(i-len(lines)/2)
+		y := watermarkLeading * size * float64(i-len(lines)/2)
 		add(text, "TextCode", "X", numbers(-size*ems(line)/2), "Y", numbers(y), "DeltaX", numbers(advances...)).SetText(line)
 	}
 }

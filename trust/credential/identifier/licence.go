@@ -27,8 +27,8 @@ type Licence struct {
 	Check   byte   // 校验位
 }
 
-// serialMarks removes the separators that the check character ignores.
-var serialMarks = strings.NewReplacer("_", "", "-", "")
+// serialSeparators removes the separators that the check character ignores.
+var serialSeparators = strings.NewReplacer("_", "", "-", "")
 
 // ParseLicence parses an identifier and returns all its defects. It requires the standard's form, root and check character. It accepts
 // and reports an issuer that is not a credit code, because such identifiers are in use. On a fatal defect it returns a zero Licence and
@@ -58,7 +58,7 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 		note(!soundUSCC(issuer), IssuerUSCCFails)
 	}
 	// Separators are rejected: two spellings of one licence would be two subjects in a status log.
-	bare := serialMarks.Replace(serial)
+	bare := serialSeparators.Replace(serial)
 	switch {
 	case len(serial) > maxSerial || !isBase36(bare):
 		note(true, MalformedSerial)

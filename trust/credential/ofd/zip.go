@@ -22,7 +22,7 @@ const (
 	directorySize = 46 // an entry of the central directory, without its names
 	localSize     = 30 // a local header, without its names
 	maxComment    = 1<<16 - 1
-	zip64Mark     = 0xffffffff
+	zip64Sentinel = 0xffffffff
 	zip64Extra    = 1      // id of the extra field
 	pathExtra     = 0x7075 // ID of the Unicode path extra field
 	locatorSize   = 20     // of the zip64 end record
@@ -123,7 +123,7 @@ func readZip64End(before []byte, count, size, begin uint64) (at int, count64, si
 	agree := func(narrow, mark, wide uint64) bool { return narrow == mark || narrow == wide }
 	if !bytes.HasPrefix(end, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(end[4:]) != uint64(len(end)-12) ||
 		u32(end[16:]) != 0 || u32(end[20:]) != 0 || binary.LittleEndian.Uint64(end[24:]) != count64 ||
-		!agree(count, 0xffff, count64) || !agree(size, zip64Mark, size64) || !agree(begin, zip64Mark, begin64) {
+		!agree(count, 0xffff, count64) || !agree(size, zip64Sentinel, size64) || !agree(begin, zip64Sentinel, begin64) {
 		return 0, 0, 0, 0, malformed("damaged zip64 end record, or one that contradicts the end record")
 	}
 	return at, count64, size64, begin64, nil
@@ -142,10 +142,10 @@ func readZip64(extra []byte, numbers ...*uint32) bool {
 			continue
 		}
 		for _, n := range numbers {
-			if *n != zip64Mark {
+			if *n != zip64Sentinel {
 				continue
 			}
-			if len(field) < 8 || binary.LittleEndian.Uint64(field) >= zip64Mark {
+			if len(field) < 8 || binary.LittleEndian.Uint64(field) >= zip64Sentinel {
 				return false
 			}
 			*n = uint32(binary.LittleEndian.Uint64(field))
@@ -154,7 +154,7 @@ func readZip64(extra []byte, numbers ...*uint32) bool {
 		break
 	}
 	for _, n := range numbers {
-		if *n == zip64Mark {
+		if *n == zip64Sentinel {
 			return false
 		}
 	}

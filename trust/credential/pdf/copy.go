@@ -20,14 +20,14 @@ const CopyName = "HutongCopy"
 // maxCopyFields is above the number that an OFD file's metadata may have.
 const maxCopyFields = 2048
 
-// utf8Mark starts a text string in UTF-8 (ISO 32000-2, 7.9.2.2).
-const utf8Mark = "\ufeff"
+// utf8BOM starts a text string in UTF-8 (ISO 32000-2, 7.9.2.2).
+const utf8BOM = "\ufeff"
 
 // CopyEntry returns the entry of a signature's dictionary that states these fields.
 func CopyEntry(items []ofd.Item) string {
 	var entry strings.Builder
 	for _, item := range items {
-		fmt.Fprintf(&entry, "<%x><%x>\n", utf8Mark+item.Name, utf8Mark+item.Value)
+		fmt.Fprintf(&entry, "<%x><%x>\n", utf8BOM+item.Name, utf8BOM+item.Value)
 	}
 	return "/" + CopyName + "[" + entry.String() + "]"
 }
@@ -77,6 +77,6 @@ func copyFields(o objects.Object) (items []ofd.Item, ok bool) {
 
 func utf8Text(o objects.Object) (string, bool) {
 	s, _ := o.(objects.String)
-	text, marked := strings.CutPrefix(string(s.Value), utf8Mark)
+	text, marked := strings.CutPrefix(string(s.Value), utf8BOM)
 	return text, marked && utf8.ValidString(text)
 }

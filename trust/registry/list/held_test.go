@@ -106,7 +106,7 @@ func FuzzFindings(f *testing.F) {
 		found := good
 		found.Outcomes = outcomes
 		h := list.NewIndexed(reading(d.Raw), d.Summary(), &found, roots)
-		for a := range h.Marked(math.MaxUint16).Or(h.Select(list.ByID("leaf"))).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
+		for a := range h.Flagged(math.MaxUint16).Or(h.Select(list.ByID("leaf"))).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
 			a.PathAt(&national.Document{}, start+2000*day, true)
 		}
 		h.Evaluated()

@@ -23,7 +23,7 @@ type index struct {
 // A row is what the index knows of one anchor.
 type row struct {
 	strictjson.Span            // of its JSON in the payload
-	marks           Marks      // as in a chained list
+	flags           Flags      // as in a chained list
 	since           trust.Time // the start of its first status
 	notAfter        trust.Time // of its certificate
 }
@@ -37,14 +37,14 @@ var order = binary.BigEndian
 
 func (r row) appendTo(b []byte) []byte {
 	b = order.AppendUint32(order.AppendUint32(b, uint32(r.From)), uint32(r.To))
-	return order.AppendUint64(order.AppendUint64(order.AppendUint16(b, uint16(r.marks)), uint64(r.since)), uint64(r.notAfter))
+	return order.AppendUint64(order.AppendUint64(order.AppendUint16(b, uint16(r.flags)), uint64(r.since)), uint64(r.notAfter))
 }
 
 func (x *index) row(at uint32) row {
 	b := x.rows[at*rowSize:][:rowSize]
 	return row{
 		Span:  strictjson.Span{From: int(order.Uint32(b)), To: int(order.Uint32(b[4:]))},
-		marks: Marks(order.Uint16(b[8:])), since: trust.Time(order.Uint64(b[10:])), notAfter: trust.Time(order.Uint64(b[18:])),
+		flags: Flags(order.Uint16(b[8:])), since: trust.Time(order.Uint64(b[10:])), notAfter: trust.Time(order.Uint64(b[18:])),
 	}
 }
 
@@ -54,7 +54,7 @@ func appendIndex(b []byte, l *List, parsed []*certs.Certificate, spans []strictj
 	coded := map[string]bool{}
 	for i, c := range parsed {
 		a := &l.Anchors[i]
-		r := row{Span: spans[i], marks: a.marks(c, l), since: a.GrantedSince()}
+		r := row{Span: spans[i], flags: a.flags(c, l), since: a.GrantedSince()}
 		if c != nil {
 			r.notAfter = c.NotAfter
 		}

@@ -25,7 +25,7 @@ func (h *Indexed) Issuers() []Issuer {
 	all, kind := make([]Issuer, 0, len(t.Of)), ByAuthority("")>>kindShift
 	for i := 0; i < len(t.terms)/termSize && t.term(i)>>kindShift <= kind; i++ {
 		term, at := t.term(i)&^positionMask, uint32(t.term(i)&positionMask)
-		m := t.marks[at]
+		m := t.flags[at]
 		if term>>kindShift != kind || t.Of[at] < 0 || m&issuing == 0 || m&Watched == 0 {
 			continue
 		}

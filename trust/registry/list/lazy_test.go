@@ -117,15 +117,15 @@ func (c comparison) lists() {
 		}
 	}
 	c.same("CAs", digests(h.CAs()), digests(cas))
-	c.exactly("Direct", h.Marked(list.Direct), func(a *list.Anchored) bool { return a.Covers(a.Certificate) })
-	c.exactly("seal makers", h.Marked(list.RoleSealMaker.Mark()).ListedBy(start-10*day), func(a *list.Anchored) bool {
+	c.exactly("Direct", h.Flagged(list.Direct), func(a *list.Anchored) bool { return a.Covers(a.Certificate) })
+	c.exactly("seal makers", h.Flagged(list.RoleSealMaker.Flag()).ListedBy(start-10*day), func(a *list.Anchored) bool {
 		status, _, _ := a.StatusAt(start - 10*day)
 		return a.HasRole(list.RoleSealMaker) && status != ""
 	})
 	ending := func(a *list.Anchored) bool {
 		return a.HasRole(list.RoleIssuer) && a.End() >= start && a.End() < start+30*day
 	}
-	got := idsWhere(slices.Collect(h.Marked(list.RoleIssuer.Mark()).Ending(start, start+30*day)), nil)
+	got := idsWhere(slices.Collect(h.Flagged(list.RoleIssuer.Flag()).Ending(start, start+30*day)), nil)
 	c.same("Ending", slices.Sorted(slices.Values(got)), idsWhere(c.e.Anchors, ending))
 	c.same("Damage", h.Damage(), nil)
 }

@@ -18,8 +18,8 @@ import (
 type table struct {
 	outcomes
 	index
-	marks    []Marks
-	anyMarks Marks
+	flags    []Flags
+	anyFlags Flags
 	slots    []atomic.Pointer[item] // nil: not in the cache
 }
 
@@ -69,10 +69,10 @@ func (f *Findings) open() (*table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the findings: %w", err)
 	}
-	t.marks, t.slots = make([]Marks, len(t.Of)), make([]atomic.Pointer[item], len(t.Of))
-	for at := range t.marks {
-		t.marks[at] = t.row(uint32(at)).marks
-		t.anyMarks |= t.marks[at]
+	t.flags, t.slots = make([]Flags, len(t.Of)), make([]atomic.Pointer[item], len(t.Of))
+	for at := range t.flags {
+		t.flags[at] = t.row(uint32(at)).flags
+		t.anyFlags |= t.flags[at]
 	}
 	return t, nil
 }

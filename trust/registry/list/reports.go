@@ -98,8 +98,8 @@ func (a *Anchored) watched(issued trust.Time) bool {
 // the expiry remain valid. It omits anchors that were renewed, and those that are listed only for old credentials: their own certificate
 // had expired ExpiryWarning before the list was issued.
 func (h *Indexed) Expiring(by trust.Time) (ending []*Anchored) {
-	for a := range h.Marked(Watched).Ending(math.MinInt64, by) {
-		lasting := h.Select(ByAuthority(a.Authority)).Marked(Watched).Ending(by, math.MaxInt64)
+	for a := range h.Flagged(Watched).Ending(math.MinInt64, by) {
+		lasting := h.Select(ByAuthority(a.Authority)).Flagged(Watched).Ending(by, math.MaxInt64)
 		if First(lasting, func(next *Anchored) bool { return next.Authority == a.Authority && a.renewedBy(next) }) == nil {
 			ending = append(ending, a)
 		}

@@ -31,12 +31,12 @@ func (h *Indexed) Select(terms ...Term) Selection {
 	return s
 }
 
-// Marked returns the anchors that have any of the marks. h may be nil.
-func (h *Indexed) Marked(m Marks) Selection {
+// Flagged returns the anchors that have any of the flags. h may be nil.
+func (h *Indexed) Flagged(m Flags) Selection {
 	s := Selection{of: h}
-	if h.HasMarked(m) {
-		for at, marks := range h.table().marks {
-			if marks&m != 0 {
+	if h.HasFlagged(m) {
+		for at, flags := range h.table().flags {
+			if flags&m != 0 {
 				s.at = append(s.at, uint32(at))
 			}
 		}
@@ -44,10 +44,10 @@ func (h *Indexed) Marked(m Marks) Selection {
 	return s
 }
 
-// HasMarked reports in constant time whether Marked would find an anchor.
-func (h *Indexed) HasMarked(m Marks) bool {
+// HasFlagged reports in constant time whether Flagged would find an anchor.
+func (h *Indexed) HasFlagged(m Flags) bool {
 	t := h.table()
-	return t != nil && t.anyMarks&m != 0
+	return t != nil && t.anyFlags&m != 0
 }
 
 // Below returns the anchors that may have a CA in their path for which is holds. It loads the list's CAs.
@@ -74,9 +74,9 @@ func (s Selection) keep(wanted func(t *table, at uint32) bool) Selection {
 	return kept
 }
 
-// Marked keeps the anchors that have any of the marks.
-func (s Selection) Marked(m Marks) Selection {
-	return s.keep(func(t *table, at uint32) bool { return t.marks[at]&m != 0 })
+// Flagged keeps the anchors that have any of the flags.
+func (s Selection) Flagged(m Flags) Selection {
+	return s.keep(func(t *table, at uint32) bool { return t.flags[at]&m != 0 })
 }
 
 // ListedBy keeps the anchors that had a status at a time.

@@ -111,12 +111,12 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 	return terms
 }
 
-// Marks are properties of an anchor that the index knows exactly.
-type Marks uint16
+// Flags are properties of an anchor that the index knows exactly.
+type Flags uint16
 
-// The marks.
+// The flags.
 const (
-	Direct      Marks = 1 << iota // it covers its own certificate
+	Direct      Flags = 1 << iota // it covers its own certificate
 	CoveringCA                    // it is a CA with subjects
 	WithCRLs                      // it names addresses of CRLs
 	Uncovered                     // it is granted, and the status log does not cover it
@@ -129,24 +129,24 @@ const (
 	Stolen // it has CompromisedSince
 )
 
-var roleMarks = map[Role]Marks{
+var roleFlags = map[Role]Flags{
 	RoleCA: linkingOnly, RoleIssuer: issuing, RoleCopyMaker: copyMaking, RoleSealMaker: sealMaking, RoleTimeStamp: timeStamping,
 }
 
-// Mark returns the mark of the anchors with this role.
-func (r Role) Mark() Marks { return roleMarks[r] }
+// Flag returns the flag of the anchors with this role.
+func (r Role) Flag() Flags { return roleFlags[r] }
 
-// marks returns the marks of an anchor in l. c may be nil.
-func (a *Anchor) marks(c *certs.Certificate, l *List) (m Marks) {
+// flags returns the flags of an anchor in l. c may be nil.
+func (a *Anchor) flags(c *certs.Certificate, l *List) (m Flags) {
 	for _, r := range a.Roles {
-		m |= r.Mark()
+		m |= r.Flag()
 	}
 	if c == nil {
 		return m
 	}
-	set := func(mark Marks, has bool) {
+	set := func(flag Flags, has bool) {
 		if has {
-			m |= mark
+			m |= flag
 		}
 	}
 	x := anchored(a, l.Province, []*certs.Certificate{c})

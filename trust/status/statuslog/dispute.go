@@ -13,7 +13,7 @@ const DisputeAuthority = " disputes"
 // DisputeFormat is the payload version of a batch of disputes, and the lowest policy.formatVersion that allows one.
 const DisputeFormat = 2
 
-// DisputeEvent returns an event that marks a credential as disputed or removes the mark. The signer sets its effective time.
+// DisputeEvent returns an event that flags a credential as disputed or removes the flag. The signer sets its effective time.
 func DisputeEvent(credential trust.Subject, disputed bool) Event {
 	if disputed {
 		return Event{Kind: KindDispute, Subject: credential, Status: StatusDisputed}

@@ -201,13 +201,13 @@ func (r *Row) readStatusTerms(from sheet.Row) error {
 	return nil
 }
 
-// dateMarks reduces the forms in which spreadsheet programs save a date to one.
-var dateMarks = strings.NewReplacer("/", "-", "年", "-", "月", "-", "日", " ")
+// dateSeparators reduces the forms in which spreadsheet programs save a date to one.
+var dateSeparators = strings.NewReplacer("/", "-", "年", "-", "月", "-", "日", " ")
 
 // ParseTime reads a date, or a date and time, in China, or a time in RFC 3339, in whole seconds. A date means its first second. The
 // year must come first, because 3/1/2025 has two readings.
 func ParseTime(text string) (_ time.Time, ok bool) {
-	plain := strings.Join(strings.Fields(dateMarks.Replace(text)), " ")
+	plain := strings.Join(strings.Fields(dateSeparators.Replace(text)), " ")
 	for _, layout := range []string{"2006-1-2 15:04:05", "2006-1-2 15:04", "2006-1-2", time.RFC3339} {
 		if t, err := time.ParseInLocation(layout, plain, trust.China); err == nil && t.Nanosecond() == 0 {
 			return t, true

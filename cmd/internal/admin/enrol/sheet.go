@@ -15,11 +15,11 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
 )
 
-const byteOrderMark, textMark = sheet.ByteOrderMark, sheet.TextMark
+const byteOrderMark, textPrefix = sheet.ByteOrderMark, sheet.TextPrefix
 
 var (
-	// needsMark matches what such a program would run as a formula, or round to 15 digits.
-	needsMark = regexp.MustCompile(`^\s*[=+\-@'＝＋－＠]|^\d{12,}$|^\d+[Ee]\d+$`)
+	// needsPrefix matches what such a program would run as a formula, or round to 15 digits.
+	needsPrefix = regexp.MustCompile(`^\s*[=+\-@'＝＋－＠]|^\d{12,}$|^\d+[Ee]\d+$`)
 	// innerFormula matches the start of a formula for a program that splits lines at semicolons.
 	innerFormula = regexp.MustCompile(`;([=+\-@])`)
 )
@@ -32,8 +32,8 @@ func writeCSV(records [][]string) []byte {
 	for _, record := range records {
 		cells := make([]string, len(record))
 		for i, cell := range record {
-			if cells[i] = innerFormula.ReplaceAllString(cell, "; $1"); needsMark.MatchString(cell) {
-				cells[i] = textMark + cells[i]
+			if cells[i] = innerFormula.ReplaceAllString(cell, "; $1"); needsPrefix.MatchString(cell) {
+				cells[i] = textPrefix + cells[i]
 			}
 		}
 		_ = w.Write(cells) // a buffer never fails

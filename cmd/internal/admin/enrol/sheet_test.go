@@ -123,7 +123,7 @@ func TestNamesAreNoFormulas(t *testing.T) {
 		file := WriteSheet([]*Row{r}, words.EN)
 		cells := cellsOf(t, file)
 		rows, _, _ := ReadSheet(file)
-		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textMark+r.Name || rows[0].Name != r.Name {
+		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textPrefix+r.Name || rows[0].Name != r.Name {
 			t.Errorf("the name %q is written as %q and read as %q, want a mark only in the file", r.Name, cell, rows[0].Name)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 // ByteOrderMark starts a file that Excel is to open as UTF-8.
 const ByteOrderMark = "\ufeff"
 
-// TextMark before a cell makes a spreadsheet program treat it as text. In a CSV file the program shows the mark and saves it again.
-const TextMark = "'"
+// TextPrefix before a cell makes a spreadsheet program treat it as text. In a CSV file the program shows the prefix and saves it again.
+const TextPrefix = "'"
 
 // Errors of Read.
 var (
@@ -27,7 +27,7 @@ var (
 	ErrColumn      = errors.New("the first row must name each column once")
 )
 
-// rounded matches what a spreadsheet program makes of a long code without the mark.
+// rounded matches what a spreadsheet program makes of a long code without the prefix.
 var rounded = regexp.MustCompile(`^\d(?:[.,]\d+)?[Ee]\+\d+$|^\d{15}0{3,}$`)
 
 // A Column has a name in each language. Read finds it by either.
@@ -43,9 +43,9 @@ type Row struct {
 	columns []Column
 }
 
-// Text returns a cell without its TextMark.
+// Text returns a cell without its TextPrefix.
 func (r Row) Text(column string) string {
-	return strings.TrimSpace(strings.TrimPrefix(r.cells[column], TextMark))
+	return strings.TrimSpace(strings.TrimPrefix(r.cells[column], TextPrefix))
 }
 
 // Codes returns the codes in a cell, and fails if the program has turned one into a number.

@@ -81,7 +81,7 @@ func (o lossOutput) print(w words.Printer) {
 		}
 		name := phrase.New("last batch of %s", b.Authority)
 		if b.Authority == statuslog.DisputeAuthority {
-			name = phrase.New("last batch of dispute marks")
+			name = phrase.New("last batch of dispute flags")
 		}
 		t.Row(name, before, b.Number)
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 func keysReport() *cobra.Command {
-	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key server's keys and marks, and verify its record of key use")
+	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key server's keys and high-water marks, and verify its record of key use")
 	socket := c.Flags().String("socket", "", "the key server's unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
@@ -70,8 +70,8 @@ func printKeyReport(w words.Printer, r *keyclient.Report) {
 			w.Printf("  destroyed at %s by %s\n", k.Destroyed, k.DestroyedBy)
 		}
 	}
-	for _, m := range r.Marks {
-		w.Printf("Mark %s: epoch %d, number %d, payload %s\n", m.Series, m.Epoch, m.Number, m.Payload.Short())
+	for _, m := range r.HighWaterMarks {
+		w.Printf("High-water mark %s: epoch %d, number %d, payload %s\n", m.Series, m.Epoch, m.Number, m.Payload.Short())
 	}
 	if r.Record.Problem != "" {
 		w.Printf("%s\n", phrase.Message(r.Record.Problem))
@@ -102,19 +102,19 @@ func stoppedKeyServer(dir string) keyserver.Config {
 }
 
 func keysRepair() *cobra.Command {
-	c := cli.Command("repair (--reset-mark SERIES | --new-record) --reason TEXT", cobra.NoArgs,
+	c := cli.Command("repair (--reset-high-water-mark SERIES | --new-record) --reason TEXT", cobra.NoArgs,
 		"Let a stopped key server sign a number again, or replace its lost record of key use")
-	c.Long = `--reset-mark forgets the highest number that the key server has signed in a series, such as head/310000, list/310000 or national.
+	c.Long = `--reset-high-water-mark forgets the highest number that the key server has signed in a series, such as head/310000, list/310000 or national.
 Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
 
 First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
 If in doubt, ask the coordinator for a new epoch.`
-	series := c.Flags().String("reset-mark", "", "forget the highest signed number of this series")
+	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number of this series")
 	fresh := c.Flags().Bool("new-record", false, "replace a lost record of key use by an empty one")
-	cli.ExactlyOne(c, "reset-mark", "new-record")
+	cli.ExactlyOne(c, "reset-high-water-mark", "new-record")
 	question := func() string {
 		if *fresh {
-			return "Forget all marks, destroyed keys and used indexes?"
+			return "Forget all high-water marks, destroyed keys and used indexes?"
 		}
 		return "Allow a second statement under a signed number?"
 	}
@@ -123,11 +123,11 @@ If in doubt, ask the coordinator for a new epoch.`
 			return beginRecord(c, cfg, reason)
 		}
 		return useKeyServer(c, cfg, func(s *keyserver.Server) error {
-			m, err := s.ResetMark(*series, reason)
+			m, err := s.ResetHighWaterMark(*series, reason)
 			if err != nil {
 				return err
 			}
-			return cli.Emitf(c, m, "Forgot the mark %s at epoch %d, number %d.\n", m.Series, m.Epoch, m.Number)
+			return cli.Emitf(c, m, "Forgot the high-water mark %s at epoch %d, number %d.\n", m.Series, m.Epoch, m.Number)
 		})
 	})
 }

@@ -24,8 +24,8 @@ import (
 // ErrRefused is returned when the key server works but its rules forbid the request. Repeating the request does not help.
 var ErrRefused = errors.New("the key server refuses")
 
-// ErrMarked is the ErrRefused that a Mark causes.
-var ErrMarked = fmt.Errorf("%w", ErrRefused)
+// ErrDoubleSign is the ErrRefused that a HighWaterMark causes.
+var ErrDoubleSign = fmt.Errorf("%w", ErrRefused)
 
 const (
 	// DefaultTimeout bounds a call if Config has no timeout.
@@ -96,8 +96,8 @@ func (c *Client) call(role Role, request frame.Frame, good func(answer []byte) b
 		return response.Data, nil
 	case response.Code == frame.Refused:
 		return nil, fmt.Errorf("%w: %s", ErrRefused, printable(response.Data))
-	case response.Code == frame.Marked:
-		return nil, fmt.Errorf("%w: %s", ErrMarked, printable(response.Data))
+	case response.Code == frame.DoubleSign:
+		return nil, fmt.Errorf("%w: %s", ErrDoubleSign, printable(response.Data))
 	case response.Code == frame.Failed:
 		return nil, fmt.Errorf("%w: %s", sm2sig.ErrUnavailable, printable(response.Data))
 	case response.Code == frame.BadCiphertext && request.Code == frame.Decrypt:

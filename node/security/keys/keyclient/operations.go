@@ -96,16 +96,16 @@ func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
 	return sm2sig.NewRemote(f.Public, &heldKey{client: c, file: f, raw: f.Marshal()}), nil
 }
 
-// MarkOf returns the mark of a series at the key server of key. Its Number is 0 if the key server has none, or if key is not from Open.
-func MarkOf(key *sm2sig.PrivateKey, series string) (Mark, error) {
+// HighWaterMarkOf returns the high-water mark of a series at the key server of key. Its Number is 0 if the key server has none, or if key is not from Open.
+func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, error) {
 	k, held := key.Remote().(*heldKey)
 	if !held {
-		return Mark{}, nil
+		return HighWaterMark{}, nil
 	}
-	var m Mark
+	var m HighWaterMark
 	good := func(answer []byte) bool { return strictjson.Unmarshal(answer, &m) == nil && m.Series == series }
-	if _, err := k.call(frame.Mark, []byte(series), good); err != nil {
-		return Mark{}, err
+	if _, err := k.call(frame.HighWaterMark, []byte(series), good); err != nil {
+		return HighWaterMark{}, err
 	}
 	return m, nil
 }

@@ -2,13 +2,13 @@ package keyclient
 
 import "github.com/hutong-project/hutong/trust"
 
-// A Report is one key server's register of keys, its marks, and the result of verifying its record of key use.
+// A Report is one key server's register of keys, its high-water marks, and the result of verifying its record of key use.
 type Report struct {
-	Device string `json:"device,omitzero"` // maker, model and serial number; empty for software
-	Roles  []Role `json:"roles"`
-	Keys   []Key  `json:"keys"` // oldest first
-	Marks  []Mark `json:"marks"`
-	Record Record `json:"record"`
+	Device         string          `json:"device,omitzero"` // maker, model and serial number; empty for software
+	Roles          []Role          `json:"roles"`
+	Keys           []Key           `json:"keys"` // oldest first
+	HighWaterMarks []HighWaterMark `json:"highWaterMarks"`
+	Record         Record          `json:"record"`
 }
 
 // An Origin says how a key entered a key server. It travels inside the key file, so every key server reports the same.
@@ -32,8 +32,8 @@ type Key struct {
 	DestroyedBy string      `json:"destroyedBy,omitzero"`
 }
 
-// A Mark is the highest statement of a series that a key server has signed, with any key.
-type Mark struct {
+// A HighWaterMark is the highest statement of a series that a key server has signed, with any key.
+type HighWaterMark struct {
 	Series  string       `json:"series"` // national, list/PROVINCE, head/PROVINCE or audit/LOG
 	Epoch   uint64       `json:"epoch"`
 	Number  uint64       `json:"number"`

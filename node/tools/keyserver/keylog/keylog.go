@@ -1,5 +1,5 @@
-// Package keylog is a key server's record of key use. The register of keys and the marks follow from it, so one write and one sync make
-// a use and its mark durable together.
+// Package keylog is a key server's record of key use. The register of keys and the high-water marks follow from it, so one write and one sync make
+// a use and its high-water mark durable together.
 //
 // The record is a bounded series of files whose lines form an HMAC-SM3 chain. A changed or removed line or file is detected. Replacing
 // the whole directory by an older copy is not: that needs a check value from an earlier report.
@@ -69,7 +69,7 @@ func Open(cfg Config) (*Log, error) {
 			return nil, err
 		}
 	}
-	l := &Log{cfg: cfg, counted: map[Entry]uint64{}, state: state{keys: map[trust.KeyID]keyclient.Key{}, marks: map[string]keyclient.Mark{}}}
+	l := &Log{cfg: cfg, counted: map[Entry]uint64{}, state: state{keys: map[trust.KeyID]keyclient.Key{}, marks: map[string]keyclient.HighWaterMark{}}}
 	lines, err := cfg.read(extentFile, nil)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func startEntry(s *state, previous trust.Digest) Entry {
 	return Entry{Time: now(), Op: "start", Start: &start{previous, s.since, keys, marks}}
 }
 
-// Append writes e with the current time, or returns a Refusal if e contradicts the register or a mark. An entry that changes a mark or
+// Append writes e with the current time, or returns a Refusal if e contradicts the register or a high-water mark. An entry that changes a high-water mark or
 // the set of keys is durable when Append returns. Another entry survives the process at once, and a power failure after Flush.
 func (l *Log) Append(e Entry) error {
 	l.mu.Lock()
@@ -134,7 +134,7 @@ func (l *Log) Append(e Entry) error {
 	}
 	until := l.written
 	l.mu.Unlock()
-	if err == nil && e.Failure == "" && (e.Mark != nil || e.Origin != nil || e.Op == OpDestroy) {
+	if err == nil && e.Failure == "" && (e.HighWaterMark != nil || e.Origin != nil || e.Op == OpDestroy) {
 		return l.sync(until)
 	}
 	return err
@@ -286,8 +286,8 @@ func (l *Log) Knows(id trust.KeyID) bool {
 	return known
 }
 
-// Mark returns the mark of a series. If there is none, only Series is set.
-func (l *Log) Mark(series string) (m keyclient.Mark, found bool) {
+// HighWaterMark returns the high-water mark of a series. If there is none, only Series is set.
+func (l *Log) HighWaterMark(series string) (m keyclient.HighWaterMark, found bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m, found = l.state.marks[series]
@@ -295,8 +295,8 @@ func (l *Log) Mark(series string) (m keyclient.Mark, found bool) {
 	return m, found
 }
 
-// Register returns all keys, oldest first, and all marks.
-func (l *Log) Register() ([]keyclient.Key, []keyclient.Mark) {
+// Register returns all keys, oldest first, and all high-water marks.
+func (l *Log) Register() ([]keyclient.Key, []keyclient.HighWaterMark) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.sorted()

@@ -18,7 +18,7 @@ import (
 var id = trust.KeyID{1}
 
 func signed(number uint64) Entry {
-	return Entry{Op: "sign", Key: id, Mark: &keyclient.Mark{Series: "national", Number: number}}
+	return Entry{Op: "sign", Key: id, HighWaterMark: &keyclient.HighWaterMark{Series: "national", Number: number}}
 }
 
 func check(t *testing.T, errs ...error) {
@@ -118,7 +118,7 @@ func TestFailingDisk(t *testing.T) {
 	check(t, l.Append(signed(11)))
 	for _, disk.sync = range []error{syscall.EIO, nil} { // a later sync does not write the lost pages
 		if err := l.Append(signed(12)); !errors.Is(err, ErrBroken) || !errors.Is(l.Flush(), ErrBroken) {
-			t.Errorf("Append without a durable mark = %v, want ErrBroken", err)
+			t.Errorf("Append without a durable high-water mark = %v, want ErrBroken", err)
 		}
 	}
 }

@@ -14,41 +14,41 @@ import (
 
 // Limits on what a client can add to the register.
 const (
-	maxKeys  = 4096
-	maxMarks = 1024
+	maxKeys   = 4096
+	maxSeries = 1024
 )
 
 // Operations that the state interprets. Any other operation with a Key counts as a use.
 const (
-	OpCreate  = "create"     // this key server generated, imported or wrapped the key
-	OpEnrol   = "enrol"      // another key server with the same master key did
-	OpDestroy = "destroy"    // the key is refused from now on
-	OpReset   = "reset-mark" // Mark is forgotten
+	OpCreate  = "create"                // this key server generated, imported or wrapped the key
+	OpEnrol   = "enrol"                 // another key server with the same master key did
+	OpDestroy = "destroy"               // the key is refused from now on
+	OpReset   = "reset-high-water-mark" // HighWaterMark is forgotten
 )
 
 // An Entry is one line of the record. It contains no message and no secret.
 type Entry struct {
-	Time    trust.Time        `json:"time"`
-	Op      string            `json:"op"`
-	By      string            `json:"by,omitzero"`
-	Key     trust.KeyID       `json:"key,omitzero"`
-	Role    keyclient.Role    `json:"role,omitzero"`
-	Kind    string            `json:"kind,omitzero"`    // of the statement
-	Input   trust.Digest      `json:"input,omitzero"`   // SM3 of the message, ciphertext or purpose
-	Count   uint64            `json:"count,omitzero"`   // of equal uses that Count merged
-	Failure string            `json:"failure,omitzero"` // a failed operation changes only the key's count of failures
-	Reason  string            `json:"reason,omitzero"`  // as an operator gave it
-	Mark    *keyclient.Mark   `json:"mark,omitzero"`
-	Origin  *keyclient.Origin `json:"origin,omitzero"` // with OpCreate and OpEnrol
-	Start   *start            `json:"start,omitzero"`
+	Time          trust.Time               `json:"time"`
+	Op            string                   `json:"op"`
+	By            string                   `json:"by,omitzero"`
+	Key           trust.KeyID              `json:"key,omitzero"`
+	Role          keyclient.Role           `json:"role,omitzero"`
+	Kind          string                   `json:"kind,omitzero"`    // of the statement
+	Input         trust.Digest             `json:"input,omitzero"`   // SM3 of the message, ciphertext or purpose
+	Count         uint64                   `json:"count,omitzero"`   // of equal uses that Count merged
+	Failure       string                   `json:"failure,omitzero"` // a failed operation changes only the key's count of failures
+	Reason        string                   `json:"reason,omitzero"`  // as an operator gave it
+	HighWaterMark *keyclient.HighWaterMark `json:"highWaterMark,omitzero"`
+	Origin        *keyclient.Origin        `json:"origin,omitzero"` // with OpCreate and OpEnrol
+	Start         *start                   `json:"start,omitzero"`
 }
 
 // A start is the first line of a file. It makes the earlier files unnecessary for the state.
 type start struct {
-	Previous trust.Digest     `json:"previous,omitzero"` // check value of the line before
-	Since    trust.Time       `json:"since"`
-	Keys     []keyclient.Key  `json:"keys"`
-	Marks    []keyclient.Mark `json:"marks"`
+	Previous       trust.Digest              `json:"previous,omitzero"` // check value of the line before
+	Since          trust.Time                `json:"since"`
+	Keys           []keyclient.Key           `json:"keys"`
+	HighWaterMarks []keyclient.HighWaterMark `json:"highWaterMarks"`
 }
 
 // A Refusal is an error that the key server's rules cause.
@@ -66,7 +66,7 @@ var errFull = errors.New("its register is full")
 type state struct {
 	since trust.Time
 	keys  map[trust.KeyID]keyclient.Key
-	marks map[string]keyclient.Mark
+	marks map[string]keyclient.HighWaterMark
 }
 
 // admit returns an error if e contradicts earlier entries.
@@ -81,13 +81,13 @@ func (s *state) admit(e *Entry) error {
 		return fmt.Errorf("key %s already has the role %s", e.Key.Short(), key.Role)
 	case e.Op == OpCreate && len(s.keys) >= maxKeys:
 		return errFull
-	case e.Mark == nil:
+	case e.HighWaterMark == nil:
 		return nil
 	}
-	if last, found := s.marks[e.Mark.Series]; found {
-		return policy.Follows(last, *e.Mark)
+	if last, found := s.marks[e.HighWaterMark.Series]; found {
+		return policy.Follows(last, *e.HighWaterMark)
 	}
-	if len(s.marks) >= maxMarks {
+	if len(s.marks) >= maxSeries {
 		return errFull
 	}
 	return nil
@@ -100,14 +100,14 @@ func (s *state) apply(e *Entry) {
 		for _, k := range e.Start.Keys {
 			s.keys[k.ID] = k
 		}
-		for _, m := range e.Start.Marks {
+		for _, m := range e.Start.HighWaterMarks {
 			s.marks[m.Series] = m
 		}
-	case e.Mark == nil || e.Failure != "":
+	case e.HighWaterMark == nil || e.Failure != "":
 	case e.Op == OpReset:
-		delete(s.marks, e.Mark.Series)
+		delete(s.marks, e.HighWaterMark.Series)
 	default:
-		s.marks[e.Mark.Series] = *e.Mark
+		s.marks[e.HighWaterMark.Series] = *e.HighWaterMark
 	}
 	key, known := s.keys[e.Key]
 	switch {
@@ -125,12 +125,12 @@ func (s *state) apply(e *Entry) {
 	s.keys[e.Key] = key
 }
 
-func (s *state) sorted() ([]keyclient.Key, []keyclient.Mark) {
+func (s *state) sorted() ([]keyclient.Key, []keyclient.HighWaterMark) {
 	keys := slices.AppendSeq([]keyclient.Key{}, maps.Values(s.keys))
 	slices.SortFunc(keys, func(a, b keyclient.Key) int {
 		return cmp.Or(cmp.Compare(a.Origin.Made, b.Origin.Made), cmp.Compare(a.Origin.Label, b.Origin.Label), slices.Compare(a.ID[:], b.ID[:]))
 	})
-	marks := slices.AppendSeq([]keyclient.Mark{}, maps.Values(s.marks))
-	slices.SortFunc(marks, func(a, b keyclient.Mark) int { return cmp.Compare(a.Series, b.Series) })
+	marks := slices.AppendSeq([]keyclient.HighWaterMark{}, maps.Values(s.marks))
+	slices.SortFunc(marks, func(a, b keyclient.HighWaterMark) int { return cmp.Compare(a.Series, b.Series) })
 	return keys, marks
 }

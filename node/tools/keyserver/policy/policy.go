@@ -31,8 +31,8 @@ var kinds = map[keyclient.Role][]string{
 
 // A Statement describes a message without its content.
 type Statement struct {
-	Kind string          // "unknown" if no role signs it
-	Mark *keyclient.Mark // only for heads, trust lists, national lists and audit signatures
+	Kind          string                   // "unknown" if no role signs it
+	HighWaterMark *keyclient.HighWaterMark // only for heads, trust lists, national lists and audit signatures
 }
 
 // Sign returns an error unless a key of role may sign message. Kind is set in both cases.
@@ -41,7 +41,7 @@ func Sign(role keyclient.Role, message []byte) (s Statement, err error) {
 	if s.Kind = kind; !slices.Contains(kinds[role], kind) {
 		return s, fmt.Errorf("a key of role %s signs no statement of kind %s", role, kind)
 	}
-	if s.Mark, err = markOf(kind, payload); err != nil {
+	if s.HighWaterMark, err = highWaterMarkOf(kind, payload); err != nil {
 		return s, fmt.Errorf("the statement of kind %s is malformed", kind)
 	}
 	return s, nil

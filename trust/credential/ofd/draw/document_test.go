@@ -123,7 +123,7 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
-		if pictures := len(all[*draw.Picture](p.Marks)); textOf(p) != c.text || pictures != c.pictures || seals(p) != c.seals || codes(p) != c.omitted {
+		if pictures := len(all[*draw.Picture](p.Elements)); textOf(p) != c.text || pictures != c.pictures || seals(p) != c.seals || codes(p) != c.omitted {
 			t.Errorf("%s: text %q, %d pictures, %d seals, omitted %q; want %q, %d, %d, %q",
 				c.name, textOf(p), pictures, seals(p), codes(p), c.text, c.pictures, c.seals, c.omitted)
 		}
@@ -213,13 +213,13 @@ func TestPlaceOfASeal(t *testing.T) {
 		s := x.signing(x.issuer, x.maker, grey(2, 2))
 		s.Stamps = []string{strings.Replace(stamp, "/>", " "+attributes+"/>", 1), strings.Replace(stamp, `PageRef="1"`, `PageRef="2"`, 1)}
 		p := must(x.page(document("", "").Sign(t, s)))
-		seal := p.Marks[0].(*draw.Group)
-		got := rounded(seal.Marks[0].(*draw.Picture).Matrix[:]...)
+		seal := p.Elements[0].(*draw.Group)
+		got := rounded(seal.Elements[0].(*draw.Picture).Matrix[:]...)
 		if seal.Clip != nil {
 			got += rounded(seal.Clip[2].Points...)
 		}
-		if got != want || len(p.Marks) != 1 || !seal.Multiply {
-			t.Errorf("%s: %d marks, the seal at %s; want one at %s", attributes, len(p.Marks), got, want)
+		if got != want || len(p.Elements) != 1 || !seal.Multiply {
+			t.Errorf("%s: %d elements, the seal at %s; want one at %s", attributes, len(p.Elements), got, want)
 		}
 	}
 }

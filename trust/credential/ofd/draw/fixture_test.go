@@ -91,21 +91,21 @@ func refusal(err error) trust.RefusalCode {
 	return ""
 }
 
-// all returns the marks of one kind, at any depth.
-func all[M draw.Mark](marks []draw.Mark) (found []M) {
-	for _, mark := range marks {
-		if m, ok := mark.(M); ok {
+// all returns the elements of one kind, at any depth.
+func all[M draw.Element](elements []draw.Element) (found []M) {
+	for _, element := range elements {
+		if m, ok := element.(M); ok {
 			found = append(found, m)
 		}
-		if g, ok := mark.(*draw.Group); ok {
-			found = append(found, all[M](g.Marks)...)
+		if g, ok := element.(*draw.Group); ok {
+			found = append(found, all[M](g.Elements)...)
 		}
 	}
 	return found
 }
 
 func glyphs(p *draw.Page) (found []draw.Glyph) {
-	for _, run := range all[*draw.Text](p.Marks) {
+	for _, run := range all[*draw.Text](p.Elements) {
 		for _, g := range run.Glyphs {
 			g.Matrix = g.Matrix.Then(run.Matrix)
 			found = append(found, g)
@@ -123,7 +123,7 @@ func textOf(p *draw.Page) string {
 }
 
 func seals(p *draw.Page) int {
-	return len(slices.DeleteFunc(all[*draw.Group](p.Marks), func(g *draw.Group) bool { return !g.Seal }))
+	return len(slices.DeleteFunc(all[*draw.Group](p.Elements), func(g *draw.Group) bool { return !g.Seal }))
 }
 
 func codes(p *draw.Page) string {
@@ -154,7 +154,7 @@ var (
 // checkPage checks the promises about a display list and its SVG.
 func checkPage(t *testing.T, p *draw.Page) {
 	t.Helper()
-	for _, s := range all[*draw.Shape](p.Marks) {
+	for _, s := range all[*draw.Shape](p.Elements) {
 		if len(s.Path) == 0 || s.Path[0].Op != draw.Move {
 			t.Fatalf("a path is %v, want one that starts with a move", s.Path)
 		}

@@ -65,7 +65,7 @@ func asPNG(m image.Image) *Image {
 	return &Image{"png", out.Bytes(), m.Bounds().Dx(), m.Bounds().Dy()}
 }
 
-func (d *drawing) imageObject(n *node, at place) []Mark {
+func (d *drawing) imageObject(n *node, at place) []Element {
 	if n.attr("ImageMask") != "" || n.one("Border") != nil {
 		d.omit(imageEffect)
 	}
@@ -84,7 +84,7 @@ func (d *drawing) imageObject(n *node, at place) []Mark {
 }
 
 // picture counts the pixels at each use, because the viewer scales them each time.
-func (d *drawing) picture(m *Image, at place) []Mark {
+func (d *drawing) picture(m *Image, at place) []Element {
 	if d.pixels += m.Width * m.Height; !d.shown[m] {
 		d.shown[m], d.imageBytes = true, d.imageBytes+len(m.Data)
 		if d.budget.Take(len(m.Data), budget.Byte) != nil { // writing it out
@@ -95,5 +95,5 @@ func (d *drawing) picture(m *Image, at place) []Mark {
 	if !d.paper.meets(p.extent()) && !at.repeated {
 		d.omit(misplaced)
 	}
-	return []Mark{p}
+	return []Element{p}
 }

@@ -5,23 +5,23 @@ import "strings"
 // A Page is a display list. Lengths are millimetres from the top left corner, with y downwards. All numbers are finite.
 type Page struct {
 	Width, Height float64
-	Marks         []Mark     // later ones cover earlier ones; the paper is white
+	Elements      []Element  // later ones cover earlier ones; the paper is white
 	Omitted       []Omission // without repeats, sorted by code
 }
 
-// A Mark is a *Group, a *Shape, a *Text or a *Picture. Each has its own way to the page: a Group does not move its marks.
-type Mark interface {
-	// extent returns a box on the page that contains the mark. Strokes may reach beyond it. Of a glyph it has the middle.
+// An Element is a *Group, a *Shape, a *Text or a *Picture. Each has its own way to the page: a Group does not move its elements.
+type Element interface {
+	// extent returns a box on the page that contains the element. Strokes may reach beyond it. Of a glyph it has the middle.
 	extent() extent
 }
 
-// A Group clips or blends other marks.
+// A Group clips or blends other elements.
 type Group struct {
 	Clip     Path // in the page's coordinates; nil for none
 	EvenOdd  bool // the rule of Clip; otherwise non-zero
-	Multiply bool // the marks darken what is below them, as ink does
-	Seal     bool // the marks are the picture of an electronic seal
-	Marks    []Mark
+	Multiply bool // the elements darken what is below them, as ink does
+	Seal     bool // the elements are the picture of an electronic seal
+	Elements []Element
 }
 
 // A Shape is a filled or stroked path.
@@ -87,7 +87,7 @@ type Image struct {
 // A Color is sRGB with opacity, each from 0 to 1 and not premultiplied. The zero Color paints nothing.
 type Color struct{ R, G, B, A float64 }
 
-// Paint says how to fill and stroke. Its lengths are in the coordinates of the mark.
+// Paint says how to fill and stroke. Its lengths are in the coordinates of the element.
 type Paint struct {
 	Fill, Stroke Color
 	EvenOdd      bool // the rule of Fill; otherwise non-zero
@@ -104,7 +104,7 @@ func (g *Group) extent() extent {
 	if g.Clip != nil {
 		return g.Clip.extent(identity)
 	}
-	return extentOf(g.Marks)
+	return extentOf(g.Elements)
 }
 
 func (s *Shape) extent() extent { return s.Path.extent(s.Matrix) }
@@ -121,9 +121,9 @@ func (t *Text) extent() extent {
 	return e
 }
 
-func extentOf(marks []Mark) extent {
+func extentOf(elements []Element) extent {
 	e := nowhere
-	for _, m := range marks {
+	for _, m := range elements {
 		if own := m.extent(); own != nowhere {
 			e = e.with(own.left, own.top).with(own.right, own.bottom)
 		}

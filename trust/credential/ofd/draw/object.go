@@ -32,26 +32,26 @@ func (d *drawing) params(n *node) (chain []*node) {
 }
 
 // block draws the objects of a layer, page block, appearance, composite object or cell. The caller has charged for reading it.
-func (d *drawing) block(block *node, at place) (marks []Mark) {
+func (d *drawing) block(block *node, at place) (elements []Element) {
 	if at.depth++; at.depth > maxNesting {
 		d.tooDeep = true
 	}
 	for _, n := range block.all("*") {
 		switch {
-		case !d.addMark():
+		case !d.addElement():
 			return nil
 		case !n.flag("Visible", true):
 		case n.name == "PageBlock":
-			marks = append(marks, d.block(n, at)...)
+			elements = append(elements, d.block(n, at)...)
 		default:
-			marks = append(marks, d.object(n, at)...)
+			elements = append(elements, d.object(n, at)...)
 		}
 	}
-	return marks
+	return elements
 }
 
 // object draws a graphic unit (GB/T 33190, 8.5).
-func (d *drawing) object(n *node, around place) (marks []Mark) {
+func (d *drawing) object(n *node, around place) (elements []Element) {
 	boundary := readBox(n.attr("Boundary"))
 	corner := around.within(boundary.origin())
 	corner.alpha *= n.opacity()
@@ -59,74 +59,74 @@ func (d *drawing) object(n *node, around place) (marks []Mark) {
 	at := corner.within(readMatrix(n.attr("CTM"), identity))
 	switch n.name {
 	case "PathObject":
-		marks = d.shape(n, at)
+		elements = d.shape(n, at)
 	case "TextObject":
-		marks = d.text(n, at)
+		elements = d.text(n, at)
 	case "ImageObject":
-		marks = d.imageObject(n, corner.within(readMatrix(n.attr("CTM"), scale(boundary[2], boundary[3]))))
+		elements = d.imageObject(n, corner.within(readMatrix(n.attr("CTM"), scale(boundary[2], boundary[3]))))
 	case "CompositeObject":
 		content := d.resource("CompositeGraphicUnit", n.attr("ResourceID")).one("Content")
 		if content == nil {
 			d.omit(missingPart)
 		}
-		marks = d.block(content, at)
+		elements = d.block(content, at)
 	default:
 		d.omit(unknown)
 	}
-	marks = d.confine(marks, boundary, around.matrix)
+	elements = d.confine(elements, boundary, around.matrix)
 	if !n.one("Clips").flag("TransFlag", true) {
 		at = corner
 	}
-	marks = d.clip(marks, n.all("Clips", "Clip"), at.matrix)
-	if blend := n.attr("BlendMode"); len(marks) > 0 && (blend == "Darken" || blend == "Multiply") {
-		return []Mark{&Group{Multiply: true, Marks: marks}}
+	elements = d.clip(elements, n.all("Clips", "Clip"), at.matrix)
+	if blend := n.attr("BlendMode"); len(elements) > 0 && (blend == "Darken" || blend == "Multiply") {
+		return []Element{&Group{Multiply: true, Elements: elements}}
 	}
-	return marks
+	return elements
 }
 
-// confine clips marks to their object's boundary, if they leave it. Writers put the boundary on the middle of a line, so strokes get
+// confine clips elements to their object's boundary, if they leave it. Writers put the boundary on the middle of a line, so strokes get
 // some room. Text is only reported: writers misjudge its boundary, and no character must be lost for that.
-func (d *drawing) confine(marks []Mark, boundary box, m Matrix) []Mark {
-	if len(marks) == 0 || boundary.empty() {
-		return marks
+func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element {
+	if len(elements) == 0 || boundary.empty() {
+		return elements
 	}
-	room, last := 0.1, marks[len(marks)-1]
-	switch mark := last.(type) {
+	room, last := 0.1, elements[len(elements)-1]
+	switch element := last.(type) {
 	case *Shape:
-		room += mark.Paint.Width * stretch(mark.Matrix) / stretch(m)
+		room += element.Paint.Width * stretch(element.Matrix) / stretch(m)
 	case *Text:
-		room += stretch(mark.Glyphs[0].Matrix.Then(mark.Matrix)) / stretch(m) / 2
+		room += stretch(element.Glyphs[0].Matrix.Then(element.Matrix)) / stretch(m) / 2
 	}
 	clip := boundary.grown(bounded(room)).path().Moved(m)
-	inside, all := clip.extent(identity), extentOf(marks)
+	inside, all := clip.extent(identity), extentOf(elements)
 	if inside.contains(all) {
-		return marks
+		return elements
 	}
 	switch last.(type) {
 	case *Text:
 		d.omit(misplaced)
-		return marks
+		return elements
 	case *Picture:
 		if !inside.meets(all) {
 			d.omit(misplaced)
 		}
 	}
 	d.addSegments(len(clip))
-	return []Mark{&Group{Clip: clip, Marks: marks}}
+	return []Element{&Group{Clip: clip, Elements: elements}}
 }
 
 // stretch returns about how much m enlarges lengths. It is positive.
 func stretch(m Matrix) float64 { return max(1e-9, math.Hypot(m[0], m[1]), math.Hypot(m[2], m[3])) }
 
-// clip limits marks to the intersection of clips. Each clip is the union of its areas.
-func (d *drawing) clip(marks []Mark, clips []*node, m Matrix) []Mark {
+// clip limits elements to the intersection of clips. Each clip is the union of its areas.
+func (d *drawing) clip(elements []Element, clips []*node, m Matrix) []Element {
 	if len(clips) > maxNesting {
 		d.tooDeep = true
 	}
 	for _, clip := range clips {
-		g := &Group{Marks: marks}
+		g := &Group{Elements: elements}
 		for _, area := range clip.all("Area") {
-			if len(marks) == 0 || !d.addMark() {
+			if len(elements) == 0 || !d.addElement() {
 				return nil
 			}
 			p := area.one("Path")
@@ -137,13 +137,13 @@ func (d *drawing) clip(marks []Mark, clips []*node, m Matrix) []Mark {
 			g.Clip, g.EvenOdd = append(g.Clip, d.path(p).Moved(own.Then(m))...), p.attr("Rule") == "Even-Odd"
 		}
 		if len(g.Clip) > 0 {
-			marks = []Mark{g}
+			elements = []Element{g}
 		}
 	}
-	return marks
+	return elements
 }
 
-func (d *drawing) shape(n *node, at place) (marks []Mark) {
+func (d *drawing) shape(n *node, at place) (elements []Element) {
 	s := &Shape{Matrix: at.matrix, Path: d.path(n)}
 	if len(s.Path) == 0 {
 		return nil
@@ -154,14 +154,14 @@ func (d *drawing) shape(n *node, at place) (marks []Mark) {
 		s.Paint.Stroke = d.plain(style.child("StrokeColor"), black, at)
 	}
 	if fill := style.child("FillColor"); n.flag("Fill", false) {
-		if marks = d.shading(fill, s.Path.extent(identity), at); marks == nil {
+		if elements = d.shading(fill, s.Path.extent(identity), at); elements == nil {
 			s.Paint.Fill = d.plain(fill, Color{}, at)
 		} else if d.addSegments(len(s.Path)) {
-			marks = []Mark{&Group{Clip: s.Path.Moved(s.Matrix), EvenOdd: s.Paint.EvenOdd, Marks: marks}}
+			elements = []Element{&Group{Clip: s.Path.Moved(s.Matrix), EvenOdd: s.Paint.EvenOdd, Elements: elements}}
 		}
 	}
 	if s.Paint.Fill.A > 0 || s.Paint.Stroke.A > 0 {
-		marks = append(marks, s)
+		elements = append(elements, s)
 	}
-	return marks
+	return elements
 }

@@ -35,18 +35,18 @@ func TestPaths(t *testing.T) {
 		"M 0 0 L 1 1 L Inf 1e99": "M0 0 L1 1 path",
 	} {
 		p := must(firstPage(t, document(`<PathObject><AbbreviatedData>`+data+`</AbbreviatedData></PathObject>`, "")))
-		if got := strings.TrimSpace(describe(p.Marks[0].(*draw.Shape).Path) + " " + codes(p)); got != want {
+		if got := strings.TrimSpace(describe(p.Elements[0].(*draw.Shape).Path) + " " + codes(p)); got != want {
 			t.Errorf("%s = %s, want %s", data, got, want)
 		}
 	}
 	for flags, want := range map[string]string{"0 1": "5 -5 ", "0 0": "5 5 "} { // the middle of a half circle
 		p := must(firstPage(t, document(`<PathObject><AbbreviatedData>M 0 0 A 5 5 0 `+flags+` 10 0</AbbreviatedData></PathObject>`, "")))
-		if got := rounded(p.Marks[0].(*draw.Shape).Path[2].Points[4:]...); got != want {
+		if got := rounded(p.Elements[0].(*draw.Shape).Path[2].Points[4:]...); got != want {
 			t.Errorf("an arc with the flags %s passes %s, want %s", flags, got, want)
 		}
 	}
 	long := `<PathObject><AbbreviatedData>M 0 0` + strings.Repeat(" L 10.000 10.000", 11_000) + `</AbbreviatedData></PathObject>`
-	if p, err := firstPage(t, document(long, "")); err != nil || len(p.Marks) != 1 {
+	if p, err := firstPage(t, document(long, "")); err != nil || len(p.Elements) != 1 {
 		t.Errorf("a path of %d bytes: %v", len(long), err)
 	}
 }
@@ -63,7 +63,7 @@ func TestClips(t *testing.T) {
 			object += clips
 		}
 		got := ""
-		for _, g := range all[*draw.Group](must(firstPage(t, document(`<PathObject `+object+square+`</PathObject>`, ""))).Marks) {
+		for _, g := range all[*draw.Group](must(firstPage(t, document(`<PathObject `+object+square+`</PathObject>`, ""))).Elements) {
 			got += rounded(g.Clip[2].Points...)
 		}
 		if got != want {
@@ -96,7 +96,7 @@ func TestColors(t *testing.T) {
 		`<FillColor><Pattern Width="5" Height="5"><CellContent>` + filled(``) + `</CellContent></Pattern></FillColor>`:             "0 0 1 1 0 0 1 1 ",
 	} {
 		p := must(firstPage(t, document(filled(color), colors)))
-		shapes := all[*draw.Shape](p.Marks)
+		shapes := all[*draw.Shape](p.Elements)
 		a, b := shapes[0].Paint.Fill, shapes[len(shapes)-1].Paint.Fill
 		if got := rounded(a.R, a.G, a.B, a.A, b.R, b.G, b.B, b.A) + codes(p); got != want {
 			t.Errorf("%.60s = %s, want %s", color, got, want)
@@ -120,7 +120,7 @@ func TestPagesKeepTheirOwnResources(t *testing.T) {
 		With("Doc_0/Own.xml", []byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`)).With("Doc_0/own.png", grey(9, 9))
 	d := must(draw.OpenUnsigned(f.Zip(t), nil))
 	for _, c := range []struct{ page, width int }{{1, 3}, {2, 9}, {1, 3}} {
-		if got := must(d.Page(c.page)).Marks[0].(*draw.Picture).Image.Width; got != c.width {
+		if got := must(d.Page(c.page)).Elements[0].(*draw.Picture).Image.Width; got != c.width {
 			t.Errorf("page %d has the image of width %d, want %d", c.page, got, c.width)
 		}
 	}
@@ -137,7 +137,7 @@ func TestImageTypes(t *testing.T) {
 		if err := encode(&data, image.NewGray(image.Rect(0, 0, 5, 7))); err != nil {
 			t.Fatal(err)
 		}
-		m := must(firstPage(t, document(photo, "").With(photoFile, data.Bytes()))).Marks[0].(*draw.Picture).Image
+		m := must(firstPage(t, document(photo, "").With(photoFile, data.Bytes()))).Elements[0].(*draw.Picture).Image
 		if c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data)); err != nil || kind != m.Type || !strings.HasSuffix(name, kind) || c.Width != 5 || m.Height != 7 {
 			t.Errorf("%s: an image of type %s with %s of %d × %d pixels, %v", name, m.Type, kind, c.Width, m.Height, err)
 		}

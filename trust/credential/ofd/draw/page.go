@@ -13,7 +13,7 @@ import (
 const (
 	MaxPixels     = 40 << 20 // of all uses of images together; A4 at 600 dpi has 35 million
 	maxImageBytes = 16 << 20 // of its distinct images
-	maxMarks      = 30_000   // objects, clips and glyphs
+	maxElements   = 30_000   // objects, clips and glyphs
 	maxSegments   = 300_000  // of all paths and glyphs
 	maxNesting    = 16       // of blocks, composite objects and patterns; also the clips of one object
 	maxSide       = 5000     // millimetres
@@ -33,26 +33,26 @@ func (d *drawing) resource(kind, id string) *node {
 
 // pageTotals is what a page has so far, including the pages inside its seals.
 type pageTotals struct {
-	paper                               extent
-	omitted                             map[Omission]bool
-	shown                               map[*Image]bool
-	marks, segments, pixels, imageBytes int
-	tooDeep                             bool
+	paper                                  extent
+	omitted                                map[Omission]bool
+	shown                                  map[*Image]bool
+	elements, segments, pixels, imageBytes int
+	tooDeep                                bool
 }
 
 func (t *pageTotals) omit(o Omission) { t.omitted[o] = true }
 
 func (t *pageTotals) tooLarge() bool {
-	return t.marks > maxMarks || t.segments > maxSegments || t.pixels > MaxPixels || t.imageBytes > maxImageBytes || t.tooDeep
+	return t.elements > maxElements || t.segments > maxSegments || t.pixels > MaxPixels || t.imageBytes > maxImageBytes || t.tooDeep
 }
 
-// addMark counts a mark, and reports whether drawing may go on. The price includes writing it out.
-func (d *drawing) addMark() bool {
-	d.marks++
+// addElement counts an element, and reports whether drawing may go on. The price includes writing it out.
+func (d *drawing) addElement() bool {
+	d.elements++
 	return !d.tooLarge() && d.budget.Take(10, budget.Element) == nil
 }
 
-// addSegments is addMark for the segments of a path.
+// addSegments is addElement for the segments of a path.
 func (d *drawing) addSegments(n int) bool {
 	d.segments += n
 	return !d.tooLarge() && d.budget.Take(n, budget.Element) == nil
@@ -71,13 +71,13 @@ func (d *Document) Page(n int) (*Page, error) {
 		return nil, cmp.Or(d.budget.Err(), err)
 	}
 	w.paper = extent{0, 0, area[2], area[3]}
-	marks := w.page(entry, content, place{matrix: shift(-area[0], -area[1]), alpha: 1})
+	elements := w.page(entry, content, place{matrix: shift(-area[0], -area[1]), alpha: 1})
 	if err := d.budget.Err(); err != nil {
 		return nil, err
 	}
 	if w.tooLarge() {
-		return nil, trust.Refuse(trust.TooLarge, "page %d has more than %d marks, %d segments, %d pixels, %d bytes of images or %d levels",
-			n, maxMarks, maxSegments, MaxPixels, maxImageBytes, maxNesting)
+		return nil, trust.Refuse(trust.TooLarge, "page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels",
+			n, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting)
 	}
 	if d.files.Partial {
 		w.omit(unsignedPart)
@@ -86,7 +86,7 @@ func (d *Document) Page(n int) (*Page, error) {
 		w.omit(laterSeal)
 	}
 	omitted := slices.SortedFunc(maps.Keys(w.omitted), func(a, b Omission) int { return cmp.Compare(a.Code, b.Code) })
-	return &Page{Width: area[2], Height: area[3], Marks: marks, Omitted: omitted}, nil
+	return &Page{Width: area[2], Height: area[3], Elements: elements, Omitted: omitted}, nil
 }
 
 // sheet returns the content and the physical box of the page that an entry of the root names.
@@ -103,19 +103,19 @@ func (d *drawing) sheet(entry *node) (content *node, area box, err error) {
 	return content, area, nil
 }
 
-func (d *drawing) page(entry, content *node, at place) []Mark {
+func (d *drawing) page(entry, content *node, at place) []Element {
 	for _, ref := range content.all("PageRes") {
 		d.addResources(d.own, ref)
 	}
-	marks := slices.Concat(d.templates(content, false, at), d.layers(content, at), d.templates(content, true, at))
-	return slices.Concat(marks, d.annotations(entry.attr("ID"), at), d.seals(entry.attr("ID"), at))
+	elements := slices.Concat(d.templates(content, false, at), d.layers(content, at), d.templates(content, true, at))
+	return slices.Concat(elements, d.annotations(entry.attr("ID"), at), d.seals(entry.attr("ID"), at))
 }
 
 // templates draws those behind the page's own layers, or those in front. A template cannot use another (GB/T 33190, 7.7).
-func (d *drawing) templates(page *node, front bool, at place) (marks []Mark) {
+func (d *drawing) templates(page *node, front bool, at place) (elements []Element) {
 	for _, use := range page.all("Template") {
 		t := d.resource("TemplatePage", use.attr("TemplateID"))
-		if (first("ZOrder", use, t) == "Foreground") != front || !d.addMark() {
+		if (first("ZOrder", use, t) == "Foreground") != front || !d.addElement() {
 			continue
 		}
 		content := d.use(d.load(t, t.attr("BaseLoc")))
@@ -125,34 +125,34 @@ func (d *drawing) templates(page *node, front bool, at place) (marks []Mark) {
 		for _, ref := range content.all("PageRes") {
 			d.addResources(d.own, ref)
 		}
-		marks = append(marks, d.layers(content, at)...)
+		elements = append(elements, d.layers(content, at)...)
 	}
-	return marks
+	return elements
 }
 
 var layerRanks = map[string]int{"Background": -1, "Foreground": 1}
 
-func (d *drawing) layers(page *node, at place) (marks []Mark) {
+func (d *drawing) layers(page *node, at place) (elements []Element) {
 	layers := page.all("Content", "Layer")
 	for rank := -1; rank <= 1; rank++ {
 		for _, l := range layers {
-			if layerRanks[l.attr("Type")] == rank && d.addMark() {
+			if layerRanks[l.attr("Type")] == rank && d.addElement() {
 				at.params = d.params(l)
-				marks = append(marks, d.block(l, at)...)
+				elements = append(elements, d.block(l, at)...)
 			}
 		}
 	}
-	return marks
+	return elements
 }
 
-func (d *drawing) annotations(pageID string, at place) (marks []Mark) {
+func (d *drawing) annotations(pageID string, at place) (elements []Element) {
 	ref := d.use(d.root).one("Annotations")
 	index := d.use(d.load(ref, ref.value()))
 	if index == nil && ref.value() != "" {
 		d.omit(missingPart)
 	}
 	for _, p := range index.all("Page") {
-		if p.attr("PageID") != pageID || !d.addMark() {
+		if p.attr("PageID") != pageID || !d.addElement() {
 			continue
 		}
 		list := d.use(d.load(p, p.one("FileLoc").value()))
@@ -161,9 +161,9 @@ func (d *drawing) annotations(pageID string, at place) (marks []Mark) {
 		}
 		for _, a := range list.all("Annot") {
 			if look := a.one("Appearance"); look != nil && a.flag("Visible", true) {
-				marks = append(marks, d.block(look, at.within(readBox(look.attr("Boundary")).origin()))...)
+				elements = append(elements, d.block(look, at.within(readBox(look.attr("Boundary")).origin()))...)
 			}
 		}
 	}
-	return marks
+	return elements
 }

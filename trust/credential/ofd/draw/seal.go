@@ -15,10 +15,10 @@ type stamp struct {
 }
 
 // seals draws the seals on a page. They are multiplied onto it, because their pictures often have white paper.
-func (d *drawing) seals(pageID string, at place) (marks []Mark) {
+func (d *drawing) seals(pageID string, at place) (elements []Element) {
 	for _, s := range d.stamps {
 		for _, a := range s.places {
-			if d.use(a).attr("PageRef") != pageID || !d.addMark() {
+			if d.use(a).attr("PageRef") != pageID || !d.addElement() {
 				continue
 			}
 			if s.Picture == nil {
@@ -27,18 +27,18 @@ func (d *drawing) seals(pageID string, at place) (marks []Mark) {
 			}
 			boundary := readBox(a.attr("Boundary"))
 			corner := boundary.origin().Then(at.matrix)
-			seal := &Group{Seal: true, Multiply: true, Marks: d.impression(s, sealMatrix(a, boundary).Then(corner))}
+			seal := &Group{Seal: true, Multiply: true, Elements: d.impression(s, sealMatrix(a, boundary).Then(corner))}
 			if clip := readBox(a.attr("Clip")); !clip.empty() { // a seal across the edges of several pages
 				seal.Clip = clip.path().Moved(corner)
 			}
-			if len(seal.Marks) == 0 {
+			if len(seal.Elements) == 0 {
 				d.omit(sealPicture)
 				continue
 			}
-			marks = append(marks, seal)
+			elements = append(elements, seal)
 		}
 	}
-	return marks
+	return elements
 }
 
 // sealMatrix leads from the unit square to a seal's boundary. GB/T 33190 gives a StampAnnot no CTM. One that enlarges is read as an
@@ -53,7 +53,7 @@ func sealMatrix(annot *node, boundary box) Matrix {
 
 // impression draws a seal's picture into the unit square under m. The picture is an image or an OFD file. Such a file has no stamps,
 // so seals do not nest.
-func (d *drawing) impression(s *stamp, m Matrix) []Mark {
+func (d *drawing) impression(s *stamp, m Matrix) []Element {
 	if !s.read {
 		s.read, s.image = true, readImage(s.Picture, d.budget)
 		if files, err := ofd.SealPicture(s.Picture, d.budget); err == nil {
@@ -72,5 +72,5 @@ func (d *drawing) impression(s *stamp, m Matrix) []Mark {
 		return nil
 	}
 	at := place{matrix: shift(-area[0], -area[1]).Then(scale(1/area[2], 1/area[3])).Then(m), alpha: 1}
-	return []Mark{&Group{Clip: area.path().Moved(at.matrix), Marks: inner.page(entry, content, at)}}
+	return []Element{&Group{Clip: area.path().Moved(at.matrix), Elements: inner.page(entry, content, at)}}
 }

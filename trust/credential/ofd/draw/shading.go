@@ -43,10 +43,10 @@ func (s stops) at(t float64) Color {
 
 func mix(a, b, k float64) float64 { return a + (b-a)*k }
 
-// shading returns marks that paint the area e with the gradient or pattern of a CT_Color (GB/T 33190, 8.3). The caller clips them. It
+// shading returns elements that paint the area e with the gradient or pattern of a CT_Color (GB/T 33190, 8.3). The caller clips them. It
 // returns nil for a plain colour and for what it cannot draw.
-func (d *drawing) shading(c *node, e extent, at place) []Mark {
-	if d.marks > maxMarks/2 || d.segments > maxSegments/2 { // the rest is for the content
+func (d *drawing) shading(c *node, e extent, at place) []Element {
+	if d.elements > maxElements/2 || d.segments > maxSegments/2 { // the rest is for the content
 		return nil
 	}
 	at.alpha *= c.opacity()
@@ -79,7 +79,7 @@ func (d *drawing) shading(c *node, e extent, at place) []Mark {
 }
 
 // bands paints a gradient as plain colours. Bit 0 of extend continues it before its start, and bit 1 beyond its end.
-func (d *drawing) bands(band func(t0, t1 float64) Path, colors stops, count, extend int, at place) (marks []Mark) {
+func (d *drawing) bands(band func(t0, t1 float64) Path, colors stops, count, extend int, at place) (elements []Element) {
 	var edges []float64
 	for i := 0; i <= count; i++ {
 		edges = append(edges, float64(i)/float64(count))
@@ -90,16 +90,16 @@ func (d *drawing) bands(band func(t0, t1 float64) Path, colors stops, count, ext
 	if extend&2 != 0 {
 		edges = append(edges, math.Inf(1))
 	}
-	for i := 0; i+1 < len(edges) && d.addMark(); i++ {
+	for i := 0; i+1 < len(edges) && d.addElement(); i++ {
 		color, end := colors.at((edges[i]+edges[i+1])/2), edges[i+1]
 		if color.A *= at.alpha; color.A == 1 { // the next band covers the overlap; without it, viewers show seams
 			end = edges[min(i+2, len(edges)-1)]
 		}
 		if p := band(edges[i], end); d.addSegments(len(p)) {
-			marks = append(marks, &Shape{Matrix: at.matrix, Path: p, Paint: Paint{Fill: color, EvenOdd: true}})
+			elements = append(elements, &Shape{Matrix: at.matrix, Path: p, Paint: Paint{Fill: color, EvenOdd: true}})
 		}
 	}
-	return marks
+	return elements
 }
 
 // reach returns a distance from a point beyond which nothing of e lies.
@@ -141,7 +141,7 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 }
 
 // pattern repeats a cell over e. It returns nil if that takes too many cells.
-func (d *drawing) pattern(p *node, e extent, at place) (marks []Mark) {
+func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
 	cell := box{0, 0, number(p.attr("Width"), 0), number(p.attr("Height"), 0)}
 	dx, dy := max(cell[2], number(p.attr("XStep"), 0)), max(cell[3], number(p.attr("YStep"), 0))
 	area := box{e.left, e.top, e.right - e.left, e.bottom - e.top}.path().Moved(at.matrix)
@@ -163,9 +163,9 @@ func (d *drawing) pattern(p *node, e extent, at place) (marks []Mark) {
 		d.omit(plainColor)
 	}
 	at.params, at.repeated = nil, true
-	for i := 0; i < int(columns*rows) && d.addMark(); i++ {
+	for i := 0; i < int(columns*rows) && d.addElement(); i++ {
 		here := at.within(shift((left+float64(i%int(columns)))*dx, (top+float64(i/int(columns)))*dy))
-		marks = append(marks, &Group{Clip: cell.path().Moved(here.matrix), Marks: d.block(d.use(p).one("CellContent"), here)})
+		elements = append(elements, &Group{Clip: cell.path().Moved(here.matrix), Elements: d.block(d.use(p).one("CellContent"), here)})
 	}
-	return marks
+	return elements
 }

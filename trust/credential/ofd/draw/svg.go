@@ -34,14 +34,14 @@ func (p *Page) SVG() []byte {
 	fmt.Fprintf(s, `<svg xmlns="http://www.w3.org/2000/svg" width="%smm" height="%smm" viewBox="0 0 %s" style="image-orientation:none">`,
 		format(3, p.Width), format(3, p.Height), format(3, p.Width, p.Height))
 	s.WriteString(`<rect width="100%" height="100%" fill="#fff"/>`)
-	s.marks(p.Marks)
+	s.elements(p.Elements)
 	s.WriteString("</svg>\n")
 	return s.Bytes()
 }
 
-func (s *svg) marks(marks []Mark) {
-	for _, mark := range marks {
-		switch m := mark.(type) {
+func (s *svg) elements(elements []Element) {
+	for _, element := range elements {
+		switch m := element.(type) {
 		case *Group:
 			s.group(m)
 		case *Shape:
@@ -62,7 +62,7 @@ func (s *svg) group(g *Group) {
 		attributes = fmt.Sprintf(` clip-path="url(#c%d)"`, s.clips)
 	}
 	fmt.Fprintf(s, "<g%s%s>", attributes, when(g.Multiply, ` style="mix-blend-mode:multiply"`))
-	s.marks(g.Marks)
+	s.elements(g.Elements)
 	s.WriteString("</g>")
 }
 

@@ -56,7 +56,7 @@ type typesetter struct {
 	transforms map[int]*node // the CGTransform elements, by the position of their first character
 }
 
-func (d *drawing) text(n *node, at place) []Mark {
+func (d *drawing) text(n *node, at place) []Element {
 	entry, style, size := d.resource("Font", n.attr("Font")), d.style(n, at), number(n.attr("Size"), 0)
 	run := &Text{
 		Matrix: at.matrix, Paint: style.line(), Family: familyOf(entry),
@@ -82,7 +82,7 @@ func (d *drawing) text(n *node, at place) []Mark {
 	if !d.paper.contains(run.extent()) && !at.repeated {
 		d.omit(misplaced)
 	}
-	return []Mark{run}
+	return []Element{run}
 }
 
 // embedded returns the font file of a font resource, or nil.
@@ -153,7 +153,7 @@ func (t *typesetter) set(codes []code) {
 		dx, dy := numbers(code.attr("DeltaX"), len(cells)), numbers(code.attr("DeltaY"), len(cells))
 		x, y := startX, startY
 		for i, c := range cells {
-			if !t.addMark() {
+			if !t.addElement() {
 				return
 			}
 			width := t.put(c, t.look.Then(shift(x, y)), len(dx) > 0)
@@ -176,10 +176,10 @@ func delta(steps []float64, i int, along bool) float64 {
 
 // cells pairs characters with the glyph numbers that the file gives them. position counts the object's characters before these.
 func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
-	for len(chars) > 0 && len(cells) <= maxMarks {
+	for len(chars) > 0 && len(cells) <= maxElements {
 		transform := t.transforms[position]
 		count := min(len(chars), max(1, int(number(transform.attr("CodeCount"), 1))))
-		glyphs := numbers(transform.one("Glyphs").value(), min(maxMarks, 4*count))
+		glyphs := numbers(transform.one("Glyphs").value(), min(maxElements, 4*count))
 		if t.font == nil || len(glyphs) == 0 { // the numbers of a font that is not embedded mean nothing here
 			glyphs, count = []float64{-1}, 1
 		}
@@ -213,7 +213,7 @@ func (t *typesetter) put(c cell, at Matrix, spaced bool) (width float64) {
 		return width
 	}
 	for i, char := range c.chars {
-		if i > 0 && !t.addMark() {
+		if i > 0 && !t.addElement() {
 			break
 		}
 		if shapeless(char) {

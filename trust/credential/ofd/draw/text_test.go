@@ -149,7 +149,7 @@ func TestEmbeddedFonts(t *testing.T) {
 func TestFamilies(t *testing.T) {
 	for name, want := range map[string]draw.Family{"方正小标宋": draw.Song, "仿宋_GB2312": draw.FangSong, "KaiTi": draw.Kai, "微软雅黑": draw.Hei, "Courier New": draw.Courier} {
 		p := must(firstPage(t, document(label(9, "甲"), `<Font ID="9" FontName="`+name+`"/>`)))
-		if got := p.Marks[0].(*draw.Text).Family; got != want {
+		if got := p.Elements[0].(*draw.Text).Family; got != want {
 			t.Errorf("the family of %s = %d, want %d", name, got, want)
 		}
 	}

@@ -21,8 +21,8 @@ func fill(path draw.Path, c draw.Color) *draw.Shape {
 	return &draw.Shape{Matrix: draw.Matrix{1, 0, 0, 1, 0, 0}, Path: path, Paint: draw.Paint{Fill: c, EvenOdd: true}}
 }
 
-// TestMuPDFShowsTheMarks renders at one pixel a millimetre.
-func TestMuPDFShowsTheMarks(t *testing.T) {
+// TestMuPDFShowsTheElements renders at one pixel a millimetre.
+func TestMuPDFShowsTheElements(t *testing.T) {
 	halves := image.NewNRGBA(image.Rect(0, 0, 1, 8)) // blue above, transparent below
 	for y := range 4 {
 		halves.Set(0, y, color.NRGBA{B: 255, A: 255})
@@ -33,10 +33,10 @@ func TestMuPDFShowsTheMarks(t *testing.T) {
 	}
 	red, yellow, cyan := draw.Color{R: 1, A: 1}, draw.Color{R: 1, G: 1, A: 1}, draw.Color{G: 1, B: 1, A: 1}
 	d := New(nil)
-	d.AddPage(100, 40).Draw([]draw.Mark{
-		&draw.Group{Clip: square(0, 0, 10), Marks: []draw.Mark{fill(square(0, 0, 20), red)}},
+	d.AddPage(100, 40).Draw([]draw.Element{
+		&draw.Group{Clip: square(0, 0, 10), Elements: []draw.Element{fill(square(0, 0, 20), red)}},
 		fill(append(square(20, 0, 20), square(26, 6, 8)...), red),
-		fill(square(40, 0, 20), yellow), &draw.Group{Multiply: true, Marks: []draw.Mark{fill(square(40, 0, 20), cyan)}},
+		fill(square(40, 0, 20), yellow), &draw.Group{Multiply: true, Elements: []draw.Element{fill(square(40, 0, 20), cyan)}},
 		&draw.Picture{Matrix: draw.Matrix{20, 0, 0, 20, 60, 0}, Image: &draw.Image{Type: "png", Data: encoded.Bytes(), Width: 1, Height: 8}, Alpha: 1},
 		&draw.Text{Matrix: draw.Matrix{1, 0, 0, 1, 80, 0}, Paint: draw.Paint{Fill: cyan}, Glyphs: []draw.Glyph{
 			{Chars: "证", Matrix: draw.Matrix{20, 0, 0, 20, 0, 20}, Outline: square(0, -1, 1), Width: 1},

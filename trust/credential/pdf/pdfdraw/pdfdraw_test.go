@@ -16,7 +16,7 @@ func square(x, y, side float64) draw.Path {
 
 func TestDamagedPictureIsReported(t *testing.T) {
 	broken := &draw.Picture{Image: &draw.Image{Type: "png", Data: []byte("\x89PNG"), Width: 1, Height: 1}, Alpha: 1}
-	if New(nil).AddPage(10, 10).Draw([]draw.Mark{&draw.Group{Marks: []draw.Mark{broken}}}, nil) {
+	if New(nil).AddPage(10, 10).Draw([]draw.Element{&draw.Group{Elements: []draw.Element{broken}}}, nil) {
 		t.Error("Draw = true, want false")
 	}
 }
@@ -25,7 +25,7 @@ func TestDamagedPictureIsReported(t *testing.T) {
 func TestEmbeddedGlyphKeepsItsCharacter(t *testing.T) {
 	d := New(nil)
 	page := d.AddPage(10, 10)
-	page.Draw([]draw.Mark{&draw.Text{Glyphs: []draw.Glyph{{Chars: "𠅤", Outline: square(0, -1, 1), Width: 1}}}}, nil)
+	page.Draw([]draw.Element{&draw.Text{Glyphs: []draw.Glyph{{Chars: "𠅤", Outline: square(0, -1, 1), Width: 1}}}}, nil)
 	if !bytes.Contains(page.content.Bytes(), []byte("3 Tr<0001>Tj")) || d.StandIns() != 0 {
 		t.Errorf("%d stand-ins and the content %q, want none and invisible text", d.StandIns(), &page.content)
 	}

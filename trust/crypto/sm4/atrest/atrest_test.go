@@ -89,7 +89,7 @@ func TestTampering(t *testing.T) {
 		"changed with a new CRC": slices.Concat(file[:a], appendCRC(changed, 0), file[b:]),
 		"reordered":              slices.Concat(file[:a], file[b:c], file[a:b], file[c:]),
 		"frame removed":          slices.Concat(file[:a], file[b:]),
-		"mark moved forward":     slices.Concat(file[:b], file[len(file)-markSize:]),
+		"marker moved forward":   slices.Concat(file[:b], file[len(file)-markerSize:]),
 		"spliced":                slices.Concat(file[:b], other[b:]),
 		"extended":               slices.Concat(file, []byte{0}),
 		"other purpose":          k.Encrypt(plain, "q"),
@@ -127,8 +127,8 @@ func TestJournal(t *testing.T) {
 	k, file := newKeys(), new(bytes.Buffer)
 	w := k.NewWriter(file, "p")
 	must(io.WriteString(w, "durable"))
-	must(0, w.Mark())
-	durable := file.Len() - markSize
+	must(0, w.WriteMarker())
+	durable := file.Len() - markerSize
 	must(io.WriteString(w, " and torn"))
 	must(0, w.Flush())
 	for i := range file.Len() {

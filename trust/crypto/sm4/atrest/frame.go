@@ -7,14 +7,14 @@ import (
 	"hash/crc32"
 )
 
-// A frame is length ‖ ciphertext ‖ tag ‖ CRC. A mark is a frame of length 0. The CRC lets a reader without keys notice accidents.
+// A frame is length ‖ ciphertext ‖ tag ‖ CRC. A marker is a frame of length 0. The CRC lets a reader without keys notice accidents.
 const (
 	lengthSize = 2
 	tagSize    = 16
 	crcSize    = 4
-	markSize   = lengthSize + tagSize + crcSize
+	markerSize = lengthSize + tagSize + crcSize
 	chunkSize  = 4096 // most plaintext in a frame; the size of Pebble's blocks, so a lookup decrypts two frames
-	frameSize  = chunkSize + markSize
+	frameSize  = chunkSize + markerSize
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -39,10 +39,10 @@ func nonce(offset int64) []byte {
 
 // firstFrame returns the frame at the start of b, or nil if its length or CRC is wrong.
 func firstFrame(b []byte) []byte {
-	if len(b) < markSize {
+	if len(b) < markerSize {
 		return nil
 	}
-	n := int(binary.BigEndian.Uint16(b)) + markSize
+	n := int(binary.BigEndian.Uint16(b)) + markerSize
 	if n > min(len(b), frameSize) || !hasCRC(b[:n]) {
 		return nil
 	}

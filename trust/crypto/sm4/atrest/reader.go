@@ -18,14 +18,14 @@ func readHeader(r io.Reader) (*frames, []byte, error) {
 	return f, header, err
 }
 
-// next returns a frame that is valid until the next call. It rejects data after a mark.
+// next returns a frame that is valid until the next call. It rejects data after a marker.
 func (f *frames) next() ([]byte, error) {
 	b, err := f.r.Peek(frameSize)
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
 	frame := firstFrame(b)
-	if frame == nil || len(frame) == markSize && len(b) > markSize {
+	if frame == nil || len(frame) == markerSize && len(b) > markerSize {
 		return nil, alteredAt(f.offset)
 	}
 	f.offset += int64(len(frame))
@@ -39,7 +39,7 @@ func Scan(r io.Reader) error {
 	if err == nil {
 		_, err = KeyOf(header)
 	}
-	for frame := []byte(nil); err == nil && len(frame) != markSize; {
+	for frame := []byte(nil); err == nil && len(frame) != markerSize; {
 		frame, err = f.next()
 	}
 	return err
@@ -109,8 +109,8 @@ func (k *Keys) Decrypt(encrypted []byte, purpose string) ([]byte, error) {
 	return plain, nil
 }
 
-// OpenJournal decrypts a journal in place. A crash may tear whatever follows the last mark, so the journal ends at a bad frame there.
-// A bad frame before a mark is ErrAltered.
+// OpenJournal decrypts a journal in place. A crash may tear whatever follows the last marker, so the journal ends at a bad frame there.
+// A bad frame before a marker is ErrAltered.
 func (k *Keys) OpenJournal(data []byte, purpose string) ([]byte, error) {
 	key, err := k.openHeader(data, purpose)
 	if err != nil {
@@ -124,8 +124,8 @@ func (k *Keys) OpenJournal(data []byte, purpose string) ([]byte, error) {
 			all, at = append(all, plain...), at+len(frame)
 			continue
 		}
-		for ; at+markSize <= len(data); at++ {
-			if firstFrame(data[at:at+markSize]) != nil { // by its CRC, because removed bytes would have moved it
+		for ; at+markerSize <= len(data); at++ {
+			if firstFrame(data[at:at+markerSize]) != nil { // by its CRC, because removed bytes would have moved it
 				return nil, err
 			}
 		}

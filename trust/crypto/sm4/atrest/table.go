@@ -7,8 +7,8 @@ import (
 
 // PlainSize returns the bytes of plaintext in a stream of size bytes.
 func PlainSize(size int64) int64 {
-	body := max(0, size-int64(HeaderSize)-markSize)
-	return body/frameSize*chunkSize + max(0, body%frameSize-markSize)
+	body := max(0, size-int64(HeaderSize)-markerSize)
+	return body/frameSize*chunkSize + max(0, body%frameSize-markerSize)
 }
 
 // FrameOf returns the offset in a stream of the frame that contains a byte of plaintext.
@@ -21,11 +21,11 @@ func (k *Keys) NewTable(r io.ReaderAt, size int64, purpose string) (*io.SectionR
 	if err != nil {
 		return nil, err
 	}
-	t := &table{r: r, end: size - markSize}
+	t := &table{r: r, end: size - markerSize}
 	if t.key, err = k.openHeader(b, purpose); err != nil {
 		return nil, err
 	}
-	if b, err = t.load(b[:markSize], t.end); err != nil {
+	if b, err = t.load(b[:markerSize], t.end); err != nil {
 		return nil, err
 	}
 	if _, err := t.key.open(firstFrame(b), t.end); err != nil {
@@ -37,7 +37,7 @@ func (k *Keys) NewTable(r io.ReaderAt, size int64, purpose string) (*io.SectionR
 type table struct {
 	r   io.ReaderAt
 	key fileKey
-	end int64 // offset of the mark
+	end int64 // offset of the marker
 }
 
 type buffer [16 * frameSize]byte

@@ -21,7 +21,7 @@ type Writer struct {
 }
 
 // NewWriter starts a file. Its reader must name the same purpose. Write and Close make a stream, for NewReader and NewTable.
-// Write, Flush and Mark make a journal, for OpenJournal. A stream and a journal must never share a purpose.
+// Write, Flush and WriteMarker make a journal, for OpenJournal. A stream and a journal must never share a purpose.
 func (k *Keys) NewWriter(w io.Writer, purpose string) *Writer {
 	key, header := k.newHeader(purpose)
 	return &Writer{w: w, key: key, out: header}
@@ -45,7 +45,7 @@ func (w *Writer) Write(b []byte) (done int, _ error) {
 }
 
 func (w *Writer) frame(plain []byte) {
-	w.out = w.key.encrypt(slices.Grow(w.out, len(plain)+markSize), plain, w.written+int64(len(w.out)))
+	w.out = w.key.encrypt(slices.Grow(w.out, len(plain)+markerSize), plain, w.written+int64(len(w.out)))
 }
 
 func (w *Writer) endFrame() {
@@ -69,8 +69,8 @@ func (w *Writer) Flush() error {
 	return w.err
 }
 
-// Mark records in a journal that all earlier data is durable. Flush and sync first.
-func (w *Writer) Mark() error {
+// WriteMarker records in a journal that all earlier data is durable. Flush and sync first.
+func (w *Writer) WriteMarker() error {
 	w.endFrame()
 	w.frame(nil)
 	return w.Flush()
@@ -78,7 +78,7 @@ func (w *Writer) Mark() error {
 
 // Close ends a stream. It does not close the underlying writer. Later calls fail with fs.ErrClosed.
 func (w *Writer) Close() error {
-	err := w.Mark()
+	err := w.WriteMarker()
 	w.err = fs.ErrClosed
 	return err
 }
@@ -88,7 +88,7 @@ func (k *Keys) Encrypt(plain []byte, purpose string) []byte {
 	if k == nil {
 		return plain
 	}
-	out := bytes.NewBuffer(make([]byte, 0, HeaderSize+len(plain)+(len(plain)/chunkSize+2)*markSize))
+	out := bytes.NewBuffer(make([]byte, 0, HeaderSize+len(plain)+(len(plain)/chunkSize+2)*markerSize))
 	w := k.NewWriter(out, purpose)
 	_, _ = w.Write(plain) // a Buffer never fails
 	_ = w.Close()

@@ -22,17 +22,17 @@ type Code byte
 
 // The requests, with their Key, their Data → the response's Data.
 const (
-	Ping     Code = iota + 1
-	Report        // → JSON
-	Generate      // role, space and label → key file
-	Import        // the same, private scalar → key file
-	Wrap          // the same, secret → key file
-	Check         // key file
-	Sign          // key file, message → r ‖ s
-	Decrypt       // key file, C1 ‖ C3 ‖ C2 → Checksum ‖ message
-	Derive        // key file, purpose → Checksum ‖ 32 bytes
-	Unwrap        // key file → salt ‖ secret
-	Mark          // -, series → JSON
+	Ping          Code = iota + 1
+	Report             // → JSON
+	Generate           // role, space and label → key file
+	Import             // the same, private scalar → key file
+	Wrap               // the same, secret → key file
+	Check              // key file
+	Sign               // key file, message → r ‖ s
+	Decrypt            // key file, C1 ‖ C3 ‖ C2 → Checksum ‖ message
+	Derive             // key file, purpose → Checksum ‖ 32 bytes
+	Unwrap             // key file → salt ‖ secret
+	HighWaterMark      // -, series → JSON
 )
 
 // The responses. Except with OK, Data is a reason.
@@ -41,12 +41,12 @@ const (
 	Refused
 	BadCiphertext
 	Failed
-	Marked // refused because of a mark
+	DoubleSign // refused because of a high-water mark
 )
 
 var names = map[Code]string{
 	Ping: "ping", Report: "report", Generate: "generate", Import: "import", Wrap: "wrap",
-	Check: "check", Sign: "sign", Decrypt: "decrypt", Derive: "derive", Unwrap: "unwrap", Mark: "mark",
+	Check: "check", Sign: "sign", Decrypt: "decrypt", Derive: "derive", Unwrap: "unwrap", HighWaterMark: "high-water-mark",
 }
 
 // String returns the name of a request, or "".

@@ -82,7 +82,7 @@ function showObjection(element, o) {
   return fill(element,
     o.reason && notice("open", o.reason === "not-found" ? t("签发省没有这个证照。", "The home province has no such credential.")
       : t(`上次联系签发省没有成功（${o.reason}）。`, `The last exchange with the home province failed (${o.reason}).`)),
-    o.markPending && markNotice(o.id),
+    o.flagPending && flagNotice(o.id),
     h("div.two",
       h("div", sheet(t(o.zh, o.en), "", h("div.pad", h("dl.pairs",
         pair(t("证照标识", "Identifier"), h("code", o.claim.identifier)), pair(t("事项", "Item"), itemOf(o)), pair(t("理由", "Ground"), o.claim.ground),
@@ -94,12 +94,12 @@ function showObjection(element, o) {
         o.steps.length > 0 && sheet(t("办理记录", "Steps"), t("最近的在上面", "Newest first"), h("ol.story", o.steps.map(step).reverse())))));
 }
 
-// Creates a notice that removes itself once the status log has the mark.
-function markNotice(id) {
-  const element = notice("open", t("正在更新各省看到的异议标记。", "Updating the mark that other provinces see."));
+// Creates a notice that removes itself once the status log has the flag.
+function flagNotice(id) {
+  const element = notice("open", t("正在更新各省看到的异议标记。", "Updating the flag that other provinces see."));
   async function poll() {
-    const o = element.isConnected && (await ask(`objections/${id}`).catch(() => ({ markPending: true })));
-    if (o.markPending) setTimeout(poll, 5000);
+    const o = element.isConnected && (await ask(`objections/${id}`).catch(() => ({ flagPending: true })));
+    if (o.flagPending) setTimeout(poll, 5000);
     else element.remove();
   }
   setTimeout(poll, 1000);

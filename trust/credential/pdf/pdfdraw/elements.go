@@ -10,15 +10,15 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 )
 
-// Draw adds marks to the page and charges b for their pictures. It reports false if it left out a picture that it could not decode or pay for.
-func (p *Page) Draw(marks []draw.Mark, b *budget.Budget) (complete bool) {
+// Draw adds elements to the page and charges b for their pictures. It reports false if it left out a picture that it could not decode or pay for.
+func (p *Page) Draw(elements []draw.Element, b *budget.Budget) (complete bool) {
 	complete = true
-	for _, mark := range marks {
+	for _, element := range elements {
 		p.op("q")
-		switch m := mark.(type) {
+		switch m := element.(type) {
 		case *draw.Group:
 			p.enter(m)
-			complete = p.Draw(m.Marks, b) && complete
+			complete = p.Draw(m.Elements, b) && complete
 		case *draw.Shape:
 			p.op("cm", m.Matrix[:]...)
 			p.paint(m.Paint)

@@ -17,10 +17,10 @@ import (
 
 var logName = regexp.MustCompile(`^[!-~]{1,128}$`)
 
-// markOf returns nil for a kind without numbers. It uses the verifiers' parser, so both read the same numbers.
-func markOf(kind string, payload []byte) (*keyclient.Mark, error) {
-	mark := func(series string, epoch, number uint64) *keyclient.Mark {
-		return &keyclient.Mark{Series: series, Epoch: epoch, Number: number, Payload: sm3.Sum(payload)}
+// highWaterMarkOf returns nil for a kind without numbers. It uses the verifiers' parser, so both read the same numbers.
+func highWaterMarkOf(kind string, payload []byte) (*keyclient.HighWaterMark, error) {
+	mark := func(series string, epoch, number uint64) *keyclient.HighWaterMark {
+		return &keyclient.HighWaterMark{Series: series, Epoch: epoch, Number: number, Payload: sm3.Sum(payload)}
 	}
 	switch kind {
 	case "head":
@@ -58,11 +58,11 @@ func markOf(kind string, payload []byte) (*keyclient.Mark, error) {
 	return nil, nil
 }
 
-// A Conflict is an error that a mark causes.
+// A Conflict is an error that a high-water mark causes.
 type Conflict struct{ error }
 
 // Follows returns a Conflict unless next is higher than last or is the same statement.
-func Follows(last, next keyclient.Mark) (err error) {
+func Follows(last, next keyclient.HighWaterMark) (err error) {
 	switch order := cmp.Or(cmp.Compare(next.Epoch, last.Epoch), cmp.Compare(next.Number, last.Number)); {
 	case order < 0:
 		err = fmt.Errorf("%s: (%d, %d) is below (%d, %d), which it has signed", next.Series, next.Epoch, next.Number, last.Epoch, last.Number)
@@ -71,5 +71,5 @@ func Follows(last, next keyclient.Mark) (err error) {
 	default:
 		return nil
 	}
-	return Conflict{fmt.Errorf("%w; if nobody has that statement, stop the key server and run `hutong keys repair --reset-mark %s --dir DIR --reason TEXT`", err, next.Series)}
+	return Conflict{fmt.Errorf("%w; if nobody has that statement, stop the key server and run `hutong keys repair --reset-high-water-mark %s --dir DIR --reason TEXT`", err, next.Series)}
 }
