@@ -248,7 +248,7 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 	if err != nil {
 		t.Fatal(err)
 	}
-	for anchor, want := range map[string]verdict.Code{namedAnchor: verdict.IssuerInDoubt, silentAnchor: verdict.IssuerInDoubt} {
+	for anchor, want := range map[string]verdict.Finding{namedAnchor: verdict.IssuerInDoubt, silentAnchor: verdict.IssuerInDoubt} {
 		c := qrcode.Claims{Province: code, Anchor: fmt.Sprintf("%s-%03d", anchor, i), Type: genuineType, Authority: subject, Issued: now}
 		_, _ = rand.Read(c.Handle[:])
 		text, err := qrcode.Encode(c, key, [][]byte{der})

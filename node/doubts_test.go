@@ -78,7 +78,7 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) { return doubtsByFolder(ctx, f, there, dir, text) }))
 			response := trusttest.Must(there.HTTP.Post(there.Client.Base()+"/v1/offline-pack", "application/json", strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`)))
 			packed := trusttest.Must(packtest.Of(response.Body).Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
-			wants(t, "pack", packed, verdict.Indeterminate, verdict.AskOnline)
+			wants(t, "pack", packed, verdict.Indeterminate, verdict.StatusMayHaveChanged)
 			alarm(true)
 		}
 

@@ -95,7 +95,7 @@ func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Reque
 }
 
 // wants checks a verdict's result and reason. An empty code requires that no reason is decisive.
-func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Code) {
+func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Finding) {
 	t.Helper()
 	if v.Result != result || code != "" && !v.Has(code) || code == "" && len(v.Reasons) > 0 {
 		t.Errorf("%s: Verify() = %s, want %s %q", what, explain(v), result, code)
@@ -103,7 +103,7 @@ func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result,
 }
 
 // becomes waits until the node returns the given result.
-func becomes(t *testing.T, ctx context.Context, n *nodetest.Node, text string, result verdict.Result, code verdict.Code) {
+func becomes(t *testing.T, ctx context.Context, n *nodetest.Node, text string, result verdict.Result, code verdict.Finding) {
 	t.Helper()
 	var last *verdict.Verdict
 	err := nodetest.Until(ctx, "the change has travelled", func() (bool, error) {
@@ -133,7 +133,7 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			change func(c *qrcode.Claims)
 			in     verdict.Request
 			result verdict.Result
-			code   verdict.Code
+			code   verdict.Finding
 		}{
 			{name: "a credential", result: verdict.Valid},
 			{name: "one that its authority's operator speaks for", signer: p.hospital, result: verdict.Valid},
@@ -183,7 +183,7 @@ func testUnreadable(t *testing.T, ctx context.Context, p *pair) {
 	good := issue(t, p.police, p.police.Claims())
 	for name, test := range map[string]struct {
 		text string
-		code verdict.Code
+		code verdict.Finding
 	}{
 		"nothing":              {"", verdict.NotACredential},
 		"an address":           {"https://example.org/", verdict.NotACredential},
@@ -384,7 +384,7 @@ func explain(v *verdict.Verdict) string {
 	var text strings.Builder
 	text.WriteString(string(v.Result))
 	for _, r := range v.Reasons {
-		text.WriteString("; " + string(r.Code) + " " + r.Detail)
+		text.WriteString("; " + string(r.Finding()) + " " + r.Detail)
 	}
 	return text.String()
 }

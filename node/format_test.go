@@ -28,7 +28,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		const next = national.NewestFormat + 1
 		restart(p.here, next)
 		token := issue(t, p.police, p.police.Claims())
-		judged := func(n *nodetest.Node, want verdict.Result, code verdict.Code) func() (bool, error) {
+		judged := func(n *nodetest.Node, want verdict.Result, code verdict.Finding) func() (bool, error) {
 			return func() (bool, error) {
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: token})
 				return err == nil && v.Result == want && (code == "" || v.Has(code)), nil

@@ -53,7 +53,7 @@ func (w twoIssuers) push(by *trusttest.Authority, key string, e api.Event) (api.
 	return w.n.Client.PushEventsOnce(w.ctx, by.Token, key, api.Events{Authority: by.Code, Events: []api.Event{e}})
 }
 
-func (w twoIssuers) want(when, text string, reason verdict.Code) {
+func (w twoIssuers) want(when, text string, reason verdict.Finding) {
 	w.Helper()
 	if v := judge(w.T, w.ctx, w.n, verdict.Request{Credential: text}); !v.Has(reason) {
 		w.Errorf("%s: the verdict is %s, want %s", when, explain(v), reason)

@@ -71,7 +71,7 @@ func (w *world) judge(n *nodetest.Node, code string) *verdict.Verdict {
 }
 
 // await waits until n judges a code with a reason.
-func (w *world) await(n *nodetest.Node, code string, reason verdict.Code) {
+func (w *world) await(n *nodetest.Node, code string, reason verdict.Finding) {
 	w.t.Helper()
 	w.must(nodetest.Until(w.ctx, n.Name+" says "+string(reason), func() (bool, error) {
 		v, err := n.Client.Verify(w.ctx, verdict.Request{Credential: code})

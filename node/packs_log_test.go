@@ -45,7 +45,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 		}
 		// expect waits for a pack with the given number of subjects, and checks the status step of a credential.
 		request := `{"provinces":[{"province":"310000"}]}`
-		expect := func(what string, subjects uint64, text string, want verdict.Code) (p *pack.Verified) {
+		expect := func(what string, subjects uint64, text string, want verdict.Finding) (p *pack.Verified) {
 			t.Helper()
 			check(nodetest.Until(ctx, what, func() (_ bool, err error) {
 				_, raw := download(n, request)
@@ -57,7 +57,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 			}))
 			now := trust.TimeOf(time.Now())
 			v := trusttest.Must(p.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
-			if v.Checks[verdict.StepStatus-1].Code != want || (v.Result == verdict.Valid) != (want == "") {
+			if v.Checks[verdict.StepStatus-1].Code != want.Reason().Code || (v.Result == verdict.Valid) != (want == "") {
 				t.Errorf("%s: Judge() = %s %v, want %q", what, v.Result, v.Reasons, want)
 			}
 			return p
@@ -68,13 +68,13 @@ func TestPacksFollowTheLog(t *testing.T) {
 		push(trade, trusttest.Event(handle, statuslog.StatusRevoked))
 		expect("revoked by another authority", 1, text, "")
 		push(police, trusttest.Event(handle, statuslog.StatusSuspended))
-		expect("suspended", 2, text, verdict.AskOnline)
+		expect("suspended", 2, text, verdict.StatusMayHaveChanged)
 		push(police, trusttest.Event(handle, statuslog.StatusValid))
 		expect("reinstated", 1, text, "")
 		soon := trusttest.Event(handle, statuslog.StatusRevoked)
 		soon.Effective += 50
 		push(police, soon)
-		expect("revoked soon", 2, text, verdict.AskOnline)
+		expect("revoked soon", 2, text, verdict.StatusMayHaveChanged)
 
 		f.NextNational(nil)
 		check(f.PublishNational(ctx))
@@ -84,7 +84,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 		expect("authority chosen", 1, permit, "")
 		subject := statuslog.CertificateSubject(trade.Certificate.Issuer(), trade.Certificate.SerialDER)
 		push(trade, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: f.Now()})
-		expect("certificate revoked", 2, permit, verdict.AskOnline)
+		expect("certificate revoked", 2, permit, verdict.StatusMayHaveChanged)
 
 		// A sealing during a suspension fails for good, so a reinstated seal stays in its set. Other authorities' licences may bear it.
 		seal := func(id string, s statuslog.Status, at trust.Time) statuslog.Event {
@@ -92,7 +92,7 @@ func TestPacksFollowTheLog(t *testing.T) {
 		}
 		push(police, seal("1", statuslog.StatusSuspended, f.Now()-9), seal("1", statuslog.StatusValid, f.Now()),
 			seal("2", statuslog.StatusRevoked, f.Now()), seal("3", statuslog.StatusValid, f.Now()))
-		expect("seals", 4, permit, verdict.AskOnline)
+		expect("seals", 4, permit, verdict.StatusMayHaveChanged)
 
 		checkUpdates(t, n)
 

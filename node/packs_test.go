@@ -46,7 +46,7 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl)))
 			check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
 				v := judgeOffline(t, n, text, 0)
-				return v.Has(verdict.AskOnline) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil
+				return v.Has(verdict.StatusMayHaveChanged) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil
 			}))
 		}
 		if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {

@@ -208,7 +208,7 @@ func judged(home trust.Province, subject trust.Subject, result verdict.Result) *
 		Result: result, Issuer: &verdict.Issuer{Province: home, Authority: police}, Subject: subject, EvaluatedAt: trust.TimeOf(time.Now()),
 	}
 	if result == verdict.Invalid {
-		v.Reasons = []verdict.Reason{{Code: verdict.CredentialRevoked, Detail: "not to be repeated"}}
+		v.Reasons = []verdict.Reason{{Code: "credential-revoked", Detail: "not to be repeated"}}
 	}
 	return v
 }

@@ -30,13 +30,13 @@ func TestVerifyImage(t *testing.T) {
 	for _, c := range []struct {
 		name, kind, body string
 		result           verdict.Result
-		want             verdict.Code // empty matches any code
+		want             verdict.Finding // empty matches any code
 	}{
 		{"a code", photo.PNG, drawn, verdict.Valid, verdict.PartJudged},
 		{"a code under a kind that differs in case", "Image/PNG", drawn, verdict.Valid, ""},
 		{"text that is called a picture", photo.PNG, good, verdict.Valid, ""},
 		{"PNG that is called JPEG", photo.JPEG, drawn, verdict.Valid, ""},
-		{"a picture of another kind", "image/gif", "GIF89a", verdict.NotRead, verdict.PictureFormat},
+		{"a picture of another kind", "image/gif", "GIF89a", verdict.NotRead, verdict.UnsupportedImage},
 		{"a PDF", "application/pdf", "%PDF-1.7\n", verdict.NotRead, verdict.Malformed},
 		{"a picture in base64", apitest.TextType, base64.StdEncoding.EncodeToString([]byte(drawn)), verdict.Valid, ""},
 		{"a picture in base64 in JSON", route.JSONType, apitest.Query(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}), verdict.Valid, ""},
@@ -102,7 +102,7 @@ func TestVerifyForm(t *testing.T) {
 		name  string
 		parts []part
 		want  verdict.Result
-		has   verdict.Code
+		has   verdict.Finding
 	}{
 		{"text", []part{credential}, verdict.Valid, ""},
 		{"text with a line's end", []part{{name: "credential", value: good + "\r\n"}}, verdict.Valid, ""},

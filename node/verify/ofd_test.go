@@ -26,7 +26,7 @@ func TestVerifyOFD(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, body string
-		want       verdict.Code
+		want       verdict.Finding
 	}{
 		{"by an authority that nobody lists", file, verdict.IssuerNotEnrolled},
 		{"the same in base64", base64.StdEncoding.EncodeToString([]byte(file)), verdict.IssuerNotEnrolled},

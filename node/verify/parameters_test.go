@@ -28,7 +28,7 @@ func TestVerifyText(t *testing.T) {
 	for _, c := range []struct {
 		name, query, kind, body string
 		result                  verdict.Result
-		want                    verdict.Code
+		want                    verdict.Finding
 	}{
 		{"a time in the query", "?validAt=2020-01-01T00:00:00Z", apitest.TextType, good, verdict.Invalid, verdict.NotYetValid},
 		{"a time in JSON", "", route.JSONType, apitest.Query(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}), verdict.Invalid, verdict.NotYetValid},

@@ -47,7 +47,7 @@ type Shown struct {
 	Authority     string            `json:"authority"`            // 统一社会信用代码 of the issuer, or the region code in its place
 	AuthorityName string            `json:"authorityName,omitempty"`
 	Status        string            `json:"status"`               // as in Answer
-	Reason        string            `json:"reason,omitempty"`     // why Status is unknown: the code of a verdict's finding
+	Reason        string            `json:"reason,omitempty"`     // why Status is unknown: the name of a verdict.Finding, as a hint
 	Holder        string            `json:"holder,omitempty"`     // the masked name, such as 张**
 	Fields        map[string]string `json:"fields,omitempty"`     // by the long names of GB/T 36903
 	Identifier    string            `json:"identifier,omitempty"` // only with HolderCode

@@ -54,12 +54,12 @@ func otherSignatureXML(f ofdtest.Files) ofdtest.Files {
 }
 
 var algorithmRows = []row{
-	{"RSA, granted", rsaSigned(2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
+	{"RSA, granted", rsaSigned(2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
 	{"RSA, granted and altered", rsaSigned(2048, true, otherSignatureXML), verdict.Invalid, codes{verdict.SignatureInvalid}},
-	{"RSA with SHA-384", rsaSignedWith(sha384, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
-	{"RSA with SHA-512", rsaSignedWith(sha512, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.CoverageNone}},
+	{"RSA with SHA-384", rsaSignedWith(sha384, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
+	{"RSA with SHA-512", rsaSignedWith(sha512, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
 	{"RSA with SHA-512, and another page", rsaSignedWith(sha512, 2048, true, func(f ofdtest.Files) ofdtest.Files { return f.With(ofdbuild.PageFile, []byte("<x/>")) }),
-		verdict.Invalid, codes{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.CoverageNone}},
+		verdict.Invalid, codes{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
 	{"RSA with SHA-512, not granted", rsaSignedWith(sha512, 2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"RSA, not granted", rsaSigned(2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"RSA, granted to another province", andThen(rsaSigned(2048, false, nil), func(w *world) {
@@ -77,12 +77,12 @@ var algorithmRows = []row{
 				s.Value = ofdtest.Value{Form: ofdtest.Message, Signer: rsaSigners[2048], Time: issued}
 			}
 		})
-	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
 }
 
 // Nobody signs the name of the algorithm, so a holder can change it.
 func TestAnotherAlgorithmHidesNothing(t *testing.T) {
-	for want, change := range map[verdict.Code]func(*world){
+	for want, change := range map[verdict.Finding]func(*world){
 		verdict.CredentialRevoked: func(w *world) { w.c.Handle = handle[:]; w.state(statuslog.StatusRevoked, issued) },
 		verdict.KeyCompromised:    func(w *world) { stolen(w.police()) },
 		verdict.AnchorWithdrawn:   func(w *world) { withdraw(w.police(), issued-day) },
@@ -92,7 +92,7 @@ func TestAnotherAlgorithmHidesNothing(t *testing.T) {
 		w.c.Algorithm = "SM2/SHA-1"
 		change(w)
 		if v := w.judge(); v.Result != verdict.Invalid || !v.Has(want) || !v.Has(verdict.AlgorithmNotAccepted) {
-			t.Errorf("verdict = %s %v, want invalid with %s", v.Result, codesOf(v), want)
+			t.Errorf("verdict = %s %v, want invalid with %s", v.Result, findingsOf(v), want)
 		}
 	}
 }

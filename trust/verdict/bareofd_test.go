@@ -75,8 +75,8 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 				files = row.change(files)
 			}
 			v := w.present(files.Zip(t))
-			if v.Result != row.want || !slices.Equal(codesOf(v), row.codes) {
-				t.Errorf("%s, coverage %s: verdict = %s %v, want %s %v", name, coverage.Kind, v.Result, codesOf(v), row.want, row.codes)
+			if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
+				t.Errorf("%s, coverage %s: verdict = %s %v, want %s %v", name, coverage.Kind, v.Result, findingsOf(v), row.want, row.codes)
 			}
 			if slices.ContainsFunc(v.Credential.Face, func(c verdict.Claim) bool { return c.Value == "x" }) {
 				t.Errorf("%s: face = %v, want no unsigned field", name, v.Credential.Face)

@@ -39,7 +39,7 @@ func TestSpentAnywhere(t *testing.T) {
 	} {
 		whole := judgeWithin(c.shown, c.text, verdict.MaxWork)
 		if whole.Result != c.want || whole.Has(verdict.TooCostly) {
-			t.Fatalf("%s: %s %v, want %s", c.name, whole.Result, codesOf(whole), c.want)
+			t.Fatalf("%s: %s %v, want %s", c.name, whole.Result, findingsOf(whole), c.want)
 		}
 		spent := 0
 		step := budget.Work(20 * 1000) // a fifth of a signature
@@ -52,13 +52,13 @@ func TestSpentAnywhere(t *testing.T) {
 				continue
 			}
 			if !v.Has(verdict.TooCostly) {
-				if v.Result != whole.Result || !slices.Equal(codesOf(v), codesOf(whole)) {
-					t.Errorf("%s: after %d of work %s %v, want %s %v", c.name, work, v.Result, codesOf(v), whole.Result, codesOf(whole))
+				if v.Result != whole.Result || !slices.Equal(findingsOf(v), findingsOf(whole)) {
+					t.Errorf("%s: after %d of work %s %v, want %s %v", c.name, work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
 				}
 				break
 			}
 			if spent++; v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
-				t.Errorf("%s: after %d of work %s %v, want only that it costs too much", c.name, work, v.Result, codesOf(v))
+				t.Errorf("%s: after %d of work %s %v, want only that it costs too much", c.name, work, v.Result, findingsOf(v))
 			}
 		}
 		if spent < 3 {

@@ -34,7 +34,7 @@ func TestConformanceLapses(t *testing.T) {
 	certificate := func(name string) []byte { return must(certs.ParsePEM(read("anchors/" + name + ".pem")))[0].Raw }
 	for file, want := range map[string]struct {
 		result verdict.Result
-		code   verdict.Code
+		code   verdict.Finding
 	}{
 		"ofd-maker-expired/licence.ofd":           {verdict.Valid, verdict.SealMakerUnusual},
 		"ofd-maker-usage/server.ofd":              {verdict.Valid, verdict.SealMakerUnusual},
@@ -47,8 +47,8 @@ func TestConformanceLapses(t *testing.T) {
 		w.national.NextUpdate, w.national.Issued, w.national.Roots = w.q.Now+day, w.q.Now-day, append(w.national.Roots, certificate("ca"))
 		w.lists[shanghai].Issued, w.lists[shanghai].NextUpdate, w.lists[shanghai].Anchors = w.q.Now-day, w.q.Now+day, []list.Anchor{}
 		w.age(10)
-		if v := w.judge(); !slices.Equal(codesOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
-			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained", file, codesOf(v), v.Claimed)
+		if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
+			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained", file, findingsOf(v), v.Claimed)
 		}
 		for _, name := range []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"} {
 			a := anchor(name, c.Authority, certificate(name))
@@ -80,7 +80,7 @@ func TestConformanceUnlisted(t *testing.T) {
 			w := newWorld(t)
 			w.c = c
 			v := w.judge()
-			t.Log(filepath.Base(file), v.Result, codesOf(v))
+			t.Log(filepath.Base(file), v.Result, findingsOf(v))
 			if want := filepath.Base(file) == "tampered-invoice.ofd"; (v.Result == verdict.Invalid) != want || !want && !v.Has(verdict.IssuerNotEnrolled) {
 				t.Errorf("%s: %s %v", file, v.Result, v.Reasons)
 			} else if v.Claimed.Signed {
@@ -120,7 +120,7 @@ func TestConformanceSealStatus(t *testing.T) {
 			subject := must(statuslog.NamedSeal(s.Seal.EsID, s.Seal.Name))
 			for _, row := range []struct {
 				event change
-				want  verdict.Code
+				want  verdict.Finding
 			}{
 				{aboutSeal(subject, police, sealLost, c.Issued-day), verdict.SealLost},
 				{aboutSeal(subject, cityHall, sealLost, c.Issued+day), verdict.SealLostUnproven},
@@ -140,7 +140,7 @@ func TestConformanceSealStatus(t *testing.T) {
 					continue
 				}
 				row.event(w)
-				added := slices.Compact(slices.DeleteFunc(codesOf(w.judge()), before.Has))
+				added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.Has))
 				if judged++; row.want == "" && len(added) > 0 || row.want != "" && !slices.Equal(added, codes{row.want}) {
 					t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
 				}
@@ -186,11 +186,11 @@ func TestConformanceProvincialCAs(t *testing.T) {
 				c.Anchor = "genuine"
 				w.c = w.issue(c, keys().leafKey, chain...)
 				if v := w.judge(); v.Result == verdict.Valid || !v.Has(verdict.IssuerInDoubt) {
-					t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt", ca.SubjectText, len(subjects), len(chain), v.Result, codesOf(v))
+					t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt", ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
 				}
 			}
 			if v := newWorldJudged(w); v.Result != verdict.Valid {
-				t.Errorf("another anchor beside %s: %s %v, want valid", ca.SubjectText, v.Result, codesOf(v))
+				t.Errorf("another anchor beside %s: %s %v, want valid", ca.SubjectText, v.Result, findingsOf(v))
 			}
 		}
 	}
@@ -256,11 +256,11 @@ func TestConformanceSealedPDF(t *testing.T) {
 		}
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	}
-	check := func(name string, result verdict.Result, code verdict.Code) {
+	check := func(name string, result verdict.Result, code verdict.Finding) {
 		t.Helper()
 		v := w.shown().verdictOn(must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf"))))
-		if v.Result != result || v.Reasons[0].Code != code {
-			t.Errorf("%s: %s %v, want %s %s", name, v.Result, codesOf(v), result, code)
+		if v.Result != result || v.Reasons[0].Finding() != code {
+			t.Errorf("%s: %s %v, want %s %s", name, v.Result, findingsOf(v), result, code)
 		}
 	}
 	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-twice", "cms-sm2-digest-inside"} {
@@ -316,7 +316,7 @@ func TestConformanceCodes(t *testing.T) {
 		for _, input := range []string{text, photoOf(text)} {
 			v, _ := w.scan(input)
 			if c := v.Candidates; v.Result != verdict.Indeterminate || len(c) != 1 || c[0].Pattern != name || c[0].Province != homeOf[name] || c[0].Kind != kind {
-				t.Errorf("%s = %s %v with %v, want the one candidate of %s", name, v.Result, codesOf(v), c, homeOf[name])
+				t.Errorf("%s = %s %v with %v, want the one candidate of %s", name, v.Result, findingsOf(v), c, homeOf[name])
 			}
 		}
 		recognized++

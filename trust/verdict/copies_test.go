@@ -66,7 +66,7 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 	for name, row := range map[string]struct {
 		change func(*copying)
 		result verdict.Result
-		code   verdict.Code
+		code   verdict.Finding
 		err    error
 	}{
 		"as made":                {func(*copying) {}, verdict.Valid, verdict.AnnotatedCopy, nil},
@@ -193,7 +193,7 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		metadata []string
 		change   func(*world)
 		result   verdict.Result
-		code     verdict.Code
+		code     verdict.Finding
 	}{
 		"a copy":                       {good, nil, verdict.Valid, verdict.AnnotatedCopy},
 		"an original":                  {id, nil, verdict.Indeterminate, verdict.RoleNotGranted},
@@ -229,7 +229,7 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 			row.change(w)
 		}
 		v := verdict.Judge(w.view(), &w.log, w.c, w.q)
-		if v.Result != row.result || !v.Has(row.code) || v.Result == verdict.Valid && v.Has(verdict.CoverageNone) {
+		if v.Result != row.result || !v.Has(row.code) || v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished) {
 			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, row.result, row.code)
 		}
 	}

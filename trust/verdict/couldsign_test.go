@@ -38,7 +38,7 @@ func recertified(key *sm2sig.PrivateKey, code string) []byte {
 type party struct {
 	make func(*world) *list.Anchor
 	key  func() *sm2sig.PrivateKey
-	bad  verdict.Code // if the key could not sign
+	bad  verdict.Finding // if the key could not sign
 }
 
 var allParties = map[string]party{
@@ -99,10 +99,10 @@ func TestOneRuleForEveryKey(t *testing.T) {
 			v, want := w.judge(), row.want
 			if p.bad == verdict.TimeStampIgnored { // anybody can remove a stamp, so a bad one harms nothing
 				if v.Result != verdict.Valid || v.Has(verdict.TimeStamped) != (want == verdict.Valid) {
-					t.Errorf("%s, %s: verdict = %s %v, want valid, and the stamp to count: %v", who, name, v.Result, codesOf(v), want == verdict.Valid)
+					t.Errorf("%s, %s: verdict = %s %v, want valid, and the stamp to count: %v", who, name, v.Result, findingsOf(v), want == verdict.Valid)
 				}
 			} else if v.Result != want || want == verdict.Invalid && p.bad != "" && !v.Has(p.bad) {
-				t.Errorf("%s, %s: verdict = %s %v, want %s", who, name, v.Result, codesOf(v), want)
+				t.Errorf("%s, %s: verdict = %s %v, want %s", who, name, v.Result, findingsOf(v), want)
 			}
 		}
 	}
@@ -257,8 +257,8 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 		w := newWorld(t)
 		w.codeOfNewKey("440000", stranger)
 		w.c.Chain = chain
-		if v := w.judge(); !slices.Equal(codesOf(v), notEnrolled) {
-			t.Errorf("%s: verdict = %s %v, want only issuer-not-enrolled", name, v.Result, codesOf(v))
+		if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) {
+			t.Errorf("%s: verdict = %s %v, want only issuer-not-enrolled", name, v.Result, findingsOf(v))
 		}
 	}
 }
@@ -270,7 +270,7 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 	seal := ofdtest.Seal{Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf}, Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}}
 	by := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal.Make(t), Originals: []*certs.Certificate{holderOf(k.police)}}
 	if v := c.verify(must(copies.Make(c.file, copies.Order{Cause: "入学", Now: now}, by))); v.Result != verdict.Indeterminate || !v.Has(verdict.IssuerNotEnrolled) {
-		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, codesOf(v))
+		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, findingsOf(v))
 	}
 }
 
@@ -296,7 +296,7 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 		a.Roles, a.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
 		for form, file := range allCopies(c.file, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
 			if v := c.verify(file); v.Result != row.want {
-				t.Errorf("%s, %s: verdict = %s %v, want %s", name, form, v.Result, codesOf(v), row.want)
+				t.Errorf("%s, %s: verdict = %s %v, want %s", name, form, v.Result, findingsOf(v), row.want)
 			}
 		}
 	}

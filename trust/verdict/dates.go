@@ -45,7 +45,7 @@ func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
 			v.report(StaleAccepted, ageText(age))
 			return
 		}
-		v.report(staleCode(age.Part), ageText(age))
+		v.report(staleFinding(age.Part), ageText(age))
 	case registry.Expired:
 		v.report(PastGrace, ageText(age))
 	default:
@@ -53,7 +53,7 @@ func (j *judgement) judgeFreshness(v *Verdict, code trust.Province) {
 	}
 }
 
-func staleCode(part registry.Part) Code {
+func staleFinding(part registry.Part) Finding {
 	switch part {
 	case registry.PartNationalList:
 		return StaleNationalList

@@ -10,24 +10,6 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// The codes of a request that demands a holder, a type or a province of a signed credential. The detail names the parameter.
-var (
-	DemandNotMet      = define("demand-not-met", StepStatus, Unknown, "证照的持证人、类型或发证省与所要求的不符", "The credential has another holder, type or province than the request demands.", demandedCredential)
-	DemandNotCompared = define("demand-not-compared", StepStatus, Unknown, "无法用签名的内容核对所要求的持证人或类型", "The signed content does not tell whether the credential has the demanded holder or type.", compareYourself)
-)
-
-// Advice for demands.
-var (
-	demandedCredential = Advice{
-		"请核对填写的姓名、号码、证照类型和省份，并请持证人出示本人的该类证照。这不说明证照有假。",
-		"Check the name, number, type and province that were entered, and ask for the holder's own credential of that type. This does not show that the credential is false.",
-	}
-	compareYourself = Advice{
-		"请去掉这项要求再核验一次，然后阅读证照内容，自行核对。请勿因此拒绝持证人。",
-		"Check it again without that demand, then read the credential and compare it yourself. Do not turn the holder away for it.",
-	}
-)
-
 // judgeDemands compares what the request demands with what the issuer signed, and concludes v again. A demand that is met leaves no
 // reason: a receipt would repeat it, and its reader cannot know which name the requester stated.
 //

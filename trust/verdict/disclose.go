@@ -14,14 +14,14 @@ import (
 // This file is the one rule of disclosure, for nodes, exported registries and offline packs (docs/explain/privacy.md).
 
 // besideContent lists the findings of step 6 that leave no doubt about what the issuer signed. Any other finding that does not pass
-// withholds the content, so a new code withholds it until it is added here.
-var besideContent = []Code{
+// withholds the content, so a new finding withholds it until it is added here.
+var besideContent = []Finding{
 	PresentationUnbounded, SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided, OtherSignatureRevoked, OtherSignatureOpen,
 }
 
 // signerInDoubt lists the findings by which somebody other than the named issuer may have signed, such as the thief of its key. The
 // signature verifies, but the content may be a forgery.
-var signerInDoubt = []Code{
+var signerInDoubt = []Finding{
 	CertificateMayNotSign, RoleNotGranted, AuthorityMismatch, IssuerRuledOut, AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven,
 	KeyInDoubt, CertificateRevoked, CertificateRevokedUnproven, SealLost, SealLostUnproven,
 }
@@ -30,7 +30,7 @@ var signerInDoubt = []Code{
 // matter: a clerk may need to see which one was revoked. Nor do bytes after the signed revision of a PDF, which are never shown.
 func (v *Verdict) intact() bool {
 	return v.Issuer != nil && v.Outcome(StepSignature) == Passed && !slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		return slices.Contains(signerInDoubt, r.Code) || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Code)
+		return slices.Contains(signerInDoubt, r.Finding()) || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding())
 	})
 }
 

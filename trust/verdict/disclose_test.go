@@ -64,7 +64,7 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 }
 
 func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
-	for code, change := range map[verdict.Code]func(*world){
+	for code, change := range map[verdict.Finding]func(*world){
 		verdict.KeyCompromised:         func(w *world) { compromise(w, issued) },
 		verdict.KeyCompromisedUnproven: func(w *world) { compromise(w, issued+1) }, // a thief backdates
 		verdict.AuthorityMismatch:      func(w *world) { w.c.Authority = cityHall },

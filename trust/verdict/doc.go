@@ -15,5 +15,5 @@
 //
 // The package reads no clock and does I/O only through the given registry.StatusReader. It never panics on a credential. A verdict
 // contains personal data only as disclose.go allows: on request, or as the issuing province has chosen.
-// reasons.go defines all reason codes and is the source of docs/reference/verdicts.md.
+// docs/formats/verdict.md specifies the steps, and codes.go is the table of reason codes.
 package verdict

@@ -14,8 +14,8 @@ type proof struct {
 	codes   string
 }
 
-// evidence lists the codes that make a credential invalid, by what proves it. A gap in a list or a lapse of the issuer proves nothing, so
-// its code must be Unknown. Only the first three kinds may suspect a forgery.
+// evidence lists the findings that make a credential invalid, by what proves it. A gap in a list or a lapse of the issuer proves nothing, so
+// its outcome must be Unknown. Only the first three kinds may suspect a forgery.
 var evidence = []proof{
 	{"a broken signature", true, "signature-invalid algorithm-mismatch seal-invalid time-stamp-invalid other-signature-bad"},
 	{"altered content", true, "content-altered seal-file-differs"},
@@ -31,14 +31,14 @@ var evidence = []proof{
 func TestInvalidNeedsEvidence(t *testing.T) {
 	failing := map[string]bool{}
 	for _, r := range verdict.Table() {
-		at := slices.IndexFunc(evidence, func(e proof) bool { return slices.Contains(strings.Fields(e.codes), string(r.Code)) })
-		failing[string(r.Code)] = r.Outcome == verdict.Failed
+		at := slices.IndexFunc(evidence, func(e proof) bool { return slices.Contains(strings.Fields(e.codes), string(r.Finding())) })
+		failing[string(r.Finding())] = r.Outcome == verdict.Failed
 		if r.Outcome == verdict.Failed && at < 0 {
-			t.Errorf("%s makes a credential invalid: name its evidence in this test, or make it Unknown", r.Code)
+			t.Errorf("%s makes a credential invalid: name its evidence in this test, or make it Unknown", r.Finding())
 		}
 		accuses := strings.Contains(r.Advice.EN, "suspected forger") || strings.Contains(r.Advice.ZH, "涉嫌伪造")
 		if accuses && (at < 0 || !evidence[at].forgery) {
-			t.Errorf("the advice of %s suspects a forgery without evidence of one", r.Code)
+			t.Errorf("the advice of %s suspects a forgery without evidence of one", r.Finding())
 		}
 	}
 	for _, e := range evidence {

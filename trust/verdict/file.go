@@ -28,7 +28,7 @@ func (j *judgement) typeGranted(a *list.Anchored) bool {
 // dropGenuine removes FileStatusNotStated, which calls the file genuine, if another finding leaves that open. Its step counts as skipped
 // unless another finding decides it.
 func (v *Verdict) dropGenuine() {
-	code := FileStatusNotStated
+	code := FileStatusNotStated.Reason().Code
 	if !slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Code != code }) {
 		return
 	}

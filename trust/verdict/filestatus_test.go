@@ -106,6 +106,6 @@ var fileStatusRows = func() []row {
 		{"one subject key is missing", asFile(affirmed, func(w *world) { w.q.SubjectKeys = heldKeys{fileKey} }), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 		{"offline", asFile(affirmed, func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 		{"a range cannot be read", asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.File(firstRange)) }), verdict.Indeterminate, codes{verdict.StatusUnavailable}},
-		{"the authority is overdue", asFile(affirmed, func(w *world) { w.heartbeatAgo(61) }), verdict.Indeterminate, codes{verdict.AuthoritySilent}},
+		{"the authority is overdue", asFile(affirmed, func(w *world) { w.heartbeatAgo(61) }), verdict.Indeterminate, codes{verdict.HeartbeatOverdue}},
 	}
 }()

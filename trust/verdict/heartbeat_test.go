@@ -25,7 +25,7 @@ func (w *world) heartbeatAgo(seconds trust.Time) {
 }
 
 var (
-	overdue   = codes{verdict.AuthoritySilent}
+	overdue   = codes{verdict.HeartbeatOverdue}
 	notLoaded = codes{verdict.AuthorityNotLoaded}
 )
 
@@ -45,11 +45,11 @@ var heartbeatRows = []row{
 
 	{"overdue, logged as valid", func(w *world) { w.heartbeatAgo(61); w.state(statuslog.StatusValid, now-day) }, verdict.Indeterminate, overdue},
 	{"overdue, revoked", func(w *world) { w.heartbeatAgo(2 * day); w.state(statuslog.StatusRevoked, now-3*day) },
-		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.AuthoritySilent}},
+		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.HeartbeatOverdue}},
 	{"overdue, suspended", func(w *world) { w.heartbeatAgo(day + 50); w.state(statuslog.StatusSuspended, now-3*day) },
-		verdict.Invalid, codes{verdict.CredentialSuspended, verdict.AuthoritySilent}},
+		verdict.Invalid, codes{verdict.CredentialSuspended, verdict.HeartbeatOverdue}},
 	{"overdue past grace, suspended", func(w *world) { w.heartbeatAgo(day + 51); w.state(statuslog.StatusSuspended, now-3*day) },
-		verdict.Indeterminate, codes{verdict.AuthoritySilent, verdict.CredentialSuspendedPastGrace}},
+		verdict.Indeterminate, codes{verdict.HeartbeatOverdue, verdict.CredentialSuspendedPastGrace}},
 	{"revoked during the first load", func(w *world) { w.setInterval(head.HeartbeatTimes{}); w.state(statuslog.StatusRevoked, now-day) },
 		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.AuthorityNotLoaded}},
 

@@ -12,7 +12,7 @@ import (
 // preferHome selects among the signers of a credential that names no province. Any province can list another's public certificate, so
 // the authority's home province takes precedence. If the home list could not be searched, the result is undecided: no province may
 // change how another's authority is judged. dropped lists the provinces skipped for having too many candidates.
-func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]bool) ([]signer, Code, string) {
+func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]bool) ([]signer, Finding, string) {
 	if s.cred.Province != "" {
 		return found, "", ""
 	}

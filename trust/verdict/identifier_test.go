@@ -95,7 +95,7 @@ var identifierRows = []row{
 	{"no key held and no coverage", func(w *world) {
 		identified(onlyOne, nil)(w)
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
-	}, verdict.Indeterminate, codes{verdict.SubjectKeyMissing, verdict.CoverageNone}}, // the log may have a revocation all the same
+	}, verdict.Indeterminate, codes{verdict.SubjectKeyMissing, verdict.StatusNotPublished}}, // the log may have a revocation all the same
 	{"revoked under the key before", saying(both, both, under(one, police, 3, statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"the key before not held", identified(both, onlyTwo), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"the key before not held, revoked under the present one", saying(both, onlyTwo, under(two, police, 3, statuslog.StatusRevoked)),
@@ -126,7 +126,7 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 		held    heldKeys
 		revoked *statuslog.SubjectKey
 		result  verdict.Result
-		reason  verdict.Code
+		reason  verdict.Finding
 	}{
 		"its own handle":              {one.Handle(id), both, nil, verdict.Valid, ""},
 		"revoked under another key":   {one.Handle(id), both, two, verdict.Invalid, verdict.CredentialRevoked},

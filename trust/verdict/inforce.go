@@ -45,7 +45,7 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	j.judgeHeartbeat(v, &log, log.Heartbeat(l.authority))
 	stated, err := j.judgeNames(v, &log, l, &names)
 	if err != nil {
-		v.report(statusErrorCode(err), "")
+		v.report(statusErrorFinding(err), "")
 		return
 	}
 	// A dispute must not change the result, even if its events are unreadable.
@@ -124,7 +124,7 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 	case heartbeat.Latest.IsZero():
 		v.report(AuthorityNotLoaded, "")
 	case heartbeat.Overdue:
-		v.report(AuthoritySilent, fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.Latest, heartbeat.Interval))
+		v.report(HeartbeatOverdue, fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.Latest, heartbeat.Interval))
 	case !log.Covers(heartbeat, j.validAt):
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", heartbeat.First, j.validAt))
 	}
@@ -190,7 +190,7 @@ func fromSoleIssuer(p *registry.Province, credentialType string, entries []statu
 }
 
 // statusCodes has the findings for the statuses that need no further rule.
-var statusCodes = map[statuslog.Status]Code{
+var statusCodes = map[statuslog.Status]Finding{
 	statuslog.StatusSuspended: CredentialSuspended, statuslog.StatusRescinded: CredentialRescinded, statuslog.StatusCancelled: CredentialCancelled,
 	statuslog.StatusLapsed: CredentialLapsed, statuslog.StatusRevoked: CredentialRevoked, statuslog.StatusSuperseded: CredentialSuperseded,
 	statuslog.StatusTransferred: CredentialTransferred, statuslog.StatusNotActive: CredentialNotActive,
@@ -225,7 +225,7 @@ func (j *judgement) judgeCoverage(v *Verdict, p *registry.Province, l *licence, 
 	case l.file != nil:
 		v.report(FileStatusNotStated, "")
 	case coverage.Kind == list.CoverageNone:
-		v.report(CoverageNone, "")
+		v.report(StatusNotPublished, "")
 	case coverage.Kind != list.CoverageLog || j.validAt < coverage.Since:
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", coverage.Since, j.validAt))
 	case l.identifier != "" && len(p.List.SubjectKeys())+n.missingKeys == 0:

@@ -107,7 +107,7 @@ func TestPlaceholderIsNoIdentifier(t *testing.T) {
 		w := newWorld(t)
 		ofdShowing("ZZLXDM", residence, "ZZBS", text)(w)
 		if v := w.judge(); v.Result != verdict.Indeterminate {
-			t.Errorf("Judge(a file whose identifier is %q) = %s %v, want indeterminate", text, v.Result, codesOf(v))
+			t.Errorf("Judge(a file whose identifier is %q) = %s %v, want indeterminate", text, v.Result, findingsOf(v))
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestNeverValidPDF(t *testing.T) {
 			}
 			inForce, ended := good.shown(), revoked.shown()
 			if a, b := inForce.verdictOn(f.Data), ended.verdictOn(f.Data); a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
-				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", codesOf(a), codesOf(b))
+				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", findingsOf(a), findingsOf(b))
 			}
 			from, to := pdftest.Gap(f.Data)
 			file := bytes.Clone(f.Data)
@@ -53,7 +53,7 @@ func TestNeverValidPDF(t *testing.T) {
 					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
 				}
 				if !signed && v.Issuer != nil && !v.Has(verdict.CredentialRevoked) {
-					t.Errorf("unsigned byte %d hides the revocation: %v", at, codesOf(v))
+					t.Errorf("unsigned byte %d hides the revocation: %v", at, findingsOf(v))
 				}
 				if file[at] = f.Data[at]; at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
 					t.Errorf("the first %d bytes of the revoked file pass", at)

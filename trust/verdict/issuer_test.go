@@ -465,7 +465,7 @@ var grantRows = []row{
 	{"no authority named", func(w *world) { w.c.Authority = "" }, verdict.Valid, nil},
 	{"another authority of the list", func(w *world) { w.c.Authority = cityHall }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
 	{"an authority of nowhere, sound code", func(w *world) { w.c.Authority = stranger }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
-	{"named as another type", func(w *world) { catalogued(w, healthEntry); titled(w, "健康证") }, verdict.Valid, codes{verdict.NamedAsOtherType}},
+	{"named as another type", func(w *world) { catalogued(w, healthEntry); titled(w, "健康证") }, verdict.Valid, codes{verdict.TypeNameMismatch}},
 	{"region as the authority", func(w *world) { w.c.Authority = "310100" }, verdict.Valid, codes{verdict.AuthorityNonStandard}},
 	{"mistyped check character", func(w *world) {
 		last := "0"

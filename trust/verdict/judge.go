@@ -118,7 +118,7 @@ func (j *judgement) readTimes() {
 }
 
 // withoutSigner returns the verdict if step 2 did not pass.
-func (j *judgement) withoutSigner(why Code, detail string) *Verdict {
+func (j *judgement) withoutSigner(why Finding, detail string) *Verdict {
 	v := newVerdict(j.in)
 	v.Credential = describe(j.cred)
 	v.pass(StepStructure)

@@ -28,16 +28,16 @@ func expiredEarly(t *certs.Template) { t.NotAfter = grant - day }
 func forStamps(t *certs.Template)    { t.ExtendedKeyUsage = []string{certs.TimeStamping} }
 
 var lapseRows = []row{
-	{"listed maker, expired", madeBy(true, expiredEarly), verdict.Valid, codes{verdict.SealMakerUnusual, verdict.CoverageNone}},
-	{"listed maker, other usage", madeBy(true, forStamps), verdict.Valid, codes{verdict.SealMakerUnusual, verdict.CoverageNone}},
-	{"maker under a CA, expired", madeBy(false, expiredEarly), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.CoverageNone}},
-	{"maker under a CA, other usage", madeBy(false, forStamps), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.CoverageNone}},
+	{"listed maker, expired", madeBy(true, expiredEarly), verdict.Valid, codes{verdict.SealMakerUnusual, verdict.StatusNotPublished}},
+	{"listed maker, other usage", madeBy(true, forStamps), verdict.Valid, codes{verdict.SealMakerUnusual, verdict.StatusNotPublished}},
+	{"maker under a CA, expired", madeBy(false, expiredEarly), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.StatusNotPublished}},
+	{"maker under a CA, other usage", madeBy(false, forStamps), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.StatusNotPublished}},
 	{"maker withdrawn", func(w *world) { w.sealed(func(*sealing) {}); withdraw(w.anchor(shanghai, "second"), issued-day) },
-		verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
+		verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker compromised between the seal and the sealing", func(w *world) { w.sealed(func(*sealing) {}); stolen(w.anchor(shanghai, "second")) },
-		verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+		verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"listed time stamper without the usage", func(w *world) {
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = holderOf(keys().harbour) })(w)
 		w.anchor(shanghai, "stamper").Certificate = keys().harbour
-	}, verdict.Valid, codes{verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.TimeStamped, verdict.StatusNotPublished}},
 }

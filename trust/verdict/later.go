@@ -11,15 +11,8 @@ import (
 
 // This file is the one rule for the later signatures of a sealed file, OFD or PDF (docs/formats/signed-values.md).
 
-// LaterSignature notes the signatures that a verdict has left out.
-var LaterSignature = define("later-signature", StepStructure, Passed, "文件中有其后另加的签章或签名，不能认定为签发机构所加，未予采信",
-	"The file has a later seal or signature that does not count as the issuer's.", Advice{
-		"只采信签发机构签署的内容。另加的签章可能遮盖内容，请以本系统显示的内容为准。",
-		"Rely only on what the issuer signed. A later seal can hide content, so read the file as this system shows it.",
-	})
-
 // aboutCoverage lists the findings against one of the issuer's signatures that a later one removes by covering more.
-var aboutCoverage = []Code{ContentNotCovered, ContentAppended, OtherSignatureOpen}
+var aboutCoverage = []Finding{ContentNotCovered, ContentAppended, OtherSignatureOpen}
 
 // judgeSignatures returns c as covered by its issuer's last signature, and the verdict on that.
 //
@@ -41,7 +34,7 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 		probe.File = c.File // with the same ranges the file has the same status, so a difference is due to the signature
 		v := judge(view, s, &probe, in)
 		if added := v.findingsBeyond(latest); len(added) > 0 {
-			faults = append(faults, string(added[0].Code))
+			faults = append(faults, string(added[0].Finding()))
 			return false
 		}
 		latest, ignored = v, ignored-1
@@ -52,8 +45,8 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 		found = judge(view, s, last, in)
 	}
 	for _, r := range earlier {
-		if !slices.Contains(aboutCoverage, r.Code) && !found.Has(r.Code) {
-			found.reportIn(r.Step, r.Code, "the first signature: "+r.Detail)
+		if !slices.Contains(aboutCoverage, r.Finding()) && !found.Has(r.Finding()) {
+			found.reportIn(r.Step, r.Finding(), "the first signature: "+r.Detail)
 		}
 	}
 	if ignored > 0 {
@@ -83,5 +76,5 @@ func shareAuthority(a, b []signer) bool {
 
 // findingsBeyond returns the findings of v that did not pass, and whose codes other lacks.
 func (v *Verdict) findingsBeyond(other *Verdict) []Reason {
-	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return r.Outcome == Passed || other.Has(r.Code) })
+	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return r.Outcome == Passed || other.Has(r.Finding()) })
 }

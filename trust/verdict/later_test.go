@@ -133,11 +133,11 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	files := ofdtest.Document("ZZBS", licenceID).Sign(t, sign(w.furtherKey(library), content)).Sign(t, sign(policeHolder(), notList))
 	stolen(w.anchor(shanghai, "the-further"))
 	if v := w.present(files.Zip(t)); !v.Has(verdict.OtherSignatureRevoked) {
-		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, codesOf(v))
+		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
 	}
 	entries := strings.SplitAfter(string(files.Data(ofdbuild.ListFile)), "<ofd:Signature ")
 	if v := w.present(files.With(ofdbuild.ListFile, []byte(entries[0]+entries[2])).Zip(t)); !v.Has(verdict.OtherSignatureOpen) {
-		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, codesOf(v))
+		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, findingsOf(v))
 	}
 }
 
@@ -170,7 +170,7 @@ func TestLaterKeyHealsNothing(t *testing.T) {
 	file := pdftest.Seal(t, pdftest.Seal(t, pdftest.Document(), byPolice()), messageBy(w.furtherKey(police))).Data
 	affirms(police, rangeOf(file))(w)
 	withdraw(w.police(), issued-day)
-	if v := w.present(file); v.Result != verdict.Invalid || !slices.Equal(codesOf(v), codes{verdict.AnchorWithdrawn}) {
+	if v := w.present(file); v.Result != verdict.Invalid || !slices.Equal(findingsOf(v), codes{verdict.AnchorWithdrawn}) {
 		t.Errorf("verdict = %s %v, want only the withdrawal of the first key", v.Result, v.Reasons)
 	}
 }
@@ -184,7 +184,7 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 		t.Errorf("claimed = %+v, want both signers", v.Claimed)
 	}
 	if v := w.present(pdftest.Seal(t, once, byAnybody()).Data); v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
-		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file", codesOf(v), v.Claimed)
+		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file", findingsOf(v), v.Claimed)
 	}
 }
 

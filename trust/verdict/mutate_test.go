@@ -73,7 +73,7 @@ func TestCaches(t *testing.T) {
 		name   string
 		change func(w *world)
 		same   bool // only the log changes, not the View
-		want   verdict.Code
+		want   verdict.Finding
 	}{
 		{"the signer's certificate is revoked", func(w *world) {
 			w.say(shanghai, police, 0, certificateEvent(keys().leaf))
@@ -100,7 +100,7 @@ func TestCaches(t *testing.T) {
 			view := w.view()
 			for range 2 {
 				if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result != verdict.Valid {
-					t.Fatalf("before: %s %v, want valid", v.Result, codesOf(v))
+					t.Fatalf("before: %s %v, want valid", v.Result, findingsOf(v))
 				}
 			}
 			row.change(w)
@@ -117,7 +117,7 @@ func TestCaches(t *testing.T) {
 				view = registry.New(copied)
 			}
 			if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result == verdict.Valid || !v.Has(row.want) {
-				t.Errorf("after: %s %v, want it to say %s", v.Result, codesOf(v), row.want)
+				t.Errorf("after: %s %v, want it to say %s", v.Result, findingsOf(v), row.want)
 			}
 		})
 	}

@@ -10,11 +10,11 @@ var (
 	ErrNotKnownOffline = errors.New("the status is not known offline")
 )
 
-// statusErrorCode returns the code for an error of a registry.StatusReader.
-func statusErrorCode(err error) Code {
+// statusErrorFinding returns the finding for an error of a registry.StatusReader.
+func statusErrorFinding(err error) Finding {
 	switch {
 	case errors.Is(err, ErrMaybeRevoked):
-		return AskOnline
+		return StatusMayHaveChanged
 	case errors.Is(err, ErrNotKnownOffline):
 		return NotKnownOffline
 	}

@@ -76,9 +76,9 @@ func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing
 	for _, r := range found.Reasons {
 		standing := credential.Good
 		switch {
-		case r.Code == CertificateUsageUnusual:
+		case r.Finding() == CertificateUsageUnusual:
 			standing = credential.Unusual
-		case r.Code == CertificateMayNotSign || r.Code == CertificateNotInForce:
+		case r.Finding() == CertificateMayNotSign || r.Finding() == CertificateNotInForce:
 			standing = credential.Lapsed
 		case r.Outcome == Unknown:
 			standing = credential.Undecided
@@ -86,7 +86,7 @@ func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing
 			standing = credential.Barred
 		}
 		if standing > worst {
-			worst, detail = standing, strings.TrimSuffix(string(r.Code)+": "+r.Detail, ": ")
+			worst, detail = standing, strings.TrimSuffix(string(r.Finding())+": "+r.Detail, ": ")
 		}
 	}
 	return worst, detail

@@ -187,11 +187,7 @@ var pdfRows = func() []row {
 func pdfMatrix() string {
 	text := "\n## Sealed PDF\n\n| the file | result |\n|---|---|\n"
 	for _, r := range pdfRows {
-		text += fmt.Sprintf("| %s | %s", r.name, r.want)
-		for i, c := range r.codes {
-			text += map[bool]string{true: ": ", false: ", "}[i == 0] + "`" + string(c) + "`"
-		}
-		text += " |\n"
+		text += fmt.Sprintf("| %s | %s%s |\n", r.name, r.want, listed(r.codes))
 	}
 	return text
 }
@@ -210,7 +206,7 @@ func TestSealedVersionOfAChangedPDF(t *testing.T) {
 	changed := w.judge()
 	sealed := w.shown().verdictOn(w.file[:changed.Credential.SealedBytes])
 	if changed.Issuer.Anchor != "police" || sealed.Result != verdict.Valid || sealed.Credential.Digest == changed.Credential.Digest {
-		t.Errorf("the sealed version of %s's file is %s %v, want the police's, valid, with its own digest", changed.Issuer.Anchor, sealed.Result, codesOf(sealed))
+		t.Errorf("the sealed version of %s's file is %s %v, want the police's, valid, with its own digest", changed.Issuer.Anchor, sealed.Result, findingsOf(sealed))
 	}
 	if c := sealed.Credential; c.Type != "" || c.SealedBytes != 0 {
 		t.Errorf("credential = %+v, want neither the anchor's type nor a length", c)

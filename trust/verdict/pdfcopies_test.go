@@ -29,7 +29,7 @@ func TestCopyDamagedInTransport(t *testing.T) {
 	}
 	for _, file := range files {
 		if v := c.verify(file); v.Result != verdict.NotRead {
-			t.Errorf("%d of %d bytes: verdict = %s %v, want not-read", len(file), len(c.copy), v.Result, codesOf(v))
+			t.Errorf("%d of %d bytes: verdict = %s %v, want not-read", len(file), len(c.copy), v.Result, findingsOf(v))
 		}
 	}
 }
@@ -37,14 +37,14 @@ func TestCopyDamagedInTransport(t *testing.T) {
 func TestCopyWithLaterBytes(t *testing.T) {
 	c := newCopying(t, copies.PDF)
 	v := c.verify(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
-	if v.Result != verdict.Indeterminate || v.Reasons[0].Code != verdict.ChangedAfterSealing {
-		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, codesOf(v))
+	if v.Result != verdict.Indeterminate || v.Reasons[0].Finding() != verdict.ChangedAfterSealing {
+		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, findingsOf(v))
 	}
 	w := newWorld(t)
 	w.pdfWorld()
 	attached := pdftest.Document().Update(pdfbuild.Objects{40: "<<>>stream\n" + string(c.copy) + "endstream"})
 	if v := w.shown().verdictOn(pdftest.Seal(t, attached, byPolice()).Data); !v.Has(verdict.FileStatusNotStated) {
-		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, codesOf(v))
+		t.Errorf("a sealed PDF with the copy attached: verdict = %s %v, want it genuine", v.Result, findingsOf(v))
 	}
 }
 
@@ -68,7 +68,7 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 	under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world)
 	for _, update := range []string{"startxref\n7\n%%EOF\n", "9 0 obj\n<</HutongCopy[]>>\nendobj\n%%EOF\n"} {
 		if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.Has(verdict.CredentialRevoked) {
-			t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked", update, v.Result, codesOf(v))
+			t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked", update, v.Result, findingsOf(v))
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 	for name, row := range map[string]struct {
 		file    []byte
 		formats []string
-		want    verdict.Code
+		want    verdict.Finding
 	}{
 		"both marks":           {sealed(entry, pdf.CopyName), []string{"OFD"}, verdict.AnnotatedCopy},
 		"a grant of PDF alone": {sealed(entry, pdf.CopyName), []string{"PDF"}, verdict.FormatNotGranted},
@@ -125,7 +125,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 	for name, row := range map[string]struct {
 		change func(*world)
 		result verdict.Result
-		code   verdict.Code
+		code   verdict.Finding
 	}{
 		"as made":              {func(*world) {}, verdict.Valid, verdict.AnnotatedCopy},
 		"revoked":              {under(subjectKey(1), police, 1, statuslog.StatusRevoked), verdict.Invalid, verdict.CredentialRevoked},
@@ -177,6 +177,6 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	claims := must(pdf.Read(c.copy, nil))
 	claims.Identifier, claims.Authority = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text(), ""
 	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.Has(verdict.IssuerNotEnrolled) {
-		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled", v.Result, codesOf(v))
+		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled", v.Result, findingsOf(v))
 	}
 }

@@ -65,7 +65,7 @@ func TestHostilePDFs(t *testing.T) {
 		}
 		type hostile struct {
 			file []byte
-			want verdict.Code // "": valid
+			want verdict.Finding // "": valid
 		}
 		all := map[string]hostile{
 			"untouched":                     {good.Data, ""},
@@ -117,7 +117,7 @@ func TestHostilePDFs(t *testing.T) {
 }
 
 // wantUndecided checks that the verdict has the reason, and calls the file neither valid nor invalid.
-func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Code) {
+func wantUndecided(t *testing.T, name string, v *verdict.Verdict, want verdict.Finding) {
 	t.Helper()
 	if v.Result == verdict.Valid || v.Result == verdict.Invalid || !v.Has(want) {
 		t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, want)

@@ -56,7 +56,7 @@ func (dir workshop) world(t *testing.T, algorithm, affirmed string) *world {
 }
 
 // rewriters save in.pdf anew as out.pdf.
-var rewriters = map[string]verdict.Code{
+var rewriters = map[string]verdict.Finding{
 	"qpdf in.pdf out.pdf":                                       verdict.FileRewritten,
 	"qpdf --linearize in.pdf out.pdf":                           verdict.FileRewritten,
 	"qpdf --object-streams=generate in.pdf out.pdf":             verdict.FileRewritten,
@@ -89,7 +89,7 @@ func TestPDFTools(t *testing.T) {
 			name := algorithm + "-" + shape + ".pdf"
 			t.Run(name, func(t *testing.T) {
 				w, file := dir.world(t, algorithm, name), dir.read(name)
-				if v := w.judgePDF(file); v.Result != verdict.Valid || !slices.Equal(codesOf(v), want) {
+				if v := w.judgePDF(file); v.Result != verdict.Valid || !slices.Equal(findingsOf(v), want) {
 					t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
 				}
 				if v := w.judgePDF(bytes.Replace(file, []byte("612.0"), []byte("613.0"), 1)); v.Result != verdict.Invalid {
@@ -104,7 +104,7 @@ func TestPDFTools(t *testing.T) {
 	}
 
 	t.Run("saved by PDFBox", func(t *testing.T) {
-		for name, want := range map[string]verdict.Code{
+		for name, want := range map[string]verdict.Finding{
 			"saved.pdf": verdict.FileRewritten, "updated.pdf": verdict.ChangedAfterSealing, "encrypted.pdf": verdict.FileEncrypted, "unsigned.pdf": verdict.Unsigned,
 		} {
 			wantUndecided(t, name, dir.world(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)

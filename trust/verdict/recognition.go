@@ -24,39 +24,6 @@ type Candidate struct {
 	App        string         `json:"app,omitzero"`     // the official app to use instead
 }
 
-// The codes of a province's own code that was recognized, and not sent anywhere.
-var (
-	CodeNeedsHome = define("code-needs-home", StepStatus, Unknown, "这是省份或部委自己的码，须联网向发码方核验", "This is a province's or ministry's own code. It must be checked online with its home.", askItsHome)
-	CodePrinted   = define("code-printed", StepSignature, Unknown, "这是印刷的码，没有签名，不能证明纸件真实", "This is a printed code without a signature. It does not prove the paper.", askTheRegister)
-	CodeAmbiguous = define("code-ambiguous", StepStructure, Unknown, "无法确定这是哪里的码，没有送往任何省份", "It is not certain whose code this is, so it was sent nowhere.", nameTheProvince)
-	CodeNotServed = define("code-not-served", StepStatus, Unknown, "发码方目前不受理这种码的核验", "The home of this code does not serve codes of this shape now.", otherThanThisCode)
-	CodeNeedsApp  = define("code-needs-app", StepStatus, Unknown, "发码的部委尚未接入，此码须用其官方应用核验", "The ministry of this code has not joined. Only its official app can check the code.", officialApp)
-)
-
-// Advice for recognized codes.
-var (
-	askItsHome = Advice{
-		"请联网，以本单位的身份登录并填写办理事项，再单独扫一次。请勿打开、拍照或转发此码：拿到它的人可以冒用持证人。",
-		"Go online, sign in for your office, state the purpose, and scan this code by itself. Do not open, photograph or forward it: whoever has it can pass for the holder.",
-	}
-	askTheRegister = Advice{
-		"请联网，以本单位的身份登录并填写办理事项，查询登记簿后与纸件逐项核对；或请持证人出示电子证照。请勿打开码中的网址。",
-		"Go online, sign in for your office and state the purpose to compare the paper with the register, or ask for the electronic credential. Do not open the address in the code.",
-	}
-	nameTheProvince = Advice{
-		"请询问持证人用的是哪里的应用，在列出的候选中选定后再核验。请勿逐个尝试。",
-		"Ask the holder whose app shows the code, and choose that candidate. Do not try one after another.",
-	}
-	otherThanThisCode = Advice{
-		"请重新扫描一次。结果相同时，请持证人出示带电子签章的证照文件，或向发证机关核实。请勿因此拒绝持证人，也不要打开码中的网址。",
-		"Scan it once more. If the answer is the same, ask for the sealed file, or ask the issuing authority. Do not turn the holder away for it, and do not open the address in the code.",
-	}
-	officialApp = Advice{
-		"请用这里列出的官方应用或网站核验，请勿因此拒绝持证人。",
-		"Check it with the official app or site that is named here. Do not turn the holder away for it.",
-	}
-)
-
 // A Scan is a province's own code with the one member that may be sent it.
 type Scan struct {
 	Code credential.Foreign // Text is a bearer secret
@@ -127,7 +94,7 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	return v.conclude()
 }
 
-func whyUnsent(home pattern.Candidate) Code {
+func whyUnsent(home pattern.Candidate) Finding {
 	switch {
 	case home.App != "":
 		return CodeNeedsApp

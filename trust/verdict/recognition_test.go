@@ -103,7 +103,7 @@ func endShanghai(w *world, status national.Status) {
 var scanRows = map[string]struct {
 	input  string
 	change func(*world)
-	code   verdict.Code
+	code   verdict.Finding
 	sentTo trust.Province
 	among  int // candidates
 }{
@@ -201,8 +201,8 @@ func TestRecognition(t *testing.T) {
 			r.change(w)
 		}
 		v, sent := w.scan(r.input)
-		if !slices.Equal(codesOf(v), codes{r.code}) || sent.Home.Province != r.sentTo || len(v.Candidates) != r.among {
-			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q", name, codesOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
+		if !slices.Equal(findingsOf(v), codes{r.code}) || sent.Home.Province != r.sentTo || len(v.Candidates) != r.among {
+			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q", name, findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
 		}
 		if want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]; v.Result != want {
 			t.Errorf("%s: result %s, want %s", name, v.Result, want)

@@ -23,12 +23,12 @@ type Record struct {
 
 // A RecordStatus is the status of a Record before its store's word is heard.
 type RecordStatus struct {
-	Status string // as in query.Answer; empty if the dates allow it and a current log has no event
-	Reason Code   // the finding that decided Status; may be empty
+	Status string  // as in query.Answer; empty if the dates allow it and a current log has no event
+	Reason Finding // the finding that decided Status; may be empty
 }
 
-// statusOfCode translates the findings that fail into the statuses of query.Answer.
-var statusOfCode = map[Code]string{
+// statusOfFinding translates the findings that fail into the statuses of query.Answer.
+var statusOfFinding = map[Finding]string{
 	NotYetValid: query.NotYetValid, CredentialNotActive: query.NotYetValid, CredentialSuspended: query.Suspended,
 	Expired: query.Expired, CredentialLapsed: query.Expired,
 }
@@ -71,9 +71,9 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 	}
 	gravity := []string{"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked}
 	for _, reason := range v.Reasons {
-		word := map[Outcome]string{Unknown: query.Unknown, Failed: cmp.Or(statusOfCode[reason.Code], query.Revoked)}[reason.Outcome]
+		word := map[Outcome]string{Unknown: query.Unknown, Failed: cmp.Or(statusOfFinding[reason.Finding()], query.Revoked)}[reason.Outcome]
 		if slices.Index(gravity, word) > slices.Index(gravity, found.Status) {
-			found = RecordStatus{word, reason.Code}
+			found = RecordStatus{word, reason.Finding()}
 		}
 	}
 	return found, nil

@@ -56,7 +56,7 @@ func (j *judgement) statement(v *Verdict, use *keyUse, subject trust.Subject, au
 	}
 	entries, err := use.log.Events(authority, statuslog.KindCertificate, subject)
 	if err != nil {
-		v.once(statusErrorCode(err), "")
+		v.once(statusErrorFinding(err), "")
 	}
 	if len(entries) == 0 {
 		return nil, statuslog.State{}

@@ -90,17 +90,17 @@ var revokedCARows = []row{
 	{"superseded by a certificate for the same key", replacedCA(certs.Superseded), verdict.Valid, nil},
 	{"stolen, with another certificate for the same key", replacedCA(certs.CACompromise), verdict.Invalid, codes{verdict.CertificateRevoked}},
 
-	{"above the seal maker", makerUnderRevokedCA(certs.Superseded, grant), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
+	{"above the seal maker", makerUnderRevokedCA(certs.Superseded, grant), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"above the seal maker, by a CRL in the province's log", func(w *world) {
 		makerUnderCA(w)
 		revocation := certificateEvent(keys().ca.Raw)
 		revocation.Status, revocation.Effective = statuslog.StatusRevoked, grant
 		w.say(shanghai, statuslog.CRLAuthority, 0, revocation)
-	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"above the seal maker, on hold", makerUnderRevokedCA(certs.CertificateHold, issued), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"above the seal maker, after the seal was made", makerUnderRevokedCA(certs.Superseded, grant+1), verdict.Valid, codes{verdict.CoverageNone}},
-	{"the CA that is listed for seal makers", makerCAs(false), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"a namesake of that CA", makerCAs(true), verdict.Valid, codes{verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{"above the seal maker, on hold", makerUnderRevokedCA(certs.CertificateHold, issued), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"above the seal maker, after the seal was made", makerUnderRevokedCA(certs.Superseded, grant+1), verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"the CA that is listed for seal makers", makerCAs(false), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{"a namesake of that CA", makerCAs(true), verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"above the time stamper", func(w *world) {
 		k := keys()
 		c := certify("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) { t.ExtendedKeyUsage = []string{certs.TimeStamping} })
@@ -110,7 +110,7 @@ var revokedCARows = []row{
 			w.t.Error("the stamp does not count without the revocation")
 		}
 		w.rootRevokes(k.ca, certs.CACompromise, now-1)
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
 
 	{"the role ca links a path, whatever its status", func(w *world) {
 		k := keys()

@@ -14,10 +14,10 @@ type row struct {
 	name   string
 	change func(w *world)
 	want   verdict.Result
-	codes  []verdict.Code
+	codes  []verdict.Finding
 }
 
-type codes = []verdict.Code
+type codes = []verdict.Finding
 
 var tables = map[string][]row{
 	"signature":          signatureRows,
@@ -60,8 +60,8 @@ func TestJudge(t *testing.T) {
 					r.change(w)
 				}
 				v := w.judge()
-				if v.Result != r.want || !slices.Equal(codesOf(v), r.codes) {
-					t.Errorf("Judge = %s %v, want %s %v", v.Result, codesOf(v), r.want, r.codes)
+				if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) {
+					t.Errorf("Judge = %s %v, want %s %v", v.Result, findingsOf(v), r.want, r.codes)
 				}
 				checkConsistent(t, v)
 			})
@@ -69,9 +69,9 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func codesOf(v *verdict.Verdict) (found codes) {
+func findingsOf(v *verdict.Verdict) (found codes) {
 	for _, reason := range v.Reasons {
-		found = append(found, reason.Code)
+		found = append(found, reason.Finding())
 	}
 	return found
 }
@@ -104,18 +104,18 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 		t.Errorf("result %s from checks %v, want %s", v.Result, v.Checks, want)
 	}
 	if v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil || v.Claimed != nil && v.Issuer != nil {
-		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, codesOf(v))
+		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, findingsOf(v))
 	}
 	for _, reason := range v.Reasons {
 		if reason.ZH == "" || reason.EN == "" || reason.Advice.ZH == "" || reason.Advice.EN == "" {
-			t.Errorf("reason %s has no message, or no advice", reason.Code)
+			t.Errorf("reason %s has no message, or no advice", reason.Finding())
 		}
 	}
 }
 
-// TestEveryCodeHasARow checks that some row produces each code.
-func TestEveryCodeHasARow(t *testing.T) {
-	seen := map[verdict.Code]bool{}
+// TestEveryFindingHasARow checks that some row produces each finding.
+func TestEveryFindingHasARow(t *testing.T) {
+	seen := map[verdict.Finding]bool{}
 	for _, rows := range tables {
 		for _, r := range rows {
 			for _, code := range r.codes {
@@ -135,7 +135,7 @@ func TestEveryCodeHasARow(t *testing.T) {
 		seen[r.code] = true
 	}
 	for _, reason := range verdict.Table() {
-		code := reason.Code
+		code := reason.Finding()
 		if !seen[code] {
 			t.Errorf("no row brings about %s", code)
 		}
@@ -145,7 +145,7 @@ func TestEveryCodeHasARow(t *testing.T) {
 func TestAllWell(t *testing.T) {
 	v := newWorld(t).judge()
 	if v.Result != verdict.Valid || len(v.Reasons) != 0 {
-		t.Fatalf("Judge of a good credential = %s %v, want valid without reasons", v.Result, codesOf(v))
+		t.Fatalf("Judge of a good credential = %s %v, want valid without reasons", v.Result, findingsOf(v))
 	}
 	for _, c := range v.Checks {
 		want := verdict.Passed
@@ -192,10 +192,10 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 		name   string
 		change func(w *world)
 		step   verdict.Step
-		want   verdict.Code
+		want   verdict.Finding
 	}{
 		{"none", func(*world) {}, verdict.StepGrant, ""},
-		{"a note", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.StepStatus, verdict.CoverageNone},
+		{"a note", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.StepStatus, verdict.StatusNotPublished},
 		{"two failures", func(w *world) { w.police().Formats = []string{"OFD"}; w.c.Type = "x" }, verdict.StepGrant, verdict.TypeNotGranted},
 		{"two notes", func(w *world) {
 			withdraw(w.police(), issued+1)
@@ -212,8 +212,13 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 	} {
 		w := newWorld(t)
 		r.change(w)
-		if got := w.judge().Checks[r.step-1].Code; got != r.want {
-			t.Errorf("%s: code of the check = %q, want %q", r.name, got, r.want)
+		v := w.judge()
+		want := verdict.Reason{}
+		if i := slices.Index(findingsOf(v), r.want); i >= 0 {
+			want = v.Reasons[i]
+		}
+		if got := v.Checks[r.step-1]; want.Finding() != r.want || got.Code != want.Code || got.Detail != want.Detail {
+			t.Errorf("%s: check = %+v among %v, want the code and detail of %q", r.name, got, findingsOf(v), r.want)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 	v.pass(StepFormat)
 	for _, f := range j.cred.Sealed.CheckSeals(j.sealTrust(s)) {
-		v.report(Code(f.Code), f.Detail)
+		v.report(Finding(f.Code), f.Detail)
 	}
 }
 
@@ -19,7 +19,7 @@ func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	for _, seal := range j.cred.Seals {
 		standing, detail := j.partyStanding(s, credential.KeyUse{Part: credential.MadeSeal, Certificate: seal.Maker, At: seal.Made})
 		if code := standing.OfMaker(); code != "" {
-			v.report(Code(code), detail)
+			v.report(Finding(code), detail)
 		}
 	}
 }

@@ -205,8 +205,8 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 
 var sealRows = []row{
 	{"inside an image", func(w *world) { w.c.PartOf = "an image" }, verdict.Valid, codes{verdict.PartJudged}},
-	{"a sealed document", func(w *world) { w.sealed(plain) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"signer under a CA that lists it", func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"a sealed document", func(w *world) { w.sealed(plain) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"signer under a CA that lists it", func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"status kept by identifier", func(w *world) {
 		w.sealed(plain)
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
@@ -217,7 +217,7 @@ var sealRows = []row{
 				return f.With(pageFile, append(bytes.Clone(f.Data(pageFile)), ' '))
 			}
 		})
-	}, verdict.Invalid, codes{verdict.ContentAltered, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.ContentAltered, verdict.StatusNotPublished}},
 	{"Signature.xml of another document", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
@@ -225,50 +225,50 @@ var sealRows = []row{
 				return f.With(name, append(bytes.Clone(f.Data(name)), ' '))
 			}
 		})
-	}, verdict.Invalid, codes{verdict.ContentAltered, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.ContentAltered, verdict.StatusNotPublished}},
 	{"a page that no reference covers", func(w *world) {
 		w.sealed(func(x *sealing) { x.signing.Cover = func(n string) bool { return n == "OFD.xml" } })
-	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.StatusNotPublished}},
 	{"metadata that no reference covers", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.signing.Cover = func(n string) bool { return n != "OFD.xml" && n != "Doc_0/Signs/Signatures.xml" }
 		})
-	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.StatusNotPublished}},
 	{"check method SHA-1", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "SHA1" }) },
-		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.CoverageNone}},
-	{"an identifier without a type", func(w *world) { w.sealed(func(x *sealing) { x.metadata[1] = "1" }) }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.CoverageNone}},
-	{"seal forged", func(w *world) { w.sealed(func(x *sealing) { x.seal.Forge = true }) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.CoverageNone}},
+		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.StatusNotPublished}},
+	{"an identifier without a type", func(w *world) { w.sealed(func(x *sealing) { x.metadata[1] = "1" }) }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.StatusNotPublished}},
+	{"seal forged", func(w *world) { w.sealed(func(x *sealing) { x.seal.Forge = true }) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.StatusNotPublished}},
 	{"seal by an authority without the role", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
 		})
-	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"no maker of seals is listed", func(w *world) {
 		w.sealed(plain)
 		m := w.anchor(shanghai, "second")
 		m.Roles = []list.Role{list.RoleTimeStamp}
-	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"seal ended before", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued - day }) }, verdict.Invalid, codes{verdict.SealNotInForce, verdict.CoverageNone}},
-	{"seal ended since", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued + 1 }) }, verdict.Valid, codes{verdict.SealEndedLater, verdict.CoverageNone}},
-	{"seal of somebody else", func(w *world) { w.sealed(func(x *sealing) { x.seal.Signers = [][]byte{keys().harbour} }) }, verdict.Invalid, codes{verdict.SealOfOthers, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"seal ended before", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued - day }) }, verdict.Invalid, codes{verdict.SealNotInForce, verdict.StatusNotPublished}},
+	{"seal ended since", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued + 1 }) }, verdict.Valid, codes{verdict.SealEndedLater, verdict.StatusNotPublished}},
+	{"seal of somebody else", func(w *world) { w.sealed(func(x *sealing) { x.seal.Signers = [][]byte{keys().harbour} }) }, verdict.Invalid, codes{verdict.SealOfOthers, verdict.StatusNotPublished}},
 	{"another seal file", func(w *world) {
 		w.sealed(func(x *sealing) { x.signing.SealFile = func(s []byte) []byte { return s[2:] } })
-	}, verdict.Invalid, codes{verdict.SealFileDiffers, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealFileDiffers, verdict.StatusNotPublished}},
 	{"an older signature, not good", func(w *world) {
 		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.Value.Signer.Key = keys().harbourKey } })
 	},
-		verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.CoverageNone}},
-	{"another signature, good", func(w *world) { w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"an older signature, good", func(w *world) { w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.CoverageNone}},
+		verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.StatusNotPublished}},
+	{"another signature, good", func(w *world) { w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"an older signature, good", func(w *world) { w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"an older signature, that says nothing", func(w *world) {
 		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.CheckMethod = "MD5" } })
-	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
 	{"another signature, after one over the list of signatures", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.signing.Cover = func(string) bool { return true }
 			x.again = func(*ofdtest.Signing) {}
 		})
-	}, verdict.Valid, codes{verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"another listed issuer's signature, after one over the list of signatures", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.signing.Cover = func(string) bool { return true }
@@ -276,22 +276,22 @@ var sealRows = []row{
 				s.Value = sealedValue(w, holderOf(keys().harbour), keys().harbourKey, x.seal)
 			}
 		})
-	}, verdict.Indeterminate, codes{verdict.ContentAppended, verdict.LaterSignature, verdict.CoverageNone}},
-	{"maker revoked before the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.ContentAppended, verdict.LaterSignature, verdict.StatusNotPublished}},
+	{"maker revoked before the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked before two seals", func(w *world) {
 		w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
-	}, verdict.Invalid, codes{verdict.OtherSignatureRevoked, verdict.SealMakerRevoked, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.OtherSignatureRevoked, verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked before a forged seal", func(w *world) {
 		w.sealed(func(x *sealing) { x.seal.Forge = true })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
-	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"maker revoked after the sealing", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued+1) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"maker cancelled after the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusCancelled, grant+1) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"maker revoked after the seal, which a thief may have backdated", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{"maker revoked after the sealing", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued+1) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"maker cancelled after the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusCancelled, grant+1) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"maker revoked after the seal, which a thief may have backdated", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"maker revoked by the authority that its certificate names", func(w *world) {
 		k := keys()
 		own := must(certs.Issue(rand.Reader, certs.Template{CommonName: "maker", OrganizationCode: library, NotBefore: begin, NotAfter: end}, k.secondKey.Public(), k.root, k.rootKey))
@@ -299,20 +299,20 @@ var sealRows = []row{
 		w.anchor(shanghai, "second").Certificate = own
 		w.shareMaker()
 		w.say(shanghai, library, 0, revokedLongAgo(own))
-	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked by another authority that lists its CA", func(w *world) {
 		k := keys()
 		makerUnderCA(w)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, anchor("their-ca", library, k.ca.Raw))
 		w.say(shanghai, library, 0, revokedLongAgo(k.unlisted))
 		w.say(shanghai, library, 1, revokedLongAgo(k.ca.Raw))
-	}, verdict.Valid, codes{verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"time stamp by an authority that a CRL has revoked", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.say(shanghai, statuslog.CRLAuthority, 0, certificateEvent(keys().stamper))
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
-	{"maker suspended", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusSuspended, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"CRL of the maker's CA, past its next update", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-1) }, verdict.Valid, codes{verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
+	{"maker suspended", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusSuspended, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"CRL of the maker's CA, past its next update", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-1) }, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"CRL of the maker never fetched", func(w *world) {
 		makerUnderCA(w)
 		for i, a := range w.lists[shanghai].Anchors {
@@ -320,82 +320,82 @@ var sealRows = []row{
 				w.lists[shanghai].Anchors[i].CRLs = []string{crlAddress}
 			}
 		}
-	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
-	{"CRL of the maker's CA, past grace", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"CRL of the maker's CA, past grace", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"partition of the maker, past grace", func(w *world) {
 		makerUnderCA(w)
 		w.partition(w.anchor(shanghai, "second"), keys().ca, now-86401)
-	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"maker revoked before the seal, CRL past grace", func(w *world) {
 		makerUnderCA(w)
 		w.crl(keys().ca, now-86401)
 		w.say(shanghai, cityHall, 0, revokedLongAgo(keys().unlisted))
-	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.CoverageNone}},
-	{"signed by a clock that is as far ahead as clocks may be", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) }, verdict.Valid, codes{verdict.CoverageNone}},
-	{"signed a second further ahead", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) }, verdict.Indeterminate, codes{verdict.TimeZoneUnclear, verdict.CoverageNone}},
-	{"time stamp", stampedAt(issued+3600, plainStamp), verdict.Valid, codes{verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{"signed by a clock that is as far ahead as clocks may be", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"signed a second further ahead", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) }, verdict.Indeterminate, codes{verdict.TimeZoneUnclear, verdict.StatusNotPublished}},
+	{"time stamp", stampedAt(issued+3600, plainStamp), verdict.Valid, codes{verdict.TimeStamped, verdict.StatusNotPublished}},
 	{"time stamp by nobody", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.anchor(shanghai, "stamper").Roles = []list.Role{list.RoleIssuer}
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
-	{"time stamp over something else", stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Of = []byte("x") }), verdict.Invalid, codes{verdict.TimeStampInvalid, verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
+	{"time stamp over something else", stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Of = []byte("x") }), verdict.Invalid, codes{verdict.TimeStampInvalid, verdict.StatusNotPublished}},
 	{"key compromised after the time stamp", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		compromise(w, issued+7200)
-	}, verdict.Valid, codes{verdict.KeyCompromisedStamped, verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.KeyCompromisedStamped, verdict.TimeStamped, verdict.StatusNotPublished}},
 	{"time stamp, the signer's certificate revoked later", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(w.police().Certificate)
 		e.Effective = issued + 7200
 		w.say(shanghai, police, 0, e)
-	}, verdict.Valid, codes{verdict.TimeStamped, verdict.CertificateRevokedLater, verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.TimeStamped, verdict.CertificateRevokedLater, verdict.StatusNotPublished}},
 	{"time stamp, the signer's certificate revoked before it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(w.police().Certificate)
 		e.Effective = issued + 1800
 		w.say(shanghai, police, 0, e)
-	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.TimeStamped, verdict.StatusNotPublished}},
 	{"key compromised between the signer's time and the time stamp", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		compromise(w, issued+1800)
-	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.KeyCompromised, verdict.TimeStamped, verdict.StatusNotPublished}},
 	{"stamped after the anchor was withdrawn", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		withdraw(w.police(), issued+1800)
-	}, verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.TimeStamped, verdict.StatusNotPublished}},
 	{"stamped with a key that was revoked later, asked about a day before that", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		e := certificateEvent(keys().stamper)
 		e.Effective = now - 10
 		w.say(shanghai, cityHall, 0, e)
 		w.q.ValidAt = now - 100
-	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
 	{"signed before the grant, stamped after it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.police().Since = issued + 1800
-	}, verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.TimeStamped, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.TimeStamped, verdict.StatusNotPublished}},
 	{"signed during a suspension, stamped after it", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		suspend(w.police(), issued-100)
 		reinstate(w.police(), issued+1800)
-	}, verdict.Indeterminate, codes{verdict.AnchorSuspended, verdict.TimeStamped, verdict.CoverageNone}},
-	{"format not granted", func(w *world) { w.sealed(plain); w.police().Formats = []string{"HT1"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted, verdict.CoverageNone}},
+	}, verdict.Indeterminate, codes{verdict.AnchorSuspended, verdict.TimeStamped, verdict.StatusNotPublished}},
+	{"format not granted", func(w *world) { w.sealed(plain); w.police().Formats = []string{"HT1"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted, verdict.StatusNotPublished}},
 	{"of an unlisted signer", func(w *world) {
 		w.sealed(func(x *sealing) { x.carried = true })
 		w.anchor(shanghai, "ca").Subjects = []string{stranger}
 	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
 	{"a copy for one purpose that has ended", func(w *world) {
 		w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "加注件有效期截止日期", "20260101") })
-	}, verdict.Invalid, codes{verdict.CopyEnded, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.CopyEnded, verdict.StatusNotPublished}},
 	{"a copy for one purpose that goes on", func(w *world) {
 		w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "加注件有效期截止日期", "20261231") })
-	}, verdict.Valid, codes{verdict.AnnotatedCopy, verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.AnnotatedCopy, verdict.StatusNotPublished}},
 	{"a copy that has ended, and so has the licence", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.metadata = append(x.metadata[:2], "有效期截止日期", "20260102", "加注件有效期截止日期", "20260101")
 		})
-	}, verdict.Invalid, codes{verdict.Expired, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.Expired, verdict.StatusNotPublished}},
 	{"expired by its metadata", func(w *world) {
 		w.sealed(func(x *sealing) { x.metadata[3] = "20260101" })
-	}, verdict.Invalid, codes{verdict.Expired, verdict.CoverageNone}},
+	}, verdict.Invalid, codes{verdict.Expired, verdict.StatusNotPublished}},
 }

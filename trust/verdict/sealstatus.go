@@ -12,20 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The codes of step 8 about seals. A holder cannot know what became of a seal, so none of them suspects the holder.
-var (
-	SealLost               = define("seal-lost", StepStatus, Failed, "签章时该印章已挂失或被吊销", "The seal had been reported lost or revoked by the time of sealing.", sealNotUsable)
-	SealEnded              = define("seal-ended", StepStatus, Failed, "签章时该印章已注销或撤销", "The seal had been taken out of use by the time of sealing.", sealNotUsable)
-	SealSuspended          = define("seal-suspended", StepStatus, Failed, "签章时该印章处于停用", "The seal was suspended at the time of sealing.", sealNotUsable)
-	SealLostUnproven       = define("seal-lost-unproven", StepStatus, Unknown, "该印章其后挂失或被吊销，无法证明签章在先", "The seal was reported lost or revoked later, and nothing proves that the sealing was earlier.", askAboutSeal)
-	SealSuspendedUnproven  = define("seal-suspended-unproven", StepStatus, Unknown, "该印章其后停用，无法证明签章在先", "The seal was suspended later, and nothing proves that the sealing was earlier.", askAboutSeal)
-	SealSuspendedPastGrace = define("seal-suspended-past-grace", StepStatus, Unknown, "该印章曾被停用，数据过旧，现状不明", "The seal was suspended; the data is too old to tell whether it still is.", askAgainLater)
-	SealStatusOther        = define("seal-status-other", StepStatus, Unknown, "该印章的状态无法判断", "The status of the seal cannot be judged.", askAboutSeal)
-	SealLostLater          = define("seal-lost-later", StepStatus, Passed, "该印章其后挂失或被吊销，已证明签章在先", "The seal was reported lost or revoked later; the sealing is proven to be earlier.", nothing)
-	SealSuspendedLater     = define("seal-suspended-later", StepStatus, Passed, "该印章其后停用，已证明签章在先", "The seal was suspended later; the sealing is proven to be earlier.", nothing)
-	SealRetiredLater       = define("seal-retired-later", StepStatus, Passed, "该印章在签章之后注销或撤销", "The seal was taken out of use after the sealing.", nothing)
-)
-
 var (
 	sealNotUsable = Advice{
 		"不予接受。问题在印章，持证人未必知情。请持证人联系发证机关核实并重新签发。",
@@ -58,7 +44,7 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 			}
 			entries, err := own.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {
-				v.once(statusErrorCode(err), "")
+				v.once(statusErrorFinding(err), "")
 			} else if len(entries) > 0 {
 				use, what := j.sealing(s, seal, own), fmt.Sprintf("seal %d, according to %s", i+1, authority)
 				j.judgeSigning(v, &use, &sealCodes, what, entries, j.sealState(entries, own.log.Now, seal.Time, use.at))

@@ -116,7 +116,7 @@ func copyOf(w *world, format string) []byte {
 
 // sealRow is a row with the note that every sealed document of these tests has.
 func sealRow(name string, want verdict.Result, found codes, changes ...change) row {
-	return row{name, steps(changes...), want, append(found, verdict.CoverageNone)}
+	return row{name, steps(changes...), want, append(found, verdict.StatusNotPublished)}
 }
 
 var sealStatusRows = []row{
@@ -161,7 +161,7 @@ var sealStatusRows = []row{
 		sealedPlainly, registeredAt(police, issued), sealIs(sealSuspended, moment)),
 	sealRow("suspended later, since reinstated", verdict.Valid, nil, sealedPlainly, sealIs(sealSuspended, moment), sealIs(sealValid, now)),
 	{"suspended, past grace", steps(sealedPlainly, sealIs(sealSuspended, issued), graceEnds),
-		verdict.Indeterminate, codes{verdict.SealSuspendedPastGrace, verdict.PastGrace, verdict.CoverageNone}},
+		verdict.Indeterminate, codes{verdict.SealSuspendedPastGrace, verdict.PastGrace, verdict.StatusNotPublished}},
 
 	sealRow("a void loss", verdict.Indeterminate, codes{verdict.StatusInDoubt}, sealedPlainly, sealIs(sealLost, moment, voided), askedAt(moment-1)),
 	sealRow("a void loss, denied", verdict.Valid, nil, sealedPlainly, sealIs(sealLost, moment, voided), sealIs(sealValid, now)),

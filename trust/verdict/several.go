@@ -79,7 +79,7 @@ func withoutSilent(verdicts []*Verdict) []*Verdict {
 		return verdicts
 	}
 	return slices.DeleteFunc(verdicts, func(v *Verdict) bool {
-		objects := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Code != FileStatusNotStated })
+		objects := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Finding() != FileStatusNotStated })
 		return statesNothing(v) && !(objects && stated[0].Result == Valid && stated[0].Issuer.Province != v.Issuer.Province)
 	})
 }

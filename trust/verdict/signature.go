@@ -70,7 +70,7 @@ type signerSearch struct {
 
 // run is step 2, plus the part of step 3 that chains a carried certificate to an anchor. It tries every matching anchor and returns a
 // reason if it finds no signer. IssuerNotEnrolled only says that: judgement.unlisted then looks for evidence.
-func (s *signerSearch) run() (found []signer, why Code, detail string) {
+func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 	if code, detail := s.cannotSearch(); code != "" {
 		return nil, code, detail
 	}
@@ -175,7 +175,7 @@ func withinBound(of map[trust.Province]int, all int) (dropped map[trust.Province
 	return dropped
 }
 
-func codeOf(err error) Code {
+func codeOf(err error) Finding {
 	if err == errWrongAlgorithm {
 		return AlgorithmMismatch
 	}
@@ -237,7 +237,7 @@ func readCarried(chain [][]byte, leaf *certs.Certificate) carriedChain {
 }
 
 // cannotSearch returns the reason why no trust list can be searched, or "".
-func (s *signerSearch) cannotSearch() (Code, string) {
+func (s *signerSearch) cannotSearch() (Finding, string) {
 	if s.view == nil || s.view.National == nil {
 		return NotConfigured, ""
 	}

@@ -28,10 +28,10 @@ func (s *signing) existedBefore(t trust.Time) bool { return s.existed != 0 && s.
 
 // signingCodes are the findings about one kind of subject. Before and later say when the status began, relative to the signing.
 type signingCodes struct {
-	stolenBefore, stolenLaterProven, stolenLaterUnproven          Code
-	suspendedBefore, suspendedLaterProven, suspendedLaterUnproven Code
-	endedBefore, endedLater                                       Code
-	suspendedPastGrace, other                                     Code
+	stolenBefore, stolenLaterProven, stolenLaterUnproven          Finding
+	suspendedBefore, suspendedLaterProven, suspendedLaterUnproven Finding
+	endedBefore, endedLater                                       Finding
+	suspendedPastGrace, other                                     Finding
 }
 
 // signingIn returns a signing at the time of issue, as a province sees it. Nothing proves its age.
@@ -66,7 +66,7 @@ func (j *judgement) judgeSigning(v *Verdict, use *signing, c *signingCodes, what
 		return
 	}
 	detail := fmt.Sprintf("%s: %s since %s", what, state.Status, state.Since)
-	byProof := func(proven, unproven Code) {
+	byProof := func(proven, unproven Finding) {
 		switch {
 		case proven == unproven:
 			v.report(unproven, detail)

@@ -122,8 +122,8 @@ func TestSignersOfPDFs(t *testing.T) {
 		w.pdfWorld()
 		row.change(w, row.by)
 		v := w.shown().verdictOn(pdftest.Seal(t, pdftest.Document(), messageBy(row.by)).Data)
-		if v.Result != row.want || !slices.Equal(codesOf(v), row.codes) {
-			t.Errorf("%s: %s %v, want %s %v", name, v.Result, codesOf(v), row.want, row.codes)
+		if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
+			t.Errorf("%s: %s %v, want %s %v", name, v.Result, findingsOf(v), row.want, row.codes)
 		}
 	}
 }

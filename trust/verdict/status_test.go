@@ -37,7 +37,7 @@ var statusRows = []row{
 	{"in a set of an offline pack", func(w *world) {
 		w.q.Offline = true
 		w.log.broken = map[subjectOf]error{{shanghai, statuslog.KindCredential, credentialSubject()}: verdict.ErrMaybeRevoked}
-	}, verdict.Indeterminate, codes{verdict.AskOnline}},
+	}, verdict.Indeterminate, codes{verdict.StatusMayHaveChanged}},
 
 	{"revoked a second after the requested time", func(w *world) { w.state(statuslog.StatusRevoked, now+1) }, verdict.Valid, nil},
 	{"asked about the second before the revocation", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.q.ValidAt = now - day - 1 }, verdict.Valid, nil},
@@ -99,7 +99,7 @@ var coverageRows = []row{
 	{"absent, covered a second later", func(w *world) { w.police().StatusCoverage.Since = now + 1 }, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
 	{"revoked before the coverage: known events count", func(w *world) { w.police().StatusCoverage.Since = now + 1; is(statuslog.StatusRevoked)(w) },
 		verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"absent, no coverage", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.Valid, codes{verdict.CoverageNone}},
+	{"absent, no coverage", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"revoked, no coverage: known events count", func(w *world) {
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		is(statuslog.StatusRevoked)(w)
@@ -109,7 +109,7 @@ var coverageRows = []row{
 	{"no handle, no coverage", func(w *world) {
 		w.c.Handle = nil
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
-	}, verdict.Valid, codes{verdict.CoverageNone}},
+	}, verdict.Valid, codes{verdict.StatusNotPublished}},
 }
 
 func certificateIs(der []byte, authority string, s statuslog.Status, t trust.Time) func(w *world) {

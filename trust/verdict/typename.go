@@ -41,7 +41,7 @@ func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 	}
 	c, name := v.Credential, TypeName(face)
 	if other, poses := n.NameCollision(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
-		v.report(NamedAsOtherType, "it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type))
+		v.report(TypeNameMismatch, "it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type))
 		return
 	}
 	c.TypeName = name

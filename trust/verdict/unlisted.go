@@ -72,9 +72,9 @@ func (o *outsider) judgeContent() {
 		return
 	}
 	for _, f := range o.cred.Sealed.CheckSeals(credential.SealTrust{Now: o.in.Now, Skew: o.skew}) {
-		r := reasons[Code(f.Code)]
-		if r.Advice == suspectForgery || r.Outcome == Unknown && !slices.Contains([]Code{SealUndecided, OtherSignatureOpen}, r.Code) {
-			o.v.report(r.Code, f.Detail)
+		r := reasons[Finding(f.Code)]
+		if r.Code == signatureInvalid.Code || r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding()) {
+			o.v.report(r.Finding(), f.Detail)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (o *outsider) judgeListedKey() {
 func (o *outsider) keep(found *Verdict, wanted func(Reason) bool) {
 	for _, r := range found.Reasons {
 		if wanted(r) {
-			o.v.once(r.Code, r.Detail)
+			o.v.once(r.Finding(), r.Detail)
 		}
 	}
 	o.v.StatusSince = max(o.v.StatusSince, found.StatusSince)
@@ -147,10 +147,10 @@ func (o *outsider) judgeRevocations() {
 		l := licenceOf(o.cred, &a.Anchor)
 		names := l.names(s.province, o.in.SubjectKeys)
 		if _, err := o.judgeNames(found, &use.log, l, &names); err != nil {
-			found.report(statusErrorCode(err), "")
+			found.report(statusErrorFinding(err), "")
 		}
 		o.judgeSealStatuses(found, s, use)
-		o.keep(found, func(r Reason) bool { return r.Outcome != Passed && r.Code != NotKnownOffline })
+		o.keep(found, func(r Reason) bool { return r.Outcome != Passed && r.Finding() != NotKnownOffline })
 	}
 }
 
@@ -192,10 +192,10 @@ func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
 
 // The findings of couldSign that speak against an outsider, and those that only cast doubt. The others need a listed issuer.
 var (
-	againstKey = []Code{
+	againstKey = []Finding{
 		AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven, CertificateRevoked, CertificateRevokedUnproven, CertificateSuspended, CertificateSuspendedLater,
 	}
-	doubtsKey = []Code{KeyInDoubt, StatusInDoubt, CertificateStatusOther, CertificateSuspendedPastGrace}
+	doubtsKey = []Finding{KeyInDoubt, StatusInDoubt, CertificateStatusOther, CertificateSuspendedPastGrace}
 )
 
 // judgeKey translates the findings of couldSign. They cast only doubt unless their source may speak about the credential.
@@ -203,12 +203,12 @@ func (o *outsider) judgeKey(use *keyUse, maySpeak bool) {
 	found := newVerdict(o.in)
 	o.couldSign(found, use)
 	for _, r := range found.Reasons {
-		switch against := slices.Contains(againstKey, r.Code); {
-		case o.v.Has(r.Code):
+		switch against := slices.Contains(againstKey, r.Finding()); {
+		case o.v.Has(r.Finding()):
 		case against && maySpeak:
-			o.v.report(r.Code, r.Detail)
-		case against || slices.Contains(doubtsKey, r.Code):
-			o.doubt("%s says of its signer: %s, %s", use.province.Code, r.Code, r.Detail)
+			o.v.report(r.Finding(), r.Detail)
+		case against || slices.Contains(doubtsKey, r.Finding()):
+			o.doubt("%s says of its signer: %s, %s", use.province.Code, r.Finding(), r.Detail)
 		}
 	}
 }

@@ -175,7 +175,7 @@ var unlistedRows = []row{
 		withdraw(w.anchor(shanghai, "ca"), issued-day)
 	}, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"stolen key under a self-made certificate", func(w *world) { w.paper(police, selfMade("x", "", keys().policeKey)); stolen(w.police()) },
-		verdict.Invalid, codes{verdict.KeyCompromised, verdict.CoverageNone}},
+		verdict.Invalid, codes{verdict.KeyCompromised, verdict.StatusNotPublished}},
 	{"stolen key, the code names another anchor", func(w *world) { stolen(w.police()); w.c.Anchor = "new" }, verdict.Invalid, codes{verdict.KeyCompromised}},
 	{"withdrawn, no anchor named, another key hint", func(w *world) { w.c.Anchor, w.c.KID = "", []byte("12345678"); withdraw(w.police(), issued-day) },
 		verdict.Invalid, codes{verdict.AnchorWithdrawn}},

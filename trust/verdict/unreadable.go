@@ -22,7 +22,7 @@ func Unreadable(view *registry.View, err error, in Input) *Verdict {
 		return v
 	}
 	v := newVerdict(in)
-	code, detail := structureCode(err)
+	code, detail := structureFinding(err)
 	if reasons[code].Step != StepStructure {
 		v.pass(StepStructure)
 	}
@@ -30,13 +30,13 @@ func Unreadable(view *registry.View, err error, in Input) *Verdict {
 	return v.conclude()
 }
 
-func structureCode(err error) (code Code, detail string) {
+func structureFinding(err error) (code Finding, detail string) {
 	if errors.Is(err, budget.ErrSpent) { // overrides any finding made before the budget ran out
 		return TooCostly, err.Error()
 	}
 	var coded *qrcode.Error
 	if errors.As(err, &coded) {
-		code := Code(coded.Stage)
+		code := Finding(coded.Stage)
 		if reasons[code].Step != StepStructure {
 			code = Malformed
 		}
@@ -62,7 +62,7 @@ func structureCode(err error) (code Code, detail string) {
 	case errors.As(err, &foreign):
 		return NotACredential, string(foreign)
 	case errors.As(err, &image):
-		return PictureFormat, string(image)
+		return UnsupportedImage, string(image)
 	case errors.Is(err, credential.ErrSeveral):
 		return SeveralCredentials, ""
 	case errors.Is(err, credential.ErrNoCode):

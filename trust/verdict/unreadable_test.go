@@ -24,7 +24,7 @@ var unreadableRows = []struct {
 	name string
 	err  error
 	want verdict.Result
-	code verdict.Code
+	code verdict.Finding
 }{
 	{"too long a text", decodeError("HT1:" + strings.Repeat("0", qrcode.MaxText)), verdict.NotRead, verdict.TooLarge},
 	{"no payload", decodeError("https://example.org/"), verdict.NotRead, verdict.NotAQRPayload},
@@ -46,7 +46,7 @@ var unreadableRows = []struct {
 	{"another known form", fmt.Errorf("reading: %w", credential.UnacceptedForm("x")), verdict.NotRead, verdict.FormNotAccepted},
 	{"a file of another kind", credential.ErrUnknown, verdict.NotRead, verdict.NotACredential},
 	{"a PDF", fmt.Errorf("reading: %w", credential.NotCredential("a PDF document")), verdict.NotRead, verdict.NotACredential},
-	{"a picture that no reader reads", credential.UnsupportedImage("HEIC"), verdict.NotRead, verdict.PictureFormat},
+	{"a picture that no reader reads", credential.UnsupportedImage("HEIC"), verdict.NotRead, verdict.UnsupportedImage},
 	{"an archive of two credentials", credential.ErrSeveral, verdict.NotRead, verdict.SeveralCredentials},
 	{"too costly a file", fmt.Errorf("reading: %w", budget.ErrSpent), verdict.Indeterminate, verdict.TooCostly},
 	{"nobody waits any more", budget.ErrEnded, verdict.Indeterminate, verdict.TooCostly},
@@ -58,8 +58,8 @@ var unreadableRows = []struct {
 func TestOnlyDamagedScansAreRepeated(t *testing.T) {
 	for _, r := range verdict.Table() {
 		again := strings.Contains(r.Advice.EN, "Scan the code again") || strings.Contains(r.Advice.ZH, "重新扫描")
-		if r.Step == verdict.StepStructure && again != (r.Code == verdict.BadBase45 || r.Code == verdict.BadCompression) {
-			t.Errorf("the advice of %s is %q", r.Code, r.Advice.EN)
+		if r.Step == verdict.StepStructure && again != (r.Finding() == verdict.BadBase45 || r.Finding() == verdict.BadCompression) {
+			t.Errorf("the advice of %s is %q", r.Finding(), r.Advice.EN)
 		}
 	}
 }
@@ -68,8 +68,8 @@ func TestUnreadable(t *testing.T) {
 	for _, r := range unreadableRows {
 		t.Run(r.name, func(t *testing.T) {
 			v := verdict.Unreadable(nil, r.err, verdict.Input{Now: now})
-			if v.Result != r.want || !slices.Equal(codesOf(v), codes{r.code}) {
-				t.Errorf("Unreadable(%v) = %s %v, want %s %v", r.err, v.Result, codesOf(v), r.want, r.code)
+			if v.Result != r.want || !slices.Equal(findingsOf(v), codes{r.code}) {
+				t.Errorf("Unreadable(%v) = %s %v, want %s %v", r.err, v.Result, findingsOf(v), r.want, r.code)
 			}
 			checkConsistent(t, v)
 		})
@@ -77,7 +77,7 @@ func TestUnreadable(t *testing.T) {
 	// Every stage of the QR reader has its own code.
 	for _, stage := range []qrcode.Stage{qrcode.StageSize, qrcode.StagePayload, qrcode.StagePrefix, qrcode.StageBase45, qrcode.StageCompression, qrcode.StageCOSE, qrcode.StageClaims} {
 		if v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now}); v.Has(verdict.Malformed) {
-			t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, codesOf(v))
+			t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, findingsOf(v))
 		}
 	}
 }

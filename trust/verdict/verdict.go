@@ -151,7 +151,8 @@ type Verdict struct {
 	document *Document
 }
 
-// A Reason is one finding: why a step failed, was undecided, or passed with a note.
+// A Reason reports one Finding: why a step failed, was undecided, or passed with a note. Code, Outcome and Advice are shared by all
+// findings that call for the same action. ZH and EN say which finding it is.
 type Reason struct {
 	Code    Code    `json:"code"`
 	Step    Step    `json:"step"`
@@ -167,7 +168,7 @@ type Check struct {
 	Step    Step    `json:"step"`
 	Name    string  `json:"name"`
 	Outcome Outcome `json:"outcome"`
-	Code    Code    `json:"code,omitzero"` // of the finding that decided the outcome
+	Code    Code    `json:"code,omitzero"` // of the reason that decided the outcome
 	Detail  string  `json:"detail,omitzero"`
 }
 
@@ -283,22 +284,22 @@ func (v *Verdict) pass(step Step) {
 	}
 }
 
-// report records a finding in the step of its code.
-func (v *Verdict) report(code Code, detail string) { v.reportIn(reasons[code].Step, code, detail) }
+// report records a finding in its step.
+func (v *Verdict) report(f Finding, detail string) { v.reportIn(reasons[f].Step, f, detail) }
 
 // once records a finding unless v has it already.
-func (v *Verdict) once(code Code, detail string) {
-	if !v.Has(code) {
-		v.report(code, detail)
+func (v *Verdict) once(f Finding, detail string) {
+	if !v.Has(f) {
+		v.report(f, detail)
 	}
 }
 
 // reportIn records a finding in the given step. The first of the worst findings decides the step's outcome.
-func (v *Verdict) reportIn(step Step, code Code, detail string) {
-	r := reasons[code]
+func (v *Verdict) reportIn(step Step, f Finding, detail string) {
+	r := reasons[f]
 	r.Step, r.Detail = step, detail
 	if c := &v.Checks[step-1]; r.Outcome.worseThan(c.Outcome) || r.Outcome == c.Outcome && c.Code == "" {
-		c.Outcome, c.Code, c.Detail = r.Outcome, code, detail
+		c.Outcome, c.Code, c.Detail = r.Outcome, r.Code, detail
 	}
 	v.Reasons = append(v.Reasons, r)
 }
@@ -322,9 +323,14 @@ func (v *Verdict) conclude() *Verdict {
 	return v
 }
 
-// Has reports whether code is among the reasons.
-func (v *Verdict) Has(code Code) bool {
+// HasCode reports whether a reason has the code.
+func (v *Verdict) HasCode(code Code) bool {
 	return slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Code == code })
+}
+
+// Has reports whether a reason reports f. Use HasCode for a verdict that may come from another release.
+func (v *Verdict) Has(f Finding) bool {
+	return slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Finding() == f })
 }
 
 // Outcome returns how a step ended.

@@ -165,7 +165,7 @@ func TestNeverPanics(t *testing.T) {
 		t.Errorf("Judge of an empty credential = %s, want not valid", v.Result)
 	}
 	if v := verdict.Judge(nil, &w.log, w.c, w.q); !v.Has(verdict.NotConfigured) {
-		t.Errorf("Judge without a view = %v, want %s", codesOf(v), verdict.NotConfigured)
+		t.Errorf("Judge without a view = %v, want %s", findingsOf(v), verdict.NotConfigured)
 	}
 }
 
@@ -190,7 +190,7 @@ func FuzzJudge(f *testing.F) {
 	})
 }
 
-// TestCodes checks that every code is well-formed and has its own messages.
+// TestCodes checks that every code is well-formed, and that every finding has its own messages.
 func TestCodes(t *testing.T) {
 	all := verdict.Table()
 	zhSeen, enSeen := map[string]bool{}, map[string]bool{}
@@ -200,15 +200,15 @@ func TestCodes(t *testing.T) {
 		switch {
 		case !ok || zh == "" || en == "":
 			t.Errorf("Message(%s) = %q, %q, %v, want both", code, zh, en, ok)
-		case zhSeen[zh] || enSeen[en]:
-			t.Errorf("Message(%s) says the same as another code", code)
+		case reason.ZH == "" || reason.EN == "" || zhSeen[reason.ZH] || enSeen[reason.EN]:
+			t.Errorf("%s has no message, or that of another finding", reason.Finding())
 		case strings.Trim(string(code), "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
 			t.Errorf("code %q is not kebab-case", code)
 		}
-		zhSeen[zh], enSeen[en] = true, true
+		zhSeen[reason.ZH], enSeen[reason.EN] = true, true
 	}
 	if len(slices.Compact(slices.Clone(all))) != len(all) || len(all) != len(maps.Collect(maps.All(zhSeen))) {
-		t.Errorf("Table() has %d codes with %d messages, want each once", len(all), len(zhSeen))
+		t.Errorf("Table() has %d findings with %d messages, want each once", len(all), len(zhSeen))
 	}
 	if _, _, ok := verdict.Message("nobody"); ok {
 		t.Error("Message of an unknown code is there")
@@ -221,7 +221,7 @@ func BenchmarkJudge(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result != verdict.Valid {
-			b.Fatal(codesOf(v))
+			b.Fatal(findingsOf(v))
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/phrase"
-	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // applied shows a sealed PDF that is attached to an application in another province, before and after its issuer states a status.
@@ -34,7 +33,7 @@ func (s *story) applied(ctx context.Context) error {
 	if err := s.keepDocument("sealed.pdf", p.text); err != nil {
 		return err
 	}
-	if err := s.judge(ctx, phrase.New("sealed PDF, no status"), p, at, expect{"indeterminate", string(verdict.FileStatusNotStated)}); err != nil {
+	if err := s.judge(ctx, phrase.New("sealed PDF, no status"), p, at, expect{"indeterminate", "file-status-not-stated"}); err != nil {
 		return err
 	}
 	state := func(step phrase.Text, kind, status string, expected expect) error {
@@ -53,7 +52,7 @@ func (s *story) applied(ctx context.Context) error {
 		file     []byte
 		expected expect
 	}{
-		{phrase.New("PDF, number altered"), bytes.Replace(file.Data, []byte(pdfbuild.Text(serial)), []byte(pdfbuild.Text("第 0002 号")), 1), expect{"invalid", "content-altered"}},
+		{phrase.New("PDF, number altered"), bytes.Replace(file.Data, []byte(pdfbuild.Text(serial)), []byte(pdfbuild.Text("第 0002 号")), 1), expect{"invalid", "signature-invalid"}},
 		{phrase.New("PDF, page replaced"), file.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Content("别的证书")}).Data, expect{"indeterminate", "changed-after-sealing"}},
 		{phrase.New("PDF, saved anew"), slices.Concat(file.Data[:header], []byte("%another writer\n"), file.Data[header:]), expect{"indeterminate", "file-rewritten"}},
 	} {

@@ -34,13 +34,13 @@ func (s *story) scanned(ctx context.Context) error {
 	v, t := &s.visit, visitStory{sequence: sequence{story: s}}
 	q := t.show(ctx, appCode, v.kept)
 	t.scan(ctx, phrase.New("scanned, not signed in"), "", q, expect{"indeterminate", "code-needs-home"})
-	t.scan(ctx, phrase.New("scanned by the clerk"), v.clerk.token, q, expect{"valid", "home-vouches"})
-	t.scan(ctx, phrase.New("scanned again"), v.clerk.token, q, expect{"indeterminate", "code-used"})
+	t.scan(ctx, phrase.New("scanned by the clerk"), v.clerk.token, q, expect{"valid", "home-confirmed"})
+	t.scan(ctx, phrase.New("scanned again"), v.clerk.token, q, expect{"indeterminate", "code-needs-refresh"})
 	t.scan(ctx, phrase.New("code of the revoked title"), v.clerk.token, t.show(ctx, appCode, v.revoked), expect{"invalid", "credential-revoked"})
 	q = t.show(ctx, bareCode, v.kept)
 	t.scan(ctx, phrase.New("a bare number: whose?"), v.clerk.token, q, expect{"indeterminate", "code-ambiguous"})
 	q.Province = string(v.home.Code)
-	t.scan(ctx, phrase.New("the clerk picks Guangdong"), v.clerk.token, q, expect{"valid", "home-vouches"})
+	t.scan(ctx, phrase.New("the clerk picks Guangdong"), v.clerk.token, q, expect{"valid", "home-confirmed"})
 	return t.err
 }
 

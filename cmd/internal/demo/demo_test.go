@@ -73,7 +73,7 @@ func TestWrong(t *testing.T) {
 	}{
 		{Line{}, false},
 		{Line{Verdict: "valid", Expected: "valid"}, false},
-		{Line{Verdict: "valid", Reason: "anchor-withdrawn-later", Expected: "valid"}, false},
+		{Line{Verdict: "valid", Reason: "signer-ended-later", Expected: "valid"}, false},
 		{Line{Verdict: "invalid", Expected: "valid"}, true},
 		{Line{Verdict: "", Expected: "valid"}, true},
 		{Line{Verdict: "invalid", Reason: "expired", Expected: "invalid", ExpectedReason: "expired"}, false},

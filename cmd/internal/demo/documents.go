@@ -29,7 +29,7 @@ func (s *story) documents(ctx context.Context) error {
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, phrase.New("photo of a code"), from, verdict.Request{Credential: photo}, at, expect{"valid", string(verdict.PartJudged)}); err != nil {
+	if err := s.verify(ctx, phrase.New("photo of a code"), from, verdict.Request{Credential: photo}, at, expect{"valid", "part-judged"}); err != nil {
 		return err
 	}
 	if err := s.verify(ctx, phrase.New("only a link"), from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
@@ -42,10 +42,10 @@ func (s *story) documents(ctx context.Context) error {
 	if err := errors.Join(s.awaitSubjectKey(ctx, from, good), s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered)); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, phrase.New("sealed OFD"), from, verdict.Request{Credential: good}, at, expect{"valid", "coverage-none"}); err != nil {
+	if err := s.verify(ctx, phrase.New("sealed OFD"), from, verdict.Request{Credential: good}, at, expect{"valid", "status-not-published"}); err != nil {
 		return err
 	}
-	return s.verify(ctx, phrase.New("OFD, page altered"), from, verdict.Request{Credential: altered}, at, expect{"invalid", "content-altered"})
+	return s.verify(ctx, phrase.New("OFD, page altered"), from, verdict.Request{Credential: altered}, at, expect{"invalid", "signature-invalid"})
 }
 
 // keepDocument saves a document if Options.Keep is set.

@@ -131,7 +131,7 @@ func (s *story) rejected(ctx context.Context) error {
 		at       *member
 		expected expect
 	}{
-		{phrase.New("type not granted"), wrongType, shanghai, expect{"indeterminate", "type-not-granted"}},
+		{phrase.New("type not granted"), wrongType, shanghai, expect{"indeterminate", "enrolment-incomplete"}},
 		{phrase.New("past its date"), expired, shanghai, expect{"invalid", "expired"}},
 		{phrase.New("tampered with"), forged, guangdong, expect{"invalid", "signature-invalid"}},
 	} {
@@ -308,11 +308,11 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	line, err := s.await(ctx, later, at, expect{"invalid", "anchor-withdrawn"})
+	line, err := s.await(ctx, later, at, expect{"invalid", "signer-revoked"})
 	if err != nil {
 		return err
 	}
 	line.Step, line.MS = phrase.New("  issued after → %s", at.short), ms(time.Since(published))
 	s.delayed(line)
-	return s.judge(ctx, phrase.New("  issued before → %s", at.short), s.valid[m], at, expect{"valid", "anchor-withdrawn-later"})
+	return s.judge(ctx, phrase.New("  issued before → %s", at.short), s.valid[m], at, expect{"valid", "signer-ended-later"})
 }

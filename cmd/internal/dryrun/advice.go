@@ -14,16 +14,16 @@ func (g *Group) advise() {
 	if g.Change != StopsPassing && g.Change != StillNot {
 		return
 	}
-	for _, code := range g.Reasons {
-		if text := g.correction(code); text.Format != "" && !slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
+	for _, r := range g.Reasons {
+		if text := g.correction(r.Finding()); text.Format != "" && !slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
 			g.Correct = append(g.Correct, text)
 		}
 	}
 }
 
 // correction returns nothing for a reason that no trust list can remove, such as an expired licence.
-func (g *Group) correction(code verdict.Code) phrase.Text {
-	switch code {
+func (g *Group) correction(f verdict.Finding) phrase.Text {
+	switch f {
 	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut:
 		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them")
 	case verdict.AnchorRefused:
@@ -50,7 +50,7 @@ func (g *Group) correction(code verdict.Code) phrase.Text {
 	case verdict.OtherSignatureOpen, verdict.LaterSignature:
 		return phrase.New("check that the other signers of the file are listed")
 	case verdict.FileRewritten, verdict.ChangedAfterSealing:
-		if !slices.Contains(g.Reasons, verdict.LaterSignature) {
+		if !slices.Contains(g.Reasons, verdict.LaterSignature.Reason()) {
 			return phrase.New("a PDF that was saved anew; use the file as it was issued")
 		}
 	case verdict.SubjectKeyMissing:

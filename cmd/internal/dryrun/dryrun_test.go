@@ -19,6 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 const (
@@ -92,7 +93,11 @@ func (w *world) want(r *dryrun.Report, groups ...string) {
 	w.t.Helper()
 	var got []string
 	for _, g := range r.Groups {
-		got = append(got, fmt.Sprintf("%s %s %v %s %d %s", g.Change, g.After, g.Reasons, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])))
+		var findings []verdict.Finding
+		for _, reason := range g.Reasons {
+			findings = append(findings, reason.Finding())
+		}
+		got = append(got, fmt.Sprintf("%s %s %v %s %d %s", g.Change, g.After, findings, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])))
 	}
 	if !slices.Equal(got, groups) {
 		w.t.Errorf("the groups are\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(groups, "\n"))

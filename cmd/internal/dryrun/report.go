@@ -76,13 +76,13 @@ type Group struct {
 	Change Change  `json:"change"`
 	Before Outcome `json:"before,omitzero"` // absent with NotJudged
 	After  Outcome `json:"after"`
-	// Reasons are those against the samples under the draft or, with StartsPassing, under the list in force.
-	Reasons   []verdict.Code `json:"reasons"`
-	Authority string         `json:"authority,omitzero"` // without an anchor, only what the samples claim
-	Anchor    string         `json:"anchor,omitzero"`
-	Count     int            `json:"count"`
-	Example   string         `json:"example"`          // a file
-	Correct   []phrase.Text  `json:"correct,omitzero"` // what would make them pass
+	// Reasons are those against the samples under the draft or, with StartsPassing, under the list in force. They have no details.
+	Reasons   []verdict.Reason `json:"reasons"`
+	Authority string           `json:"authority,omitzero"` // without an anchor, only what the samples claim
+	Anchor    string           `json:"anchor,omitzero"`
+	Count     int              `json:"count"`
+	Example   string           `json:"example"`          // a file
+	Correct   []phrase.Text    `json:"correct,omitzero"` // what would make them pass
 
 	kinds, formats []string
 	earliest       trust.Time // of issue

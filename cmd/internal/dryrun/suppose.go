@@ -66,20 +66,20 @@ func (noEvents) Events(trust.Province, string, statuslog.Kind, trust.Subject) ([
 // A finding is what may be told of a verdict under a supposition.
 type finding struct {
 	outcome   Outcome
-	reasons   []verdict.Code // those against the sample, worst first
-	anchor    string         // of the issuer, if the signature identified it
-	authority string         // that of the anchor, or else the well-formed code that the sample claims
-	kind      string         // the credential type, if the signature verified
+	reasons   []verdict.Reason // those against the sample, worst first, without details
+	anchor    string           // of the issuer, if the signature identified it
+	authority string           // that of the anchor, or else the well-formed code that the sample claims
+	kind      string           // the credential type, if the signature verified
 	format    string
 	issued    trust.Time
 	helpers   []*certs.Certificate // of its seal makers, time stampers and further signers
 }
 
 // withoutList is the finding for every credential of a province that has no list in force.
-var withoutList = finding{outcome: Undecided, reasons: []verdict.Code{verdict.TrustListUnavailable}}
+var withoutList = finding{outcome: Undecided, reasons: []verdict.Reason{verdict.TrustListUnavailable.Reason()}}
 
 func unread(err error) finding {
-	return finding{outcome: Unread, reasons: []verdict.Code{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Code}}
+	return finding{outcome: Unread, reasons: []verdict.Reason{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Finding().Reason()}}
 }
 
 // judge parses the sample anew for each list, so that it spends one budget, as on a node.
@@ -105,14 +105,14 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	}
 	unknowable := false
 	for _, r := range v.Reasons {
-		switch {
-		case r.Code == verdict.LaterSignature && v.Has(verdict.ChangedAfterSealing):
-			f.reasons = append(f.reasons, r.Code)
-		case r.Outcome == verdict.Passed || slices.Contains(f.reasons, r.Code):
-		case s.lacksData(r.Code):
+		switch r = r.Finding().Reason(); {
+		case r.Finding() == verdict.LaterSignature && v.Has(verdict.ChangedAfterSealing):
+			f.reasons = append(f.reasons, r)
+		case r.Outcome == verdict.Passed || slices.Contains(f.reasons, r):
+		case s.lacksData(r.Finding()):
 			unknowable = true
 		default:
-			f.reasons = append(f.reasons, r.Code)
+			f.reasons = append(f.reasons, r)
 		}
 	}
 	switch {
@@ -129,8 +129,8 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 }
 
 // lacksData reports whether a reason says only that the dry run lacks what a node has.
-func (s *supposition) lacksData(code verdict.Code) bool {
-	return code == verdict.FileStatusNotStated || code == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0
+func (s *supposition) lacksData(f verdict.Finding) bool {
+	return f == verdict.FileStatusNotStated || f == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0
 }
 
 // foreign reports whether a credential claims to be of another member of the federation.

@@ -16,7 +16,7 @@ var stamp = flag.Bool("stamp", false, "record that docs/zh-CN translates the cur
 
 // englishOnly lists the pages for developers and evaluators. All others in docs and docs/console need a translation.
 var englishOnly = strings.Fields(`acceptance anchors-in-memory architecture conformance consensus contributor costs dependencies first-change known-keys model performance
-	reliability soak testing verdict-matrix`)
+	reliability soak testing`)
 
 var (
 	stampLine      = regexp.MustCompile(`(?m)^<!-- en \w+ -->\n`)

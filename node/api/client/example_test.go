@@ -61,7 +61,7 @@ func ExampleClient_PushEventsOnce() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println(v.Result, v.Has(verdict.CredentialRevoked))
+	fmt.Println(v.Result, v.HasCode("credential-revoked"))
 	// Output: invalid true
 }
 

@@ -44,13 +44,7 @@ func (b *book) weigh(a *address, q quality) error {
 }
 
 // lackCodes are the reasons that describe the data of the address that judged, and not the credential.
-var lackCodes = []verdict.Code{
-	verdict.StaleHead, verdict.StaleNationalList, verdict.StaleTrustList, verdict.StaleAccepted, verdict.PastGrace,
-	verdict.NationalListBehind, verdict.EvidenceUnavailable, verdict.NotConfigured, verdict.TrustListUnavailable,
-	verdict.IssuerUnknownInOldList, verdict.StatusUnavailable, verdict.StatusNotConfigured, verdict.CredentialSuspendedPastGrace,
-	verdict.CertificateSuspendedPastGrace, verdict.SealSuspendedPastGrace,
-	verdict.SubjectKeyMissing, verdict.ClockInDoubt, verdict.ClusterDisagrees, verdict.FormatNotRead,
-}
+var lackCodes = []verdict.Code{"stale-data", "stale-accepted", "data-past-grace", "trust-list-unavailable", "verifier-not-ready", "clock-in-doubt"}
 
 func verdictQuality(v *verdict.Verdict) quality {
 	switch {
@@ -58,9 +52,9 @@ func verdictQuality(v *verdict.Verdict) quality {
 		return quality{grade: decided}
 	case v.Result == verdict.Invalid:
 		return quality{adverse, v.NotFresh}
-	case v.Has(verdict.ProvinceEquivocating) || v.Has(verdict.NationalListContested):
+	case v.HasCode("equivocation"):
 		return quality{forked, v.NotFresh}
-	case slices.ContainsFunc(lackCodes, v.Has):
+	case slices.ContainsFunc(lackCodes, v.HasCode):
 		return quality{lacking, v.NotFresh}
 	}
 	return quality{decided, v.NotFresh}

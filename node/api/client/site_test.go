@@ -138,16 +138,16 @@ func refuses(status int, code string) http.HandlerFunc {
 	}
 }
 
-func verdictJSON(result verdict.Result, codes ...verdict.Code) []byte {
+func verdictJSON(result verdict.Result, findings ...verdict.Finding) []byte {
 	v := verdict.Verdict{Result: result, Reasons: []verdict.Reason{}, Checks: []verdict.Check{}, EvaluatedAt: 1, ValidAt: 1}
-	for _, code := range codes {
-		v.Reasons = append(v.Reasons, verdict.Reason{Code: code, Step: verdict.StepFreshness, Outcome: verdict.Unknown})
+	for _, f := range findings {
+		v.Reasons = append(v.Reasons, f.Reason())
 	}
 	return trusttest.Must(strictjson.Marshal(v))
 }
 
-func judges(result verdict.Result, codes ...verdict.Code) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(verdictJSON(result, codes...)) }
+func judges(result verdict.Result, findings ...verdict.Finding) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(verdictJSON(result, findings...)) }
 }
 
 // notFresh returns a verdict in the words of an address that is cut off.

@@ -64,7 +64,7 @@ func TestDeltaCRLs(t *testing.T) {
 		trusttest.Must(n.Client.FetchCRLs(w.ctx, operator))
 		all = w.settled(n, partitions)
 	}
-	want := func(id string, standing api.CRLStanding, remedy string, result verdict.Result, code verdict.Code) {
+	want := func(id string, standing api.CRLStanding, remedy string, result verdict.Result, code verdict.Finding) {
 		t.Helper()
 		p := all[id]
 		if _, got, gap := p.Gap(); p.Standing != standing || gap != (remedy != "") || gap && !strings.Contains(got.String(), remedy) {

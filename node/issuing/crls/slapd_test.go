@@ -104,7 +104,7 @@ func (w *world) follower() *nodetest.Node {
 func (w *world) visitor() *nodetest.Node { return w.f.Nodes()[len(w.f.Nodes())-1] }
 
 // wantVerdict waits until the other province judges the licence of an anchor so.
-func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Code) {
+func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Finding) {
 	w.Helper()
 	var last *verdict.Verdict
 	if err := nodetest.Until(w.ctx, "the verdict", func() (_ bool, err error) {
@@ -242,7 +242,7 @@ func TestSlapd(t *testing.T) {
 }
 
 // wantPack judges a licence by an offline pack, some time after its download.
-func (w *world) wantPack(id string, later time.Duration, code verdict.Code) {
+func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
 	response := trusttest.Must(http.Post("http://"+w.visitor().API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
 	p, now := packtest.Of(response.Body), trust.TimeOf(time.Now())

@@ -22,20 +22,20 @@ const kioskOperation = "verifyqrcode.do"
 const identityCard = "11100000000013127D001"
 
 // codeRefusals has the outcomes of verdicts on codes. Kiosks look for the words 二维码已过期 and 二维码已失效.
-var codeRefusals = map[verdict.Code]*refusal{
-	verdict.CodeEnded:           {dialect.Outcomes[query.NotAllowed], "二维码已过期"},
-	verdict.CodeUsed:            {dialect.Outcomes[query.NotAllowed], "二维码已失效"},
-	verdict.CodeUnknown:         {dialect.Outcomes[query.NotFound], "二维码已失效"},
-	verdict.RegisterSilent:      {codes: dialect.Outcomes[query.NotFound]},
-	verdict.CodeOfAnother:       {codes: dialect.Outcomes[query.NotFound]},
-	verdict.CodeNotAllowed:      {codes: dialect.Outcomes[query.NotAllowed]},
-	verdict.CodeLimited:         {codes: dialect.Outcomes[query.Limited]},
-	verdict.CodeAmbiguous:       {codes: dialect.Outcomes[query.Malformed]},
-	verdict.HomeSilent:          {codes: dialect.Outcomes[query.TryLater]},
-	verdict.CredentialRevoked:   {codes: dialect.NotInForce["revoked"]},
-	verdict.CredentialSuspended: {codes: dialect.NotInForce["suspended"]},
-	verdict.Expired:             {codes: dialect.NotInForce["expired"]},
-	verdict.NotYetValid:         {codes: dialect.NotInForce["not-yet-valid"]},
+var codeRefusals = map[verdict.Finding]*refusal{
+	verdict.CodeEnded:            {dialect.Outcomes[query.NotAllowed], "二维码已过期"},
+	verdict.CodeUsed:             {dialect.Outcomes[query.NotAllowed], "二维码已失效"},
+	verdict.CodeUnknown:          {dialect.Outcomes[query.NotFound], "二维码已失效"},
+	verdict.RegisterShowsNothing: {codes: dialect.Outcomes[query.NotFound]},
+	verdict.CodeOfAnother:        {codes: dialect.Outcomes[query.NotFound]},
+	verdict.CodeNotAllowed:       {codes: dialect.Outcomes[query.NotAllowed]},
+	verdict.CodeRateLimited:      {codes: dialect.Outcomes[query.Limited]},
+	verdict.CodeAmbiguous:        {codes: dialect.Outcomes[query.Malformed]},
+	verdict.HomeUnavailable:      {codes: dialect.Outcomes[query.TryLater]},
+	verdict.CredentialRevoked:    {codes: dialect.NotInForce["revoked"]},
+	verdict.CredentialSuspended:  {codes: dialect.NotInForce["suspended"]},
+	verdict.Expired:              {codes: dialect.NotInForce["expired"]},
+	verdict.NotYetValid:          {codes: dialect.NotInForce["not-yet-valid"]},
 }
 
 // resolve has the home of a code judge it, and returns the licences that are in force. If there are none, it returns an error, and the
@@ -64,7 +64,7 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 		return v, nil, refuse(query.NotProvided, "不是已登记的省级证照码 the text fits no province's code")
 	}
 	r := v.Reasons[0]
-	known := cmp.Or(codeRefusals[r.Code], &refusal{codes: dialect.Outcomes[query.NotProvided]})
+	known := cmp.Or(codeRefusals[r.Finding()], &refusal{codes: dialect.Outcomes[query.NotProvided]})
 	return v, nil, &refusal{known.codes, fmt.Sprintf("%s %s [%s]", cmp.Or(known.detail, r.ZH), cmp.Or(r.Detail, r.EN), r.Code)}
 }
 
@@ -102,7 +102,7 @@ func infoByQRCode(x *exchange) (any, error) {
 			"certificateIssuingAuthorityCode": l.Authority, "certificateIssuingAuthorityName": l.AuthorityName, "authCode": l.HolderCode,
 		}
 		if maps.Copy(fields, l.Fields); v.Home.Printed {
-			fields["notice"], _, _ = verdict.Message(verdict.RegisterHasRecord)
+			fields["notice"] = verdict.RegisterHasRecord.Reason().ZH
 		}
 		maps.DeleteFunc(fields, func(_, value string) bool { return value == "" })
 		list = append(list, dialect.ShortNames(fields))

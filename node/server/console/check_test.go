@@ -80,9 +80,8 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.warned+"\r\n")
 	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
 	restore()
-	zh, en, _ := verdict.Message(verdict.IssuerNotEnrolled)
 	withHeartbeat.Result, withHeartbeat.Issuer, withHeartbeat.Claimed = verdict.Indeterminate, nil, &verdict.Claimed{Name: counterMarkup, Signed: true}
-	withHeartbeat.Reasons = []verdict.Reason{{Code: verdict.IssuerNotEnrolled, Step: verdict.StepSignature, Outcome: verdict.Unknown, ZH: zh, EN: en}}
+	withHeartbeat.Reasons = []verdict.Reason{verdict.IssuerNotEnrolled.Reason()}
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	counterPaste(p, c.valid+"\r\n")
 	for _, want := range []string{"“" + counterMarkup + "”", "无人为此担保", "未能链至国家根证书"} {
@@ -326,8 +325,7 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".receipt", "签章文件核验回执")
 
 	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: base64.StdEncoding.EncodeToString(file)}))
-	zh, en, _ := verdict.Message(verdict.CredentialRevoked)
-	v.Result, v.Reasons = verdict.Invalid, []verdict.Reason{{Code: verdict.CredentialRevoked, Step: verdict.StepStatus, Outcome: verdict.Failed, ZH: zh, EN: en}}
+	v.Result, v.Reasons = verdict.Invalid, []verdict.Reason{verdict.CredentialRevoked.Reason()}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(v))))
 	p.Upload("#files", counterFile(t, dir, "revoked.pdf", file))
 	p.WaitText(".verdict.no", "系统显示文件已被吊销")

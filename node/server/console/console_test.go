@@ -61,7 +61,7 @@ func TestScriptsParseNoMarkup(t *testing.T) {
 // TestNotesAreNoWarnings checks the text by which the page recognizes a reason that needs no action.
 func TestNotesAreNoWarnings(t *testing.T) {
 	table := verdict.Table()
-	note := table[slices.IndexFunc(table, func(r verdict.Reason) bool { return r.Code == verdict.TimeStamped })]
+	note := table[slices.IndexFunc(table, func(r verdict.Reason) bool { return r.Finding() == verdict.TimeStamped })]
 	if !strings.Contains(string(trusttest.Must(os.ReadFile("static/lib/verdict.js"))), strconv.Quote(note.Advice.EN)) {
 		t.Errorf("findings in lib/verdict.js does not know the advice %q", note.Advice.EN)
 	}

@@ -29,7 +29,7 @@ func TestUnreadable(t *testing.T) {
 	good, _ := apitest.Issue(t, w.Own)
 	for _, c := range []struct {
 		name, body string
-		want       verdict.Code
+		want       verdict.Finding
 	}{
 		{"another prefix", "HX1:" + apitest.Secret, verdict.WrongPrefix},
 		{"a code of another system", "HC1:" + good[4:], verdict.WrongPrefix},

@@ -1,6 +1,6 @@
 // Package model states what a federation may answer about a credential after any history. TestModel compares real nodes with it.
 //
-// It is written from docs/formats and docs/reference/verdicts.md, and imports nothing of the product. It has no keys, encodings or logs: a history
+// It is written from docs/formats, and imports nothing of the product. It has no keys, encodings or logs: a history
 // is a list of facts. This file judges a credential from a set of facts. knowledge.go decides which facts a node must know.
 // Times are seconds since 1970. Nothing here is safe for concurrent use. See docs/evidence/model.md.
 package model
@@ -223,7 +223,7 @@ func judgeEvents(events []*Fact, now int64) Answer {
 	return Invalid
 }
 
-// judgeCertificate follows step 8 of docs/reference/verdicts.md. An earlier, milder status does not hide a revocation, which means theft.
+// judgeCertificate follows step 8 of docs/formats/verdict.md. An earlier, milder status does not hide a revocation, which means theft.
 func judgeCertificate(c Credential, events []*Fact) Answer {
 	switch e := fold(events); {
 	case e == nil || e.Status == "valid":
@@ -248,7 +248,7 @@ func judgeCA(c Credential, events []*Fact) Answer {
 	return a
 }
 
-// judgeAnchor follows step 4 of docs/reference/verdicts.md.
+// judgeAnchor follows step 4 of docs/formats/verdict.md.
 func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 	a := atIssue(c, periods, Invalid)
 	for _, theft := range thefts {

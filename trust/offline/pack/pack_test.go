@@ -95,8 +95,8 @@ func codeOf(err error) trust.RefusalCode {
 }
 
 func TestUndecided(t *testing.T) {
-	for want, change := range map[verdict.Code]func(*fixture){
-		verdict.AskOnline:             func(f *fixture) { f.good = f.revoked },
+	for want, change := range map[verdict.Finding]func(*fixture){
+		verdict.StatusMayHaveChanged:  func(f *fixture) { f.good = f.revoked },
 		verdict.NotKnownOffline:       func(f *fixture) { f.part.Authorities = []string{"another"} },
 		verdict.TrustListUnavailable:  func(f *fixture) { f.Provinces = nil },
 		verdict.ProvinceEquivocating:  func(f *fixture) { f.part.Equivocating = true },
@@ -120,10 +120,10 @@ func TestSealedPDF(t *testing.T) {
 	f := newFixture()
 	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}, Time: now}
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
-	for want, file := range map[verdict.Code][]byte{
+	for want, file := range map[verdict.Finding][]byte{
 		verdict.FormatNotGranted: file, verdict.ContentAltered: pdftest.Alter(file), verdict.FileRewritten: pdftest.Rewrite(file),
 	} {
-		if v := judge(f.verified(), string(file), rightClock); v.Reasons[0].Code != want {
+		if v := judge(f.verified(), string(file), rightClock); v.Reasons[0].Finding() != want {
 			t.Errorf("Judge() = %s %v, want %s", v.Result, v.Reasons, want)
 		}
 	}

@@ -80,8 +80,8 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 				t.Errorf("another province's credential is %s %v, want valid", got.Result, got.Reasons)
 			}
 			f.parts[ref.Digest] = good
-			if got := judge(v, f.revoked, rightClock); !got.Has(verdict.AskOnline) {
-				t.Errorf("with the part restored: %s %v, want %s", got.Result, got.Reasons, verdict.AskOnline)
+			if got := judge(v, f.revoked, rightClock); !got.Has(verdict.StatusMayHaveChanged) {
+				t.Errorf("with the part restored: %s %v, want %s", got.Result, got.Reasons, verdict.StatusMayHaveChanged)
 			}
 		}
 	}

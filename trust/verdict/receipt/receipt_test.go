@@ -30,7 +30,7 @@ func newFixture() (f fixture) {
 	f.list = &w.NextNational(nil).List
 	f.receipt = receipt.New(f.own.Code, "node-1", &verdict.Verdict{
 		Result: verdict.Invalid, EvaluatedAt: w.Now(), ValidAt: w.Now() - 5, Evidence: verdict.Evidence{NationalList: 1},
-		Reasons:    []verdict.Reason{{Code: verdict.CredentialRevoked, Detail: "secret"}},
+		Reasons:    []verdict.Reason{{Code: "credential-revoked", Detail: "secret"}},
 		Credential: &verdict.Credential{Digest: trust.Digest{1}, Type: "secret", TypeName: "驾驶证", Face: []verdict.Claim{{Name: "姓名", Value: "secret"}}},
 		Issuer:     &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
 	})

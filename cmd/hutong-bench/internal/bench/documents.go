@@ -34,8 +34,8 @@ type document struct {
 	signature    *signature       // the issuer's
 	hashed       []byte           // in addition to the signed and the deflated data
 	deflated     []deflated
-	uncompressed int          // bytes
-	undecided    verdict.Code // if set, the one reason of its indeterminate verdict
+	uncompressed int             // bytes
+	undecided    verdict.Finding // if set, the one reason of its indeterminate verdict
 }
 
 type deflated struct {

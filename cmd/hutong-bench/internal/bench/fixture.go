@@ -95,7 +95,7 @@ func (s *fixture) verifyCode(d *document) error {
 func (s *fixture) verifyDocument(d *document) error {
 	v := s.judge(d.parse())
 	if d.undecided == "" {
-		return expectValid(v, verdict.CoverageNone)
+		return expectValid(v, verdict.StatusNotPublished)
 	}
 	if len(v.Reasons) != 1 || !v.Has(d.undecided) {
 		return fmt.Errorf("%w: %s %v, want only %s", errWrongResult, v.Result, v.Reasons, d.undecided)
@@ -104,14 +104,14 @@ func (s *fixture) verifyDocument(d *document) error {
 }
 
 // expectValid checks that v is valid and has no reason except the allowed one.
-func expectValid(v *verdict.Verdict, allowed verdict.Code) error {
-	if v.Result != verdict.Valid || slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool { return r.Code != allowed }) {
+func expectValid(v *verdict.Verdict, allowed verdict.Finding) error {
+	if v.Result != verdict.Valid || slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool { return r.Finding() != allowed }) {
 		return fmt.Errorf("%w: %s %v, want valid", errWrongResult, v.Result, v.Reasons)
 	}
 	return nil
 }
 
-func expectInvalid(v *verdict.Verdict, reason verdict.Code) error {
+func expectInvalid(v *verdict.Verdict, reason verdict.Finding) error {
 	return require(v.Result == verdict.Invalid && v.Has(reason), fmt.Sprintf("%s %v, want invalid with %s", v.Result, v.Reasons, reason))
 }
 

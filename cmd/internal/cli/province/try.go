@@ -164,16 +164,15 @@ func printAlike(w words.Printer, groups []dryrun.Group, all bool) {
 		outcome = phrase.New("%s → %s", outcomeWords[first.Before], outcome)
 	}
 	w.Printf("  %s\n", outcome)
-	for _, code := range first.Reasons {
-		zh, en, _ := verdict.Message(code)
+	for _, r := range first.Reasons {
 		if first.Change == dryrun.StartsPassing {
-			cli.Hanging(w, 2, "until now %s: %s", code, w.Pick(zh, en))
+			cli.Hanging(w, 2, "until now %s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		} else {
-			cli.Hanging(w, 2, "%s: %s", code, w.Pick(zh, en))
+			cli.Hanging(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		}
 	}
 	// A sample that a list has failed may be a forgery, so the signer sees every authority for which one starts to pass.
-	all = all || first.Change == dryrun.StopsPassing || first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable)
+	all = all || first.Change == dryrun.StopsPassing || first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason())
 	for i, g := range groups {
 		if i == fewGroups && !all {
 			rest := 0

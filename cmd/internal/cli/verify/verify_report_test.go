@@ -19,8 +19,8 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 	long := strings.Repeat("新疆维吾尔自治区生态环境厅 ", 6)
 	v := &verdict.Verdict{
 		Result: verdict.Indeterminate, ValidAt: 1_800_000_000,
-		Reasons: []verdict.Reason{{Code: verdict.CertificateSuspendedPastGrace, ZH: long, EN: strings.Repeat("words ", 40), Detail: strings.Repeat("x", 200)}},
-		Checks:  []verdict.Check{{Step: 1, Name: "structure", Outcome: verdict.Passed}, {Step: 8, Name: "status", Outcome: verdict.Unknown, Code: verdict.CertificateSuspendedPastGrace}},
+		Reasons: []verdict.Reason{{Code: "file-status-not-stated", ZH: long, EN: strings.Repeat("words ", 40), Detail: strings.Repeat("x", 200)}},
+		Checks:  []verdict.Check{{Step: 1, Name: "structure", Outcome: verdict.Passed}, {Step: 8, Name: "status", Outcome: verdict.Unknown, Code: "file-status-not-stated"}},
 		Credential: &verdict.Credential{
 			Format: "HT1", Type: strings.Repeat("1", 64), Presentation: true, Issued: 1_700_000_000, NotBefore: 1_700_000_001, Expires: 1_900_000_000,
 			Face: []verdict.Claim{{Name: "姓名", Value: long}},
@@ -34,7 +34,7 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 	var b bytes.Buffer
 	printVerdict(words.EN.To(&b), v)
 	clitest.CheckWidth(t, b.String())
-	for _, want := range []string{"INDETERMINATE\n", "certificate-suspended-past-grace", "presentation code", "position"} {
+	for _, want := range []string{"INDETERMINATE\n", "file-status-not-stated", "presentation code", "position"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, b.String())
 		}
@@ -60,11 +60,11 @@ func TestResultsInChinese(t *testing.T) {
 		verdict.Valid: {"有效", "回执属实"}, verdict.Invalid: {"无效", "回执不属实"},
 		verdict.Indeterminate: {"无法判定", "回执无法判定"}, verdict.NotRead: {"没有读到证照", "没有读到回执"},
 	} {
-		reason := verdict.Reason{Code: verdict.CertificateSuspendedPastGrace, ZH: "原因", EN: "reason"}
+		reason := verdict.Reason{Code: "file-status-not-stated", ZH: "原因", EN: "reason"}
 		reason.Advice.ZH, reason.Advice.EN = "建议", "advice"
 		var b strings.Builder
 		printVerdict(words.ZH.To(&b), &verdict.Verdict{Result: result, Reasons: []verdict.Reason{reason}})
-		if start := want[0] + "\n  certificate-suspended-past-grace：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
+		if start := want[0] + "\n  file-status-not-stated：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
 			t.Errorf("the verdict %s is\n%s\nwant it to start with\n%s", result, &b, start)
 		}
 		for outcome, o := range receiptOutcomes {

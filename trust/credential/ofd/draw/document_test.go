@@ -183,10 +183,10 @@ func TestOpenNeedsTheFilesVerdict(t *testing.T) {
 func TestReasonsAboutSeals(t *testing.T) {
 	x := newProvince(t)
 	c, v := x.judge(x.issue(document("", "")))
-	for code, want := range map[verdict.Code]int{
-		verdict.SealLost: 0, verdict.SealSuspended: 0, verdict.SealNotInForce: 0, verdict.SealMakerRevoked: 0, verdict.TimeStampInvalid: 0, verdict.AskOnline: 1,
+	for code, want := range map[verdict.Finding]int{
+		verdict.SealLost: 0, verdict.SealSuspended: 0, verdict.SealNotInForce: 0, verdict.SealMakerRevoked: 0, verdict.TimeStampInvalid: 0, verdict.StatusMayHaveChanged: 1,
 	} {
-		v.Reasons = []verdict.Reason{{Code: code, Outcome: verdict.Failed}}
+		v.Reasons = []verdict.Reason{code.Reason()}
 		if got := seals(must(must(draw.Open(c, v, nil)).Page(1))); got != want {
 			t.Errorf("after %s: %d seals, want %d", code, got, want)
 		}

@@ -46,15 +46,15 @@ const reasonsOf = (v) => v.reasons.map((r) => (isFile(v) ? { ...r, zh: r.zh.repl
 
 /** Returns one sentence that explains the result. */
 export function explain(v) {
-  const code = v.reasons[0]?.code;
-  if (code === "bad-base45" || code === "bad-compression") {
+  const { code, detail } = v.reasons[0] ?? {};
+  if (code === "scan-incomplete") {
     return t("读到的内容不完整，可能是扫码中断或屏幕反光。", "The code is incomplete. The scan may have been cut off.");
   }
-  if (code === "stale-head" && v.issuer && v.evidence.head) {
+  if (code === "stale-data" && detail?.startsWith("head") && v.issuer && v.evidence.head) {
     const age = duration(v.evidence.head.ageSeconds);
     return t(`${provinceOf(v)}的数据 ${age}没有更新，证照现状不明。`, `The data of ${provinceOf(v)} is ${age} old, so the status is unknown.`);
   }
-  if (code === "authority-silent" && v.evidence.authority.ageSeconds >= 0) {
+  if (code === "status-not-reported" && v.evidence.authority?.ageSeconds >= 0) {
     const age = duration(v.evidence.authority.ageSeconds);
     return t(`${v.issuer.name}的数据 ${age}没有更新，证照现状不明。`, `The data of ${v.issuer.name} is ${age} old, so the status is unknown.`);
   }
@@ -122,11 +122,11 @@ function refusal(v) {
   }
   if (isFile(v) && !ended) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
   if (reason?.code === "code-ambiguous") return t("请问您用的是哪里的应用？", "Which province's app is this?");
-  if (v.result !== "invalid" && !/^code-(used|unknown)$/.test(reason?.code)) {
+  if (v.result !== "invalid" && reason?.code !== "code-needs-refresh") {
     return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
       "The system cannot confirm it right now. That does not mean anything is wrong with it. May I see the paper or card?");
   }
-  if (/^(code-(ended|used|unknown)|copy-ended)/.test(reason.code)) {
+  if (/^(code-needs-refresh|presentation-expired)$/.test(reason.code)) {
     return t("请您在自己的证照应用里重新出示一次。", "Please show it again from your own app.");
   }
   if (ended) {
@@ -159,7 +159,7 @@ function facts(v) {
   const province = provinceOf(v);
   const { authority, head } = v.evidence;
   const [data, source] = authority ? [authority, v.issuer.name] : [head, province];
-  const age = data?.ageSeconds >= 0 && !v.reasons.some((r) => r.code === "coverage-none") && ago(data.ageSeconds);
+  const age = data?.ageSeconds >= 0 && !v.reasons.some((r) => r.code === "status-not-published") && ago(data.ageSeconds);
   if (isFile(v)) {
     const { format, issued, expires } = v.credential;
     return h("dl.facts",

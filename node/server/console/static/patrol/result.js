@@ -27,9 +27,8 @@ const onDevice = {
     advice: { zh: "回执不能代替证照，请对方出示证照本身。本机不查回执的真伪，请联网后用核验页。", en: "A receipt does not replace the credential, so ask for that. This device does not check receipts; the online check page does." },
   },
   "stale-accepted": { zh: "离线数据不是最新的", en: "The offline data is not current." },
-  "issuer-unknown-in-old-list": { advice: updateAdvice },
-  "past-grace": { advice: updateAdvice },
-  "stale-head": { advice: updateAdvice },
+  "stale-data": { advice: updateAdvice },
+  "data-past-grace": { advice: updateAdvice },
 };
 
 let timer;
@@ -61,7 +60,7 @@ export function showWaiting() {
 
 function showVerdict(v, actions) {
   fill($("#result"), renderVerdict(v, { actions: actions.filter(Boolean) }));
-  if (v.result === "indeterminate" && v.reasons.some((r) => r.code === "ask-online")) {
+  if (v.result === "indeterminate" && v.reasons.some((r) => r.code === "status-may-have-changed")) {
     // The usual sentence asks for the card, which would not show a revocation.
     fill($(".now .say"), t("可以这样说：“这个证照需要联网确认，请稍等。”", "You could say: “I need to confirm this online. One moment, please.”"));
   }

@@ -4,19 +4,16 @@ import java.util.Arrays;
 import java.util.List;
 import org.hutong.client.Request.Grade;
 
-/** The verdict on a credential 核验结论 (docs/reference/verdicts.md). */
+/** The verdict on a credential 核验结论 (docs/reference/reasons.md). */
 public final class Verdict extends Json {
     /** Only VALID accepts a credential, and only INVALID counts against its holder. */
     public enum Result { VALID, INVALID, INDETERMINATE, NOT_READ }
 
     /** The reasons that describe the data of the address that judged, and not the credential. */
     private static final List<String> LACKS = Arrays.asList(
-        "stale-head", "stale-national-list", "stale-trust-list", "stale-accepted", "past-grace", "national-list-behind",
-        "evidence-unavailable", "not-configured", "trust-list-unavailable", "issuer-unknown-in-old-list", "status-unavailable",
-        "status-not-configured", "credential-suspended-past-grace", "certificate-suspended-past-grace", "seal-suspended-past-grace",
-        "subject-key-missing", "clock-in-doubt", "cluster-disagrees", "format-not-read");
+        "stale-data", "stale-accepted", "data-past-grace", "trust-list-unavailable", "verifier-not-ready", "clock-in-doubt");
     /** These are final at a fresh address, because the next address may only not have seen the fork. */
-    private static final List<String> FORKS = Arrays.asList("province-equivocating", "national-list-contested");
+    private static final List<String> FORKS = Arrays.asList("equivocation");
 
     Verdict(Json json) {
         super(json.members);

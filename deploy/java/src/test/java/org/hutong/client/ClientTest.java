@@ -81,7 +81,8 @@ final class ClientTest {
         equal("a photo", node.verify(photo).result(), Result.VALID);
         equal("before its issue", node.verify(photo, Collections.singletonMap("validAt", "2001-01-01T00:00:00Z")).result(), Result.INVALID);
         Verdict forged = node.verify(Files.readAllBytes(Paths.get(documents, "altered.ofd")));
-        equal("a forgery", forged.result() + " " + forged.reasons().get(0).text("code"), "INVALID content-altered");
+        equal("a forgery", forged.result() + " " + forged.reasons().get(0).text("code"), "INVALID signature-invalid");
+        equal("its cause", forged.reasons().get(0).text("en"), "A signed part of the file was altered or removed.");
         equal("a text", node.verify("不是证照").result(), Result.NOT_READ);
     }
 

@@ -72,7 +72,7 @@ final class NearestTest {
         List<Consumer<Site>> failures = new ArrayList<>(Arrays.asList(Site::kill, s -> s.hung = true));
         for (HttpHandler h : Arrays.asList(Site.RESETS, Site.LOSES, Site.refuses(503, "not-ready"), Site.refuses(421, "node-only"),
                 Site.refuses(403, "forbidden"), Site.says(404, "<html>"), Site.says(200, "{\"result\":\"fail\"}"),
-                Site.says(200, "{\"result\":\"valid\",\"reasons\":1}"), Site.undecided("stale-head"), Site.undecided("subject-key-missing"))) {
+                Site.says(200, "{\"result\":\"valid\",\"reasons\":1}"), Site.undecided("stale-data"), Site.undecided("verifier-not-ready"))) {
             failures.add(s -> s.does(h));
         }
         for (Consumer<Site> fail : failures) {
@@ -93,7 +93,7 @@ final class NearestTest {
         equal("the fresh address in the city", city.calls.get(), 1);
         Site decided = node(HERE).does(Site.undecided("issuer-not-enrolled"));
         equal("a final verdict", open(null, HERE, UNHURRIED, decided, far).verify("x").result(), Result.INDETERMINATE);
-        Site old = node(HERE).does(Site.undecided("stale-head"));
+        Site old = node(HERE).does(Site.undecided("stale-data"));
         equal("stale everywhere", open(null, HERE, UNHURRIED, old, node(FAR).does(Site.RESETS)).verify("x").result(), Result.INDETERMINATE);
 
         HutongClient client = open(null, HERE, HASTY / 2, city, far);

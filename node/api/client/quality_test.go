@@ -1,0 +1,16 @@
+package client
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A misspelt code would make the client keep a verdict that another address could improve.
+func TestLackCodesExist(t *testing.T) {
+	for _, code := range lackCodes {
+		if _, _, ok := verdict.Message(code); !ok {
+			t.Errorf("no reason has the code %s", code)
+		}
+	}
+}
