@@ -58,14 +58,14 @@ func (c *collector) register() {
 		device.setting(false, "没有使用密钥服务器，私钥在节点进程内")
 		return
 	}
-	record := c.check("keys/record", "密钥使用记录的 HMAC-SM3 链完好", incident)
+	record := c.check("keys/record", "密钥使用日志的 HMAC-SM3 链完好", incident)
 	r, err := c.guard.KeyServer.Report()
 	if err != nil {
 		device.skipped(say(err))
 		record.skipped(say(err))
 		return
 	}
-	record.observed(r.Record.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s", r.Record.Since, r.Record.Lines, r.Record.Last, r.Record.Problem)
+	record.observed(r.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s", r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
 	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
 		observed(!slices.ContainsFunc(r.Roles, keyclient.Role.Offline), "密钥服务器提供的角色：%v", r.Roles)
 	keys := c.report.Keys

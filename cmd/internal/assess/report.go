@@ -71,14 +71,14 @@ type Certificate struct {
 	Digest    trust.Digest `json:"digest"`
 }
 
-// A Key is a secret file of the node, an entry of its key server's register, or both. It omits the register's labels and accounts, which
+// A Key is a secret file of the node, an entry of its key server's key inventory, or both. It omits the key inventory's labels and accounts, which
 // may name people.
 type Key struct {
 	File       string             `json:"file,omitzero"` // empty if the configuration does not name the key
 	Protection keyfile.Protection `json:"protection"`
 	ID         trust.KeyID        `json:"id,omitzero"`
 	Role       keyclient.Role     `json:"role,omitzero"`
-	Made       trust.Time         `json:"made,omitzero"` // zero if the register lacks the key
+	Made       trust.Time         `json:"made,omitzero"` // zero if the key inventory lacks the key
 	Imported   bool               `json:"imported,omitzero"`
 	Index      uint32             `json:"index,omitzero"` // in the device
 	Uses       uint64             `json:"uses,omitzero"`

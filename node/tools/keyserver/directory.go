@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	masterName = "keyserver.json"
-	recordName = "record"
+	masterName   = "keyserver.json"
+	usageLogName = "usage-log"
 
 	maxRounds = 10_000_000
 )
@@ -36,7 +36,7 @@ type masterFile struct {
 	Rounds  int           `json:"rounds,omitzero"`
 	Node    []byte        `json:"node"`             // for keyclient.NodeRoles
 	Offline []byte        `json:"offline,omitzero"` // for the other roles; absent in a clone
-	Unused  bool          `json:"unused,omitzero"`  // a clone that has never served, and so may lack a record
+	Unused  bool          `json:"unused,omitzero"`  // a clone that has never served, and so may lack a usage log
 }
 
 // masters are the master keys in clear, 32 bytes each. offline may be nil.
@@ -165,14 +165,14 @@ func CreateWith(dir string, passphrase []byte, device *sdf.Settings) error {
 	if err := f.create(dir); err != nil {
 		return err
 	}
-	record, err := m.openRecord(dir, DefaultRecordMiB)
+	record, err := m.openUsageLog(dir, DefaultUsageLogMiB)
 	if err != nil {
 		return err
 	}
 	return record.Close()
 }
 
-// Clone makes a node's key server in newDir, with the passphrase or device of dir and a record of its own. It gets only the master key for
+// Clone makes a node's key server in newDir, with the passphrase or device of dir and a usage log of its own. It gets only the master key for
 // keyclient.NodeRoles, so it cannot open the files of offline keys.
 func Clone(dir, newDir string) error {
 	f, err := readMaster(filepath.Join(dir, masterName))

@@ -124,8 +124,8 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 			return nil, err
 		}
 	}
-	if !s.record.Knows(f.ID) {
-		if err := s.record.Append(keylog.Entry{Op: keylog.OpEnrol, By: by, Key: f.ID, Role: f.Role, Origin: &k.Origin}); err != nil {
+	if !s.usageLog.Knows(f.ID) {
+		if err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: by, Key: f.ID, Role: f.Role, Origin: &k.Origin}); err != nil {
 			return nil, err
 		}
 	}
@@ -197,9 +197,9 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 	return err
 }
 
-// unusedKey finds a key in the device that the register lacks. GM/T 0018 has no call that makes an internal key.
+// unusedKey finds a key in the device that the key inventory lacks. GM/T 0018 has no call that makes an internal key.
 func (s *Server) unusedKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, error) {
-	keys, _ := s.record.Register()
+	keys, _ := s.usageLog.Inventory()
 	for _, index := range s.cfg.Indexes {
 		// A client with the master index could decrypt the master keys.
 		if index == 0 || index == s.device.MasterIndex() ||
@@ -207,7 +207,7 @@ func (s *Server) unusedKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, erro
 			continue
 		}
 		public, err := s.device.Public(index, policy.Decrypts(role))
-		if err != nil || !s.record.Knows(public.ID()) {
+		if err != nil || !s.usageLog.Knows(public.ID()) {
 			return index, public, err
 		}
 	}

@@ -1,7 +1,7 @@
 // Package keyserver is the key server: it uses keys for the clients of a unix socket, within the rules of package policy, and records each
 // use (docs/secure/key-holder.md).
 //
-// It stores master keys and its record. Each request brings the key file, which binds the key to its role. No result leaves before the
+// It stores master keys and its usage log. Each request brings the key file, which binds the key to its role. No result leaves before the
 // record has admitted it. Destroy, ResetHighWaterMark and ChangePassphrase cannot be reached through the socket.
 package keyserver
 
@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// DefaultRecordMiB keeps about two million uses.
-	DefaultRecordMiB = 1024
-	fileMiB          = 8
+	// DefaultUsageLogMiB keeps about two million uses.
+	DefaultUsageLogMiB = 1024
+	fileMiB            = 8
 )
 
 // Config configures a Server.
@@ -35,19 +35,19 @@ type Config struct {
 	Passphrase []byte           // or the device's PIN
 	Roles      []keyclient.Role // that clients may use; nil means keyclient.NodeRoles
 	// Indexes are key pairs in the device that new keys may take. No other key server may be given the same ones.
-	Indexes   []uint32
-	RecordMiB int          // bounds the record; at least 16, or 0 for DefaultRecordMiB
-	Logger    *slog.Logger // may be nil
-	NewRecord string       // unless empty, the reason why Open shall replace a missing record
+	Indexes     []uint32
+	UsageLogMiB int          // bounds the usage log; at least 16, or 0 for DefaultUsageLogMiB
+	Logger      *slog.Logger // may be nil
+	NewUsageLog string       // unless empty, the reason why Open shall replace a missing usage log
 }
 
 // A Server is an open key server. It is safe for concurrent use.
 type Server struct {
-	cfg     Config
-	lock    *os.File
-	masters masters
-	device  *sdf.Device // nil for software
-	record  *keylog.Log
+	cfg      Config
+	lock     *os.File
+	masters  masters
+	device   *sdf.Device // nil for software
+	usageLog *keylog.Log
 
 	rewriting sync.Mutex
 	file      *masterFile // as on the disk
@@ -60,7 +60,7 @@ type Server struct {
 // Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong passphrase, and keylog.ErrDamaged
 // if the high-water marks cannot be trusted.
 func Open(cfg Config) (*Server, error) {
-	cfg.Logger, cfg.RecordMiB = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.RecordMiB, DefaultRecordMiB)
+	cfg.Logger, cfg.UsageLogMiB = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.UsageLogMiB, DefaultUsageLogMiB)
 	if cfg.Roles == nil {
 		cfg.Roles = keyclient.NodeRoles
 	}
@@ -77,8 +77,8 @@ func (s *Server) open(passphrase []byte) error {
 	switch {
 	case err != nil:
 		return err
-	case s.cfg.RecordMiB < 2*fileMiB:
-		return fmt.Errorf("a record of %d MiB, want at least %d", s.cfg.RecordMiB, 2*fileMiB)
+	case s.cfg.UsageLogMiB < 2*fileMiB:
+		return fmt.Errorf("a usage log of %d MiB, want at least %d", s.cfg.UsageLogMiB, 2*fileMiB)
 	case f.Offline == nil && slices.ContainsFunc(s.cfg.Roles, keyclient.Role.Offline):
 		return errors.New("it is a node's key server and has no master key for offline roles")
 	case f.Device == nil && len(s.cfg.Indexes) > 0:
@@ -95,14 +95,14 @@ func (s *Server) open(passphrase []byte) error {
 		return err
 	}
 	s.file = f
-	return s.openRecord()
+	return s.openUsageLog()
 }
 
-// Close releases the record, the device and the directory. Serve must have returned. Later calls do nothing.
+// Close releases the usage log, the device and the directory. Serve must have returned. Later calls do nothing.
 func (s *Server) Close() (err error) {
 	s.closing.Do(func() {
-		if s.record != nil {
-			err = s.record.Close()
+		if s.usageLog != nil {
+			err = s.usageLog.Close()
 		}
 		if s.device != nil {
 			s.device.Close()
@@ -114,10 +114,10 @@ func (s *Server) Close() (err error) {
 	return err
 }
 
-// Report verifies the record and returns the register. If the device does not answer, Device has the reason.
+// Report verifies the usage log and returns the key inventory. If the device does not answer, Device has the reason.
 func (s *Server) Report() *keyclient.Report {
-	r := &keyclient.Report{Roles: s.cfg.Roles, Record: s.record.Verify()}
-	r.Keys, r.HighWaterMarks = s.record.Register()
+	r := &keyclient.Report{Roles: s.cfg.Roles, UsageLog: s.usageLog.Verify()}
+	r.Keys, r.HighWaterMarks = s.usageLog.Inventory()
 	if s.device != nil {
 		var err error
 		if r.Device, err = s.device.Info(); err != nil {
@@ -127,7 +127,7 @@ func (s *Server) Report() *keyclient.Report {
 	return r
 }
 
-// Enrol adds the key of a file to the register, unless it is there, and returns its ID.
+// Enrol adds the key of a file to the key inventory, unless it is there, and returns its ID.
 func (s *Server) Enrol(file []byte) (string, error) {
 	f, err := keyclient.ParseFile(file)
 	if err != nil {
@@ -140,18 +140,18 @@ func (s *Server) Enrol(file []byte) (string, error) {
 // Destroy makes this key server refuse a key for ever, whichever copy of its file is shown. id is the key's ID, or a unique start of it with
 // at least eight digits. Only the vendor's tool can erase a key in a device.
 func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
-	keys, _ := s.record.Register()
+	keys, _ := s.usageLog.Inventory()
 	keys = slices.DeleteFunc(keys, func(k keyclient.Key) bool { return len(id) < 8 || !strings.HasPrefix(k.ID.String(), id) })
 	if len(keys) != 1 {
-		return keyclient.Key{}, fmt.Errorf("%.64q names %d keys of the register, want one; see `hutong keys report`", id, len(keys))
+		return keyclient.Key{}, fmt.Errorf("%.64q names %d keys of the key inventory, want one; see `hutong keys report`", id, len(keys))
 	}
-	return keys[0], s.record.Append(keylog.Entry{Op: keylog.OpDestroy, By: operator(), Key: keys[0].ID, Role: keys[0].Role, Reason: reason})
+	return keys[0], s.usageLog.Append(keylog.Entry{Op: keylog.OpDestroy, By: operator(), Key: keys[0].ID, Role: keys[0].Role, Reason: reason})
 }
 
 // ResetHighWaterMark forgets the high-water mark of a series and returns it. The next statement of the series may have any number.
 func (s *Server) ResetHighWaterMark(series, reason string) (keyclient.HighWaterMark, error) {
-	if m, found := s.record.HighWaterMark(series); found {
-		return m, s.record.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), HighWaterMark: &m, Reason: reason})
+	if m, found := s.usageLog.HighWaterMark(series); found {
+		return m, s.usageLog.Append(keylog.Entry{Op: keylog.OpReset, By: operator(), HighWaterMark: &m, Reason: reason})
 	}
 	return keyclient.HighWaterMark{}, fmt.Errorf("there is no high-water mark %.40q; see `hutong keys report`", series)
 }
@@ -172,7 +172,7 @@ func (s *Server) ChangePassphrase(passphrase []byte) error {
 		return err
 	}
 	s.file = f
-	return s.record.Append(keylog.Entry{Op: "change-passphrase", By: operator()})
+	return s.usageLog.Append(keylog.Entry{Op: "change-passphrase", By: operator()})
 }
 
 func operator() string { return userName(os.Getuid()) }

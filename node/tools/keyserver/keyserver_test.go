@@ -107,7 +107,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		t.Error("a held key was exported")
 	}
 	r := must(h.Client.Report())
-	if k := r.Keys[0]; len(r.Keys) != 4 || k.Uses != 1 || k.Failures != 2 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.Record.Problem != "" {
+	if k := r.Keys[0]; len(r.Keys) != 4 || k.Uses != 1 || k.Failures != 2 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.UsageLog.Problem != "" {
 		t.Errorf("Report = %+v, want an imported key with 1 use and 2 failures", r)
 	}
 
@@ -170,7 +170,7 @@ func TestDestroy(t *testing.T) {
 	want(t, "signing", signHead(key, "310000", 1, 1, 0), refused)
 	want(t, "importing again", errOf(h.Client.Import(keyclient.RoleHead, "", local)), refused)
 	if k := must(h.Client.Report()).Keys[0]; k.Destroyed == 0 || k.DestroyedBy == "" {
-		t.Errorf("the register has %+v, want a destroyed key", k)
+		t.Errorf("the key inventory has %+v, want a destroyed key", k)
 	}
 }
 
@@ -201,7 +201,7 @@ func TestDirectoryAndSocket(t *testing.T) {
 
 func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
 	cfg := keyserver.Config{Dir: t.TempDir(), Passphrase: []byte(keyservertest.Passphrase)}
-	record := filepath.Join(cfg.Dir, "record")
+	record := filepath.Join(cfg.Dir, "usage-log")
 	want(t, "Clone", keyserver.Clone(keyservertest.Start(t).Dir, cfg.Dir), nil)
 	s := must(keyserver.Open(cfg))
 	want(t, "moving only keyserver.json to the node", errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(record)), nil)

@@ -48,7 +48,7 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 	case frame.Report:
 		return strictjson.Marshal(s.Report())
 	case frame.HighWaterMark:
-		m, _ := s.record.HighWaterMark(string(request.Data))
+		m, _ := s.usageLog.HighWaterMark(string(request.Data))
 		return strictjson.Marshal(m)
 	case frame.Generate, frame.Import, frame.Wrap:
 		s.creating.Lock()
@@ -61,9 +61,9 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 	default:
 		return nil, refuse(fmt.Errorf("it knows no operation %d", request.Code))
 	}
-	record := s.record.Append
-	if e.Role.Handshake() && e.Origin == nil && s.record.Knows(e.Key) {
-		record = s.record.Count
+	record := s.usageLog.Append
+	if e.Role.Handshake() && e.Origin == nil && s.usageLog.Knows(e.Key) {
+		record = s.usageLog.Count
 	}
 	if err == nil {
 		err = record(e)
@@ -71,7 +71,7 @@ func (s *Server) execute(request frame.Frame, by string) (result []byte, err err
 	if err != nil {
 		e.Failure = err.Error()
 		if err := record(e); err != nil {
-			s.cfg.Logger.Error("writing the record of key use", "error", err)
+			s.cfg.Logger.Error("writing the key usage log", "error", err)
 		}
 	}
 	return result, err
@@ -91,7 +91,7 @@ func (s *Server) use(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.record.Admit(*e); err != nil {
+	if err := s.usageLog.Admit(*e); err != nil {
 		return nil, err
 	}
 	switch {

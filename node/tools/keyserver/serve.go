@@ -50,7 +50,7 @@ func Listen(socket string) (net.Listener, error) {
 
 // Serve answers requests until ctx ends, and then returns nil. It closes l. It returns keylog.ErrBroken if the disk fails.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	if err := s.requireRecord(); err != nil {
+	if err := s.requireUsageLog(); err != nil {
 		return errors.Join(err, l.Close())
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -83,10 +83,10 @@ func (s *Server) flush(ctx context.Context) error {
 			return nil
 		case <-tick:
 		}
-		if err := s.record.Flush(); errors.Is(err, keylog.ErrBroken) {
+		if err := s.usageLog.Flush(); errors.Is(err, keylog.ErrBroken) {
 			return err
 		} else if err != nil {
-			s.cfg.Logger.Error("writing the record of key use", "error", err)
+			s.cfg.Logger.Error("writing the key usage log", "error", err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // Harden forbids core dumps of this process, and debuggers without root.
 func Harden() error { return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) }
 
-// lockDir takes exclusive use of dir until unlockDir. Two key servers on one record would forget each other's high-water marks.
+// lockDir takes exclusive use of dir until unlockDir. Two key servers on one usage log would forget each other's high-water marks.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)
 	if err != nil {

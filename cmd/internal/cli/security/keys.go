@@ -81,7 +81,7 @@ keyserver-passphrase, from a prompt, or from standard input. Its own user and gr
 	dir, socket := cli.RequiredFlag(c, "dir", keyServerDirUsage), cli.RequiredFlag(c, "socket", "the key server's unix socket")
 	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or names with commas")
 	indexes := c.Flags().String("indexes", "", "unused key pairs of the device for new keys, such as 2-40")
-	c.Flags().IntVar(&cfg.RecordMiB, "record-mib", keyserver.DefaultRecordMiB, "size of the record of key use; the oldest lines are deleted")
+	c.Flags().IntVar(&cfg.UsageLogMiB, "usage-log-mib", keyserver.DefaultUsageLogMiB, "size of the key usage log; the oldest lines are deleted")
 	return cli.Does(c, func([]string) (err error) {
 		cfg.Dir, cfg.Logger = *dir, cli.ServiceLog(c, slog.LevelInfo)
 		if cfg.Roles, err = keyclient.ParseRoles(*roles); err != nil {

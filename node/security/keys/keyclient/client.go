@@ -31,7 +31,7 @@ const (
 	// DefaultTimeout bounds a call if Config has no timeout.
 	DefaultTimeout = 2 * time.Second
 	perMiB         = 100 * time.Millisecond // added for a long message
-	reportTimeout  = 5 * time.Minute        // the key server reads its whole record
+	reportTimeout  = 5 * time.Minute        // the key server reads its whole usage log
 
 	// Calls in flight. Handshakes have a quota of their own, so that a flood of them cannot block heads.
 	maxCalls      = 32
@@ -126,7 +126,7 @@ func (c *Client) send(role Role, request frame.Frame, deadline time.Time) (frame
 	case <-time.After(time.Until(deadline)):
 		return frame.Frame{}, os.ErrDeadlineExceeded
 	}
-	// An idle connection may lead to a key server that has stopped since. A repeated request at worst leaves an unused key in the register.
+	// An idle connection may lead to a key server that has stopped since. A repeated request at worst leaves an unused key in the key inventory.
 	if conn := c.takeIdle(); conn != nil {
 		if response, err := c.exchange(conn, request, deadline); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			return response, err

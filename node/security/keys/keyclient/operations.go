@@ -20,7 +20,7 @@ func (c *Client) Ping() error {
 	return err
 }
 
-// Report makes the key server verify its record of key use and returns its register. It waits for up to five minutes.
+// Report makes the key server verify its key usage log and returns its key inventory. It waits for up to five minutes.
 func (c *Client) Report() (*Report, error) {
 	r := new(Report)
 	if _, err := c.call("", frame.Frame{Code: frame.Report}, func(answer []byte) bool { return strictjson.Unmarshal(answer, r) == nil }); err != nil {
@@ -29,7 +29,7 @@ func (c *Client) Report() (*Report, error) {
 	return r, nil
 }
 
-// Generate makes an SM2 key in the key server and returns the content of its key file. The register shows the last 100 characters of label.
+// Generate makes an SM2 key in the key server and returns the content of its key file. The key inventory shows the last 100 characters of label.
 func (c *Client) Generate(role Role, label string) (file []byte, err error) {
 	return c.create(frame.Generate, role, label, nil)
 }

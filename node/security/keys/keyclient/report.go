@@ -2,13 +2,13 @@ package keyclient
 
 import "github.com/hutong-project/hutong/trust"
 
-// A Report is one key server's register of keys, its high-water marks, and the result of verifying its record of key use.
+// A Report is one key server's key inventory, its high-water marks, and the result of verifying its key usage log.
 type Report struct {
 	Device         string          `json:"device,omitzero"` // maker, model and serial number; empty for software
 	Roles          []Role          `json:"roles"`
 	Keys           []Key           `json:"keys"` // oldest first
 	HighWaterMarks []HighWaterMark `json:"highWaterMarks"`
-	Record         Record          `json:"record"`
+	UsageLog       UsageLog        `json:"usageLog"`
 }
 
 // An Origin says how a key entered a key server. It travels inside the key file, so every key server reports the same.
@@ -20,7 +20,7 @@ type Origin struct {
 	Index    uint32     `json:"index,omitzero"`    // in the device; 0 if the key server computes with the key
 }
 
-// A Key is an entry of the register. The counts and times are those of one key server.
+// A Key is an entry of the key inventory. The counts and times are those of one key server.
 type Key struct {
 	ID          trust.KeyID `json:"id"`
 	Role        Role        `json:"role"`
@@ -40,10 +40,10 @@ type HighWaterMark struct {
 	Payload trust.Digest `json:"payload,omitzero"` // SM3
 }
 
-// A Record describes the record of key use.
-type Record struct {
-	Since   trust.Time   `json:"since"`            // when the record began; older lines may have been deleted
+// A UsageLog describes the key usage log.
+type UsageLog struct {
+	Since   trust.Time   `json:"since"`            // when the usage log began; older lines may have been deleted
 	Lines   uint64       `json:"lines"`            // retained and verified
 	Last    trust.Digest `json:"last"`             // check value of the last line
-	Problem string       `json:"problem,omitzero"` // empty if the record is intact
+	Problem string       `json:"problem,omitzero"` // empty if the usage log is intact
 }

@@ -36,7 +36,7 @@ func (g Guard) Close() {
 }
 
 // Generate returns a new SM2 key and the content of its file. With a key server, the private half never enters this process. path only
-// names the key in the key server's register.
+// names the key in the key server's key inventory.
 func (g Guard) Generate(role keyclient.Role, path string) (key *sm2sig.PrivateKey, file []byte, err error) {
 	if g.KeyServer != nil {
 		if file, err = g.KeyServer.Generate(role, label(path)); err == nil {

@@ -70,7 +70,7 @@ func SaveSecret(path string, content []byte, guard Guard) error {
 	return save(path, data, err)
 }
 
-// Encrypt returns the file of a Secret, which the key server or else the passphrase protects. path only names it in the key server's register.
+// Encrypt returns the file of a Secret, which the key server or else the passphrase protects. path only names it in the key server's key inventory.
 func (g Guard) Encrypt(path string, content []byte) ([]byte, error) {
 	return g.protectSecret(path, keyclient.RoleSecret, content)
 }

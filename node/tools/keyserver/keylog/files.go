@@ -16,15 +16,15 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// ErrDamaged is returned when a line or a file of the record was changed or removed.
-var ErrDamaged = errors.New("the record of key use is damaged")
+// ErrDamaged is returned when a line or a file of the usage log was changed or removed.
+var ErrDamaged = errors.New("the key usage log is damaged")
 
 const (
 	extentFile = "extent"
 	maxRead    = 1 << 30 // bytes of one file; far more than is written between two calls of Flush
 )
 
-// An extent says how much of the record must exist. Without it, nobody would notice a missing start or end.
+// An extent says how much of the usage log must exist. Without it, nobody would notice a missing start or end.
 type extent struct {
 	First uint64       `json:"first"` // file number
 	Last  uint64       `json:"last"`

@@ -1,7 +1,7 @@
-// Package keylog is a key server's record of key use. The register of keys and the high-water marks follow from it, so one write and one sync make
+// Package keylog is a key server's key usage log. The key inventory and the high-water marks follow from it, so one write and one sync make
 // a use and its high-water mark durable together.
 //
-// The record is a bounded series of files whose lines form an HMAC-SM3 chain. A changed or removed line or file is detected. Replacing
+// The usage log is a bounded series of files whose lines form an HMAC-SM3 chain. A changed or removed line or file is detected. Replacing
 // the whole directory by an older copy is not: that needs a check value from an earlier report.
 package keylog
 
@@ -22,7 +22,7 @@ import (
 )
 
 // ErrBroken is returned after a failure that leaves the content of the disk unknown. The Log must be opened again.
-var ErrBroken = errors.New("the record of key use cannot be written")
+var ErrBroken = errors.New("the key usage log cannot be written")
 
 // Config configures a Log.
 type Config struct {
@@ -62,7 +62,7 @@ type file interface {
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
-// Open verifies and replays the last file. It drops an end that a crash tore. It starts a new record if cfg.Dir does not exist.
+// Open verifies and replays the last file. It drops an end that a crash tore. It starts a new usage log if cfg.Dir does not exist.
 func Open(cfg Config) (*Log, error) {
 	if _, err := os.Stat(cfg.Dir); errors.Is(err, fs.ErrNotExist) {
 		if err := begin(cfg); err != nil {
@@ -102,7 +102,7 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// begin creates an empty record atomically.
+// begin creates an empty usage log atomically.
 func begin(cfg Config) error {
 	final := cfg.Dir
 	cfg.Dir += ".new"
@@ -124,7 +124,7 @@ func startEntry(s *state, previous trust.Digest) Entry {
 	return Entry{Time: now(), Op: "start", Start: &start{previous, s.since, keys, marks}}
 }
 
-// Append writes e with the current time, or returns a Refusal if e contradicts the register or a high-water mark. An entry that changes a high-water mark or
+// Append writes e with the current time, or returns a Refusal if e contradicts the key inventory or a high-water mark. An entry that changes a high-water mark or
 // the set of keys is durable when Append returns. Another entry survives the process at once, and a power failure after Flush.
 func (l *Log) Append(e Entry) error {
 	l.mu.Lock()
@@ -141,7 +141,7 @@ func (l *Log) Append(e Entry) error {
 }
 
 // Count is like Append for uses that strangers can cause. Flush writes one line for all entries that differ only in Input, so a flood
-// cannot displace the record.
+// cannot displace the usage log.
 func (l *Log) Count(e Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -278,7 +278,7 @@ func (l *Log) rotate() error {
 	return err
 }
 
-// Knows reports whether the register has a key.
+// Knows reports whether the key inventory has a key.
 func (l *Log) Knows(id trust.KeyID) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -295,20 +295,20 @@ func (l *Log) HighWaterMark(series string) (m keyclient.HighWaterMark, found boo
 	return m, found
 }
 
-// Register returns all keys, oldest first, and all high-water marks.
-func (l *Log) Register() ([]keyclient.Key, []keyclient.HighWaterMark) {
+// Inventory returns all keys, oldest first, and all high-water marks.
+func (l *Log) Inventory() ([]keyclient.Key, []keyclient.HighWaterMark) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.sorted()
 }
 
 // Verify reads all retained files. Appends continue meanwhile.
-func (l *Log) Verify() keyclient.Record {
+func (l *Log) Verify() keyclient.UsageLog {
 	l.verifying.Lock()
 	defer l.verifying.Unlock()
 	until, unwritten := l.writeCounted()
 	lines, err := l.cfg.verify(until)
-	r := keyclient.Record{Since: l.state.since, Lines: lines, Last: until.Check} // since is constant after Open
+	r := keyclient.UsageLog{Since: l.state.since, Lines: lines, Last: until.Check} // since is constant after Open
 	if err := cmp.Or(err, unwritten); err != nil {
 		r.Problem = err.Error()
 	}

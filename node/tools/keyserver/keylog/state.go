@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Limits on what a client can add to the register.
+// Limits on what a client can add to the key inventory.
 const (
 	maxKeys   = 4096
 	maxSeries = 1024
@@ -26,7 +26,7 @@ const (
 	OpReset   = "reset-high-water-mark" // HighWaterMark is forgotten
 )
 
-// An Entry is one line of the record. It contains no message and no secret.
+// An Entry is one line of the usage log. It contains no message and no secret.
 type Entry struct {
 	Time          trust.Time               `json:"time"`
 	Op            string                   `json:"op"`
@@ -60,7 +60,7 @@ func (r Refusal) Error() string { return r.Err.Error() }
 // Unwrap returns Err.
 func (r Refusal) Unwrap() error { return r.Err }
 
-var errFull = errors.New("its register is full")
+var errFull = errors.New("its key inventory is full")
 
 // state is the result of all entries.
 type state struct {

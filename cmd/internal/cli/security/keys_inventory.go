@@ -20,12 +20,12 @@ import (
 )
 
 func keysReport() *cobra.Command {
-	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key server's keys and high-water marks, and verify its record of key use")
+	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key server's keys and high-water marks, and verify its key usage log")
 	socket := c.Flags().String("socket", "", "the key server's unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
 	show := func(r *keyclient.Report) error {
-		if err := cli.Emit(c, r, func(w words.Printer) { printKeyReport(w, r) }); err != nil || r.Record.Problem == "" {
+		if err := cli.Emit(c, r, func(w words.Printer) { printKeyReport(w, r) }); err != nil || r.UsageLog.Problem == "" {
 			return err
 		}
 		return cli.ResultError(cli.ExitRefused)
@@ -73,17 +73,17 @@ func printKeyReport(w words.Printer, r *keyclient.Report) {
 	for _, m := range r.HighWaterMarks {
 		w.Printf("High-water mark %s: epoch %d, number %d, payload %s\n", m.Series, m.Epoch, m.Number, m.Payload.Short())
 	}
-	if r.Record.Problem != "" {
-		w.Printf("%s\n", phrase.Message(r.Record.Problem))
+	if r.UsageLog.Problem != "" {
+		w.Printf("%s\n", phrase.Message(r.UsageLog.Problem))
 		return
 	}
-	w.Printf("The record began at %s. Its %d lines are intact and end with:\n%s\n", r.Record.Since, r.Record.Lines, r.Record.Last)
+	w.Printf("The usage log began at %s. Its %d lines are intact and end with:\n%s\n", r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last)
 }
 
 // withReason adds --dir, --reason and --yes to a command.
 func withReason(c *cobra.Command, question func() string, run func(cfg keyserver.Config, args []string, reason string) error) *cobra.Command {
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
-	reason := cli.RequiredFlag(c, "reason", "why; it enters the record of key use")
+	reason := cli.RequiredFlag(c, "reason", "why; it enters the key usage log")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.Does(c, func(args []string) error {
 		if strings.TrimSpace(*reason) == "" || len(*reason) > 500 {
@@ -96,22 +96,22 @@ func withReason(c *cobra.Command, question func() string, run func(cfg keyserver
 	})
 }
 
-// stoppedKeyServer sets no limit on the record, because the service may keep more than the default.
+// stoppedKeyServer sets no limit on the usage log, because the service may keep more than the default.
 func stoppedKeyServer(dir string) keyserver.Config {
-	return keyserver.Config{Dir: dir, RecordMiB: math.MaxInt32}
+	return keyserver.Config{Dir: dir, UsageLogMiB: math.MaxInt32}
 }
 
 func keysRepair() *cobra.Command {
-	c := cli.Command("repair (--reset-high-water-mark SERIES | --new-record) --reason TEXT", cobra.NoArgs,
-		"Let a stopped key server sign a number again, or replace its lost record of key use")
+	c := cli.Command("repair (--reset-high-water-mark SERIES | --new-usage-log) --reason TEXT", cobra.NoArgs,
+		"Let a stopped key server sign a number again, or replace its lost key usage log")
 	c.Long = `--reset-high-water-mark forgets the highest number that the key server has signed in a series, such as head/310000, list/310000 or national.
 Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
 
 First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
 If in doubt, ask the coordinator for a new epoch.`
 	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number of this series")
-	fresh := c.Flags().Bool("new-record", false, "replace a lost record of key use by an empty one")
-	cli.ExactlyOne(c, "reset-high-water-mark", "new-record")
+	fresh := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log by an empty one")
+	cli.ExactlyOne(c, "reset-high-water-mark", "new-usage-log")
 	question := func() string {
 		if *fresh {
 			return "Forget all high-water marks, destroyed keys and used indexes?"
@@ -133,11 +133,11 @@ If in doubt, ask the coordinator for a new epoch.`
 }
 
 func beginRecord(c *cobra.Command, cfg keyserver.Config, reason string) error {
-	cfg.NewRecord = reason
+	cfg.NewUsageLog = reason
 	if err := useKeyServer(c, cfg, func(*keyserver.Server) error { return nil }); err != nil {
 		return err
 	}
-	return cli.Emitf(c, keysDirOutput{cfg.Dir}, "Began a new record. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
+	return cli.Emitf(c, keysDirOutput{cfg.Dir}, "Began a new usage log. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
 }
 
 type keysDestroyOutput struct {
