@@ -123,7 +123,7 @@ func (w *tcpCluster) until(what string, done func() bool) {
 // begin publishes the first lists.
 func (w *tcpCluster) begin() {
 	w.t.Helper()
-	w.until("the national list is adopted", func() bool { return w.leader().AdoptNational(w.ctx, w.world.Raws()) == nil })
+	w.until("the national list is accepted", func() bool { return w.leader().AcceptNational(w.ctx, w.world.Raws()) == nil })
 	list := w.world.Provinces[own].NextList(nil).Raw
 	w.until("the trust list is published", func() bool { return w.leader().PublishList(w.ctx, list) == nil })
 }

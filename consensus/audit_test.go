@@ -40,7 +40,7 @@ func audited(t *testing.T, n int) *cluster {
 	l := f.NextList(nil)
 	f.Append(now(), f.Batch(1, consensustest.Revoked("f")))
 	f.NextHead(now(), nil)
-	if err := m.AdoptUpdate(t.Context(), update(f, l, 0)); err != nil {
+	if err := m.AcceptUpdate(t.Context(), update(f, l, 0)); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(10 * time.Second)

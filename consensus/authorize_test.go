@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -52,11 +52,11 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			{"the removal of a node", removal, "", trust.BadToken},
 			{"the removal of a node, with an authority's token", removal, "token of " + consensustest.Labour, trust.BadToken},
 			{"a node that joins without a join token", members.Join{Member: NewMember{ID: "n9", Address: "n9:1"}}, "", trust.BadToken},
-			{"a batch that its authority did not sign", adopt.Batch{Raw: forged}, "", trust.BadSignature},
-			{"a trust list of another province", adopt.List{Raw: forgedList}, "", trust.ForeignProvince},
-			{"leaves of another province, without its head", adopt.Leaves{Province: foreign, Leaves: [][]byte{{1}}}, "", trust.Malformed},
-			{"a request without its trust list", adopt.List{}, "", trust.Malformed},
-			{"a request without national lists", adopt.National{}, "", trust.Malformed},
+			{"a batch that its authority did not sign", accept.Batch{Raw: forged}, "", trust.BadSignature},
+			{"a trust list of another province", accept.List{Raw: forgedList}, "", trust.ForeignProvince},
+			{"leaves of another province, without its head", accept.Leaves{Province: foreign, Leaves: [][]byte{{1}}}, "", trust.Malformed},
+			{"a request without its trust list", accept.List{}, "", trust.Malformed},
+			{"a request without national lists", accept.National{}, "", trust.Malformed},
 			{"a request without events", leader.Events{Authority: consensustest.Labour, Events: nil}, "token of " + consensustest.Labour, trust.Malformed},
 			{"an oversized note", state.ClaimNote{Value: make([]byte, 2*state.MaxNoteBytes)}, "", trust.Malformed},
 		} {
@@ -74,7 +74,7 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		for name, e := range map[string]envelope{
 			"an issuer heartbeat disguised as a join":         {Number: numberOf(members.Join{}), Body: rawHeartbeat},
 			"an issuer heartbeat disguised as a registration": {Number: numberOf(members.Register{}), Body: rawHeartbeat},
-			"a ready-made command":                            {Number: numberOf(adopt.Batch{}), Body: command},
+			"a ready-made command":                            {Number: numberOf(accept.Batch{}), Body: command},
 			"an unknown request":                              {Number: 99, Body: rawHeartbeat},
 			"nothing at all":                                  {},
 		} {

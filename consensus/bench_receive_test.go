@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// BenchmarkReceive compares appending local batches of 1,000 events, eight at a time, with adopting the same batches as a foreign log.
+// BenchmarkReceive compares appending local batches of 1,000 events, eight at a time, with accepting the same batches as a foreign log.
 // It uses one node with a real disk.
 func BenchmarkReceive(b *testing.B) {
 	const batches, events = 200, 1000
@@ -25,7 +25,7 @@ func BenchmarkReceive(b *testing.B) {
 		r := oneOnDisk(b, w)
 		ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 		b.Cleanup(cancel)
-		if err := r.AdoptNational(ctx, w.Raws()); err != nil {
+		if err := r.AcceptNational(ctx, w.Raws()); err != nil {
 			b.Fatal(err)
 		}
 		return w, r, ctx
@@ -98,7 +98,7 @@ func BenchmarkReceive(b *testing.B) {
 				}
 			}
 			u.From, u.Leaves = uint64(len(p.Leaves)), nil
-			if err := r.AdoptUpdate(ctx, u); err != nil {
+			if err := r.AcceptUpdate(ctx, u); err != nil {
 				b.Fatal(err)
 			}
 			b.StopTimer()

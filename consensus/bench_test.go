@@ -25,7 +25,7 @@ func BenchmarkAppend(b *testing.B) {
 			ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 			defer cancel()
 			m := nodes[leaderOf(b, ctx, nodes)]
-			if err := m.AdoptNational(ctx, w.Raws()); err != nil {
+			if err := m.AcceptNational(ctx, w.Raws()); err != nil {
 				b.Fatal(err)
 			}
 			if err := m.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
@@ -61,7 +61,7 @@ func BenchmarkAbsentSubject(b *testing.B) {
 	nodes := started.nodes
 	ctx := b.Context()
 	m := nodes[leaderOf(b, ctx, nodes)]
-	if err := m.AdoptNational(ctx, w.Raws()); err != nil {
+	if err := m.AcceptNational(ctx, w.Raws()); err != nil {
 		b.Fatal(err)
 	}
 	if err := m.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
@@ -99,7 +99,7 @@ func BenchmarkPublish(b *testing.B) {
 		go r.Run(b.Context())
 	}
 	m := nodes[leaderOf(b, b.Context(), nodes)]
-	if err := m.AdoptNational(b.Context(), w.Raws()); err != nil {
+	if err := m.AcceptNational(b.Context(), w.Raws()); err != nil {
 		b.Fatal(err)
 	}
 	if err := m.PublishList(b.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {

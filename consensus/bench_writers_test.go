@@ -44,7 +44,7 @@ func singles(b *testing.B, write func(ctx context.Context, m *Registry, writer, 
 	ctx, cancel := context.WithTimeout(b.Context(), 5*time.Minute)
 	defer cancel()
 	m := nodes[leaderOf(b, ctx, nodes)]
-	if err := m.AdoptNational(ctx, w.Raws()); err != nil {
+	if err := m.AcceptNational(ctx, w.Raws()); err != nil {
 		b.Fatal(err)
 	}
 	if err := m.PublishList(ctx, w.Provinces[trust.Province(own)].NextList(manyAuthorities).Raw); err != nil {

@@ -182,7 +182,7 @@ func TestClusterBehindKeepsItsNewestTime(t *testing.T) {
 		c.begin()
 		c.world.Admit("510000")
 		c.world.NextNational(nil)
-		if err := c.leader().AdoptNational(t.Context(), c.world.Raws()); err != nil {
+		if err := c.leader().AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
 		before := c.leader().View().Newest

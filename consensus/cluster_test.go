@@ -316,11 +316,11 @@ func (c *cluster) checkHeads() int {
 	return len(c.heads)
 }
 
-// begin adopts the national list and publishes the own trust list, through any node.
+// begin accepts the national list and publishes the own trust list, through any node.
 func (c *cluster) begin() {
 	c.t.Helper()
 	m := c.leader()
-	if err := m.AdoptNational(c.t.Context(), c.world.Raws()); err != nil {
+	if err := m.AcceptNational(c.t.Context(), c.world.Raws()); err != nil {
 		c.t.Fatal(err)
 	}
 	if err := m.PublishList(c.t.Context(), c.world.Provinces[own].NextList(nil).Raw); err != nil {

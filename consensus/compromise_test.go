@@ -78,19 +78,19 @@ func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want st
 
 func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	for name, seen := range map[string]struct{ honest, thief bool }{
-		"adopted both": {true, true}, "adopted only the thief's head": {false, true}, "stopped at the pinned head": {true, false}, "joins later": {},
+		"accepted both": {true, true}, "accepted only the thief's head": {false, true}, "stopped at the pinned head": {true, false}, "joins later": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
 				c.begin()
 				p := c.world.Provinces[foreign]
-				adopt := func(u registry.Update, wanted bool) {
+				accept := func(u registry.Update, wanted bool) {
 					t.Helper()
 					if !wanted {
 						return
 					}
-					if err := c.leader().AdoptUpdate(t.Context(), u); err != nil {
+					if err := c.leader().AcceptUpdate(t.Context(), u); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -98,37 +98,37 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				p.Append(now(), p.Batch(1, suspended("a")))
 				last := p.NextHead(now(), nil)
 				honest := update(p, pinned, 0)
-				adopt(honest, seen.honest)
+				accept(honest, seen.honest)
 				p.Append(now(), p.Batch(2, lifted("a"), suspended("later"), lifted("later")))
 				forged := p.NextList(thiefsAnchor)
 				p.NextHead(now(), nil)
 				thief := update(p, forged, 0)
-				adopt(thief, seen.thief)
-				if seen.thief { // the thief also equivocates, which stops the adoption of heads
+				accept(thief, seen.thief)
+				if seen.thief { // the thief also equivocates, which stops the acceptance of heads
 					p.NextHead(now()+1, func(h *head.Head) { h.Sequence-- })
-					wantCode(t, "a second head 2", c.leader().AdoptUpdate(t.Context(), update(p, nil, 0)), trust.Equivocation)
+					wantCode(t, "a second head 2", c.leader().AcceptUpdate(t.Context(), update(p, nil, 0)), trust.Equivocation)
 				}
 
-				c.mustAdopt(c.compromised(last))
+				c.mustAccept(c.compromised(last))
 				if !seen.honest {
 					if held := c.leader().View().Provinces[foreign]; held.List != nil || held.Head != nil {
 						t.Errorf("state without the pinned head = %+v, want no list and no head", held)
 					}
-					wantCode(t, "the thief's head", c.leader().AdoptUpdate(t.Context(), thief), trust.WrongSuccession)
-					adopt(honest, true)
+					wantCode(t, "the thief's head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
+					accept(honest, true)
 				}
 				checkPinned(t, c.leader(), last)
-				wantCode(t, "the thief's head", c.leader().AdoptUpdate(t.Context(), thief), trust.WrongSuccession)
-				c.mustAdopt(c.world.NextNational(nil))
+				wantCode(t, "the thief's head", c.leader().AcceptUpdate(t.Context(), thief), trust.WrongSuccession)
+				c.mustAccept(c.world.NextNational(nil))
 				c.stop(c.nodes[0])
 				c.start(c.nodes[0])
 				checkPinned(t, c.leader(), last)
 
 				n, first := c.afterCompromise(pinned)
-				c.mustAdopt(n)
+				c.mustAccept(n)
 				h := last.Head
 				h.Epoch, h.TrustList.Digest = 2, first.Digest
-				adopt(registry.Update{Province: foreign, Head: consensustest.Must(h.Sign(consensustest.Key("new head"))), List: first.Raw, From: 1}, true)
+				accept(registry.Update{Province: foreign, Head: consensustest.Must(h.Sign(consensustest.Key("new head"))), List: first.Raw, From: 1}, true)
 				if held := c.leader().View().Provinces[foreign]; !held.Counts() || held.Shrunk != "" {
 					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing", held.Counts(), held.Shrunk)
 				}
@@ -159,7 +159,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 
 				marked := c.compromised(last)
 				if !atOnce {
-					c.mustAdopt(marked)
+					c.mustAccept(marked)
 					_, err := m.AppendBatch(t.Context(), p.Batch(2, lifted("a")))
 					wantCode(t, "a batch in the compromised epoch", err, trust.NotReady)
 					wantCode(t, "the thief's list again", m.PublishList(t.Context(), p.Lists[1].Raw), trust.NotReady)
@@ -167,7 +167,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 					checkPinned(t, m, last)
 				}
 				n, first := c.afterCompromise(p.Lists[0])
-				c.mustAdopt(marked, n)
+				c.mustAccept(marked, n)
 				c.settle()
 				for _, follower := range c.nodes { // it loads a state without a list, which the others reached by dropping one
 					if follower != m {
@@ -176,7 +176,7 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 						break
 					}
 				}
-				c.mustAdopt(c.world.NextNational(nil))
+				c.mustAccept(c.world.NextNational(nil))
 				c.checkEqual()
 				consensustest.Must(m.Publish(t.Context(), first.Raw))
 				checkStatus(t, m, own, "a", statuslog.StatusSuspended)
@@ -199,9 +199,9 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 		c.begin()
 		p, m := c.world.Provinces[own], c.leader()
 		last := c.published().View().Provinces[own].Head.Compromise().Head
-		c.mustAdopt(c.nextEntry(own, func(e *national.Province) { setStatus(e, national.Suspended) }))
+		c.mustAccept(c.nextEntry(own, func(e *national.Province) { setStatus(e, national.Suspended) }))
 		c.push(1, "counts after a readmission")
-		c.mustAdopt(c.nextEntry(own, func(e *national.Province) {
+		c.mustAccept(c.nextEntry(own, func(e *national.Province) {
 			setStatus(e, national.Withdrawn)
 			e.LastHead = &last
 		}))
@@ -223,7 +223,7 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		world.hold(t, c.leader())
 		c.push(2, "the thief's")
 		c.published()
-		c.mustAdopt(c.compromised(world.own.Head))
+		c.mustAccept(c.compromised(world.own.Head))
 		c.stop(c.nodes[0])
 		c.start(c.nodes[0])
 		world.serve(c)
@@ -246,7 +246,7 @@ func TestPinKeepsLeavesThatWereSetAside(t *testing.T) {
 		c.stop(c.nodes[0])
 		pin := *c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head
 		e.eventually("a leaf set aside", func() bool { return logOf(e.leader(), own).Size == 0 })
-		e.mustAdopt(e.compromised(&pin))
+		e.mustAccept(e.compromised(&pin))
 		if got := logOf(e.leader(), own); got != pin.Log || got.Size != 1 {
 			t.Errorf("log after the pin = %+v, want the pinned leaf: %+v", got, pin.Log)
 		}
@@ -271,7 +271,7 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		}
 		pin := nextHead()
 		nextHead()
-		c.mustAdopt(c.compromised(pin))
+		c.mustAccept(c.compromised(pin))
 		v := *c.leader().View()
 		v.Recovering = &registry.Recovering{}
 		found := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().core.Source(), nil).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})

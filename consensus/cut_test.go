@@ -56,10 +56,10 @@ func TestCutRevocationsStayInDoubt(t *testing.T) {
 				c := startCluster(t, 1, nil)
 				c.begin()
 				p, ago := c.world.Provinces[foreign], now()-3*dayLong
-				adopt := func(l *list.Document) {
+				accept := func(l *list.Document) {
 					t.Helper()
 					p.NextHead(now(), nil)
-					if err := c.leader().AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+					if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -70,7 +70,7 @@ func TestCutRevocationsStayInDoubt(t *testing.T) {
 				overruled := consensustest.Revoked("overruled")
 				overruled.Status = statuslog.StatusValid
 				p.Append(ago, p.Batch(4, lifted("lifted"), overruled))
-				adopt(p.NextList(nil))
+				accept(p.NextList(nil))
 
 				if p.Restart(); forked {
 					ago++
@@ -84,7 +84,7 @@ func TestCutRevocationsStayInDoubt(t *testing.T) {
 				p.Append(ago+1, again)
 				p.Append(ago+1, p.Batch(3, lifted("disowned")))
 				p.Append(ago+1, p.Batch(4, consensustest.Revoked("last")))
-				adopt(p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }))
+				accept(p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }))
 				checkDoubts(t, c.leader(), "lost", "overruled")
 
 				c.stop(c.nodes[0])

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A cluster neither writes nor adopts a dispute under format version 1. Under version 2 every node shows both, also after a restart.
+// A cluster neither writes nor accepts a dispute under format version 1. Under version 2 every node shows both, also after a restart.
 func TestDisputesNeedFormat2(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := consensustest.New()
@@ -24,19 +24,19 @@ func TestDisputesNeedFormat2(t *testing.T) {
 		l := p.NextList(nil)
 		p.Append(now(), consensustest.Must(b.Sign(p.OperatorKey())))
 		p.NextHead(now(), nil)
-		try := func() (written, adopted error) {
+		try := func() (written, accepted error) {
 			_, written = m.AppendOnce(t.Context(), b.Authority, "key", b.Events)
-			return written, m.AdoptUpdate(t.Context(), update(p, l, 0))
+			return written, m.AcceptUpdate(t.Context(), update(p, l, 0))
 		}
-		if written, adopted := try(); codeOf(written) != trust.NotReady || codeOf(adopted) != trust.NotReady {
-			t.Fatalf("version 1: writing = %v, adopting = %v, want %s", written, adopted, trust.NotReady)
+		if written, accepted := try(); codeOf(written) != trust.NotReady || codeOf(accepted) != trust.NotReady {
+			t.Fatalf("version 1: writing = %v, accepting = %v, want %s", written, accepted, trust.NotReady)
 		}
 		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = statuslog.DisputeFormat })
-		if err := m.AdoptNational(t.Context(), [][]byte{raise.Raw}); err != nil {
+		if err := m.AcceptNational(t.Context(), [][]byte{raise.Raw}); err != nil {
 			t.Fatal(err)
 		}
-		if written, adopted := try(); written != nil || adopted != nil {
-			t.Fatalf("version 2: writing = %v, adopting = %v", written, adopted)
+		if written, accepted := try(); written != nil || accepted != nil {
+			t.Fatalf("version 2: writing = %v, accepting = %v", written, accepted)
 		}
 		c.stop(m)
 		c.start(m)

@@ -11,6 +11,6 @@
 // It does not contact other provinces, authenticate its callers or judge credentials.
 //
 // A write starts in a method of Registry, which submits a request to the leader (forward.go). The table in requests.go says who may
-// send it and what runs. Package internal/adopt verifies it, internal/leader proposes the command, internal/replica commits it and state
+// send it and what runs. Package internal/accept verifies it, internal/leader proposes the command, internal/replica commits it and state
 // applies it. docs/explain/consensus.md follows one write, and describes the packages, commands, keys and invariants.
 package consensus

@@ -23,7 +23,7 @@ func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 			time.Sleep(time.Second)
 			l := p.NextList(func(l *list.List) { l.SubjectKeyDigest, l.EarlierSubjectKeys = step.current, step.earlier })
 			p.NextHead(now(), nil)
-			if err := c.leader().AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 			held := c.leader().View().Provinces[foreign]

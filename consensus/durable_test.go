@@ -117,7 +117,7 @@ func (l *diskRun) work(ctx context.Context, r *Registry, batches uint64) {
 	p := l.world.Provinces[own]
 	list := p.NextList(nil).Raw
 	steps := []func(context.Context) error{
-		func(ctx context.Context) error { return r.AdoptNational(ctx, l.world.Raws()) },
+		func(ctx context.Context) error { return r.AcceptNational(ctx, l.world.Raws()) },
 		func(ctx context.Context) error { return r.PublishList(ctx, list) },
 	}
 	for number := uint64(1); number <= batches; number++ {

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// newEpoch adopts a national list in which a province has the next epoch and a log state.
+// newEpoch accepts a national list in which a province has the next epoch and a log state.
 func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 	c.t.Helper()
 	c.world.NextNational(func(l *national.List) {
@@ -25,7 +25,7 @@ func (c *cluster) newEpoch(code trust.Province, state national.LogState) {
 			}
 		}
 	})
-	if err := c.leader().AdoptNational(c.t.Context(), c.world.Raws()); err != nil {
+	if err := c.leader().AcceptNational(c.t.Context(), c.world.Raws()); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -148,7 +148,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		l := p.NextList(nil)
 		p.Append(now(), p.Batch(1, consensustest.Revoked("a")))
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -164,7 +164,7 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		}
 		l = other.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		other.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(other, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(other, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, consensustest.Revoked("a"), 0)

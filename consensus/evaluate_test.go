@@ -47,21 +47,21 @@ func TestNationalListBringsFindings(t *testing.T) {
 		m := c.follower()
 		c.eventually("the first list", func() bool { return holdsList(m) })
 		before := m.View().Provinces[own].List
-		adopt := func(change func(*national.List)) {
+		accept := func(change func(*national.List)) {
 			t.Helper()
 			next := c.world.NextNational(change)
-			if err := m.AdoptNational(t.Context(), [][]byte{next.Raw}); err != nil {
+			if err := m.AcceptNational(t.Context(), [][]byte{next.Raw}); err != nil {
 				t.Fatal(err)
 			}
 			for _, m := range c.nodes {
 				c.eventually("the national list", func() bool { return m.View().National.Digest == next.Digest })
 			}
 		}
-		adopt(func(l *national.List) { l.Operator = "another name" })
+		accept(func(l *national.List) { l.Operator = "another name" })
 		if m.View().Provinces[own].List != before {
 			t.Error("the trust list was evaluated again, though nothing changed that it rests on")
 		}
-		adopt(func(l *national.List) {
+		accept(func(l *national.List) {
 			for i := range l.Provinces {
 				if l.Provinces[i].Code == own {
 					l.Provinces[i].Types = []string{"other"}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
@@ -25,7 +25,7 @@ func (r *Registry) AppendBatch(ctx context.Context, signed []byte) (Receipt, err
 
 // AppendSigned is AppendBatch for a batch that the caller has already parsed.
 func (r *Registry) AppendSigned(ctx context.Context, s *statuslog.SignedBatch) (Receipt, error) {
-	reply, err := r.submit(ctx, adopt.BatchOf(s))
+	reply, err := r.submit(ctx, accept.BatchOf(s))
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending a batch: %w", err)
 	}
@@ -88,5 +88,5 @@ func (r *Registry) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) e
 
 // RecordSignedHeartbeat is RecordHeartbeat for a heartbeat that the authority has signed. Further refusals: TooLarge, BadSignature.
 func (r *Registry) RecordSignedHeartbeat(ctx context.Context, envelope []byte) error {
-	return r.write(ctx, adopt.SignedHeartbeat{Raw: envelope})
+	return r.write(ctx, accept.SignedHeartbeat{Raw: envelope})
 }

@@ -24,7 +24,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		p.Append(now(), p.Batch(1, consensustest.Revoked("a")))
 		first := p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		mine := p.Leaves
@@ -37,15 +37,15 @@ func TestForkIsKeptAndExported(t *testing.T) {
 
 		moved, fork := proof, *proof.Fork
 		fork.Index, moved.Fork = 1, &fork
-		if got := codeOf(m.AdoptProof(t.Context(), moved)); got != trust.Malformed && got != trust.RootMismatch {
-			t.Errorf("AdoptProof(a fork that proves nothing) = %q, want a refusal of the fork", got)
+		if got := codeOf(m.AcceptProof(t.Context(), moved)); got != trust.Malformed && got != trust.RootMismatch {
+			t.Errorf("AcceptProof(a fork that proves nothing) = %q, want a refusal of the fork", got)
 		}
 		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a fork that proves nothing was kept")
 		}
 		for range 2 {
-			if err := m.AdoptProof(t.Context(), proof); err != nil {
-				t.Errorf("AdoptProof(a fork) = %v, want no error", err)
+			if err := m.AcceptProof(t.Context(), proof); err != nil {
+				t.Errorf("AcceptProof(a fork) = %v, want no error", err)
 			}
 		}
 		c.checkEqual()
@@ -99,10 +99,10 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		proof := evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: second}
 
 		m := c.follower()
-		if got := codeOf(m.AdoptProof(t.Context(), proof)); got != trust.Incomplete {
-			t.Errorf("AdoptProof() with no head = %q, want %q", got, trust.Incomplete)
+		if got := codeOf(m.AcceptProof(t.Context(), proof)); got != trust.Incomplete {
+			t.Errorf("AcceptProof() with no head = %q, want %q", got, trust.Incomplete)
 		}
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		if got := m.View().Provinces[foreign].Head.Digest; got != third.Digest {
@@ -126,14 +126,14 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			"the own province": {evidence.Proof{Kind: evidence.Heads, Province: own, A: first.Raw, B: second}, trust.ForeignProvince},
 			"national lists":   {evidence.Proof{Kind: evidence.NationalLists, A: first.Raw, B: second}, trust.UnknownProvince},
 		} {
-			if got := codeOf(m.AdoptProof(t.Context(), test.proof)); got != test.want {
-				t.Errorf("AdoptProof(%s) = %q, want %q", name, got, test.want)
+			if got := codeOf(m.AcceptProof(t.Context(), test.proof)); got != test.want {
+				t.Errorf("AcceptProof(%s) = %q, want %q", name, got, test.want)
 			}
 		}
 		if m.View().Provinces[foreign].Equivocation != nil {
 			t.Fatal("a proof that was refused was kept")
 		}
-		if err := m.AdoptProof(t.Context(), proof); err != nil {
+		if err := m.AcceptProof(t.Context(), proof); err != nil {
 			t.Fatal(err)
 		}
 		c.settle()
@@ -145,8 +145,8 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		if got := codeOf(m.AdoptUpdate(t.Context(), update(p, nil, 1))); got != trust.Equivocation {
-			t.Errorf("AdoptUpdate(a further head) = %q, want %q", got, trust.Equivocation)
+		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 1))); got != trust.Equivocation {
+			t.Errorf("AcceptUpdate(a further head) = %q, want %q", got, trust.Equivocation)
 		}
 	})
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-func (c *cluster) adopt(lists ...*national.Document) error {
+func (c *cluster) accept(lists ...*national.Document) error {
 	var raws [][]byte
 	for _, d := range lists {
 		raws = append(raws, d.Raw)
 	}
-	return c.leader().AdoptNational(c.t.Context(), raws)
+	return c.leader().AcceptNational(c.t.Context(), raws)
 }
 
-func (c *cluster) mustAdopt(lists ...*national.Document) {
+func (c *cluster) mustAccept(lists ...*national.Document) {
 	c.t.Helper()
-	if err := c.adopt(lists...); err != nil {
+	if err := c.accept(lists...); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -51,30 +51,30 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 			return w.Successor(of, func(l *national.List) { l.Operator = name })
 		}
 		for range 3 {
-			c.mustAdopt(w.NextNational(nil))
+			c.mustAccept(w.NextNational(nil))
 		}
 		two := branch(w.Chain[0], "other")
 		half := consensustest.Must(national.Read(consensustest.Must(two.List.Sign(w.NationalKeys[0]))))
-		wantCode(t, "a rival with one signature of two", c.adopt(half), trust.ThresholdMissed)
+		wantCode(t, "a rival with one signature of two", c.accept(half), trust.ThresholdMissed)
 		c.checkForks("after a partly signed list", 0, false)
 
-		wantCode(t, "a rival of an earlier list", c.adopt(two), trust.Equivocation)
-		wantCode(t, "a further rival of that list", c.adopt(branch(w.Chain[0], "third")), trust.Equivocation)
+		wantCode(t, "a rival of an earlier list", c.accept(two), trust.Equivocation)
+		wantCode(t, "a further rival of that list", c.accept(branch(w.Chain[0], "third")), trust.Equivocation)
 		c.checkForks("after two rivals of list 2", 1, true)
-		wantCode(t, "the next number of another branch", c.adopt(branch(branch(w.Chain[2], "other"), "longer")), trust.Equivocation)
-		c.mustAdopt(w.NextNational(nil))
+		wantCode(t, "the next number of another branch", c.accept(branch(branch(w.Chain[2], "other"), "longer")), trust.Equivocation)
+		c.mustAccept(w.NextNational(nil))
 		c.checkForks("after a later list under the same keys", 2, true)
 
 		// The coordinator drops one of the two keys that signed the rivals.
 		l := w.Successor(w.National(), func(l *national.List) { l.Keys = l.Keys[1:] }).List
-		c.mustAdopt(consensustest.Must(national.Read(consensustest.Must(l.Sign(w.NationalKeys...)))))
+		c.mustAccept(consensustest.Must(national.Read(consensustest.Must(l.Sign(w.NationalKeys...)))))
 		c.stop(c.nodes[0])
 		c.start(c.nodes[0])
 		c.checkForks("after the rotation and a restart", 2, false)
-		wantCode(t, "a rival under retired keys", c.adopt(branch(w.Chain[1], "retired")), trust.Equivocation)
+		wantCode(t, "a rival under retired keys", c.accept(branch(w.Chain[1], "retired")), trust.Equivocation)
 		c.checkForks("after a rival under retired keys", 3, false)
 		again := consensustest.Must(branch(w.Chain[0], "again").List.Sign(w.NationalKeys[1:]...))
-		wantCode(t, "a rival under the remaining keys", c.adopt(consensustest.Must(national.Read(again))), trust.Equivocation)
+		wantCode(t, "a rival under the remaining keys", c.accept(consensustest.Must(national.Read(again))), trust.Equivocation)
 		c.checkForks("after a rival under the remaining keys", 4, true)
 	})
 }
@@ -90,7 +90,7 @@ func TestSignaturesAreCheckedBeforeKeyProofs(t *testing.T) {
 		format := dsse.Format{PayloadType: national.PayloadType, MaxBytes: national.MaxBytes}
 		for want, signers := range map[trust.RefusalCode]int{trust.ThresholdMissed: 1, trust.BadSignature: 2} {
 			raw := consensustest.Must(format.Sign(payload, c.world.NationalKeys[:signers]...))
-			wantCode(t, "a list with a false key proof", c.leader().AdoptNational(t.Context(), [][]byte{raw}), want)
+			wantCode(t, "a list with a false key proof", c.leader().AcceptNational(t.Context(), [][]byte{raw}), want)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
@@ -129,7 +129,7 @@ func (r *Registry) submitOnce(ctx context.Context, row *request, q any) (state.R
 // statusWrite describes a request that may have to wait for admission on the leader.
 func statusWrite(q any) (w backlog.Write, ok bool) {
 	switch q := q.(type) {
-	case adopt.Batch:
+	case accept.Batch:
 		return backlog.Signed(q.Parsed()), true
 	case leader.Events:
 		return backlog.Unsigned(q.Authority, q.Events), true

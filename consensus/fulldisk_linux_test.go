@@ -112,7 +112,7 @@ func fillDisk(dir string) {
 		die(err)
 	}
 	ctx := context.Background()
-	for err = r.AdoptNational(ctx, w.Raws()); errors.Is(err, ErrNoLeader); err = r.AdoptNational(ctx, w.Raws()) { // the parent ends this in time
+	for err = r.AcceptNational(ctx, w.Raws()); errors.Is(err, ErrNoLeader); err = r.AcceptNational(ctx, w.Raws()) { // the parent ends this in time
 	}
 	if err != nil {
 		die(err)

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An incoming snapshot reports its progress and changes nothing until it is adopted. A truncated or corrupt one changes nothing at all.
+// An incoming snapshot reports its progress and changes nothing until it is installed. A truncated or corrupt one changes nothing at all.
 func TestInstalling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -74,7 +74,7 @@ func TestInstalling(t *testing.T) {
 			t.Errorf("phase of a whole snapshot = %q, want %q", now.Phase, "installing")
 		}
 		if got := m.digest(t); got != want {
-			t.Errorf("the state before the snapshot is adopted = %s, want %s", got, want)
+			t.Errorf("the state before the snapshot is installed = %s, want %s", got, want)
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -18,9 +18,9 @@ import (
 // A thief of the head key can fill a log with unsigned or repeated leaves, so a quota limits them. Leaves that an authority signed are
 // accepted even if they no longer have an effect.
 func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
-	kept := adopt.UnauthenticatedBurst
-	adopt.UnauthenticatedBurst = 20 << 10
-	defer func() { adopt.UnauthenticatedBurst = kept }()
+	kept := accept.UnauthenticatedBurst
+	accept.UnauthenticatedBurst = 20 << 10
+	defer func() { accept.UnauthenticatedBurst = kept }()
 	const many = 200 // leaves, of about 300 bytes
 	batch := func(p *consensustest.Province, key string, i int) []byte {
 		b := statuslog.Batch{
@@ -66,7 +66,7 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 				}
 				p.NextHead(now(), nil)
 				m := c.leader()
-				if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+				if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Second)
@@ -75,8 +75,8 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 				}
 				p.NextHead(now(), nil)
 				u := update(p, nil, many)
-				if got := codeOf(m.AdoptUpdate(t.Context(), u)); got != test.want {
-					t.Errorf("AdoptUpdate() = %q, want %q", got, test.want)
+				if got := codeOf(m.AcceptUpdate(t.Context(), u)); got != test.want {
+					t.Errorf("AcceptUpdate() = %q, want %q", got, test.want)
 				}
 				if test.want == "" {
 					return

@@ -86,7 +86,7 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 	}
 	now, nationalList := consensustest.Start, w.Chain[0]
 	return keptLog(t, name,
-		&state.AdoptNational{Now: now, Pin: nationalList.Digest, Raws: w.Raws()},
+		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Raws: w.Raws()},
 		&state.PublishList{Now: now, Basis: state.Basis{National: nationalList.Digest}, Raw: consensustest.Must(envelope.Marshal())},
 	)
 }

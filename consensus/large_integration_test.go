@@ -29,7 +29,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 				switch x := command.(type) {
 				case *state.MarkLeaves:
 					marked = append(marked, len(x.Verified))
-				case *state.AdoptUpdate:
+				case *state.AcceptUpdate:
 					marked = append(marked, len(x.Verified))
 				}
 				return nil
@@ -45,7 +45,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 		}
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
@@ -54,7 +54,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
 		})
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, l, leaves)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, leaves)); err != nil {
 			t.Fatal(err)
 		}
 		if want := []int{0, state.MaxVerifiedLeaves, 100}; !slices.Equal(marked, want) {
@@ -69,7 +69,7 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 	})
 }
 
-// A log that is too large for one command is staged in pieces, which have no effect until the head is adopted.
+// A log that is too large for one command is staged in pieces, which have no effect until the head is accepted.
 func TestLargeLogIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
@@ -96,7 +96,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, consensustest.Revoked("wrong"), 0)
-		if err := m.AdoptUpdate(t.Context(), u); err != nil {
+		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
 		if got := m.View().Provinces[foreign].Log.Size; got != 20 {

@@ -25,7 +25,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 		p.Append(now(), consensustest.Must(batch.Sign(late)))
 		p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, event, 0)
@@ -38,7 +38,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: late.Public()})
 		})
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, event, 1)
@@ -49,7 +49,7 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			l.Anchors[1].StatusKeys = keys
 		})
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 1)); err != nil {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, event, 0)

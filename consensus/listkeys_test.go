@@ -24,7 +24,7 @@ func TestDroppedListKeys(t *testing.T) {
 		l := p.NextList(nil)
 		p.Append(now(), p.Batch(1, consensustest.Revoked("a")))
 		p.NextHead(now(), nil)
-		if err := c.leader().AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		is := func(m *node, want registry.Freshness, part registry.Part) {
@@ -50,7 +50,7 @@ func TestDroppedListKeys(t *testing.T) {
 				}
 			}
 		})
-		if err := c.leader().AdoptNational(t.Context(), c.world.Raws()); err != nil {
+		if err := c.leader().AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
 		c.settle()
@@ -61,11 +61,11 @@ func TestDroppedListKeys(t *testing.T) {
 		c.settle()
 		is(m, registry.Unavailable, registry.PartListKeys)
 
-		// Its heads are still adopted, so nothing is missing when it returns.
+		// Its heads are still accepted, so nothing is missing when it returns.
 		time.Sleep(time.Second)
 		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
 		p.NextHead(now(), nil)
-		if err := c.leader().AdoptUpdate(t.Context(), update(p, nil, 1)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)
 		}
 		is(c.leader(), registry.Unavailable, registry.PartListKeys)
@@ -75,7 +75,7 @@ func TestDroppedListKeys(t *testing.T) {
 		next = consensustest.Must(list.Read(consensustest.Must(next.List.Sign(other))))
 		p.Lists[len(p.Lists)-1] = next
 		p.NextHead(now(), nil)
-		if err := c.leader().AdoptUpdate(t.Context(), update(p, next, 2)); err != nil {
+		if err := c.leader().AcceptUpdate(t.Context(), update(p, next, 2)); err != nil {
 			t.Fatal(err)
 		}
 		is(c.leader(), registry.Fresh, registry.PartNone)
@@ -84,7 +84,7 @@ func TestDroppedListKeys(t *testing.T) {
 		p.NextList(nil) // by the old key
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		wantCode(t, "a list by the old key", c.leader().AdoptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
+		wantCode(t, "a list by the old key", c.leader().AcceptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
 	})
 }
 
@@ -110,16 +110,16 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 			complete[code] = consensustest.Must(list.Read(consensustest.Must(p.NextList(nil).List.Sign(p.ListKey(), key))))
 		}
 		m := c.leader()
-		adopt := func() {
+		accept := func() {
 			t.Helper()
-			if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
+			if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		adopt()
+		accept()
 		p := c.world.Provinces[foreign]
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, p.Lists[0], 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); err != nil {
 			t.Fatal(err)
 		}
 		if err := m.PublishList(t.Context(), c.world.Provinces[own].Lists[0].Raw); err != nil {
@@ -128,7 +128,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 		for code, key := range second {
 			signedBy(code, key)
 		}
-		adopt()
+		accept()
 		disowned := func(want bool) {
 			t.Helper()
 			c.settle()
@@ -144,7 +144,7 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, complete[foreign], 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, complete[foreign], 0)); err != nil {
 			t.Fatal(err)
 		}
 		if err := m.PublishList(t.Context(), complete[own].Raw); err != nil {

@@ -4,23 +4,23 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 )
 
-// AdoptNational appends national lists, given in ascending order, and skips those already stored. A cluster's first list must be the
-// pinned one. Refusals are those of package national; earlier lists may stay adopted. A fully signed list that contradicts the stored chain
+// AcceptNational appends national lists, given in ascending order, and skips those already stored. A cluster's first list must be the
+// pinned one. Refusals are those of package national; earlier lists may stay accepted. A fully signed list that contradicts the stored chain
 // is rejected as Equivocation, and stored as the proof of a fork. The call is idempotent.
-func (r *Registry) AdoptNational(ctx context.Context, chain [][]byte) error {
-	_, err := r.Adopt(ctx, chain)
+func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
+	_, err := r.PublishNational(ctx, chain)
 	return err
 }
 
-// Adopt is like AdoptNational and also returns a Raft index at which the lists are in force.
-func (r *Registry) Adopt(ctx context.Context, chain [][]byte) (index uint64, err error) {
-	for _, run := range adopt.SplitChain(chain) {
+// PublishNational is like AcceptNational and also returns a Raft index at which the lists are in force.
+func (r *Registry) PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error) {
+	for _, run := range accept.SplitChain(chain) {
 		reply, err := r.submit(ctx, run)
 		if err != nil {
-			return 0, fmt.Errorf("adopting a national list: %w", err)
+			return 0, fmt.Errorf("accepting a national list: %w", err)
 		}
 		index = reply.Index
 	}
@@ -36,7 +36,7 @@ func (r *Registry) PublishList(ctx context.Context, raw []byte) error {
 
 // Publish is like PublishList and also returns a Raft index at which the list is in force.
 func (r *Registry) Publish(ctx context.Context, raw []byte) (index uint64, err error) {
-	reply, err := r.submit(ctx, adopt.List{Raw: raw})
+	reply, err := r.submit(ctx, accept.List{Raw: raw})
 	if err != nil {
 		return 0, fmt.Errorf("publishing a trust list: %w", err)
 	}

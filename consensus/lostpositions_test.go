@@ -44,7 +44,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
 				world.serve(d)
 				m := d.leader()
-				if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
+				if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 					t.Fatal(err)
 				}
 				d.eventually("that it says what helps", func() bool {
@@ -116,7 +116,7 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 			d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
 			world.serve(d)
 			m := d.leader()
-			if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
+			if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 				t.Fatal(err)
 			}
 			d.awaitRecovery()

@@ -23,7 +23,7 @@ func TestMetrics(t *testing.T) {
 	}
 	defer r.Close()
 	waitLeader(t, t.Context(), r)
-	if err := r.AdoptNational(t.Context(), w.Raws()); err != nil {
+	if err := r.AcceptNational(t.Context(), w.Raws()); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.PublishList(t.Context(), w.Provinces[own].NextList(nil).Raw); err != nil {

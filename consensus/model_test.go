@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -39,7 +39,7 @@ type delivery struct {
 
 type model struct {
 	t          *testing.T
-	adopter    *adopt.Adopter // only verifies
+	verifier   *accept.Verifier // only verifies
 	deliveries []delivery
 	lists      map[trust.Digest]bool // that list keys signed and an honest cluster published
 	roots      map[trust.Digest]bool // of the logs that it published
@@ -57,7 +57,7 @@ func newModel(t *testing.T) *model {
 	w := consensustest.New()
 	clock := consensustest.Start + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
-	m.adopter = adopt.New(adopt.Config{Own: own, Pin: w.Chain[0].Digest, Now: func() trust.Time { return clock }, Source: replica.New(Config{Own: own}).Source()})
+	m.verifier = accept.New(accept.Config{Own: own, Pin: w.Chain[0].Digest, Now: func() trust.Time { return clock }, Source: replica.New(Config{Own: own}).Source()})
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {
 		m.deliveries = append(m.deliveries, delivery{
@@ -248,9 +248,9 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 // verify runs the leader's verification.
 func (m *model) verify(d *Reading, what delivery) (any, error) {
 	if what.national != nil {
-		return m.adopter.VerifyNational(m.t.Context(), d, what.national)
+		return m.verifier.VerifyNational(m.t.Context(), d, what.national)
 	}
-	return m.adopter.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)
+	return m.verifier.VerifyUpdate(m.t.Context(), d, what.update, what.head, what.list)
 }
 
 // summary returns everything about a state that affects later steps.
@@ -299,7 +299,7 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 			fail("the floor of lists fell")
 		}
 		if was.Equivocation != nil && same && (is.Equivocation == nil || is.Head.Digest != was.Head.Digest) {
-			fail("a contradiction was forgotten, or a head adopted after it")
+			fail("a contradiction was forgotten, or a head accepted after it")
 		}
 		if err != nil && is.Head != was.Head && is.Head.Digest != was.Head.Digest {
 			fail("what was refused (%v) changed the head", err)
@@ -359,7 +359,7 @@ func TestModelOfAcceptance(t *testing.T) {
 			}
 		}
 		if n := at.view.National; n.Sequence == 2 && n.Operator == "rival" {
-			continue // a cluster that adopted the rival first needs a new pin
+			continue // a cluster that accepted the rival first needs a new pin
 		}
 		ends[strings.Replace(at.key, "contested true", "contested false", 1)] = true // only a change of keys ends a contest
 	}

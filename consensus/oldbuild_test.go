@@ -96,11 +96,11 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 
 		d := startClusterIn(t, c.world, 3, func(cfg *Config) { cfg.Witnesses = world })
 		m := d.leader()
-		if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
+		if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
 		world.serve(d)
-		_ = m.AdoptUpdate(t.Context(), registry.Update{Province: own, Head: world.own.Head.Raw}) // starts the recovery
+		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: own, Head: world.own.Head.Raw}) // starts the recovery
 		d.eventually("the own log", func() bool { return logOf(m, own) == world.own.Head.Log })
 		d.awaitRecovery()
 		if receipt := d.push(2, "second"); receipt.Position != 1 || d.published().View().Provinces[own].Head.Sequence <= world.own.Head.Sequence {

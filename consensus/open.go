@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
@@ -58,7 +58,7 @@ func assemble(cfg Config) (*Registry, error) {
 	r.backlog = backlog.New(r.progress)
 	r.leader = leader.New(cfg, core, r.backlog)
 	r.manager = members.NewManager(cfg, core, r.leader.Proposer, r.cluster.Monitor)
-	r.adopter = adopt.New(adopt.Config{
+	r.verifier = accept.New(accept.Config{
 		Pin: cfg.Pin, Now: cfg.Now, Source: r.Source, Proposer: r.leader.Proposer,
 		Own: cfg.Own, Backlog: r.backlog, NoticeLost: r.leader.Recoverer.NoticeLost,
 	})

@@ -65,7 +65,7 @@ func TestRealDiskAndPort(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		waitLeader(t, ctx, r)
 		if round == 0 {
-			if err := r.AdoptNational(ctx, w.Raws()); err != nil {
+			if err := r.AcceptNational(ctx, w.Raws()); err != nil {
 				t.Fatal(err)
 			}
 			if err := r.PublishList(ctx, w.Provinces[own].NextList(nil).Raw); err != nil {
@@ -273,8 +273,8 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 func FuzzCommand(f *testing.F) {
 	for _, body := range []any{
 		&state.CutHead{Now: 1}, &state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},
-		&state.AdoptNational{Raws: [][]byte{{1}, nil}}, &state.StageLeaves{Province: foreign, Unverified: []uint64{1}},
-		&state.PublishList{Raw: []byte("x")}, &state.SignHead{Raw: []byte("y")}, &state.AdoptUpdate{}, &state.RecordEquivocation{},
+		&state.AcceptNational{Raws: [][]byte{{1}, nil}}, &state.StageLeaves{Province: foreign, Unverified: []uint64{1}},
+		&state.PublishList{Raw: []byte("x")}, &state.SignHead{Raw: []byte("y")}, &state.AcceptUpdate{}, &state.RecordEquivocation{},
 		&state.AddToken{Now: 1}, &state.Enroll{Member: state.Member{ID: "n4"}}, &state.Retire{ID: "n4"}, &state.Relocate{ID: "n4"}, &state.RaiseVersion{To: 1},
 		&state.OpenProposal{Officer: state.Officer{Name: "a"}}, &state.DecideProposal{},
 		&state.RecordHeartbeat{Now: 1},

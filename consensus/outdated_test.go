@@ -20,7 +20,7 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		c.begin()
 		old := c.nodes[2]
 		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
-		if err := c.leader().AdoptNational(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
+		if err := c.leader().AcceptNational(t.Context(), [][]byte{raise.Raw}); err != nil && c.leader() != old {
 			t.Fatal(err)
 		}
 		c.eventually("the list on the old node", func() bool { return old.View().UnreadFormat() == next })

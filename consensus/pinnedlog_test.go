@@ -50,9 +50,9 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				}
 				var first *list.Document
 				if test.stolen {
-					d.mustAdopt(d.compromised(last))
+					d.mustAccept(d.compromised(last))
 					n, l := d.afterCompromise(p.Lists[0])
-					d.mustAdopt(n)
+					d.mustAccept(n)
 					first = l
 				} else {
 					d.newEpoch(own, last.Log)

@@ -18,9 +18,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// adoptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
-func (d *driver) adoptNational(t *rapid.T) {
-	c := &state.AdoptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}
+// acceptNational proposes the next list, a known one, a rival, or one whose predecessor is missing.
+func (d *driver) acceptNational(t *rapid.T) {
+	c := &state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}
 	if d.view().National == nil {
 		if rapid.IntRange(0, 3).Draw(t, "pin") == 0 {
 			c.Pin = trust.Digest{1}

@@ -56,8 +56,8 @@ func pinned(p *consensustest.Province, h *head.Document) *list.Document {
 	panic("a head without its list")
 }
 
-// adoptUpdate proposes the last foreign head with all that it pins, or an incomplete or old update.
-func (d *driver) adoptUpdate(t *rapid.T) {
+// acceptUpdate proposes the last foreign head with all that it pins, or an incomplete or old update.
+func (d *driver) acceptUpdate(t *rapid.T) {
 	p := d.world.Provinces[foreign]
 	if d.view().National == nil || len(p.Heads) == 0 {
 		return
@@ -65,7 +65,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 	q := d.view().Provinces[foreign]
 	h := p.Heads[len(p.Heads)-1]
 	l := pinned(p, h)
-	c := &state.AdoptUpdate{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, Head: h.Raw, List: l.Raw, From: rapid.Uint64Range(0, min(q.Log.Size, h.Log.Size)).Draw(t, "from")}
+	c := &state.AcceptUpdate{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, Head: h.Raw, List: l.Raw, From: rapid.Uint64Range(0, min(q.Log.Size, h.Log.Size)).Draw(t, "from")}
 	want := applied
 	entry, _ := d.view().National.Province(foreign)
 	if q.Equivocation != nil || h.Epoch != entry.Epoch {
@@ -123,7 +123,7 @@ func (d *driver) adoptUpdate(t *rapid.T) {
 	now := d.view().Provinces[foreign]
 	switch {
 	case want == applied && (now.Head == nil || now.Head.Digest != h.Digest):
-		t.Fatalf("head %d of %s was adopted and is not the last one", h.Sequence, foreign)
+		t.Fatalf("head %d of %s was accepted and is not the last one", h.Sequence, foreign)
 	case kind == "fork" && now.Equivocation == nil:
 		t.Fatalf("two heads %d of %s were seen, and no proof is kept", h.Sequence, foreign)
 	}
@@ -250,7 +250,7 @@ func (d *driver) takeBack(t *rapid.T) {
 	if d.lost.Epoch != entry.Epoch || q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence {
 		want = refused
 	}
-	d.propose(&state.AdoptUpdate{
+	d.propose(&state.AcceptUpdate{
 		Now: d.tick(t, 0), Basis: d.basis(own), Province: own, Head: d.lost.Raw, List: d.lostList,
 		Leaves: d.lostLeaves, Unverified: d.unverified(&l.List, 0, d.lostLeaves),
 	}, want)

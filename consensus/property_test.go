@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -154,22 +154,22 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 	defer reading.Close()
 	var err error
 	switch c := body.(type) {
-	case *state.AdoptNational:
+	case *state.AcceptNational:
 		var docs []*national.Document
 		for _, raw := range c.Raws {
 			docs = append(docs, consensustest.Must(national.Read(raw)))
 		}
 		var news any
-		if news, err = d.adopter(c.Pin).VerifyNational(context.Background(), reading, docs); err == nil && news == nil {
+		if news, err = d.verifier(c.Pin).VerifyNational(context.Background(), reading, docs); err == nil && news == nil {
 			return reply, true
 		}
 		if err == nil {
-			*c = *news.(*state.AdoptNational)
+			*c = *news.(*state.AcceptNational)
 		}
 	case *state.PublishList:
 		c.Verified, c.New, err = d.newList(reading, c.Raw)
 		c.Raw = state.CompressList(c.Raw)
-	case *state.AdoptUpdate:
+	case *state.AcceptUpdate:
 		c.Verified, c.New, err = d.newList(reading, c.List)
 		c.List = state.CompressList(c.List)
 	}
@@ -191,9 +191,9 @@ func (d *driver) newList(reading *Reading, raw []byte) (verified []uint64, n *st
 	if err := doc.CheckSigned(p.Entry); err != nil {
 		return nil, nil, err
 	}
-	_, verified, err = d.adopter(d.world.Chain[0].Digest).BasisOf(reading, p, doc)
+	_, verified, err = d.verifier(d.world.Chain[0].Digest).BasisOf(reading, p, doc)
 	if err == nil {
-		n, err = d.adopter(d.world.Chain[0].Digest).NewList(context.Background(), reading, p, doc, verified)
+		n, err = d.verifier(d.world.Chain[0].Digest).NewList(context.Background(), reading, p, doc, verified)
 	}
 	return verified, n, err
 }
@@ -301,7 +301,7 @@ func TestRandomCommands(t *testing.T) {
 		return
 	}
 	for _, body := range []any{
-		&state.AdoptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.CutHead{}, &state.SignHead{}, &state.AdoptUpdate{},
+		&state.AcceptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.CutHead{}, &state.SignHead{}, &state.AcceptUpdate{},
 		&state.StageLeaves{}, &state.RecordEquivocation{}, &state.StartRecovery{}, &state.FinishRecovery{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
 	} {
 		if seen[fmt.Sprintf("%T true", body)] == 0 {
@@ -314,9 +314,9 @@ func TestRandomCommands(t *testing.T) {
 // actions returns the possible steps by name.
 func (d *driver) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
-		"national": d.adoptNational, "list": d.publishList, "batches": d.appendBatches, "more batches": d.appendBatches,
-		"cut": d.cutHead, "sign": d.signHead, "sign again": d.signHead, "foreign": d.foreignGrows, "update": d.adoptUpdate,
-		"another update": d.adoptUpdate, "stage": d.stageLeaves, "equivocation": d.recordEquivocation, "unsettle": d.unsettle,
+		"national": d.acceptNational, "list": d.publishList, "batches": d.appendBatches, "more batches": d.appendBatches,
+		"cut": d.cutHead, "sign": d.signHead, "sign again": d.signHead, "foreign": d.foreignGrows, "update": d.acceptUpdate,
+		"another update": d.acceptUpdate, "stage": d.stageLeaves, "equivocation": d.recordEquivocation, "unsettle": d.unsettle,
 		"take back": d.takeBack, "settle": d.settleCluster, "settle again": d.settleCluster, "third batches": d.appendBatches,
 		"token": d.addToken, "enroll": d.enroll, "retire": d.retire,
 		"configuration": d.configuration, "follow": d.follow, "disturb": d.disturb,
@@ -325,10 +325,10 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 
 // start prepares a state in which most commands have an effect.
 func (d *driver) start(t *rapid.T) {
-	d.propose(&state.AdoptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}, applied)
+	d.propose(&state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}, applied)
 	d.propose(&state.PublishList{Now: d.tick(t, 0), Basis: d.basis(own), Raw: d.world.Provinces[own].NextList(nil).Raw}, applied)
 }
 
-func (d *driver) adopter(pin trust.Digest) *adopt.Adopter {
-	return adopt.New(adopt.Config{Own: own, Pin: pin, Now: func() trust.Time { return d.clock }, Source: d.a.core.Source()})
+func (d *driver) verifier(pin trust.Digest) *accept.Verifier {
+	return accept.New(accept.Config{Own: own, Pin: pin, Now: func() trust.Time { return d.clock }, Source: d.a.core.Source()})
 }

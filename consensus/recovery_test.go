@@ -136,7 +136,7 @@ func (o *others) bring(r *Registry, u registry.Update) {
 	u.From = min(held.Log.Size, o.own.Head.Log.Size)
 	u.Leaves = o.leaves[u.From:o.own.Head.Log.Size]
 	o.mu.Unlock()
-	_ = r.AdoptUpdate(context.Background(), u) // a rejected update is delivered again
+	_ = r.AcceptUpdate(context.Background(), u) // a rejected update is delivered again
 }
 
 // awaitRecovery waits until no node is recovering.
@@ -327,11 +327,11 @@ func TestPeerShowsALostHead(t *testing.T) {
 		d := c.twin(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
 		d.awaitRecovery()
 		m := d.leader()
-		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.View().Recovering != nil {
-			t.Errorf("AdoptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.View().Recovering)
+		if err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.View().Recovering != nil {
+			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.View().Recovering)
 		}
-		if err := m.AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw}); err == nil {
-			t.Error("AdoptUpdate(a bare own head) = nil, want a refusal")
+		if err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw}); err == nil {
+			t.Error("AcceptUpdate(a bare own head) = nil, want a refusal")
 		}
 		d.settle()
 		for _, n := range d.nodes {
@@ -348,7 +348,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 			return e.leader().View().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
 		})
 		e.nodes[0].cfg.Witnesses = nil
-		_ = e.leader().AdoptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
+		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
 		if e.leader().View().Recovering == nil {
 			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
 		}
@@ -432,11 +432,11 @@ func TestFloorsAreRaised(t *testing.T) {
 		d.awaitRecovery()
 		m := d.leader()
 		var refusal *trust.Refusal
-		if err := m.AdoptUpdate(t.Context(), low); !errors.As(err, &refusal) || refusal.Code != trust.Rollback {
-			t.Errorf("AdoptUpdate(below the floor) = %v, want rollback", err)
+		if err := m.AcceptUpdate(t.Context(), low); !errors.As(err, &refusal) || refusal.Code != trust.Rollback {
+			t.Errorf("AcceptUpdate(below the floor) = %v, want rollback", err)
 		}
-		if err := m.AdoptUpdate(t.Context(), high); err != nil {
-			t.Errorf("AdoptUpdate(the floor itself) = %v, want no error", err)
+		if err := m.AcceptUpdate(t.Context(), high); err != nil {
+			t.Errorf("AcceptUpdate(the floor itself) = %v, want no error", err)
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/backup"
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/backlog"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
@@ -70,17 +70,17 @@ var (
 type Registry struct {
 	*state.Source // reads the applied state
 
-	cfg     Config
-	core    *replica.Replica
-	peers   *members.Peers
-	adopter *adopt.Adopter
-	backlog *backlog.Gate
-	relay   *backlog.Relay
-	cluster *Cluster
-	leader  *leader.Leader
-	manager *members.Manager
-	watcher *watcher
-	close   func() error
+	cfg      Config
+	core     *replica.Replica
+	peers    *members.Peers
+	verifier *accept.Verifier
+	backlog  *backlog.Gate
+	relay    *backlog.Relay
+	cluster  *Cluster
+	leader   *leader.Leader
+	manager  *members.Manager
+	watcher  *watcher
+	close    func() error
 }
 
 // Run performs the leader's duties whenever this node is elected. It returns nil when ctx is done or the registry is closed, and the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/state"
@@ -22,27 +22,27 @@ import (
 //   - what the leader runs.
 var requests = []request{
 	// Signed documents. Their handlers verify the signatures.
-	define[adopt.National](1, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptNational)),
-	define[adopt.List](2, anyMember, idempotent, onAdopter((*adopt.Adopter).PublishList)),
-	define[adopt.Batch](3, anyMember, idempotent, onAdopter((*adopt.Adopter).AppendBatch)),
-	define[adopt.Update](5, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptUpdate)),
-	define[adopt.Leaves](6, anyMember, idempotent, onAdopter((*adopt.Adopter).StageLeaves)),
-	define[evidence.Proof](8, anyMember, idempotent, onAdopter((*adopt.Adopter).AdoptProof)),
-	define[adopt.SignedHeartbeat](15, anyMember, idempotent, onAdopter((*adopt.Adopter).RecordSignedHeartbeat)),
+	define[accept.National](1, anyMember, idempotent, onVerifier((*accept.Verifier).AcceptNational)),
+	define[accept.List](2, anyMember, idempotent, onVerifier((*accept.Verifier).PublishList)),
+	define[accept.Batch](3, anyMember, idempotent, onVerifier((*accept.Verifier).AppendBatch)),
+	define[accept.Update](5, anyMember, idempotent, onVerifier((*accept.Verifier).AcceptUpdate)),
+	define[accept.Leaves](6, anyMember, idempotent, onVerifier((*accept.Verifier).StageLeaves)),
+	define[evidence.Proof](8, anyMember, idempotent, onVerifier((*accept.Verifier).AcceptProof)),
+	define[accept.SignedHeartbeat](15, anyMember, idempotent, onVerifier((*accept.Verifier).RecordSignedHeartbeat)),
 
 	// Unsigned requests in the name of an authority.
 	define[leader.Events](20, authorityOfEvents, idempotentWithKey, signEvents),
-	define[state.OpenProposal](22, proposingOfficer, idempotent, onAdopter((*adopt.Adopter).OpenProposal)),
-	define[state.DecideProposal](23, decidingOfficer, idempotent, onAdopter((*adopt.Adopter).DecideProposal)),
-	define[statuslog.Heartbeat](25, authorityOfHeartbeat, idempotent, onAdopter((*adopt.Adopter).RecordHeartbeat)),
+	define[state.OpenProposal](22, proposingOfficer, idempotent, onVerifier((*accept.Verifier).OpenProposal)),
+	define[state.DecideProposal](23, decidingOfficer, idempotent, onVerifier((*accept.Verifier).DecideProposal)),
+	define[statuslog.Heartbeat](25, authorityOfHeartbeat, idempotent, onVerifier((*accept.Verifier).RecordHeartbeat)),
 
 	// Queries of other provinces cause these, so there is no access token. A repeated CountNotes counts twice, which is accepted.
-	define[state.ClaimNote](30, anyMember, idempotent, onAdopter((*adopt.Adopter).ClaimNote)),
-	define[state.CountNotes](31, anyMember, idempotent, onAdopter((*adopt.Adopter).CountNotes)),
-	define[state.PutObjection](32, anyMember, idempotent, onAdopter((*adopt.Adopter).PutObjection)),
+	define[state.ClaimNote](30, anyMember, idempotent, onVerifier((*accept.Verifier).ClaimNote)),
+	define[state.CountNotes](31, anyMember, idempotent, onVerifier((*accept.Verifier).CountNotes)),
+	define[state.PutObjection](32, anyMember, idempotent, onVerifier((*accept.Verifier).PutObjection)),
 
 	// The sending node has verified the document or the operator's token, and every node verifies a document again before it uses it.
-	define[state.PutSettings](35, anyMember, idempotent, onAdopter((*adopt.Adopter).PutSettings)),
+	define[state.PutSettings](35, anyMember, idempotent, onVerifier((*accept.Verifier).PutSettings)),
 
 	// Changes of the cluster. The handler of Join checks its join token.
 	define[members.Join](40, anyMember, notIdempotent, onManager((*members.Manager).Join)),
@@ -114,14 +114,14 @@ func idempotent[Q any](Q) bool               { return true }
 func notIdempotent[Q any](Q) bool            { return false }
 func idempotentWithKey(q leader.Events) bool { return q.Key != "" }
 
-// onAdopter runs a method of the adopter once the leader's clock is confirmed, because that clock judges signed times. A node sees the
+// onVerifier runs a method of the verifier once the leader's clock is confirmed, because that clock judges signed times. A node sees the
 // result once it has applied the reply's index.
-func onAdopter[Q any](method func(*adopt.Adopter, context.Context, Q) (state.Reply, error)) handler[Q] {
+func onVerifier[Q any](method func(*accept.Verifier, context.Context, Q) (state.Reply, error)) handler[Q] {
 	return func(ctx context.Context, r *Registry, q Q) (state.Reply, error) {
 		if err := r.leader.Clocks.Check(ctx); err != nil {
 			return state.Refusal(err)
 		}
-		reply, err := method(r.adopter, ctx, q)
+		reply, err := method(r.verifier, ctx, q)
 		switch {
 		case reply.Outcome != state.Applied: // the reply already describes err
 			return reply, nil

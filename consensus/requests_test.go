@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/internal/leader"
 	"github.com/hutong-project/hutong/consensus/internal/members"
 	"github.com/hutong-project/hutong/consensus/internal/replica"
@@ -56,13 +56,13 @@ var sampleRequests = []struct {
 	tokens     []string
 	idempotent bool
 }{
-	{adopt.National{}, allTokens, true},
-	{adopt.List{}, allTokens, true},
-	{adopt.Batch{}, allTokens, true},
-	{adopt.Update{}, allTokens, true},
-	{adopt.Leaves{}, allTokens, true},
+	{accept.National{}, allTokens, true},
+	{accept.List{}, allTokens, true},
+	{accept.Batch{}, allTokens, true},
+	{accept.Update{}, allTokens, true},
+	{accept.Leaves{}, allTokens, true},
 	{evidence.Proof{}, allTokens, true},
-	{adopt.SignedHeartbeat{}, allTokens, true},
+	{accept.SignedHeartbeat{}, allTokens, true},
 	{statuslog.Heartbeat{Authority: "police"}, policeTokens, true},
 	{statuslog.Heartbeat{}, nil, true},
 	{leader.Events{Authority: "police"}, policeTokens, false},
@@ -112,7 +112,7 @@ func (l directLink) Call(ctx context.Context, _, kind string, request []byte) ([
 	return l.to.core.Calls().Table().Serve(ctx, "n2", kind, request)
 }
 
-// A request is the struct that an exported method of the adopter, the manager or the operator takes after its context.
+// A request is the struct that an exported method of the verifier, the manager or the operator takes after its context.
 func TestEveryRequestHasARow(t *testing.T) {
 	unseen := map[reflect.Type]bool{}
 	numbers := map[uint8]bool{0: true} // an empty envelope must select no row
@@ -123,7 +123,7 @@ func TestEveryRequestHasARow(t *testing.T) {
 		numbers[row.number], unseen[row.body] = true, true
 	}
 	delete(unseen, reflect.TypeFor[commitIndex]()) // its handler is in this package
-	for _, part := range []any{&adopt.Adopter{}, &members.Manager{}, &leader.Operator{}} {
+	for _, part := range []any{&accept.Verifier{}, &members.Manager{}, &leader.Operator{}} {
 		for m := range reflect.TypeOf(part).Methods() {
 			if m.Type.NumIn() != 3 || m.Type.In(2).Kind() != reflect.Struct {
 				continue

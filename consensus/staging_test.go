@@ -93,7 +93,7 @@ func TestStagedLeavesStay(t *testing.T) {
 		if err := next.StageLeaves(t.Context(), stretch(u, p, 13, 18)); err != nil {
 			t.Fatal(err)
 		}
-		if err := next.AdoptUpdate(t.Context(), stretch(u, p, 18, 26)); err != nil {
+		if err := next.AcceptUpdate(t.Context(), stretch(u, p, 18, 26)); err != nil {
 			t.Fatal(err)
 		}
 		for _, handle := range []string{"1", "10", "14", "20", "late", "26"} {
@@ -106,7 +106,7 @@ func TestStagedLeavesStay(t *testing.T) {
 	})
 }
 
-// A leaf whose key was unknown when it was staged counts when the head that is adopted pins a list with the key.
+// A leaf whose key was unknown when it was staged counts when the head that is accepted pins a list with the key.
 func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -126,7 +126,7 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: consensustest.Key("late").Public()})
 		})
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, second, 1)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, second, 1)); err != nil {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, consensustest.Revoked("a"), 1)
@@ -158,7 +158,7 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				}
 				first := u
 				first.Head, first.From, first.Leaves = lower.Raw, 21, nil
-				if err := m.AdoptUpdate(t.Context(), first); err != nil {
+				if err := m.AcceptUpdate(t.Context(), first); err != nil {
 					t.Fatal(err)
 				}
 				v := m.View().Provinces[foreign]
@@ -171,15 +171,15 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					if v.Staged.Size != 0 {
 						t.Errorf("staged = %d leaves, want none: they are older than the head that lacks them", v.Staged.Size)
 					}
-					if got := codeOf(m.AdoptUpdate(t.Context(), stretch(u, p, 21, 31))); got != trust.Rollback {
-						t.Errorf("AdoptUpdate(leaves older than the head that lacked them) = %q, want %q", got, trust.Rollback)
+					if got := codeOf(m.AcceptUpdate(t.Context(), stretch(u, p, 21, 31))); got != trust.Rollback {
+						t.Errorf("AcceptUpdate(leaves older than the head that lacked them) = %q, want %q", got, trust.Rollback)
 					}
 					return
 				}
 				if v.Staged.Size != 30 || v.Staged.Root != treeOf(p, 30).Root() {
 					t.Errorf("staged = %d leaves, want 30 with their root", v.Staged.Size)
 				}
-				if err := m.AdoptUpdate(t.Context(), stretch(u, p, 30, 31)); err != nil {
+				if err := m.AcceptUpdate(t.Context(), stretch(u, p, 30, 31)); err != nil {
 					t.Fatal(err)
 				}
 				checkEvents(t, m, foreign, consensustest.Revoked("31"), 1)
@@ -208,7 +208,7 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 		if err := m.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
-		if err := m.AdoptUpdate(t.Context(), u); err != nil {
+		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, consensustest.Revoked("20"), 1)
@@ -228,7 +228,7 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 		if staged(m).Size != 0 || m.digest(t) == before {
 			t.Errorf("staged = %d leaves after a call without leaves, want none", staged(m).Size)
 		}
-		if err := m.AdoptUpdate(t.Context(), u); err != nil {
+		if err := m.AcceptUpdate(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
 	})
@@ -251,7 +251,7 @@ func TestSubtreesServed(t *testing.T) {
 		if s, err := m.Subtree(foreign, 16, 2, 0, 1<<20); s != nil || err != nil {
 			t.Errorf("Subtree of staged leaves = %v, %v; want none", s, err)
 		}
-		if err := m.AdoptUpdate(t.Context(), stretch(u, p, 19, 45)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), stretch(u, p, 19, 45)); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 21 {

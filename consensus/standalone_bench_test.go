@@ -11,13 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// BenchmarkAdopt adopts updates of 65,536 events on a real disk; -benchtime 153x makes ten million. After each update a reader opens the
+// BenchmarkAccept accepts updates of 65,536 events on a real disk; -benchtime 153x makes ten million. After each update a reader opens the
 // folder, amid flushes and compactions, and must find the last event.
-func BenchmarkAdopt(b *testing.B) {
+func BenchmarkAccept(b *testing.B) {
 	w := newWorld(b)
 	w.cfg.FS, w.cfg.Dir = nil, b.TempDir()
 	r := w.open()
-	w.check(r.AdoptUpdate(b.Context(), w.revoke()))
+	w.check(r.AcceptUpdate(b.Context(), w.revoke()))
 	events, n, slowest := make([]statuslog.Event, statuslog.MaxEvents), 0, time.Duration(0)
 	for b.Loop() {
 		b.StopTimer()
@@ -31,7 +31,7 @@ func BenchmarkAdopt(b *testing.B) {
 		}
 		u := registry.Update{Province: code, Head: w.p.NextHead(start, nil).Raw, From: from, Leaves: w.p.Leaves}
 		b.StartTimer()
-		w.check(r.AdoptUpdate(b.Context(), u))
+		w.check(r.AcceptUpdate(b.Context(), u))
 
 		b.StopTimer()
 		begun := time.Now()

@@ -29,19 +29,19 @@ func invented(handle string) statuslog.Entry {
 func TestCutEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	witness := w.open()
-	w.check(witness.AdoptUpdate(ctx, w.revoke("again", "lost")))
+	w.check(witness.AcceptUpdate(ctx, w.revoke("again", "lost")))
 	w.p.Restart()
 	w.nextEntry(func(e *national.Province) { e.Epoch, e.LogState = 2, &national.LogState{Root: w.p.Tree.Root()} })
 	w.p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 	next := w.revoke("again")
-	w.check(witness.AdoptNational(ctx, w.Raws()))
-	w.check(witness.AdoptUpdate(ctx, next))
+	w.check(witness.AcceptNational(ctx, w.Raws()))
+	w.check(witness.AcceptUpdate(ctx, next))
 	honest, _ := cutOf(witness)
 
 	w.cfg.FS = vfs.NewMem()
 	late := w.open()
-	w.check(late.AdoptCut(ctx, code, honest))
-	w.check(late.AdoptUpdate(ctx, next))
+	w.check(late.ImportCut(ctx, code, honest))
+	w.check(late.AcceptUpdate(ctx, next))
 	w.check(late.Close())
 	late = w.open()
 
@@ -51,7 +51,7 @@ func TestCutEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 
 			_, before := cutOf(r)
-			w.check(r.AdoptCut(ctx, code, []statuslog.Entry{invented("again"), invented("innocent")}))
+			w.check(r.ImportCut(ctx, code, []statuslog.Entry{invented("again"), invented("innocent")}))
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)
 			if _, after := cutOf(r); after == before {
@@ -61,13 +61,13 @@ func TestCutEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 				wantStatus(t, r, "lost", statuslog.StatusInDoubt)
 			}
 
-			w.check(r.AdoptCut(ctx, code, honest))
+			w.check(r.ImportCut(ctx, code, honest))
 			wantStatus(t, r, "innocent", 0)
 			if got, _ := cutOf(r); !slices.Equal(got, honest) {
 				t.Errorf("CutEvents() = %+v, want %+v", got, honest)
 			}
 			applied := r.View().Applied
-			if w.check(r.AdoptCut(ctx, code, honest)); r.View().Applied != applied {
+			if w.check(r.ImportCut(ctx, code, honest)); r.View().Applied != applied {
 				t.Error("an unchanged report is written again")
 			}
 		})
@@ -88,8 +88,8 @@ func TestMalformedCutEvents(t *testing.T) {
 	} {
 		e := invented("a")
 		change(&e)
-		w.wantRefusal(name, r.AdoptCut(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
+		w.wantRefusal(name, r.ImportCut(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
 	}
-	w.wantRefusal("too many", r.AdoptCut(t.Context(), code, make([]statuslog.Entry, state.MaxReportedCut+1)), trust.TooLarge)
-	w.wantRefusal("another province", r.AdoptCut(t.Context(), "110000", []statuslog.Entry{invented("a")}), trust.UnknownProvince)
+	w.wantRefusal("too many", r.ImportCut(t.Context(), code, make([]statuslog.Entry, state.MaxReportedCut+1)), trust.TooLarge)
+	w.wantRefusal("another province", r.ImportCut(t.Context(), "110000", []statuslog.Entry{invented("a")}), trust.UnknownProvince)
 }

@@ -15,23 +15,23 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Readers open the folder while the mirror writes, restarts and thereby replaces its files. Each sees all that was adopted before.
+// Readers open the folder while the mirror writes, restarts and thereby replaces its files. Each sees all that was accepted before.
 func TestReadWhileTheMirrorWrites(t *testing.T) {
 	for name, keys := range map[string]*atrest.Keys{"plain": nil, "encrypted": must(atrest.NewKeys(consensustest.Key("storage")))} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.cfg.FS, w.cfg.Dir, w.cfg.Storage = nil, t.TempDir(), keys
 			r := w.open()
-			w.check(r.AdoptUpdate(t.Context(), w.revoke("0")))
+			w.check(r.AcceptUpdate(t.Context(), w.revoke("0")))
 			first := must(standalone.Read(w.cfg.Dir, standalone.Config{Storage: keys}))
 			defer first.Close()
-			var adopted atomic.Int64
+			var accepted atomic.Int64
 			const last = 24
 			var readers sync.WaitGroup
 			for range 2 {
 				readers.Go(func() {
 					for n := int64(0); n < last && !t.Failed(); runtime.Gosched() {
-						n = adopted.Load()
+						n = accepted.Load()
 						reader, err := standalone.Read(w.cfg.Dir, w.cfg)
 						if err != nil {
 							t.Error(err)
@@ -43,8 +43,8 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 				})
 			}
 			for n := int64(1); n <= last; n++ {
-				w.check(r.AdoptUpdate(t.Context(), w.revoke(fmt.Sprint(n))))
-				if adopted.Store(n); n%4 == 0 {
+				w.check(r.AcceptUpdate(t.Context(), w.revoke(fmt.Sprint(n))))
+				if accepted.Store(n); n%4 == 0 {
 					w.check(r.Close())
 					r = w.open()
 				}

@@ -51,7 +51,7 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 	running.Store(r)
 	old := w.revoke()
 	for i := range 3 {
-		w.check(r.AdoptUpdate(t.Context(), w.revoke(fmt.Sprint(i))))
+		w.check(r.AcceptUpdate(t.Context(), w.revoke(fmt.Sprint(i))))
 	}
 	mu.Lock()
 	note()
@@ -63,7 +63,7 @@ func TestPowerLossUnlearnsNothing(t *testing.T) {
 		r := w.open()
 		if c.seen > 0 {
 			wantStatus(t, r, fmt.Sprint(c.seen-1), statuslog.StatusRevoked)
-			w.wantRefusal("an older head", r.AdoptUpdate(t.Context(), old), trust.Rollback)
+			w.wantRefusal("an older head", r.AcceptUpdate(t.Context(), old), trust.Rollback)
 		}
 		w.check(r.Close())
 	}
@@ -81,9 +81,9 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	exits := make(chan int, 8)
 	w.cfg.Exit = func(code int) { exits <- code }
 	r := must(standalone.Open(w.cfg)) // never closed, like the database of a process that exits
-	w.check(r.AdoptNational(t.Context(), w.Raws()))
+	w.check(r.AcceptNational(t.Context(), w.Raws()))
 	broken.Store(true)
-	go func() { t.Errorf("AdoptUpdate() returned %v", r.AdoptUpdate(t.Context(), w.revoke("a"))) }()
+	go func() { t.Errorf("AcceptUpdate() returned %v", r.AcceptUpdate(t.Context(), w.revoke("a"))) }()
 	var stop *replica.StopError
 	if code, err := <-exits, r.Run(t.Context()); code != replica.ExitStorage || !errors.As(err, &stop) || r.View().National != nil {
 		t.Errorf("exit code %d, Run() = %v, national list %v; want %d, a StopError and none", code, err, r.View().National, replica.ExitStorage)
@@ -116,12 +116,12 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	free.Store(2 * leastRoom)
 	w.cfg.FS = tight(w.disk, &free)
 	r := w.open()
-	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
+	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
 	next := w.revoke("b")
 	wantFull := func() {
 		t.Helper()
-		if err := r.AdoptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrFull) || r.Health().Disk == "" {
-			t.Errorf("AdoptUpdate() = %v with health %q, want %v", err, r.Health().Disk, standalone.ErrFull)
+		if err := r.AcceptUpdate(t.Context(), next); !errors.Is(err, standalone.ErrFull) || r.Health().Disk == "" {
+			t.Errorf("AcceptUpdate() = %v with health %q, want %v", err, r.Health().Disk, standalone.ErrFull)
 		}
 		wantStatus(t, r, "a", statuslog.StatusRevoked)
 	}
@@ -136,7 +136,7 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	defer before.Close()
 
 	free.Store(2 * leastRoom)
-	w.check(r.AdoptUpdate(t.Context(), next))
+	w.check(r.AcceptUpdate(t.Context(), next))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
 	if leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revoked("a").Subject); len(leaves) != 1 || r.Health().Disk != "" {
 		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem", len(leaves), err, r.Health().Disk)
@@ -173,7 +173,7 @@ func TestMistypedPinIsCorrected(t *testing.T) {
 	mistyped := w.cfg
 	mistyped.Pin[0] ^= 1
 	r := must(standalone.Open(mistyped))
-	w.wantRefusal("the national lists under a mistyped pin", r.AdoptNational(t.Context(), w.Raws()), trust.NotPinned)
+	w.wantRefusal("the national lists under a mistyped pin", r.AcceptNational(t.Context(), w.Raws()), trust.NotPinned)
 	if _, err := standalone.Open(w.cfg); !errors.Is(err, datadir.ErrWrong) {
 		t.Errorf("Open() beside the running mirror = %v, want %v", err, datadir.ErrWrong)
 	}
@@ -189,7 +189,7 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 			w.cfg.FS, w.cfg.Dir, w.cfg.Exit = nil, t.TempDir(), func(int) {}
 			for _, handle := range []string{"in a table", "in the log"} {
 				r := w.open()
-				w.check(r.AdoptUpdate(t.Context(), w.revoke(handle)))
+				w.check(r.AcceptUpdate(t.Context(), w.revoke(handle)))
 				w.check(r.Close())
 			}
 			for _, path := range must(filepath.Glob(filepath.Join(w.cfg.Dir, "registry", "state", pattern))) {
@@ -211,7 +211,7 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 func TestReadChangesNothing(t *testing.T) {
 	w := newWorld(t)
 	r := w.open()
-	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
+	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
 	w.check(r.Close())
 	w.cfg.FS = consensustest.NewFaultyFS(w.disk, func(op consensustest.Op) consensustest.Fault {
 		t.Errorf("Read() causes %s", op)
@@ -219,8 +219,8 @@ func TestReadChangesNothing(t *testing.T) {
 	})
 	r = must(standalone.Read(w.cfg.Dir, w.cfg))
 	wantStatus(t, r, "a", statuslog.StatusRevoked)
-	if err := r.AdoptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, standalone.ErrReadOnly) {
-		t.Errorf("AdoptUpdate() = %v, want %v", err, standalone.ErrReadOnly)
+	if err := r.AcceptUpdate(t.Context(), w.revoke("b")); !errors.Is(err, standalone.ErrReadOnly) {
+		t.Errorf("AcceptUpdate() = %v, want %v", err, standalone.ErrReadOnly)
 	}
 	w.check(r.Close())
 }

@@ -51,7 +51,7 @@ func (w *world) open() *standalone.Registry {
 	r, err := standalone.Open(w.cfg)
 	w.check(err)
 	w.t.Cleanup(func() { r.Close() })
-	w.check(r.AdoptNational(w.t.Context(), w.Raws()))
+	w.check(r.AcceptNational(w.t.Context(), w.Raws()))
 	return r
 }
 

@@ -67,7 +67,7 @@ func TestThreeNodesOverTCP(t *testing.T) {
 		run(r)
 	}
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AdoptNational(ctx, w.Raws()) }); err != nil {
+	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.Raws()) }); err != nil {
 		t.Fatal(err)
 	}
 	list := w.Provinces[own].NextList(nil).Raw
@@ -179,7 +179,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 		running.Go(func() { r.Run(ctx) })
 	}
 	leader := leaderOf(t, ctx, nodes)
-	if err := insist(ctx, func() error { return nodes[leader].AdoptNational(ctx, w.Raws()) }); err != nil {
+	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.Raws()) }); err != nil {
 		t.Fatal(err)
 	}
 	d := nodes[leader].Reading()

@@ -41,7 +41,7 @@ func update(p *consensustest.Province, l *list.Document, from uint64) registry.U
 	return u
 }
 
-func TestAdoptUpdate(t *testing.T) {
+func TestAcceptUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
@@ -52,7 +52,7 @@ func TestAdoptUpdate(t *testing.T) {
 		p.NextHead(now(), nil)
 		f := c.follower()
 		for range 2 { // the repetition has no effect
-			if err := f.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := f.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -60,13 +60,13 @@ func TestAdoptUpdate(t *testing.T) {
 		time.Sleep(time.Second)
 		p.Append(now(), p.Batch(2, consensustest.Revoked("b")))
 		p.NextHead(now(), nil)
-		if err := f.AdoptUpdate(t.Context(), update(p, nil, 1)); err != nil {
+		if err := f.AcceptUpdate(t.Context(), update(p, nil, 1)); err != nil {
 			t.Fatal(err)
 		}
 		checkEvents(t, f, foreign, consensustest.Revoked("b"), 1)
 		v := f.View().Provinces[foreign]
 		if v.Log.Size != 2 || v.Log.Root != p.Tree.Root() || v.Head.Digest != p.Heads[1].Digest {
-			t.Errorf("adopted log %d %s under head %d, want 2 %s under 2", v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
+			t.Errorf("accepted log %d %s under head %d, want 2 %s under 2", v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
 		}
 		leaves, err := f.Leaves(foreign, 0, 100, 1<<20)
 		if err != nil || fmt.Sprint(leaves) != fmt.Sprint(p.Leaves) {
@@ -91,8 +91,8 @@ func checkEvents(t *testing.T, m *node, p trust.Province, e statuslog.Event, wan
 	}
 }
 
-// Each bad update is refused with its reason and changes nothing; afterwards the good one is still adopted.
-func TestAdoptUpdateRefuses(t *testing.T) {
+// Each bad update is refused with its reason and changes nothing; afterwards the good one is still accepted.
+func TestAcceptUpdateRefuses(t *testing.T) {
 	stranger := consensustest.Key("stranger")
 	resign := func(h head.Head, k *sm2sig.PrivateKey) []byte { return consensustest.Must(h.Sign(k)) }
 	cases := []struct {
@@ -192,7 +192,7 @@ func TestAdoptUpdateRefuses(t *testing.T) {
 		p.Append(now(), p.Batch(1, consensustest.Revoked("a")))
 		p.NextHead(now(), nil)
 		m := c.leader()
-		if err := m.AdoptUpdate(t.Context(), update(p, first, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, first, 0)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -201,21 +201,21 @@ func TestAdoptUpdateRefuses(t *testing.T) {
 		p.NextHead(now(), nil)
 		good := update(p, second, 1)
 		for _, tc := range cases {
-			err := m.AdoptUpdate(t.Context(), tc.make(c, p, good))
+			err := m.AcceptUpdate(t.Context(), tc.make(c, p, good))
 			if got := codeOf(err); got != tc.want {
-				t.Errorf("AdoptUpdate(%s) = %v, want %s", tc.name, err, tc.want)
+				t.Errorf("AcceptUpdate(%s) = %v, want %s", tc.name, err, tc.want)
 			}
 			v := m.View().Provinces[foreign]
 			if v.Head.Sequence != 1 || v.Log.Size != 1 || v.List.Digest != first.Digest {
-				t.Fatalf("after AdoptUpdate(%s): head %d, log %d, list %d; want 1, 1, 1", tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
+				t.Fatalf("after AcceptUpdate(%s): head %d, log %d, list %d; want 1, 1, 1", tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
 			}
 			checkEvents(t, m, foreign, consensustest.Revoked("other"), 0)
 		}
-		if err := m.AdoptUpdate(t.Context(), good); err != nil {
+		if err := m.AcceptUpdate(t.Context(), good); err != nil {
 			t.Fatal(err)
 		}
-		if got := codeOf(m.AdoptUpdate(t.Context(), registry.Update{Province: foreign, Head: p.Heads[0].Raw, List: first.Raw})); got != trust.Rollback {
-			t.Errorf("AdoptUpdate(the head before) = %q, want %q", got, trust.Rollback)
+		if got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: p.Heads[0].Raw, List: first.Raw})); got != trust.Rollback {
+			t.Errorf("AcceptUpdate(the head before) = %q, want %q", got, trust.Rollback)
 		}
 	})
 }
@@ -241,19 +241,19 @@ func TestEquivocationIsKept(t *testing.T) {
 		l := p.NextList(nil)
 		first := p.NextHead(now(), nil)
 		m := c.follower()
-		if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 			t.Fatal(err)
 		}
 		other := first.Head
 		other.Issued++
 		time.Sleep(2 * time.Second)
 		raw := consensustest.Must(other.Sign(p.HeadKey()))
-		if got := codeOf(m.AdoptUpdate(t.Context(), registry.Update{Province: foreign, Head: raw})); got != trust.Equivocation {
-			t.Errorf("AdoptUpdate(another head 1) = %q, want %q", got, trust.Equivocation)
+		if got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: raw})); got != trust.Equivocation {
+			t.Errorf("AcceptUpdate(another head 1) = %q, want %q", got, trust.Equivocation)
 		}
 		p.NextHead(now(), nil)
-		if got := codeOf(m.AdoptUpdate(t.Context(), update(p, nil, 0))); got != trust.Equivocation {
-			t.Errorf("AdoptUpdate(head 2 of a province that contradicted itself) = %q, want %q", got, trust.Equivocation)
+		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 0))); got != trust.Equivocation {
+			t.Errorf("AcceptUpdate(head 2 of a province that contradicted itself) = %q, want %q", got, trust.Equivocation)
 		}
 		c.checkEqual()
 		for _, m := range c.nodes {
@@ -271,12 +271,12 @@ func TestEquivocationIsKept(t *testing.T) {
 				}
 			}
 		})
-		if err := m.AdoptNational(t.Context(), c.world.Raws()); err != nil {
+		if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
 		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		p.NextHead(now(), nil)
-		if err := m.AdoptUpdate(t.Context(), update(p, next, 0)); err != nil {
+		if err := m.AcceptUpdate(t.Context(), update(p, next, 0)); err != nil {
 			t.Fatal(err)
 		}
 		if v := m.View().Provinces[foreign]; v.Equivocation != nil || v.Head.Epoch != 2 {
@@ -296,8 +296,8 @@ func TestWritesAreRefused(t *testing.T) {
 			t.Errorf("AppendBatch() before a national list = %v, want %s", err, trust.NotReady)
 		}
 		foreignList := c.world.NextNational(func(l *national.List) {})
-		if err := m.AdoptNational(t.Context(), [][]byte{foreignList.Raw}); codeOf(err) != trust.NotPinned {
-			t.Errorf("AdoptNational(not the pinned one) = %v, want %s", err, trust.NotPinned)
+		if err := m.AcceptNational(t.Context(), [][]byte{foreignList.Raw}); codeOf(err) != trust.NotPinned {
+			t.Errorf("AcceptNational(not the pinned one) = %v, want %s", err, trust.NotPinned)
 		}
 		c.begin()
 		batch := func(by *sm2sig.PrivateKey, change func(*statuslog.Batch)) []byte {
@@ -368,14 +368,14 @@ func TestOlderListIsRefused(t *testing.T) {
 		for range 2 {
 			l := p.NextList(nil)
 			p.NextHead(now(), nil)
-			if err := m.AdoptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Minute)
 		}
 		p.NextHead(now(), func(h *head.Head) { h.TrustList = p.Heads[0].TrustList })
-		if err := m.AdoptUpdate(t.Context(), update(p, p.Lists[0], 0)); codeOf(err) != trust.Equivocation { // it contradicts the head before
-			t.Errorf("AdoptUpdate(a new head that pins the list before) = %v, want %s", err, trust.Equivocation)
+		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); codeOf(err) != trust.Equivocation { // it contradicts the head before
+			t.Errorf("AcceptUpdate(a new head that pins the list before) = %v, want %s", err, trust.Equivocation)
 		}
 		for _, code := range []trust.Province{own, foreign} {
 			if got := m.View().Provinces[code].List.Number; got != 2 {

@@ -29,7 +29,7 @@ func TestAdmission(t *testing.T) {
 	day := must(peer.IDFromPublicKey(identityOf("day").GetPublic()))
 	reg := w.at[sh].reg
 	second := w.publishNational(suspend(gd))
-	if err := reg.AdoptNational(t.Context(), [][]byte{second}); err != nil {
+	if err := reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 		t.Fatal(err)
 	}
 	doc := must(list.Read(must((&list.List{
@@ -132,7 +132,7 @@ func TestNationalListComesFromAnySource(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		second := w.publishNational(func(*national.List) {})
-		if err := w.at[sh].reg.AdoptNational(t.Context(), [][]byte{second}); err != nil {
+		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 			t.Fatal(err)
 		}
 		w.at[sh].reg.setLeading(false)

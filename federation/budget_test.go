@@ -53,7 +53,7 @@ func TestPeerBudget(t *testing.T) {
 	})
 }
 
-// A province that signs a large trust list with every head hits its quota and delays no other. Its last list is adopted later.
+// A province that signs a large trust list with every head hits its quota and delays no other. Its last list is accepted later.
 func TestBudgetOfTrustLists(t *testing.T) {
 	kept := provinceLists
 	provinceLists = admission.PerMinute(1 << 10) // 60 KiB at once: large lists are slow to sign

@@ -22,7 +22,7 @@ const (
 	// workers bounds the concurrent subtree requests for one log.
 	workers = 4
 	// stageBytes bounds the leaves of one StageLeaves call, which the registry splits and pipelines. lastBytes bounds the leaves of the
-	// update that adopts the head.
+	// update that accepts the head.
 	stageBytes = 8 << 20
 	lastBytes  = 2 << 20
 	// minFill is the minimum size of a partial response. It stops a source from sending single leaves.
@@ -33,7 +33,7 @@ const (
 )
 
 // A catchUp fetches the leaves between the registry's log and the log that a head pins. Workers fetch subtrees from several sources and
-// verify each against the pinned root. Contiguous leaves are staged in log order, and the last ones go into the update that adopts the
+// verify each against the pinned root. Contiguous leaves are staged in log order, and the last ones go into the update that accepts the
 // head.
 type catchUp struct {
 	fetcher *fetcher

@@ -42,15 +42,15 @@ func away(t *testing.T, leaves [][]byte) *absence {
 		w.at[code].reg.setLeading(false)
 		w.at[code].addHost()
 		if code != sh && code != zj {
-			w.at[code].reg.adoptAll(truth, w.at[sh].reg)
+			w.at[code].reg.acceptAll(truth, w.at[sh].reg)
 		}
 	}
 	w.linkAll()
 	return &absence{world: w, late: w.at[zj], truth: w.at[sh].reg}
 }
 
-// adoptAll lets r hold what a province has, without checks.
-func (r *fakeRegistry) adoptAll(p *registry.Province, from *fakeRegistry) {
+// acceptAll lets r hold what a province has, without checks.
+func (r *fakeRegistry) acceptAll(p *registry.Province, from *fakeRegistry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	tree := from.trees[p.Code].Clone()

@@ -17,7 +17,7 @@ type confirmation struct {
 	at          time.Time
 }
 
-// confirm records that the target has adopted doc. The caller holds pusher.mu.
+// confirm records that the target has accepted doc. The caller holds pusher.mu.
 func (t *target) confirm(doc *head.Document) {
 	t.owing = time.Time{}
 	confirmations := t.confirmations
@@ -50,7 +50,7 @@ func (n *Node) Confirmations(epoch, size uint64) map[trust.Province]time.Time {
 // confirmTimeout is how long a province may leave all heads unconfirmed before Progress ignores it.
 const confirmTimeout = time.Minute
 
-// stillWorking records that the target spent a whole push on fetching and adopting. It keeps taking part: if Progress ignored the
+// stillWorking records that the target spent a whole push on fetching and accepting. It keeps taking part: if Progress ignored the
 // provinces that are far behind, writers would have no limit and could keep them behind.
 func (p *pusher) stillWorking(t *target) {
 	p.mu.Lock()

@@ -7,5 +7,5 @@
 // Only listed peers of other provinces are served. All input is bounded in size, time, memory and number before it is parsed, and
 // one slow or lying peer delays no other province.
 //
-// The channel confers no trust: the Registry adopts or refuses each update as a whole. The package does not store, sign or judge.
+// The channel confers no trust: the Registry accepts or refuses each update as a whole. The package does not store, sign or judge.
 package federation

@@ -29,12 +29,12 @@ func (f *fetcher) fetchProofs(ctx context.Context, source peer.ID, docs []*head.
 			continue
 		}
 		if err := f.fetchProof(ctx, source, doc); err != nil {
-			f.log.Info("proof of equivocation not adopted", "peer", source, "province", doc.Province, "error", err)
+			f.log.Info("proof of equivocation not accepted", "peer", source, "province", doc.Province, "error", err)
 		}
 	}
 }
 
-// wantsProof reports whether a proof about doc's epoch is needed. A head of that epoch must be held first, because none is adopted
+// wantsProof reports whether a proof about doc's epoch is needed. A head of that epoch must be held first, because none is accepted
 // after the proof.
 func (f *fetcher) wantsProof(doc *head.Document) bool {
 	entry, held := lookup(f.registry, doc.Province)
@@ -56,7 +56,7 @@ func (f *fetcher) fetchProof(ctx context.Context, source peer.ID, doc *head.Docu
 		f.report.blameHome(source, err)
 		return err
 	}
-	if err := f.adoptProof(ctx, proof); refusalCode(err) != trust.Equivocation {
+	if err := f.acceptProof(ctx, proof); refusalCode(err) != trust.Equivocation {
 		if _, refused := trust.AsRefusal(err); refused {
 			f.report.blameHome(source, err)
 		}
@@ -76,10 +76,10 @@ func oneProof(raw []byte, code trust.Province) (evidence.Proof, error) {
 	return file.Proofs[0], nil
 }
 
-// adoptProof passes a proof to the registry, which verifies it. On success it records and returns the Equivocation refusal that applies
+// acceptProof passes a proof to the registry, which verifies it. On success it records and returns the Equivocation refusal that applies
 // to all further heads of the epoch.
-func (f *fetcher) adoptProof(ctx context.Context, proof evidence.Proof) error {
-	if err := f.registry.AdoptProof(ctx, proof); err != nil {
+func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
+	if err := f.registry.AcceptProof(ctx, proof); err != nil {
 		return err
 	}
 	err := trust.Refuse(trust.Equivocation, "%s contradicted itself, as a proof of kind %s shows", proof.Province, proof.Kind)
@@ -95,7 +95,7 @@ func rootDiffers(err error) bool {
 }
 
 // proveFork searches for the first leaf at which the log pinned by c differs from the held log. It requests only single leaves with
-// their paths. If it finds one, it returns the result of adoptProof. It returns nil if one log is a prefix of the other.
+// their paths. If it finds one, it returns the result of acceptProof. It returns nil if one log is a prefix of the other.
 func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 	entry, held := lookup(f.registry, c.doc.Province)
 	if entry == nil || held == nil || held.Head == nil || held.Equivocation != nil || held.Head.Epoch != c.doc.Epoch {
@@ -112,7 +112,7 @@ func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 			return nil
 		}
 		found := registry.Evidence{A: held.Head, B: c.doc, Fork: fork}
-		return f.adoptProof(ctx, found.Proof())
+		return f.acceptProof(ctx, found.Proof())
 	}
 	return last
 }

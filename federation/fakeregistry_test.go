@@ -40,10 +40,10 @@ type fakeRegistry struct {
 	stagings int
 	stagedUp map[trust.Province]int // leaves that were staged and not held yet, in all
 	served   int                    // leaves handed out in subtrees
-	adopted  []uint64               // sequences adopted from elsewhere, in order
+	accepted []uint64               // sequences accepted from elsewhere, in order
 	largest  int                    // bytes of leaves in the largest single call
 	proved   int                    // proofs taken
-	// hold, when set, is called without the lock at the start of each AdoptUpdate.
+	// hold, when set, is called without the lock at the start of each AcceptUpdate.
 	hold func(ctx context.Context, u registry.Update) error
 	// confirmed, when set, is called without the lock by PeerConfirmed.
 	confirmed func()
@@ -174,7 +174,7 @@ func (r *fakeRegistry) Leaves(p trust.Province, from, to uint64, maxBytes int) (
 	return wire.Fit(held[from:min(to, uint64(len(held)))], maxBytes), nil
 }
 
-func (r *fakeRegistry) AdoptNational(_ context.Context, chain [][]byte) error {
+func (r *fakeRegistry) AcceptNational(_ context.Context, chain [][]byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, raw := range chain {
@@ -214,7 +214,7 @@ func (r *fakeRegistry) AdoptNational(_ context.Context, chain [][]byte) error {
 	return nil
 }
 
-func (r *fakeRegistry) AdoptUpdate(ctx context.Context, u registry.Update) error {
+func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 	r.mu.Lock()
 	hold := r.hold
 	r.mu.Unlock()
@@ -275,7 +275,7 @@ func (r *fakeRegistry) AdoptUpdate(ctx context.Context, u registry.Update) error
 	r.leaves[u.Province] = append(r.leaves[u.Province], run...)
 	delete(r.staged, u.Province)
 	r.lists[evaluated.Digest] = evaluated.Raw()
-	r.adopted = append(r.adopted, doc.Sequence)
+	r.accepted = append(r.accepted, doc.Sequence)
 	r.change(u.Province, func(p *registry.Province) {
 		p.Head, p.List = doc, evaluated
 		p.Log, p.Staged = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}, registry.LogInfo{}
@@ -283,7 +283,7 @@ func (r *fakeRegistry) AdoptUpdate(ctx context.Context, u registry.Update) error
 	return nil
 }
 
-func (r *fakeRegistry) AdoptProof(_ context.Context, proof evidence.Proof) error {
+func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held := r.view.Provinces[proof.Province]
@@ -414,7 +414,7 @@ func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
 	return &wire.LogResponse{}
 }
 
-// setList signs and adopts the own province's next trust list; a head follows with cut.
+// setList signs and accepts the own province's next trust list; a head follows with cut.
 func (r *fakeRegistry) setList(edit func(*list.List)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

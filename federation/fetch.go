@@ -53,11 +53,11 @@ const copyInterval = time.Minute
 // copyTimeout bounds one such search.
 const copyTimeout = 10 * time.Second
 
-// fetch fetches the missing data that a checked head pins, the trust list first, and has the head adopted. Calls for one province
+// fetch fetches the missing data that a checked head pins, the trust list first, and has the head accepted. Calls for one province
 // must not overlap.
 func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 	if c.evidence {
-		return resultOf(f.adopt(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Verified: c.verified}))
+		return resultOf(f.accept(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Verified: c.verified}))
 	}
 	entry, held := lookup(f.registry, c.doc.Province)
 	if entry == nil {
@@ -82,10 +82,10 @@ func (f *fetcher) holds(doc *head.Document) bool {
 	return held != nil && held.Head != nil && (held.Head.Digest == doc.Digest || older(doc, held.Head))
 }
 
-// adopt passes an update to the registry. A follower's view may show it slightly later.
-func (f *fetcher) adopt(ctx context.Context, update registry.Update) error {
-	if err := f.registry.AdoptUpdate(ctx, update); err != nil {
-		return fmt.Errorf("adopting a head of %s: %w", update.Province, err)
+// accept passes an update to the registry. A follower's view may show it slightly later.
+func (f *fetcher) accept(ctx context.Context, update registry.Update) error {
+	if err := f.registry.AcceptUpdate(ctx, update); err != nil {
+		return fmt.Errorf("accepting a head of %s: %w", update.Province, err)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (f *fetcher) listFrom(ctx context.Context, source peer.ID, entry *national.
 }
 
 // completeList looks for a copy of the held list that is signed by keys still listed, because a relay may have omitted signatures. It
-// returns nil if there is none. No peer is blamed for that, and the head is still adopted.
+// returns nil if there is none. No peer is blamed for that, and the head is still accepted.
 func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *national.Province) []byte {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout) // this delays the province's next head, which may bring a new list
 	defer cancel()
@@ -205,17 +205,17 @@ func (e *fetchError) Error() string {
 	return fmt.Sprintf("fetching the %s of %s: %d sources tried, the last: %v", e.what, e.province, e.tried, e.last)
 }
 
-// fetchLeaves completes the update with the leaves starting at from and has it adopted. It tries the attached leaves first.
+// fetchLeaves completes the update with the leaves starting at from and has it accepted. It tries the attached leaves first.
 func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry.Update, from uint64) error {
 	size := c.doc.Log.Size
 	update.From = from
 	if from == size {
-		return f.adopt(ctx, update)
+		return f.accept(ctx, update)
 	}
 	if leaves := attachedLeaves(c, from); leaves != nil {
 		complete := update
 		complete.Leaves = leaves
-		err := f.adopt(ctx, complete)
+		err := f.accept(ctx, complete)
 		if err == nil || !leavesAtFault(err) {
 			return err
 		}
@@ -249,19 +249,19 @@ func beginning(held *registry.Province, from uint64) registry.LogInfo {
 	return held.Log
 }
 
-// catchUp fetches the leaves between held and the pinned log, and has the update adopted.
+// catchUp fetches the leaves between held and the pinned log, and has the update accepted.
 func (f *fetcher) catchUp(ctx context.Context, c *candidate, update registry.Update, held registry.LogInfo, sources []peer.ID) error {
 	log := c.doc.Log
 	if held.Size >= log.Size { // everything is staged
 		update.From = log.Size
-		return f.adopt(ctx, update)
+		return f.accept(ctx, update)
 	}
 	job := &catchUp{fetcher: f, update: update, log: log, held: held}
 	complete, err := job.run(ctx, sources)
 	if err != nil {
 		return err
 	}
-	return f.adopt(ctx, complete)
+	return f.accept(ctx, complete)
 }
 
 // attachedLeaves returns the attached leaves starting at from, or nil unless they reach the head's log size.

@@ -58,7 +58,7 @@ func (f *fetcher) findFork(ctx context.Context, source peer.ID, last uint64) err
 	if first == nil {
 		return nil
 	}
-	return f.adoptNational(ctx, source, [][]byte{first})
+	return f.acceptNational(ctx, source, [][]byte{first})
 }
 
 // fetchRival fetches the first of a peer's rivals that this cluster lacks and has not requested from it.

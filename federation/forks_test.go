@@ -26,9 +26,9 @@ func forked(w *world) (honest, other [][]byte) {
 	return honest, other
 }
 
-func (w *world) adoptNational(at trust.Province, chain [][]byte) {
+func (w *world) acceptNational(at trust.Province, chain [][]byte) {
 	w.t.Helper()
-	if err := w.at[at].reg.AdoptNational(w.t.Context(), chain); err != nil {
+	if err := w.at[at].reg.AcceptNational(w.t.Context(), chain); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -44,8 +44,8 @@ func TestForkBelowBothNewestListsIsFound(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		honest, other := forked(w)
-		w.adoptNational(sh, honest)
-		w.adoptNational(zj, other)
+		w.acceptNational(sh, honest)
+		w.acceptNational(zj, other)
 		w.startAll()
 		later(time.Minute)
 		w.wantFork(sh, 3)
@@ -58,9 +58,9 @@ func TestForkOfTheNationalListIsPassedOn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		honest, other := forked(w)
-		w.adoptNational(sh, honest)
-		if err := w.at[sh].reg.AdoptNational(t.Context(), other); refusalCode(err) != trust.Equivocation {
-			t.Fatalf("AdoptNational(other branch) = %v, want %s", err, trust.Equivocation)
+		w.acceptNational(sh, honest)
+		if err := w.at[sh].reg.AcceptNational(t.Context(), other); refusalCode(err) != trust.Equivocation {
+			t.Fatalf("AcceptNational(other branch) = %v, want %s", err, trust.Equivocation)
 		}
 		w.startAll()
 		later(time.Minute)
@@ -76,8 +76,8 @@ func TestHeadThatNamesAnotherListRevealsTheFork(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		honest, other := forked(w)
-		w.adoptNational(sh, honest)
-		w.adoptNational(zj, honest)
+		w.acceptNational(sh, honest)
+		w.acceptNational(zj, honest)
 		w.startAll()
 		later(time.Minute)
 		reg := w.at[zj].reg

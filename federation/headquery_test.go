@@ -22,7 +22,7 @@ func TestQueryHeads(t *testing.T) {
 		w.at[sh].reg.mu.Lock()
 		w.at[sh].reg.hold = func(_ context.Context, u registry.Update) error {
 			handed = append(handed, u)
-			return errors.New("not yet") // else the first answer could be adopted before the second peer is asked
+			return errors.New("not yet") // else the first answer could be accepted before the second peer is asked
 		}
 		w.at[sh].reg.change(sh, func(p *registry.Province) { p.Head, p.Log = nil, registry.LogInfo{} })
 		view := *w.at[sh].reg.view

@@ -117,7 +117,7 @@ func TestPushedHeadIsRefused(t *testing.T) {
 	}
 }
 
-// Wrong attached data is fetched again, and the head is still adopted.
+// Wrong attached data is fetched again, and the head is still accepted.
 func TestWrongAttachmentIsReplaced(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -143,7 +143,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 			l.Provinces[1].Peers = append([]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}}, l.Provinces[1].Peers...)
 		})
 		for _, code := range w.order {
-			if err := w.at[code].reg.AdoptNational(t.Context(), [][]byte{second}); err != nil {
+			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 				t.Fatal(err)
 			}
 			w.at[code].addHost()

@@ -118,7 +118,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		w.linkAll()
 		second := w.publishNational(func(*national.List) {})
 		for _, code := range w.order {
-			if err := w.at[code].reg.AdoptNational(t.Context(), [][]byte{second}); err != nil {
+			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -130,7 +130,7 @@ func runHostileRow(t *testing.T, row hostileRow) {
 			Province: gd, Head: x.held.Raw, List: x.c.reg.View().Provinces[gd].List.Raw(), Leaves: must(x.c.reg.Leaves(gd, 0, 2, 1<<20)),
 		}
 		for _, code := range []trust.Province{sh, zj} {
-			if err := w.at[code].reg.AdoptUpdate(t.Context(), first); err != nil {
+			if err := w.at[code].reg.AcceptUpdate(t.Context(), first); err != nil {
 				t.Fatal(err)
 			}
 		}

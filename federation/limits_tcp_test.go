@@ -31,7 +31,7 @@ func (c *cluster) startTCP(change func(*Config)) {
 	c.run()
 }
 
-// listAddresses publishes a national list that names where the nodes listen now, and has it adopted by those named.
+// listAddresses publishes a national list that names where the nodes listen now, and has it accepted by those named.
 func (w *world) listAddresses(at ...trust.Province) {
 	w.t.Helper()
 	raw := w.publishNational(func(l *national.List) {
@@ -42,7 +42,7 @@ func (w *world) listAddresses(at ...trust.Province) {
 		}
 	})
 	for _, code := range at {
-		if err := w.at[code].reg.AdoptNational(w.t.Context(), [][]byte{raw}); err != nil {
+		if err := w.at[code].reg.AcceptNational(w.t.Context(), [][]byte{raw}); err != nil {
 			w.t.Fatal(err)
 		}
 	}

@@ -35,11 +35,11 @@ func (m *metrics) reject(reason string) { m.rejected.WithLabelValues(reason).Inc
 
 var (
 	clockDesc       = prometheus.NewDesc("hutong_clock_offset_seconds", "How far the peer's clock is ahead of this node's.", []string{"peer"}, nil)
-	headLagDesc     = prometheus.NewDesc("hutong_federation_head_lag", "Heads between the adopted one and the highest validly signed one seen.", []string{"province"}, nil)
-	logLagDesc      = prometheus.NewDesc("hutong_federation_log_lag", "Leaves between the adopted log and the log of the highest head seen.", []string{"province"}, nil)
+	headLagDesc     = prometheus.NewDesc("hutong_federation_head_lag", "Heads between the accepted one and the highest validly signed one seen.", []string{"province"}, nil)
+	logLagDesc      = prometheus.NewDesc("hutong_federation_log_lag", "Leaves between the accepted log and the log of the highest head seen.", []string{"province"}, nil)
 	unconfirmedDesc = prometheus.NewDesc("hutong_federation_unconfirmed_leaves", "On the leader: own leaves that the province has not confirmed.", []string{"province"}, nil)
-	catchUpHaveDesc = prometheus.NewDesc("hutong_federation_catchup_have_leaves", "Adopted and staged leaves of the log being fetched.", []string{"province"}, nil)
-	catchUpOfDesc   = prometheus.NewDesc("hutong_federation_catchup_of_leaves", "Leaves that the head being adopted pins.", []string{"province"}, nil)
+	catchUpHaveDesc = prometheus.NewDesc("hutong_federation_catchup_have_leaves", "Accepted and staged leaves of the log being fetched.", []string{"province"}, nil)
+	catchUpOfDesc   = prometheus.NewDesc("hutong_federation_catchup_of_leaves", "Leaves that the head being accepted pins.", []string{"province"}, nil)
 )
 
 // A collector exports the status and the clock offsets. Its labels are admitted peers and provinces of the national list.

@@ -145,7 +145,7 @@ func TestSuspensionSparesOtherEntryPeers(t *testing.T) {
 			}
 		}
 	})
-	if err := w.at[sh].reg.AdoptNational(t.Context(), [][]byte{next}); err != nil {
+	if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{next}); err != nil {
 		t.Fatal(err)
 	}
 	if !admission.Derive(w.at[sh].reg.View(), sh, w.at[sh].id).SpeaksFor(w.at[zj].id, zj) {

@@ -16,7 +16,7 @@ import (
 const (
 	// nationalLockWait bounds the wait for another walk of the national chain. A stuck walk must not block every province.
 	nationalLockWait = 2 * time.Second
-	// applyTimeout bounds the wait for a follower to apply a list that its leader adopted.
+	// applyTimeout bounds the wait for a follower to apply a list that its leader accepted.
 	applyTimeout = 3 * time.Second
 	// nationalSources is how many peers one walk tries.
 	nationalSources = 4
@@ -43,7 +43,7 @@ func (f *fetcher) reachNational(ctx context.Context, c *candidate) error {
 	return f.followNational(ctx, named, sources)
 }
 
-// followNational adopts the lists up to the named one. If the chain then lacks that list, it asks the sources for the proof of a fork.
+// followNational accepts the lists up to the named one. If the chain then lacks that list, it asks the sources for the proof of a fork.
 func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, sources []peer.ID) (err error) {
 	sources = sources[:min(len(sources), nationalSources)]
 	if named.Sequence > f.nationalSequence() {
@@ -62,7 +62,7 @@ func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, so
 	return err
 }
 
-// walkNational fetches and adopts the lists up to number want from the first sources that have them.
+// walkNational fetches and accepts the lists up to number want from the first sources that have them.
 func (f *fetcher) walkNational(ctx context.Context, want uint64, sources []peer.ID) error {
 	defer f.lockNational(ctx)()
 	var last error
@@ -104,7 +104,7 @@ func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) err
 // awaitNational waits until this node has applied the list with the number want.
 func (f *fetcher) awaitNational(ctx context.Context, source peer.ID, want uint64) error {
 	if !f.await(ctx, applyTimeout, func() bool { return f.nationalSequence() >= want }) {
-		return fmt.Errorf("adopting the national list from %s: number %d is still in force", source, f.nationalSequence())
+		return fmt.Errorf("accepting the national list from %s: number %d is still in force", source, f.nationalSequence())
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (f *fetcher) fetchNational(ctx context.Context, source peer.ID, request wir
 	if err != nil {
 		return err
 	}
-	return f.adoptNational(ctx, source, lists)
+	return f.acceptNational(ctx, source, lists)
 }
 
 // requestNational returns at least one unverified list.
@@ -131,15 +131,15 @@ func (f *fetcher) requestNational(ctx context.Context, source peer.ID, request w
 	return reply.Lists, nil
 }
 
-func (f *fetcher) adoptNational(ctx context.Context, source peer.ID, lists [][]byte) error {
-	err := f.registry.AdoptNational(ctx, lists)
+func (f *fetcher) acceptNational(ctx context.Context, source peer.ID, lists [][]byte) error {
+	err := f.registry.AcceptNational(ctx, lists)
 	if code := refusalCode(err); code != "" && code != trust.Equivocation { // a fork is the coordinator's fault
 		home, _ := f.net.Admitted().Home(source)
 		f.report.count(home, err)
 		f.net.Blame(source, err)
 	}
 	if err != nil {
-		return fmt.Errorf("adopting national lists from %s: %w", source, err)
+		return fmt.Errorf("accepting national lists from %s: %w", source, err)
 	}
 	return nil
 }
@@ -167,10 +167,10 @@ func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire
 		return
 	}
 	err := f.followNational(ctx, head.NationalRef{Sequence: theirs.NationalSequence, Digest: theirs.NationalDigest}, []peer.ID{source})
-	if err == nil { // a cluster that is behind would adopt a rival as its next list
+	if err == nil { // a cluster that is behind would accept a rival as its next list
 		err = f.fetchRival(ctx, source, theirs.Rivals)
 	}
 	if err != nil {
-		f.log.Info("national list not adopted", "peer", source, "number", theirs.NationalSequence, "error", err)
+		f.log.Info("national list not accepted", "peer", source, "number", theirs.NationalSequence, "error", err)
 	}
 }

@@ -168,11 +168,11 @@ func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.St
 		first := held.Sequence + 1
 		if held.Sequence == 0 {
 			var err error
-			if first, err = o.adoptPinned(ctx, sent.Lists[0]); err != nil {
+			if first, err = o.acceptPinned(ctx, sent.Lists[0]); err != nil {
 				return err
 			}
 		}
-		if err := f.adoptNational(ctx, from.ID, sent.Lists); err != nil {
+		if err := f.acceptNational(ctx, from.ID, sent.Lists); err != nil {
 			return err
 		}
 		if err := f.awaitNational(ctx, from.ID, first+uint64(len(sent.Lists))-1); err != nil {
@@ -181,9 +181,9 @@ func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.St
 	}
 }
 
-// adoptPinned adopts the first list. Anybody may have sent it, so a list that fails the pin never reaches the cluster's leader. It is
-// adopted alone: a stranger who appends invalid lists thus ends the time in which the node listens to strangers.
-func (o *offerer) adoptPinned(ctx context.Context, raw []byte) (sequence uint64, err error) {
+// acceptPinned accepts the first list. Anybody may have sent it, so a list that fails the pin never reaches the cluster's leader. It is
+// accepted alone: a stranger who appends invalid lists thus ends the time in which the node listens to strangers.
+func (o *offerer) acceptPinned(ctx context.Context, raw []byte) (sequence uint64, err error) {
 	list, err := national.ReadTrusted(raw)
 	if err == nil {
 		err = list.CheckPinned(o.pin)
@@ -191,5 +191,5 @@ func (o *offerer) adoptPinned(ctx context.Context, raw []byte) (sequence uint64,
 	if err != nil {
 		return 0, err
 	}
-	return list.Sequence, o.registry.AdoptNational(ctx, [][]byte{raw})
+	return list.Sequence, o.registry.AcceptNational(ctx, [][]byte{raw})
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// adopt signs the next national list and gives it to one province.
-func (w *world) adopt(at trust.Province, change func(*national.List)) {
+// accept signs the next national list and gives it to one province.
+func (w *world) accept(at trust.Province, change func(*national.List)) {
 	w.t.Helper()
-	if err := w.at[at].reg.AdoptNational(w.t.Context(), [][]byte{w.publishNational(change)}); err != nil {
+	if err := w.at[at].reg.AcceptNational(w.t.Context(), [][]byte{w.publishNational(change)}); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -40,8 +40,8 @@ func TestFirstListSpreads(t *testing.T) {
 		t.Run(fmt.Sprint("pinned to list ", pinned), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				w := newWorld(t, sh, zj)
-				w.adopt(sh, unchanged)
-				w.adopt(sh, unchanged)
+				w.accept(sh, unchanged)
+				w.accept(sh, unchanged)
 				w.at[sh].reg.cut(leaf(0, 10))
 				w.at[zj].reg.empty(w.Chain[pinned-1])
 				w.at[sh].exchange, w.at[zj].exchange = 24*time.Hour, 24*time.Hour
@@ -102,13 +102,13 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 		w.startAll()
 		w.at[sh].reg.cut(leaf(0, 10))
 		later(time.Second)
-		w.adopt(sh, suspend(gd))
+		w.accept(sh, suspend(gd))
 		later(time.Second)
 		w.holdsNational(2, zj, gd)
 
 		w.cut(sh, gd)
 		w.cut(zj, gd)
-		w.adopt(zj, unchanged)
+		w.accept(zj, unchanged)
 		w.at[sh].reg.cut(leaf(1, 10))
 		w.at[gd].reg.cut(leaf(0, 10))
 		later(time.Hour)
@@ -120,7 +120,7 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 			t.Errorf("the suspended province holds head %d of %s, want 1", got, sh)
 		}
 
-		w.adopt(zj, func(l *national.List) {
+		w.accept(zj, func(l *national.List) {
 			p := &l.Provinces[2]
 			p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
 			p.Status, p.Since = national.Admitted, l.Issued
@@ -138,7 +138,7 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, gd)
 		thief, copies := w.at[gd], 0
-		w.adopt(sh, suspend(gd))
+		w.accept(sh, suspend(gd))
 		thief.addHost()
 		thief.host.SetStreamHandler(wire.OfferProtocol.ID, func(s network.Stream) {
 			for _, proto := range protocols {

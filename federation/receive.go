@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A candidate is a received head on its way to adoption. Its attached data is untrusted.
+// A candidate is a received head on its way to acceptance. Its attached data is untrusted.
 type candidate struct {
 	doc      *head.Document
 	verified *head.Verified // the checks that doc has passed; nil: none
@@ -87,7 +87,7 @@ func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire
 	return reply, nil
 }
 
-// receivePush waits until a pushed head is adopted or refused. After acceptTimeout it returns Retry, and the work continues.
+// receivePush waits until a pushed head is accepted or refused. After acceptTimeout it returns Retry, and the work continues.
 func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wire.Push) result {
 	ctx, cancel := context.WithTimeout(ctx, acceptTimeout)
 	defer cancel()
@@ -142,7 +142,7 @@ func (r *receiver) drain(c *candidate) {
 	}
 }
 
-// pull fetches and adopts c. If no source has leaves that extend the held log to the pinned root, pull looks for a fork.
+// pull fetches and accepts c. If no source has leaves that extend the held log to the pinned root, pull looks for a fork.
 func (r *receiver) pull(ctx context.Context, c *candidate) result {
 	code := c.doc.Province
 	res, done := r.screen(c) // the view may have changed since c was queued
@@ -152,7 +152,7 @@ func (r *receiver) pull(ctx context.Context, c *candidate) result {
 	r.queues.with(code, func(q *queue) { q.backOff(res.err) })
 	r.report.received(c, res)
 	if res.err != nil {
-		r.log.Info("head not adopted", "province", code, "epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
+		r.log.Info("head not accepted", "province", code, "epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
 	}
 	if rootDiffers(res.err) {
 		err := r.fetcher.proveFork(ctx, c)
@@ -226,7 +226,7 @@ func (r *receiver) checkLocal(c *candidate, prev *head.Document) (isNew bool, er
 		}
 	}
 	if view := r.registry.View(); view.Recovering != nil {
-		if entry, _ := lookup(r.registry, c.doc.Province); entry != nil { // recovery adopts it like a foreign head
+		if entry, _ := lookup(r.registry, c.doc.Province); entry != nil { // recovery accepts it like a foreign head
 			return true, c.follow(prev, entry, trust.TimeOf(r.clock()), view.National.List.Policy)
 		}
 	}

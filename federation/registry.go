@@ -37,31 +37,31 @@ type Store interface {
 	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 }
 
-// An Adopter accepts fetched data. Each method verifies its input and either adopts it durably for the whole cluster or changes
+// A Writer takes fetched data. Each method verifies its input and either accepts it durably for the whole cluster or changes
 // nothing. A *trust.Refusal names the failed check; any other error means undecided. A follower forwards to the leader. It must be safe
 // for concurrent use.
-type Adopter interface {
-	// AdoptNational adopts consecutive national lists and skips held ones. A list that contradicts a held one is stored as the proof
+type Writer interface {
+	// AcceptNational accepts consecutive national lists and skips held ones. A list that contradicts a held one is stored as the proof
 	// of a fork, and refused as Equivocation.
-	AdoptNational(ctx context.Context, chain [][]byte) error
-	// AdoptUpdate adopts a head with the pinned data that the view lacks. The update's leaves continue the staged ones. A head of the own
-	// province is adopted only during recovery; such a head without data starts a recovery.
-	AdoptUpdate(ctx context.Context, update registry.Update) error
+	AcceptNational(ctx context.Context, chain [][]byte) error
+	// AcceptUpdate accepts a head with the pinned data that the view lacks. The update's leaves continue the staged ones. A head of the own
+	// province is accepted only during recovery; such a head without data starts a recovery.
+	AcceptUpdate(ctx context.Context, update registry.Update) error
 	// StageLeaves stores part of the leaves of a large update. The update has the head, the list, and leaves that were verified against the
 	// pinned root. A call extends the staged leaves and skips duplicates; a call without leaves drops them all. Staged leaves have no
-	// effect until a head that pins them is adopted. The View reports their extent. Leaves of the own MissingLog come without a
+	// effect until a head that pins them is accepted. The View reports their extent. Leaves of the own MissingLog come without a
 	// head, and join the log when they reach its root.
 	StageLeaves(ctx context.Context, update registry.Update) error
-	// AdoptProof stores a proof that another province equivocated in its current epoch. Further proofs for the epoch are ignored. A
+	// AcceptProof stores a proof that another province equivocated in its current epoch. Further proofs for the epoch are ignored. A
 	// head of the province must be held.
-	AdoptProof(ctx context.Context, proof evidence.Proof) error
+	AcceptProof(ctx context.Context, proof evidence.Proof) error
 }
 
 // A Registry is the cluster's registry as the federation needs it. The federation never closes it.
 type Registry interface {
 	Viewer
 	Store
-	Adopter
+	Writer
 	// Linearize waits until View includes every write that the cluster acknowledged before the call.
 	Linearize(ctx context.Context) error
 	// PeerConfirmed is called whenever another province may have confirmed an own head. It may call Node.Progress.

@@ -46,7 +46,7 @@ type reporter struct {
 
 type provinceReport struct {
 	status  ProvinceStatus // the fields that Node.Status cannot derive
-	seen    *head.Document // the highest validly signed head, adopted or not
+	seen    *head.Document // the highest validly signed head, accepted or not
 	catchUp *tracker       // nil unless leaves are being fetched
 }
 
@@ -71,14 +71,13 @@ func (r *reporter) saw(doc *head.Document) {
 
 // received records the result for a received head.
 func (r *reporter) received(c *candidate, res result) {
-	code, outcome := c.doc.Province, res.outcome.String()
+	code := c.doc.Province
 	if res.err != nil {
 		r.failed(code, res.err)
 	} else if res.outcome == wire.Accepted {
-		outcome = "adopted"
 		r.provinces.with(code, func(p *provinceReport) { p.status.Source = c.source })
 	}
-	r.metrics.heads.WithLabelValues(r.label(code), outcome).Inc()
+	r.metrics.heads.WithLabelValues(r.label(code), res.outcome.String()).Inc()
 }
 
 func (r *reporter) pushed(to trust.Province, outcome, detail string) {

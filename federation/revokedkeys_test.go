@@ -10,7 +10,7 @@ import (
 )
 
 // A cluster holds a copy of a list that lacks the new key's signature. When the old key is revoked, it fetches a complete copy. If
-// there is none, it still adopts heads and blames no peer.
+// there is none, it still accepts heads and blames no peer.
 func TestCompleteCopyIsFetched(t *testing.T) {
 	for _, exists := range []bool{true, false} {
 		bubble(t, func(t *testing.T) {
@@ -27,7 +27,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			old, next := string(sh)+" list", "next list key"
 			publish := func(raw []byte) {
 				for _, code := range []trust.Province{sh, zj, gd} {
-					if err := w.at[code].reg.AdoptNational(t.Context(), [][]byte{raw}); err != nil {
+					if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
 						t.Fatal(err)
 					}
 				}

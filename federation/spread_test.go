@@ -119,7 +119,7 @@ func TestOnlyTheLeaderPushes(t *testing.T) {
 	})
 }
 
-// A new national list is adopted before the data that depends on it.
+// A new national list is accepted before the data that depends on it.
 func TestNationalListTravelsFirst(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
@@ -130,7 +130,7 @@ func TestNationalListTravelsFirst(t *testing.T) {
 			l.Provinces[0].HeadKeys = []national.Key{proved("h-second", national.RoleHead, sh)}
 		})
 		third := w.publishNational(func(*national.List) {})
-		if err := w.at[sh].reg.AdoptNational(t.Context(), [][]byte{second, third}); err != nil {
+		if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second, third}); err != nil {
 			t.Fatal(err)
 		}
 		w.at[sh].reg.mu.Lock()
@@ -155,7 +155,7 @@ func TestRivalNationalListIsShown(t *testing.T) {
 		second := w.publishNational(func(*national.List) {})
 		w.Chain = w.Chain[:1]
 		rival := w.publishNational(func(l *national.List) { l.Operator = "another" })
-		if err := errors.Join(w.at[sh].reg.AdoptNational(t.Context(), [][]byte{second}), w.at[zj].reg.AdoptNational(t.Context(), [][]byte{rival})); err != nil {
+		if err := errors.Join(w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}), w.at[zj].reg.AcceptNational(t.Context(), [][]byte{rival})); err != nil {
 			t.Fatal(err)
 		}
 		w.startAll()
@@ -192,7 +192,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 	})
 }
 
-// While one head is being adopted, only the newest later head is queued.
+// While one head is being accepted, only the newest later head is queued.
 func TestNewestHeadWins(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
@@ -224,8 +224,8 @@ func TestNewestHeadWins(t *testing.T) {
 		}
 		close(release)
 		synctest.Wait()
-		if got, want := w.at[zj].reg.adopted, []uint64{1, 5}; len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
-			t.Errorf("sequences adopted = %v, want %v", got, want)
+		if got, want := w.at[zj].reg.accepted, []uint64{1, 5}; len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
+			t.Errorf("sequences accepted = %v, want %v", got, want)
 		}
 		counts := make(map[wire.Outcome]int)
 		for range pushed {
@@ -237,7 +237,7 @@ func TestNewestHeadWins(t *testing.T) {
 	})
 }
 
-// A province that never answers, and one whose adoption hangs, delay nobody else.
+// A province that never answers, and one whose acceptance hangs, delay nobody else.
 func TestStuckProvinceDelaysNobody(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
@@ -279,7 +279,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 		two := issueHead(h, sh)
 		for at, raw := range map[trust.Province][]byte{zj: one.Head.Raw, gd: two} {
 			update := registry.Update{Province: sh, Head: raw, List: one.List.Raw(), Leaves: [][]byte{leaf(0, 10)}}
-			if err := w.at[at].reg.AdoptUpdate(t.Context(), update); err != nil {
+			if err := w.at[at].reg.AcceptUpdate(t.Context(), update); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -347,7 +347,7 @@ func TestAwaitPublished(t *testing.T) {
 		w.publishNational(func(l *national.List) {
 			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Root: statuslog.NewTree().Root()}
 		})
-		if err := w.at[sh].reg.AdoptNational(t.Context(), w.Raws()[1:]); err != nil {
+		if err := w.at[sh].reg.AcceptNational(t.Context(), w.Raws()[1:]); err != nil {
 			t.Fatal(err)
 		}
 		later(3 * time.Second)

@@ -110,7 +110,7 @@ func (n *Node) responsive(id peer.ID) bool {
 
 // A CatchUp is the progress of fetching the log that a head pins.
 type CatchUp struct {
-	Have, Of uint64    // leaves adopted or staged; leaves pinned by the head
+	Have, Of uint64    // leaves accepted or staged; leaves pinned by the head
 	Began    time.Time // start of this attempt; Have includes earlier attempts
 	// LeavesPerSecond is the average since Began.
 	LeavesPerSecond float64

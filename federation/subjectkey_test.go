@@ -117,7 +117,7 @@ func TestSubjectKeyOfSuspended(t *testing.T) {
 			t.Fatal("an admitted peer is not given the key")
 		}
 		w.publishNational(suspend(zj))
-		if err := w.at[sh].reg.AdoptNational(t.Context(), w.Raws()); err != nil {
+		if err := w.at[sh].reg.AcceptNational(t.Context(), w.Raws()); err != nil {
 			t.Fatal(err)
 		}
 		later(3 * time.Second)

@@ -57,14 +57,14 @@ func TestOverTCP(t *testing.T) {
 			l.Provinces[i].Peers = []national.Peer{{ID: c.id.String(), Addrs: c.node.Addrs()}}
 		}
 	})
-	adopt := func(raw []byte) {
+	accept := func(raw []byte) {
 		for _, code := range w.order {
-			if err := w.at[code].reg.AdoptNational(t.Context(), [][]byte{raw}); err != nil {
+			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	adopt(second)
+	accept(second)
 	w.at[sh].reg.cut(leaf(0, 1000), leaf(1, 1000))
 	holds := func() bool {
 		p := w.at[zj].reg.View().Provinces[sh]
@@ -80,7 +80,7 @@ func TestOverTCP(t *testing.T) {
 	}
 	unlistedGetsNothing(t, w.at[sh])
 
-	adopt(w.publishNational(suspend(zj)))
+	accept(w.publishNational(suspend(zj)))
 	eventually(t, "disconnection", func() bool { return !w.at[sh].node.net.Connected(w.at[zj].id) })
 	_, err := w.at[zj].node.exchanger.exchangeWith(t.Context(), w.at[sh].id)
 	if err == nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// know has at adopt everything that of's own registry holds, as if it had been sent long ago.
+// know has at accept everything that of's own registry holds, as if it had been sent long ago.
 func (w *world) know(at, of trust.Province) {
 	w.t.Helper()
 	truth := w.at[of].reg
@@ -28,7 +28,7 @@ func (w *world) know(at, of trust.Province) {
 	update := registry.Update{
 		Province: of, Head: held.Head.Raw, List: held.List.Raw(), Leaves: must(truth.Leaves(of, 0, held.Log.Size, 64<<20)),
 	}
-	if err := w.at[at].reg.AdoptUpdate(w.t.Context(), update); err != nil {
+	if err := w.at[at].reg.AcceptUpdate(w.t.Context(), update); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -58,7 +58,7 @@ func TestFortyDaysAway(t *testing.T) {
 					}
 				})
 				for _, code := range []trust.Province{sh, zj} {
-					if err := w.at[code].reg.AdoptNational(t.Context(), [][]byte{raw}); err != nil {
+					if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -197,7 +197,7 @@ func TestRefreshStorm(t *testing.T) {
 		for _, code := range provinces {
 			reg := w.at[code].reg
 			if code == provinces[0] {
-				if err := reg.AdoptNational(t.Context(), [][]byte{second}); err != nil {
+				if err := reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -284,7 +284,7 @@ func TestNationalListIsEverywhereAtOnce(t *testing.T) {
 		}
 		w.startAll()
 		later(time.Minute)
-		w.adopt(sh, func(l *national.List) {
+		w.accept(sh, func(l *national.List) {
 			for i := range l.Provinces {
 				if p := &l.Provinces[i]; p.Code == zj {
 					p.Peers = append([]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}}, p.Peers...)

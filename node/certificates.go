@@ -81,8 +81,8 @@ func (c clusterCertificate) Deadlines() []expiry.Deadline {
 func (n *Node) openFederationTLCP() (err error) {
 	s := n.server
 	if t := s.Config.Federation.TLCP; t != nil {
-		adopted := func() *national.Document { return s.Published.View().National }
-		n.federationTLCP, err = tlcpnodes.OpenFederation(server.Pair(s.Config, t, s.Guard, s.Log), s.Config.Code(), s.Config.Node, adopted)
+		accepted := func() *national.Document { return s.Published.View().National }
+		n.federationTLCP, err = tlcpnodes.OpenFederation(server.Pair(s.Config, t, s.Guard, s.Log), s.Config.Code(), s.Config.Node, accepted)
 	}
 	return err
 }

@@ -72,7 +72,7 @@ func (n *Node) features() []feature.Feature {
 		feature.Step("opening the audit log", func() error { return s.OpenAudit(s.Registry) }),
 
 		published.Feature(mirrored.Settings),
-		s.NationalFeature(func(ctx context.Context, chain [][]byte) error { return s.Registry.AdoptNational(ctx, chain) }),
+		s.NationalFeature(func(ctx context.Context, chain [][]byte) error { return s.Registry.AcceptNational(ctx, chain) }),
 		subjectKeys.Feature(verify.SubjectKeysConfig{Federation: peers}),
 		s.KnownKeysFeature(),
 		listChanges.Feature(),

@@ -156,7 +156,7 @@ func (l *loss) batch() []byte {
 	return signed
 }
 
-// push publishes a batch. It adopts the number that the cluster expects, because unpublished batches are lost.
+// push publishes a batch. It accepts the number that the cluster expects, because unpublished batches are lost.
 func (l *loss) push(ctx context.Context) {
 	l.t.Helper()
 	l.pushing <- struct{}{}

@@ -64,7 +64,7 @@ func restoreRecords(cfg records.Config, file io.ReadSeeker) error {
 }
 
 // CheckListed fails unless the lists of a backup, or the newer national list, name the peer key of this node. Other provinces would
-// refuse it, and its recovery would never end. newer may be nil. It is not adopted, and its chain is not verified.
+// refuse it, and its recovery would never end. newer may be nil. It is not accepted, and its chain is not verified.
 func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Document) error {
 	guard, err := server.Guard(cfg)
 	if err != nil {

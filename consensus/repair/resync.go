@@ -152,7 +152,7 @@ func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 		in.Drop()
 		return err
 	}
-	if err := core.Store().Adopt(in); err != nil {
+	if err := core.Store().Install(in); err != nil {
 		return err
 	}
 	return core.CheckLog()

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/consensus/datadir"
-	"github.com/hutong-project/hutong/consensus/internal/adopt"
+	"github.com/hutong-project/hutong/consensus/internal/accept"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -23,7 +23,7 @@ type Registry struct {
 
 	cfg      Config
 	readings *state.Publisher
-	adopter  *adopt.Adopter
+	verifier *accept.Verifier
 
 	running context.Context // ends with state.ErrClosed, or with the reason why the registry stopped
 	end     context.CancelCauseFunc
@@ -84,7 +84,7 @@ func assemble(cfg Config) *Registry {
 	r.running, r.end = context.WithCancelCause(context.Background())
 	r.Source, r.readings = state.NewSource("", r.show)
 	r.readings.CaughtUp() // no log has entries that the state lacks
-	r.adopter = adopt.New(adopt.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: proposer{r}})
+	r.verifier = accept.New(accept.Config{Pin: cfg.Pin, Now: cfg.now, Source: r.Source, Proposer: proposer{r}})
 	r.close = sync.OnceValue(r.shutDown)
 	return r
 }
@@ -130,7 +130,7 @@ func (r *Registry) open() error {
 	return r.openWritable()
 }
 
-// correctPin opens a registry that was made with another pin and has adopted nothing, as after a mistyped digest, and gives it the new
+// correctPin opens a registry that was made with another pin and has accepted nothing, as after a mistyped digest, and gives it the new
 // pin. It reports whether it has done so.
 func (r *Registry) correctPin() bool {
 	have, err := datadir.ReadIdentity(r.cfg.FS, r.cfg.path())

@@ -21,10 +21,10 @@ const (
 	term = 1
 )
 
-// A proposer applies commands at once. It implements adopt.Proposer.
+// A proposer applies commands at once. It implements accept.Proposer.
 type proposer struct{ r *Registry }
 
-// Write implements adopt.Proposer. It verifies without a lock, so a large trust list does not delay the heads of other provinces.
+// Write implements accept.Proposer. It verifies without a lock, so a large trust list does not delay the heads of other provinces.
 func (p proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
 		if err := cmp.Or(context.Cause(p.r.running), ctx.Err()); err != nil {
@@ -43,7 +43,7 @@ func (p proposer) Write(ctx context.Context, verify func(*state.Reading) (any, e
 	return state.Reply{}, fmt.Errorf("%w: the state changed %d times", state.ErrBusy, maxAttempts)
 }
 
-// Commit implements adopt.Proposer.
+// Commit implements accept.Proposer.
 func (p proposer) Commit(ctx context.Context, command any) (state.Reply, error) {
 	return p.Write(ctx, func(*state.Reading) (any, error) { return command, nil })
 }

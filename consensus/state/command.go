@@ -23,8 +23,8 @@ const (
 // diverge.
 var ErrUnknown = errors.New("unknown command: this node runs an older version than the one that wrote it")
 
-// AdoptNational extends the chain of national lists. A cluster's first list must have the digest Pin.
-type AdoptNational struct {
+// AcceptNational extends the chain of national lists. A cluster's first list must have the digest Pin.
+type AcceptNational struct {
 	_        struct{} `cbor:",toarray"`
 	Now      trust.Time
 	Pin      trust.Digest
@@ -86,8 +86,8 @@ func NewSignHead(basis Basis, h *head.Verified) *SignHead {
 	return &SignHead{Basis: basis, Raw: h.Document().Raw}
 }
 
-// AdoptUpdate adopts a foreign province's head, the list that it pins and the log up to the size that it pins.
-type AdoptUpdate struct {
+// AcceptUpdate accepts a foreign province's head, the list that it pins and the log up to the size that it pins.
+type AcceptUpdate struct {
 	_          struct{} `cbor:",toarray"`
 	Now        trust.Time
 	Basis      Basis
@@ -171,7 +171,7 @@ type FinishRecovery struct {
 	_       struct{} `cbor:",toarray"`
 	Now     trust.Time
 	Basis   Basis
-	Floors  [][]byte // the highest verified heads that peers have; the own one must be adopted, foreign ones become floors
+	Floors  [][]byte // the highest verified heads that peers have; the own one must be accepted, foreign ones become floors
 	Mirrors []string // see registry.Loss
 }
 

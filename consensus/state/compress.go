@@ -54,7 +54,7 @@ func ReadList(compressed []byte) (*list.Document, error) {
 	return list.Read(raw)
 }
 
-// ListRaw returns the envelope of a trust list, or nil if it is not stored. All adopted lists are kept.
+// ListRaw returns the envelope of a trust list, or nil if it is not stored. All accepted lists are kept.
 func ListRaw(v store.Reader, p trust.Province, d trust.Digest) ([]byte, error) {
 	raw, err := v.Load(store.ListKey(p, d))
 	if err == nil && raw != nil {

@@ -87,7 +87,7 @@ func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) erro
 
 // rollBack drops everything that c does not pin. The proof of an equivocation stays among the past evidence.
 func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) error {
-	if err := dropUnadopted(b, p); err != nil {
+	if err := dropUnaccepted(b, p); err != nil {
 		return err
 	}
 	p.log.leafCount.facts = nil // no list lets the removed leaves count

@@ -130,7 +130,7 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 	w := consensustest.New()
 	p := newPair(t)
 	basis := Basis{National: w.Chain[0].Digest}
-	if !p.apply(&AdoptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()}) {
+	if !p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()}) {
 		t.Fatal("two nodes decided alike and have different digests")
 	}
 	p.nodes[1].Judge(func(command any) error {
@@ -192,7 +192,7 @@ func TestFloorSurvivesRestart(t *testing.T) {
 	}
 	basis, foreign := Basis{National: w.Chain[0].Digest}, w.Provinces[consensustest.Foreign]
 	foreign.NextList(nil)
-	p.apply(&AdoptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()})
+	p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()})
 	p.apply(&FinishRecovery{Now: consensustest.Start, Basis: basis, Floors: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw}})
 	if p.nodes[0].provinces[foreign.Code].floor == nil {
 		t.Fatal("recovery has set no floor")

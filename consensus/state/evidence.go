@@ -62,13 +62,13 @@ func contradicts(a, b *head.Document) (why string, yes bool) {
 	return head.Contradicts(a, b)
 }
 
-// recordEquivocation stores two contradicting heads. Until a new epoch, no further head is adopted and verdicts use the last adopted
+// recordEquivocation stores two contradicting heads. Until a new epoch, no further head is accepted and verdicts use the last accepted
 // one.
 func (p *province) recordEquivocation(b *store.Batch, c *RecordEquivocation) error {
 	return p.record(b, &proof{A: c.A, B: c.B})
 }
 
-// recordProof is like recordEquivocation for any kind of proof. It requires an adopted head for verdicts to use.
+// recordProof is like recordEquivocation for any kind of proof. It requires an accepted head for verdicts to use.
 func (p *province) recordProof(b *store.Batch, c *RecordProof) error {
 	if p.head == nil {
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", c.Province)

@@ -44,7 +44,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	unsigned := func(d *national.Document) [][]byte { return [][]byte{consensustest.Must(d.List.Sign())} }
 
 	first := w.National()
-	apply(&AdoptNational{Now: consensustest.Start, Pin: first.Digest, Raws: unsigned(first)}, Applied)
+	apply(&AcceptNational{Now: consensustest.Start, Pin: first.Digest, Raws: unsigned(first)}, Applied)
 	doc := w.Provinces[own].NextList(nil)
 	entry, _ := first.Province(own)
 	facts := NewFacts(doc, entry, first.Roots)
@@ -61,7 +61,7 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
-	if after := apply(&AdoptNational{Now: consensustest.Start, Raws: unsigned(next), Before: first.Digest}, Applied); after.Provinces[own].List != held {
+	if after := apply(&AcceptNational{Now: consensustest.Start, Raws: unsigned(next), Before: first.Digest}, Applied); after.Provinces[own].List != held {
 		t.Error("a national list that changes nothing of what was found out about a trust list replaced it")
 	}
 	last := w.NextNational(func(l *national.List) {
@@ -71,9 +71,9 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 			}
 		}
 	})
-	change := &AdoptNational{Now: consensustest.Start, Raws: unsigned(last), Before: next.Digest}
+	change := &AcceptNational{Now: consensustest.Start, Raws: unsigned(last), Before: next.Digest}
 	if v := apply(change, Moved); v.National.Digest != next.Digest {
-		t.Error("a national list that changes what is known of a trust list was adopted without the new findings")
+		t.Error("a national list that changes what is known of a trust list was accepted without the new findings")
 	}
 	entry, _ = last.Province(own)
 	again := NewFacts(doc, entry, last.Roots)

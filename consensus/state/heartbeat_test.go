@@ -157,7 +157,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			next := r.world.NextNational(func(l *national.List) {
 				l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, new(r.own().Head.Log)
 			})
-			r.apply(&AdoptNational{Now: later + 1, Before: r.basis().National, Raws: [][]byte{next.Raw}})
+			r.apply(&AcceptNational{Now: later + 1, Before: r.basis().National, Raws: [][]byte{next.Raw}})
 		}, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {

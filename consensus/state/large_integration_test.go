@@ -18,12 +18,12 @@ import (
 func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	const large = 4 // leaves with the maximum number of events
 	for name, c := range map[string]struct {
-		adopts bool       // true: a head causes the drop; false: it is requested
-		issued trust.Time // seconds between the staged leaves and the head, which pins the first of them; at 0 it pins another leaf
+		accepts bool       // true: a head causes the drop; false: it is requested
+		issued  trust.Time // seconds between the staged leaves and the head, which pins the first of them; at 0 it pins another leaf
 	}{
 		"asked for":         {},
-		"of another log":    {adopts: true},
-		"older than a head": {adopts: true, issued: 1},
+		"of another log":    {accepts: true},
+		"older than a head": {accepts: true, issued: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newReplicas(t, 2, 0)
@@ -44,13 +44,13 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				most = max(most, r.last)
 			}
 			var command any = &StageLeaves{Now: later, Province: p.Code, List: doc.Digest}
-			if c.adopts {
+			if c.accepts {
 				if c.issued == 0 {
 					first = p.Batch(1, consensustest.Revoked("other"))
 				}
 				p.Restart().Append(consensustest.Start, first)
 				entry, _ := r.world.National().Province(p.Code)
-				update := &AdoptUpdate{
+				update := &AcceptUpdate{
 					Now: later, Basis: r.basis(), Province: p.Code, Head: p.NextHead(consensustest.Start+c.issued, nil).Raw, List: doc.Raw,
 					Leaves: p.Leaves, StagedList: doc.Digest, New: &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
 				}
@@ -67,7 +67,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				}
 				r.all[1].reload() // the remainder must be on disk
 				done = r.all[0].provinces[p.Code].log.staged == nil
-				if want := map[bool]Outcome{true: Applied, false: Moved}[done || !c.adopts]; reply.Outcome != want {
+				if want := map[bool]Outcome{true: Applied, false: Moved}[done || !c.accepts]; reply.Outcome != want {
 					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
 				}
 			}

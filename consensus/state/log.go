@@ -17,7 +17,7 @@ type statusLog struct {
 	leafCount leafCount
 	cut       uint64 // number of events in the table of cut events
 
-	staged     *statuslog.Tree // tree plus the leaves that no adopted head pins yet; nil: there are none
+	staged     *statuslog.Tree // tree plus the leaves that no accepted head pins yet; nil: there are none
 	stagedEnd  logEnd
 	stagedList trust.Digest // the trust list under which they were verified; zero: several
 

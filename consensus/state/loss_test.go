@@ -59,7 +59,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 			t.Errorf("%T %+[1]v: got %q, want %q", command, got, code)
 		}
 	}
-	p.apply(&AdoptNational{Now: start, Pin: basis.National, Raws: w.Raws()})
+	p.apply(&AcceptNational{Now: start, Pin: basis.National, Raws: w.Raws()})
 	recoverAt(start-100, start+10)
 
 	want(&DecideProposal{Now: start + 11, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal.ID(), Stage: StageApproved}, Conflict)

@@ -200,7 +200,7 @@ func (m *Machine) resetTime(b *store.Batch, c *ResetTime) error {
 // member returns a province that is in the national list.
 func (m *Machine) member(code trust.Province) (*province, error) {
 	if m.national.list == nil {
-		return nil, trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return nil, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	p := m.provinces[code]
 	if p == nil || p.entry == nil {

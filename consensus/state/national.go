@@ -44,7 +44,7 @@ func (n *nationalChain) append(b *store.Batch, d *national.Document) {
 // checkBasis returns errMoved unless b names the national list in force.
 func (n *nationalChain) checkBasis(b Basis) error {
 	if n.list == nil {
-		return trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	if b.National != n.list.Digest {
 		return errMoved
@@ -62,8 +62,8 @@ func (n *nationalChain) digest() trust.Digest {
 // skew returns how far ahead a signed time may be.
 func (n *nationalChain) skew() time.Duration { return time.Duration(n.list.Policy.Skew) * time.Second }
 
-// adoptNational adopts all lists of the command or none. The leader has verified them and evaluated the affected trust lists.
-func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
+// acceptNational accepts all lists of the command or none. The leader has verified them and evaluated the affected trust lists.
+func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 	if len(c.Raws) == 0 {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (m *Machine) adoptNational(b *store.Batch, c *AdoptNational) error {
 	return m.recoverMissingLog(b, c.Now)
 }
 
-func checkNational(last, d *national.Document, c *AdoptNational) error {
+func checkNational(last, d *national.Document, c *AcceptNational) error {
 	switch {
 	case last != nil:
 		if err := d.CheckContinues(last); err != nil {
@@ -188,7 +188,7 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 	if u := m.recovery.status; u != nil && p.local && u.Stuck {
 		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, From: u.From})
 	}
-	if err := dropUnadopted(b, p); err != nil {
+	if err := dropUnaccepted(b, p); err != nil {
 		return err
 	}
 	if m.recovery.active() && p.local {
@@ -213,8 +213,8 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 	return nil
 }
 
-// dropUnadopted drops the pending head, the current evidence and the staged leaves.
-func dropUnadopted(b *store.Batch, p *province) (err error) {
+// dropUnaccepted drops the pending head, the current evidence and the staged leaves.
+func dropUnaccepted(b *store.Batch, p *province) (err error) {
 	p.pending, p.evidence, p.dirty = nil, nil, true
 	b.Delete(store.PendingKey(p.code))
 	b.Delete(store.EvidenceKey(p.code))

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A recovering cluster may have lost data that it published. It accepts no events or lists and signs nothing. It adopts its own heads
+// A recovering cluster may have lost data that it published. It accepts no events or lists and signs nothing. It accepts its own heads
 // and leaves from peers like foreign ones, and then continues after the highest head.
 
 var recoveryKey = store.MetaKey("unsettled")
@@ -81,8 +81,8 @@ func (r *recovery) check() error {
 	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Why)
 }
 
-// adoptable is like foreign. During recovery it also accepts the own province once its unpublished leaves have been set aside.
-func (m *Machine) adoptable(code trust.Province) (*province, error) {
+// acceptableProvince is like foreign. During recovery it also accepts the own province once its unpublished leaves have been set aside.
+func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 	if !m.recovery.active() {
 		return m.foreign(code)
 	}
@@ -213,7 +213,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	return nil
 }
 
-// raiseFloor makes a foreign head the floor. An own head must already be adopted, or recovery cannot finish.
+// raiseFloor makes a foreign head the floor. An own head must already be accepted, or recovery cannot finish.
 func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
 	if h.Epoch != p.entry.Epoch || p.entry.InCompromisedEpoch() {
 		return nil

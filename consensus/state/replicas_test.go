@@ -63,7 +63,7 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 		r.all = append(r.all, one)
 	}
 	p := r.world.Provinces[consensustest.Own]
-	r.apply(&AdoptNational{Now: consensustest.Start, Pin: r.basis().National, Raws: r.world.Raws()})
+	r.apply(&AcceptNational{Now: consensustest.Start, Pin: r.basis().National, Raws: r.world.Raws()})
 	r.publish(nil, consensustest.Start)
 	for i := range batches {
 		e := consensustest.Revoked(fmt.Sprint("lifted ", i/2))

@@ -126,7 +126,7 @@ func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) 
 	return ListRaw(d.Store(), p, digest)
 }
 
-// Leaves returns the adopted leaves at [from, to), up to maxBytes. The first one may exceed the limit.
+// Leaves returns the accepted leaves at [from, to), up to maxBytes. The first one may exceed the limit.
 func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
 	d := s.Reading()
 	defer d.Close()
@@ -142,7 +142,7 @@ func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]by
 }
 
 // Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of the first size leaves. It lowers
-// the level to fit maxBytes. The result is nil for a size beyond the adopted log.
+// the level to fit maxBytes. The result is nil for a size beyond the accepted log.
 func (s *Source) Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
 	d := s.Reading()
 	defer d.Close()
@@ -157,7 +157,7 @@ func (s *Source) Subtree(p trust.Province, size uint64, level uint, index uint64
 	return readSubtree(v, p, size, level, index, maxBytes)
 }
 
-// SubtreeRoot returns the root of the 2^level adopted leaves of p's log that start at index·2^level. It is zero if the log lacks
+// SubtreeRoot returns the root of the 2^level accepted leaves of p's log that start at index·2^level. It is zero if the log lacks
 // one of them.
 func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
 	d := s.Reading()

@@ -20,7 +20,7 @@ func (l *statusLog) stagedTree() (*statuslog.Tree, logEnd) {
 // stageLeaves stores leaves beyond the log's size, where readers ignore them. They remain until a head pins them or a different log,
 // or until they complete the own log that the national list pins.
 func (m *Machine) stageLeaves(b *store.Batch, c *StageLeaves) error {
-	p, err := m.adoptable(c.Province)
+	p, err := m.acceptableProvince(c.Province)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 		p.Append(consensustest.Start, signed)
 	}
 	entry, _ := r.world.National().Province(p.Code)
-	r.apply(&AdoptUpdate{
+	r.apply(&AcceptUpdate{
 		Now: later, Basis: r.basis(), Province: p.Code, Head: p.NextHead(later, nil).Raw, List: doc.Raw, Leaves: p.Leaves, Unverified: []uint64{0, 1, 2},
 		New: &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
 	})

@@ -11,12 +11,12 @@ import (
 // commands gives each command's type, number, checks and effect. Apply runs the checks in order, then the effect, which may still reject
 // the command. The numbers are stored in the Raft log and must never be reused.
 var commands = []definition{
-	define[AdoptNational](1, nil, (*Machine).adoptNational),
+	define[AcceptNational](1, nil, (*Machine).acceptNational),
 	define[PublishList](2, checks{currentBasis}, (*Machine).publishList),
 	define[AppendBatches](3, checks{fewBatches, notRecovering}, (*Machine).appendBatches),
 	define[CutHead](4, checks{notRecovering}, (*Machine).cutHead),
 	define[SignHead](5, checks{notRecovering, currentBasis}, (*Machine).signHead),
-	define[AdoptUpdate](6, checks{currentBasis}, (*Machine).adoptUpdate),
+	define[AcceptUpdate](6, checks{currentBasis}, (*Machine).acceptUpdate),
 	define[StageLeaves](7, nil, (*Machine).stageLeaves),
 	define[RecordEquivocation](8, checks{currentBasis}, onProvince((*Machine).member, (*province).recordEquivocation)),
 	define[AppendEvents](9, checks{notRecovering}, (*Machine).appendEvents),

@@ -12,9 +12,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// adoptUpdate checks head, list and leaves against the state, in this order. It adopts nothing unless all checks pass.
-func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
-	p, err := m.adoptable(c.Province)
+// acceptUpdate checks head, list and leaves against the state, in this order. It accepts nothing unless all checks pass.
+func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
+	p, err := m.acceptableProvince(c.Province)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (m *Machine) adoptUpdate(b *store.Batch, c *AdoptUpdate) error {
 }
 
 // applyUpdate puts a checked update in force.
-func (p *province) applyUpdate(b *store.Batch, c *AdoptUpdate, h *head.Document, tail *tail, roots []*certs.Certificate) error {
+func (p *province) applyUpdate(b *store.Batch, c *AcceptUpdate, h *head.Document, tail *tail, roots []*certs.Certificate) error {
 	if err := p.log.setVerified(b, c.Verified); err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ type tail struct {
 }
 
 // pinnedLeaves checks that the staged leaves and those of c lead to the root in h, and returns the extension.
-func (l *statusLog) pinnedLeaves(b *store.Batch, c *AdoptUpdate, h *head.Document, notBefore trust.Time) (*tail, error) {
+func (l *statusLog) pinnedLeaves(b *store.Batch, c *AcceptUpdate, h *head.Document, notBefore trust.Time) (*tail, error) {
 	base, end := l.stagedTree()
 	if l.staged != nil && h.Log.Size < l.staged.Size() {
 		if t, err := l.withinStaged(b, h); t != nil || err != nil {

@@ -1,6 +1,6 @@
 // Package admission decides which peers may connect to a node and how much they may use.
 //
-// A Set is derived from the adopted lists alone. The Gate enforces it on connections, Resources limits connections and memory, and
+// A Set is derived from the accepted lists alone. The Gate enforces it on connections, Resources limits connections and memory, and
 // Budgets and StreamCounts limit streams. docs/formats/federation.md lists the limits.
 package admission
 
@@ -72,7 +72,7 @@ type Peer struct {
 	entry bool
 }
 
-// Derive computes the Set for a view. It admits the peers that the national list or an adopted trust list names for another
+// Derive computes the Set for a view. It admits the peers that the national list or an accepted trust list names for another
 // admitted province. Entry peers of a suspended or withdrawn province are rejected even if a trust list names them.
 //
 // A province may name any peer in its trust list. That peer may then speak for the province, and other provinces that name the same

@@ -11,10 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A CutAdopter keeps the events that upstreams report as cut from a log. Nothing proves them, and they can only put a status in doubt.
-type CutAdopter interface {
-	// AdoptCut replaces the reported events of a province. It refuses too many as TooLarge.
-	AdoptCut(ctx context.Context, p trust.Province, events []statuslog.Entry) error
+// A CutImporter keeps the events that upstreams report as cut from a log. Nothing proves them, and they can only put a status in doubt.
+type CutImporter interface {
+	// ImportCut replaces the reported events of a province. It refuses too many as TooLarge.
+	ImportCut(ctx context.Context, p trust.Province, events []statuslog.Entry) error
 	// CutEvents is that of Store.
 	CutEvents(p trust.Province) ([]statuslog.Entry, error)
 }
@@ -36,9 +36,9 @@ func (r cutReport) size() (n int64) {
 	return n
 }
 
-// adoptCut gives the registry the union of the last reports of all sources, so that none can end a doubt that another reports.
-func (j *job) adoptCut(ctx context.Context, held *registry.Province) error {
-	adopter, ok := j.cfg.Registry.(CutAdopter)
+// importCut gives the registry the union of the last reports of all sources, so that none can end a doubt that another reports.
+func (j *job) importCut(ctx context.Context, held *registry.Province) error {
+	importer, ok := j.cfg.Registry.(CutImporter)
 	last, report := j.cuts[j.from], cutReport{heard: true, digests: j.Cut}
 	switch {
 	case !ok || last.heard && slices.Equal(last.digests, report.digests):
@@ -47,7 +47,7 @@ func (j *job) adoptCut(ctx context.Context, held *registry.Province) error {
 		return trust.Refuse(trust.Malformed, "cut events in the first epoch")
 	}
 	if j.cuts == nil {
-		stored, err := adopter.CutEvents(j.code)
+		stored, err := importer.CutEvents(j.code)
 		if err != nil {
 			return err
 		}
@@ -74,9 +74,9 @@ func (j *job) adoptCut(ctx context.Context, held *registry.Province) error {
 	}
 	reports := maps.Clone(j.cuts)
 	reports[j.from] = report
-	err := j.adoptUnion(ctx, adopter, reports, func(cutReport) bool { return true })
+	err := j.importUnion(ctx, importer, reports, func(cutReport) bool { return true })
 	if refusalCode(err) == trust.TooLarge { // a large report must not keep out a small one
-		err = j.adoptUnion(ctx, adopter, reports, func(r cutReport) bool { return r.size() <= report.size() })
+		err = j.importUnion(ctx, importer, reports, func(r cutReport) bool { return r.size() <= report.size() })
 	}
 	if err == nil {
 		j.cuts = reports
@@ -85,9 +85,9 @@ func (j *job) adoptCut(ctx context.Context, held *registry.Province) error {
 	return err
 }
 
-// adoptUnion adopts the events of the chosen reports. A stale source's report may have events that a dropped leaf has settled. That
+// importUnion imports the events of the chosen reports. A stale source's report may have events that a dropped leaf has settled. That
 // doubt is kept, because leaving the report out could lose a true one.
-func (j *job) adoptUnion(ctx context.Context, adopter CutAdopter, reports map[*upstream]cutReport, chosen func(cutReport) bool) error {
+func (j *job) importUnion(ctx context.Context, importer CutImporter, reports map[*upstream]cutReport, chosen func(cutReport) bool) error {
 	var all []statuslog.Entry
 	seen := map[statuslog.Entry]bool{}
 	for _, u := range j.upstreams {
@@ -106,5 +106,5 @@ func (j *job) adoptUnion(ctx context.Context, adopter CutAdopter, reports map[*u
 			}
 		}
 	}
-	return adopter.AdoptCut(ctx, j.code, all)
+	return importer.ImportCut(ctx, j.code, all)
 }

@@ -18,17 +18,17 @@ import (
 	"github.com/cenkalti/backoff/v5"
 )
 
-// A Registry adopts what a Follower fetches. The methods without a comment are those of federation.Registry. It must be safe for
-// concurrent use. If it is also a CutAdopter, it gets the cut events.
+// A Registry accepts what a Follower fetches. The methods without a comment are those of federation.Registry. It must be safe for
+// concurrent use. If it is also a CutImporter, it gets the cut events.
 type Registry interface {
 	View() *registry.View
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error)
 
-	AdoptNational(ctx context.Context, chain [][]byte) error
-	AdoptUpdate(ctx context.Context, update registry.Update) error
+	AcceptNational(ctx context.Context, chain [][]byte) error
+	AcceptUpdate(ctx context.Context, update registry.Update) error
 	StageLeaves(ctx context.Context, update registry.Update) error
-	AdoptProof(ctx context.Context, proof evidence.Proof) error
+	AcceptProof(ctx context.Context, proof evidence.Proof) error
 }
 
 // FollowerConfig holds the settings and dependencies of a Follower.
@@ -91,7 +91,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	return nil
 }
 
-// Once adopts what each source has now, and waits for no new file. It returns nil if the registry then holds all that one of them offers.
+// Once accepts what each source has now, and waits for no new file. It returns nil if the registry then holds all that one of them offers.
 func (f *Follower) Once(ctx context.Context) error {
 	var failures []error
 	for _, u := range f.upstreams {

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A job is one attempt to adopt what one source offers for a province. It is also the Source of that attempt's parts.
+// A job is one attempt to accept what one source offers for a province. It is also the Source of that attempt's parts.
 type job struct {
 	*province
 	from           *upstream
@@ -32,7 +32,7 @@ type job struct {
 func (j *job) run(ctx context.Context, steps []*step) (err error) {
 	j.began = time.Now()
 	for _, j.step = range steps {
-		if err = j.adopt(ctx); j.slow || ctx.Err() != nil {
+		if err = j.accept(ctx); j.slow || ctx.Err() != nil {
 			err = cmp.Or(err, ctx.Err(), errSlow)
 			break
 		}
@@ -85,8 +85,8 @@ func (j *job) held() *registry.Province {
 	return j.seen
 }
 
-// adopt adopts the current step. An old head is no error.
-func (j *job) adopt(ctx context.Context) error {
+// accept accepts the current step. An old head is no error.
+func (j *job) accept(ctx context.Context) error {
 	if j.step.err != nil {
 		return j.step.err
 	}
@@ -113,20 +113,20 @@ func (j *job) adopt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := j.adoptCut(ctx, held); err != nil {
+	if err := j.importCut(ctx, held); err != nil {
 		return err
 	}
 	switch {
 	case isHeld || held.Equivocation != nil || precedes(h, held.Head):
 	case h.CheckFollows(held.Head, entry, trust.TimeOf(j.cfg.Clock()), view.National.Policy) != nil:
-		err = j.cfg.Registry.AdoptUpdate(ctx, j.update) // it gives the reason, and records a contradiction
+		err = j.cfg.Registry.AcceptUpdate(ctx, j.update) // it gives the reason, and records a contradiction
 	default:
-		if err = j.adoptHead(ctx, held); err == nil {
+		if err = j.acceptHead(ctx, held); err == nil {
 			j.resetTimeout()
 		}
 	}
-	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is adopted after the proof
-		err = cmp.Or(j.cfg.Registry.AdoptProof(ctx, *proof), err)
+	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is accepted after the proof
+		err = cmp.Or(j.cfg.Registry.AcceptProof(ctx, *proof), err)
 	}
 	return err
 }
@@ -140,13 +140,13 @@ func precedes(h, held *head.Document) bool {
 	return !contradicts
 }
 
-func (j *job) adoptHead(ctx context.Context, held *registry.Province) (err error) {
+func (j *job) acceptHead(ctx context.Context, held *registry.Province) (err error) {
 	if held.List == nil || held.List.Digest != j.head.TrustList.Digest || held.ListKeysRevoked {
 		if j.update.List, err = fetchDocument(ctx, j, j.List); err != nil {
 			return err
 		}
 	}
-	return j.adoptLog(ctx)
+	return j.acceptLog(ctx)
 }
 
 // fetchProof returns the step's proof of equivocation, or nil if there is none or the registry has one.

@@ -15,13 +15,13 @@ import (
 // stageBytes is the size from which fetched leaves are staged.
 const stageBytes = 4 << 20
 
-// adoptLog adopts the head with the leaves that the registry lacks.
-func (j *job) adoptLog(ctx context.Context) error {
+// acceptLog accepts the head with the leaves that the registry lacks.
+func (j *job) acceptLog(ctx context.Context) error {
 	held := j.held()
 	if have := held.Log.Size; len(j.Leaves) > 0 && j.From <= have && have < j.head.Log.Size {
 		update := j.update
 		update.From, update.Leaves = have, j.Leaves[have-j.From:]
-		if err := j.cfg.Registry.AdoptUpdate(ctx, update); refusalCode(err) != trust.RootMismatch {
+		if err := j.cfg.Registry.AcceptUpdate(ctx, update); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
 		// Subtrees tell whether the source or the province is at fault.
@@ -42,7 +42,7 @@ func (j *job) adoptLog(ctx context.Context) error {
 	return err
 }
 
-// extend fetches the leaves after have and adopts the head. The refusal is RootMismatch if have is not the start of the head's log.
+// extend fetches the leaves after have and accepts the head. The refusal is RootMismatch if have is not the start of the head's log.
 func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogInfo) error {
 	run, size := j.update, j.head.Log.Size
 	if run.From = min(have.Size, size); 0 < run.From && run.From < size {
@@ -57,7 +57,7 @@ func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogIn
 	if err := j.download(ctx, remote, &run); err != nil {
 		return err
 	}
-	return j.cfg.Registry.AdoptUpdate(ctx, run)
+	return j.cfg.Registry.AcceptUpdate(ctx, run)
 }
 
 // download appends the leaves of the head's log from run.From on to run, and stages run whenever it is large.
@@ -118,7 +118,7 @@ func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
 	return nil
 }
 
-// proveFork finds the first leaf in which the head's log differs from the held one, and has the registry adopt the proof.
+// proveFork finds the first leaf in which the head's log differs from the held one, and has the registry accept the proof.
 func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.Province) error {
 	log := held.Head.Log
 	ours := statuslog.LogSide{Log: log, Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
@@ -141,7 +141,7 @@ func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.P
 		return err
 	}
 	found := registry.Evidence{A: held.Head, B: j.head, Fork: fork}
-	if err := j.cfg.Registry.AdoptProof(ctx, found.Proof()); err != nil {
+	if err := j.cfg.Registry.AcceptProof(ctx, found.Proof()); err != nil {
 		return err
 	}
 	return trust.Refuse(trust.Equivocation, "two logs differ in leaf %d", fork.Index)

@@ -87,7 +87,7 @@ func (o *offer) add(s *step) {
 	}
 }
 
-// A province has the offers of all sources for one province. At most one worker adopts them.
+// A province has the offers of all sources for one province. At most one worker accepts them.
 type province struct {
 	*Follower
 	code trust.Province
@@ -99,7 +99,7 @@ type province struct {
 	progress *Progress
 
 	// Owned by the worker.
-	timeout  time.Duration              // doubles until a head is adopted, because the link may be slow
+	timeout  time.Duration              // doubles until a head is accepted, because the link may be slow
 	timeouts backoff.ExponentialBackOff // the next values of timeout
 	cuts     map[*upstream]cutReport    // nil before the first
 }
@@ -128,7 +128,7 @@ func (p *province) next() (first *offer, wait time.Duration) {
 	return first, wait
 }
 
-// work adopts offers until none is left or ctx ends. Unless it is persistent, it tries each offer once and at once.
+// work accepts offers until none is left or ctx ends. Unless it is persistent, it tries each offer once and at once.
 func (p *province) work(ctx context.Context, persistent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -160,7 +160,7 @@ func (p *province) work(ctx context.Context, persistent bool) {
 	}
 }
 
-// try has the registry adopt the steps of an offer. Only the result of the last counts. The caller holds mu, which try releases meanwhile.
+// try has the registry accept the steps of an offer. Only the result of the last counts. The caller holds mu, which try releases meanwhile.
 func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 	steps, bases := o.steps, o.bases
 	o.steps, o.trying = nil, true
@@ -190,7 +190,7 @@ func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 		}
 		return
 	case o.failed(fmt.Errorf("%s: %w", p.code, err), j.began, p.cfg.Clock()) && j.held() != nil: // a source can invent provinces
-		p.cfg.Logger.Warn("the data of a province is not adopted", "upstream", o.from.source.String(), "province", p.code, "error", err)
+		p.cfg.Logger.Warn("the data of a province is not accepted", "upstream", o.from.source.String(), "province", p.code, "error", err)
 	}
 	o.tried = true
 	o.from.settle()

@@ -1,5 +1,5 @@
 // Package files carries signed data to mirrors as a base and numbered deltas (docs/formats/files.md). A Publisher makes the files from a
-// registry, a Source delivers them, and a Follower has another registry adopt them.
+// registry, a Source delivers them, and a Follower has another registry accept them.
 //
 // A Follower trusts no Source. The registry verifies every document as if it came from a peer.
 package files

@@ -45,7 +45,7 @@ var errMoved = errors.New("the registry has changed")
 func describe(s Store, before *state, now trust.Time) (*state, error) {
 	v := s.View()
 	if v.National == nil {
-		return nil, errors.New("no national list has been adopted")
+		return nil, errors.New("no national list has been accepted")
 	}
 	if err := v.CheckState(); err != nil {
 		return nil, err

@@ -83,7 +83,7 @@ func (f *Follower) Status() Status {
 	return s
 }
 
-// refusal returns the error of an offer unless one that is as new was adopted. The caller holds mu.
+// refusal returns the error of an offer unless one that is as new was accepted. The caller holds mu.
 func (p *province) refusal() error {
 	for _, o := range p.offers {
 		if o.err != nil && !slices.ContainsFunc(p.offers, func(good *offer) bool { return good.err == nil && good.tried && good.issued >= o.issued }) {

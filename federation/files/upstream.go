@@ -37,7 +37,7 @@ type upstream struct {
 	last     *delta.Manifest // nil before the first base
 	lastAt   time.Time
 	pointer  delta.Pointer   // whose base was read last
-	national *delta.National // nil once it is adopted
+	national *delta.National // nil once it is accepted
 
 	// Guarded by Follower.mu.
 	offers         map[trust.Province]*offer
@@ -219,41 +219,41 @@ func (u *upstream) note(advanced bool, err error) {
 
 func (u *upstream) tryNational(ctx context.Context) {
 	began := time.Now()
-	err := u.adoptNational(ctx, u.national)
+	err := u.acceptNational(ctx, u.national)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if err == nil {
 		u.national, u.chain = nil, retry{}
 	} else if ctx.Err() == nil && u.chain.failed(err, began, u.cfg.Clock()) {
-		u.cfg.Logger.Warn("the national lists of an upstream are not adopted", "upstream", u.source.String(), "error", err)
+		u.cfg.Logger.Warn("the national lists of an upstream are not accepted", "upstream", u.source.String(), "error", err)
 	}
 }
 
-// adoptNational adopts the lists that the registry lacks, and the proofs of forks.
-func (u *upstream) adoptNational(ctx context.Context, n *delta.National) error {
+// acceptNational accepts the lists that the registry lacks, and the proofs of forks.
+func (u *upstream) acceptNational(ctx context.Context, n *delta.National) error {
 	from, err := u.firstLacking(n)
 	if err != nil {
 		return err
 	}
 	for i := from; i < len(n.Lists); i++ {
-		if err := u.adoptList(ctx, n.Lists[i]); err != nil {
-			return fmt.Errorf("adopting national list %d: %w", n.First+uint64(i), err)
+		if err := u.acceptList(ctx, n.Lists[i]); err != nil {
+			return fmt.Errorf("accepting national list %d: %w", n.First+uint64(i), err)
 		}
 	}
-	for _, rival := range n.Rivals { // only now: a registry that is behind would adopt a rival as its next list
-		if err := u.adoptList(ctx, rival); err != nil && refusalCode(err) != trust.Equivocation {
-			return fmt.Errorf("adopting the proof of a fork of the national list: %w", err)
+	for _, rival := range n.Rivals { // only now: a registry that is behind would accept a rival as its next list
+		if err := u.acceptList(ctx, rival); err != nil && refusalCode(err) != trust.Equivocation {
+			return fmt.Errorf("accepting the proof of a fork of the national list: %w", err)
 		}
 	}
 	return nil
 }
 
-func (u *upstream) adoptList(ctx context.Context, digest trust.Digest) error {
+func (u *upstream) acceptList(ctx context.Context, digest trust.Digest) error {
 	raw, err := fetchDocument(ctx, u.source, digest)
 	if err != nil {
 		return err
 	}
-	return u.cfg.Registry.AdoptNational(ctx, [][]byte{raw})
+	return u.cfg.Registry.AcceptNational(ctx, [][]byte{raw})
 }
 
 // firstLacking returns the index of the first list of n that the registry lacks. If the chains have forked, that list proves it.

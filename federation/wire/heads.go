@@ -11,7 +11,7 @@ import (
 type Outcome uint64
 
 const (
-	Accepted Outcome = 1 // the receiver's cluster adopted the head durably
+	Accepted Outcome = 1 // the receiver's cluster accepted the head durably
 	Have     Outcome = 2 // the receiver holds this head or a later one of the same province
 	Refused  Outcome = 3 // a check failed
 	Retry    Outcome = 4 // undecided for now

@@ -25,7 +25,7 @@ type Country struct {
 	Level    Level          `json:"level"`    // LevelUnknown, or else the highest level in Due
 	Headline Sentence       `json:"headline"`
 	Summary  Sentence       `json:"summary"`               // the line below the headline
-	National *CountryList   `json:"nationalList,omitzero"` // absent until the node has adopted one
+	National *CountryList   `json:"nationalList,omitzero"` // absent until the node has accepted one
 	Due      []Due          `json:"due"`                   // most urgent first
 	Members  []Member       `json:"members"`               // in ascending order of their codes
 }

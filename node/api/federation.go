@@ -24,7 +24,7 @@ type FederationProvince struct {
 	Standing   registry.Standing `json:"standing"`
 	Oldest     string            `json:"oldest,omitzero"` // the part of its data that is no longer fresh
 	Epoch      uint64            `json:"epoch"`
-	Sequence   uint64            `json:"sequence"` // sequence of the adopted head; 0 if none
+	Sequence   uint64            `json:"sequence"` // sequence of the accepted head; 0 if none
 	AgeSeconds int64             `json:"ageSeconds"`
 	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly signed head it has seen.
 	HeadLag      uint64            `json:"headLag"`
@@ -48,7 +48,7 @@ type FederationProvince struct {
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// For operators only.
-	Source        string      `json:"source,omitzero"`   // peer that supplied the adopted head
+	Source        string      `json:"source,omitzero"`   // peer that supplied the accepted head
 	LastPush      string      `json:"lastPush,omitzero"` // response to the last head that this node pushed
 	LastPushError string      `json:"lastPushError,omitzero"`
 	Peers         []PeerState `json:"peers,omitzero"`
@@ -56,7 +56,7 @@ type FederationProvince struct {
 
 // A CatchUp is the progress of fetching the leaves that a province's head pins.
 type CatchUp struct {
-	Have            uint64   `json:"have"` // leaves adopted or staged
+	Have            uint64   `json:"have"` // leaves accepted or staged
 	Of              uint64   `json:"of"`   // leaves that the head pins
 	LeavesPerSecond uint64   `json:"leavesPerSecond"`
 	Sources         []string `json:"sources"` // ids of the peers that supplied leaves

@@ -4,8 +4,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Adopted is the response to an accepted list.
-type Adopted struct {
+// ListAccepted is the response to an accepted list.
+type ListAccepted struct {
 	Digest trust.Digest `json:"digest"`
 	Number uint64       `json:"number"`
 	Index  uint64       `json:"index"` // Raft index; a node that has applied it has the document

@@ -113,7 +113,7 @@ type ProvinceState struct {
 	Freshness  string             `json:"freshness"`
 	Oldest     string             `json:"oldest,omitzero"` // the part of its data that is no longer fresh
 	Epoch      uint64             `json:"epoch"`
-	Sequence   uint64             `json:"sequence"` // sequence of the adopted head; 0 if none
+	Sequence   uint64             `json:"sequence"` // sequence of the accepted head; 0 if none
 	Issued     trust.Time         `json:"issued,omitzero"`
 	AgeSeconds int64              `json:"ageSeconds"`
 	List       uint64             `json:"trustList"` // number of the trust list; 0 if none

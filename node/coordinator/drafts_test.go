@@ -17,14 +17,14 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A node has a manager, and adopts lists by the rules of the registry.
+// A node has a manager, and accepts lists by the rules of the registry.
 type node struct {
 	*trusttest.World
 	*drafts.Manager
 	t       *testing.T
 	dir     string
 	inForce *national.Document
-	failure error  // of Adopt
+	failure error  // of Accept
 	asked   func() // runs whenever the manager asks for the list in force
 }
 
@@ -40,7 +40,7 @@ func (n *node) open() {
 	n.Manager = new(drafts.Manager)
 	err := n.Open(drafts.Config{
 		Dir: n.dir, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { n.asked(); return n.inForce },
-		Adopt: func(_ context.Context, chain [][]byte) error {
+		Accept: func(_ context.Context, chain [][]byte) error {
 			d := trusttest.Must(national.Read(chain[0]))
 			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {
 				return err
@@ -83,7 +83,7 @@ func TestLastSignaturePublishes(t *testing.T) {
 
 	n.failure = errors.New("no leader")
 	if err := n.post(second, n.NationalKeys[2]); !errors.Is(err, n.failure) {
-		t.Fatalf("Post() = %v, want the failure to adopt", err)
+		t.Fatalf("Post() = %v, want the failure to accept", err)
 	}
 	n.failure = nil
 	n.mustPost(second, n.NationalKeys[2], 3)

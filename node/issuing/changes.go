@@ -124,7 +124,7 @@ func (h *Handler) checkRevision(ctx context.Context, authority string, e statusl
 // checkEvents applies the rules that the leader applies to the content of a batch.
 func (h *Handler) checkEvents(v *registry.View, authority string, events ...statuslog.Event) error {
 	if v.National == nil {
-		return trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	b := statuslog.Batch{Province: h.Province, Authority: authority, Number: 1, Time: h.Now(), Events: slices.Clone(events)}
 	for i := range b.Events {

@@ -71,7 +71,7 @@ func (w *clockWatch) contradiction() string {
 
 // find weighs the evidence. The caller holds mu.
 func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) (contradiction, suspicion string) {
-	skew, maxHeadAge := time.Minute, time.Duration(0) // until a national list is adopted
+	skew, maxHeadAge := time.Minute, time.Duration(0) // until a national list is accepted
 	if n := v.National; n != nil {
 		skew, maxHeadAge = time.Duration(n.Policy.Skew)*time.Second, time.Duration(n.Policy.Clocks.MaxHeadAge)*time.Second
 	}
@@ -141,9 +141,9 @@ type witnessed struct {
 	clock *clockWatch
 }
 
-// AdoptUpdate implements files.Registry.
-func (r witnessed) AdoptUpdate(ctx context.Context, u registry.Update) error {
-	return r.clock.observe(u, func() error { return r.Registry.AdoptUpdate(ctx, u) })
+// AcceptUpdate implements files.Registry.
+func (r witnessed) AcceptUpdate(ctx context.Context, u registry.Update) error {
+	return r.clock.observe(u, func() error { return r.Registry.AcceptUpdate(ctx, u) })
 }
 
 // StageLeaves implements files.Registry.

@@ -41,7 +41,7 @@ func (m *Mirror) list() []feature.Feature {
 		feature.Step("setting up HTTPS", m.server.OpenHTTPS),
 		feature.Step("setting up TLCP for HTTP, tlcp.console and api.monitor", m.server.OpenListeners),
 		feature.Step("opening the audit log", func() error { return m.server.OpenAudit(reader{m.registry, m}) }),
-		m.server.NationalFeature(func(ctx context.Context, chain [][]byte) error { return m.registry.AdoptNational(ctx, chain) }),
+		m.server.NationalFeature(func(ctx context.Context, chain [][]byte) error { return m.registry.AcceptNational(ctx, chain) }),
 		m.server.KnownKeysFeature(),
 		m.homeFeature(),
 		only(m.verifyingFeature(), "POST /v1/verify", "POST /v1/verify/frame", "POST /v1/verify/batch", "POST /v1/verify/pages/{number}", "POST /v1/receipts/check"),

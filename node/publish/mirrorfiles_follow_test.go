@@ -150,7 +150,7 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		month, hour, present, interrupted := w.site(), w.site(), w.site(), w.site()
 		w.check(month.once(w.origin.publisher))
-		w.check(interrupted.AdoptNational(t.Context(), w.Raws()))
+		w.check(interrupted.AcceptNational(t.Context(), w.Raws()))
 		w.check(interrupted.StageLeaves(t.Context(), w.a.sign()))
 		for _, handle := range []string{"x", "y", "z"} {
 			lifted := consensustest.Revoked(handle)

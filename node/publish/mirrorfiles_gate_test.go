@@ -40,7 +40,7 @@ func newBorder(t *testing.T) *border {
 	b.province = b.world.Provinces[consensustest.Own]
 	b.province.NextList(nil)
 	b.outer, b.inner = b.open(), b.open()
-	b.check(b.outer.AdoptNational(t.Context(), b.world.Raws()))
+	b.check(b.outer.AcceptNational(t.Context(), b.world.Raws()))
 	b.revoke(21)
 	b.publisher = files.NewPublisher(files.PublisherConfig{Registry: mirrorfiles.Store(b.outer.Source), Clock: b.now})
 	b.start(b.publisher.Run)
@@ -96,7 +96,7 @@ func (b *border) revoke(n int) {
 	for i := from; i < from+n; i++ {
 		p.Append(now, p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
 	}
-	b.check(b.outer.AdoptUpdate(b.t.Context(), registry.Update{
+	b.check(b.outer.AcceptUpdate(b.t.Context(), registry.Update{
 		Province: p.Code, Head: p.NextHead(now, nil).Raw, List: p.Lists[len(p.Lists)-1].Raw, From: uint64(from), Leaves: slices.Clone(p.Leaves[from:]),
 	}))
 }

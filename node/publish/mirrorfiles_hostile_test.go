@@ -111,7 +111,7 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 			w.Admit(code)
 		}
 		w.NextNational(nil)
-		w.check(w.origin.AdoptNational(t.Context(), w.Raws()))
+		w.check(w.origin.AcceptNational(t.Context(), w.Raws()))
 		for _, code := range codes {
 			p := &province{w: w, Province: w.Provinces[code]}
 			p.NextList(nil)
@@ -175,7 +175,7 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 		other.NextNational(nil)
 		other.a.NextList(nil)
 		other.origin = other.site()
-		w.check(other.origin.AdoptNational(t.Context(), other.Raws()))
+		w.check(other.origin.AcceptNational(t.Context(), other.Raws()))
 		other.revoke(other.a)
 
 		m := w.site()
@@ -208,7 +208,7 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 				for _, handle := range []string{"a", "b", "x", "d", "e"} {
 					p.log(consensustest.Revoked(handle))
 				}
-				w.check(twin.AdoptUpdate(t.Context(), p.sign()))
+				w.check(twin.AcceptUpdate(t.Context(), p.sign()))
 				if refusal, _ := trust.AsRefusal(m.once(twin.publisher)); refusal == nil || refusal.Code != trust.Equivocation {
 					t.Errorf("Once() = %v, want %s", refusal, trust.Equivocation)
 				}
@@ -228,7 +228,7 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		twin, m, behind := w.site(), w.site(), w.site()
 		w.nextEntry(w.a, func(*national.Province) {})
 		rival := w.Rival(func(l *national.List) { l.NextUpdate++ })
-		w.check(twin.AdoptNational(t.Context(), [][]byte{w.Chain[0].Raw, rival.Raw, w.Successor(rival, nil).Raw}))
+		w.check(twin.AcceptNational(t.Context(), [][]byte{w.Chain[0].Raw, rival.Raw, w.Successor(rival, nil).Raw}))
 		w.check(m.once(w.origin.publisher))
 		if err := m.once(twin.publisher); err == nil {
 			t.Error("Once() = nil for another chain")

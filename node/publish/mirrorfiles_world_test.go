@@ -54,7 +54,7 @@ func inWorld(t *testing.T, test func(*testing.T, *world)) {
 		w := &world{World: consensustest.New(), t: t}
 		w.a, w.b = &province{w: w, Province: w.Provinces[consensustest.Own]}, &province{w: w, Province: w.Provinces[consensustest.Foreign]}
 		w.origin = w.site()
-		w.check(w.origin.AdoptNational(t.Context(), w.Raws()))
+		w.check(w.origin.AcceptNational(t.Context(), w.Raws()))
 		for _, p := range []*province{w.a, w.b} {
 			p.NextList(nil)
 			w.revoke(p, "first")
@@ -123,7 +123,7 @@ func (w *world) revoke(p *province, handles ...string) {
 	for _, handle := range handles {
 		p.log(consensustest.Revoked(handle))
 	}
-	w.check(w.origin.AdoptUpdate(w.t.Context(), p.sign()))
+	w.check(w.origin.AcceptUpdate(w.t.Context(), p.sign()))
 }
 
 // grow logs batches of about 370 KB each, and gives origin the next head.
@@ -145,7 +145,7 @@ func (w *world) nextEntry(p *province, change func(*national.Province)) {
 	w.NextNational(func(l *national.List) {
 		change(&l.Provinces[slices.IndexFunc(l.Provinces, func(e national.Province) bool { return e.Code == p.Code })])
 	})
-	w.check(w.origin.AdoptNational(w.t.Context(), w.Raws()))
+	w.check(w.origin.AcceptNational(w.t.Context(), w.Raws()))
 }
 
 // A site is a registry with its publisher.

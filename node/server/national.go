@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	// adoptEvery is the interval between attempts to adopt the pinned list, which fail until the cluster has a leader.
-	adoptEvery = 100 * time.Millisecond
+	// acceptEvery is the interval between attempts to accept the pinned list, which fail until the cluster has a leader.
+	acceptEvery = 100 * time.Millisecond
 	// warnAfterAttempts is the number of attempts after which a failure is worth a warning.
 	warnAfterAttempts = 100
 )
 
 // NationalFeature gives a registry without a national list the pinned one from the directory of the node or mirror.
-func (s *Server) NationalFeature(adopt func(ctx context.Context, chain [][]byte) error) feature.Feature {
+func (s *Server) NationalFeature(accept func(ctx context.Context, chain [][]byte) error) feature.Feature {
 	var pinned []byte
 	return feature.Feature{
 		Open: func(*feature.Host) (err error) {
@@ -35,13 +35,13 @@ func (s *Server) NationalFeature(adopt func(ctx context.Context, chain [][]byte)
 		},
 		Run: func(ctx context.Context) error {
 			for attempt := 1; s.Source.View().National == nil && ctx.Err() == nil; attempt++ {
-				if err := adopt(ctx, [][]byte{pinned}); err == nil {
-					s.Log.Info("adopted the pinned national list", "file", s.Config.Path(config.NationalFile))
+				if err := accept(ctx, [][]byte{pinned}); err == nil {
+					s.Log.Info("accepted the pinned national list", "file", s.Config.Path(config.NationalFile))
 					break
 				} else if attempt == warnAfterAttempts {
-					s.Log.Warn("the pinned national list is not adopted yet", "error", err)
+					s.Log.Warn("the pinned national list is not accepted yet", "error", err)
 				}
-				_ = delay.Sleep(ctx, adoptEvery) // the loop checks ctx
+				_ = delay.Sleep(ctx, acceptEvery) // the loop checks ctx
 			}
 			<-ctx.Done()
 			return nil

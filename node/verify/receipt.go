@@ -79,7 +79,7 @@ func (s receiptSigner) sign(r *http.Request, l *national.List, v *verdict.Verdic
 	return receipt.New(s.province, s.node, v).Sign(l, s.keys)
 }
 
-var errNoNational = route.Unavailable("not-ready", "No national list has been adopted yet")
+var errNoNational = route.Unavailable("not-ready", "No national list has been accepted yet")
 
 // checkReceipt says whether a receipt of any province is genuine.
 func (h *Handler) checkReceipt(c *route.Call) error {

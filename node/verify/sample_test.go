@@ -40,8 +40,8 @@ func TestProvince(t *testing.T) {
 		t.Error(err)
 	}
 	raw := p.NextNational()
-	if err := p.Registry.AdoptNational(ctx, [][]byte{raw}); err != nil {
-		t.Errorf("AdoptNational(next) = %v, want nil", err)
+	if err := p.Registry.AcceptNational(ctx, [][]byte{raw}); err != nil {
+		t.Errorf("AcceptNational(next) = %v, want nil", err)
 	}
 }
 

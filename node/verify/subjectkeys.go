@@ -52,7 +52,7 @@ func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 	return k.cache.SubjectKey(digest)
 }
 
-// Listed returns the bytes of a key, or nil unless the node holds it and an adopted trust list names it. It never fails.
+// Listed returns the bytes of a key, or nil unless the node holds it and an accepted trust list names it. It never fails.
 func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, error) {
 	key, view := k.SubjectKey(digest), k.host.Published.View()
 	for _, p := range view.Provinces {

@@ -121,7 +121,7 @@ func (v *View) NationalAge(now trust.Time) Age {
 // Age returns the worst age of the national list and the province's trust list and head at now.
 //   - A head is stale after maxHeadAge and a list after its nextUpdate. Both expire after a further grace period.
 //   - A head that names an unknown newer national list makes only its own province stale (but see NewerList).
-//   - The final data of a withdrawn province does not age, because no head after its lastHead is adopted.
+//   - The final data of a withdrawn province does not age, because no head after its lastHead is accepted.
 //   - An equivocating province is at best stale and ages by its last undisputed head.
 //   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
 //   - Data that this node may have incompletely is unavailable: see CheckLog.
@@ -190,7 +190,7 @@ func (p *Province) atLastHead() bool {
 }
 
 // passedLastHead reports whether p is withdrawn and its head is later than its lastHead. This happens in its own cluster and in
-// clusters that adopted a later head before the withdrawal. They never receive lastHead, but a later head pins everything that it
+// clusters that accepted a later head before the withdrawal. They never receive lastHead, but a later head pins everything that it
 // pinned.
 func (p *Province) passedLastHead() bool {
 	last := p.Entry.LastHead

@@ -17,7 +17,7 @@ import (
 // A View is the state of a cluster after one applied command. It is created by New and is read-only.
 type View struct {
 	Own      trust.Province     // the cluster's own province
-	National *national.Document // in force; nil: none has been adopted
+	National *national.Document // in force; nil: none has been accepted
 	Forks    []Fork             // all proven forks of the national list, in order of arrival
 	// Contested is true while the keys that signed the rival of a fork meet the threshold of the list in force. That list is then stale.
 	Contested bool
@@ -65,11 +65,11 @@ func (f Fork) Contests(n *national.Document) bool {
 type Province struct {
 	Code  trust.Province
 	Entry *national.Province // its entry in the View's national list
-	List  *list.Indexed      // the adopted trust list; nil: never had one
+	List  *list.Indexed      // the accepted trust list; nil: never had one
 	// ListKeysRevoked is true if too few signers of List are still listed. A new cluster would reject the list, so it does not count here
 	// either.
 	ListKeysRevoked bool
-	// Head is the last adopted head, or the last signed one if Local, or nil. While Equivocation is set, it is the last undisputed head.
+	// Head is the last accepted head, or the last signed one if Local, or nil. While Equivocation is set, it is the last undisputed head.
 	Head *head.Document
 	// HeadEntry is the index of the Raft entry at which Head's payload was created. It is set only if Local.
 	HeadEntry uint64
@@ -104,7 +104,7 @@ type Province struct {
 	index *index
 }
 
-// LogInfo is the extent of a province's status log as the adopted head pins it.
+// LogInfo is the extent of a province's status log as the accepted head pins it.
 type LogInfo struct {
 	Size uint64
 	Root trust.Digest
@@ -163,7 +163,7 @@ func (e *Evidence) Proof() evidence.Proof {
 	return evidence.Proof{Kind: kind, Province: e.A.Province, A: e.A.Raw, B: e.B.Raw, Fork: e.Fork}
 }
 
-// An Update is untrusted data of one province that the federation asks consensus to adopt. It is verified in order: the head, the list
+// An Update is untrusted data of one province that the federation asks consensus to accept. It is verified in order: the head, the list
 // that it pins, and the leaves up to the pinned size.
 type Update struct {
 	Province trust.Province
@@ -218,7 +218,7 @@ func (v *View) Codes() []trust.Province { return v.codes }
 // Member returns a province's national entry and stored state. Refusals: NotReady (no national list), UnknownProvince.
 func (v *View) Member(code trust.Province) (*national.Province, *Province, error) {
 	if v.National == nil {
-		return nil, nil, trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return nil, nil, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	p := v.Provinces[code]
 	if p == nil || p.Entry == nil {

@@ -42,7 +42,7 @@ func (s *story) found(ctx context.Context) (err error) {
 	}
 	step(phrase.New("national list, 2 of 3 keys"), "", s.signNational)
 	step(phrase.New("the nodes run"), "", func() error { return s.launch(ctx) })
-	step(phrase.New("national list adopted"), "", func() error { return s.AwaitNational(ctx, 1) })
+	step(phrase.New("national list accepted"), "", func() error { return s.AwaitNational(ctx, 1) })
 	for _, m := range s.members {
 		step(phrase.New("%s signs its trust list", m.short), m.Code, func() error { return s.publishFirstList(ctx, m) })
 	}

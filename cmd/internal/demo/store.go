@@ -141,7 +141,7 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 	return s.awaitSubjectKey(ctx, v.home, string(file))
 }
 
-// awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject key after it adopts the trust list.
+// awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject key after it accepts the trust list.
 func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) error {
 	return s.Await(ctx, "to receive the subject key of "+string(m.Code), spreadWithin, func(n *localnet.Node, ctx context.Context) error {
 		judged, err := n.Client.Verify(ctx, verdict.Request{Credential: file})

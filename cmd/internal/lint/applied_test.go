@@ -105,7 +105,7 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 			}
 		}
 	})
-	for _, name := range []string{"trust/registry/national.checkText", "trust/encoding/characters.ValidHTTPS", "trust/encoding/strictjson.Unmarshal", "trust/crypto/certs.readTime", "(*consensus/state.Machine).adoptUpdate"} {
+	for _, name := range []string{"trust/registry/national.checkText", "trust/encoding/characters.ValidHTTPS", "trust/encoding/strictjson.Unmarshal", "trust/crypto/certs.readTime", "(*consensus/state.Machine).acceptUpdate"} {
 		found := false
 		for o := range r.from {
 			found = found || short(o) == name

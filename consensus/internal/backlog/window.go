@@ -91,7 +91,7 @@ func (n *window) count(w Write, sign int) {
 }
 
 // await adds f and reports whether it needs a confirmation. A repetition does not: it costs the receivers nothing, and would widen the
-// window beyond what they can adopt.
+// window beyond what they can accept.
 func (n *window) await(f flight) bool {
 	if n.progress.Provinces == 0 || f.leaf < n.progress.Size || n.logged[f.place] {
 		return false

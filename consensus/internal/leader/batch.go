@@ -16,7 +16,7 @@ func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (no
 	case s.Province != v.Own:
 		return none, trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s", s.Province, v.Own)
 	case v.National == nil:
-		return none, trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return none, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	case own == nil || own.List == nil:
 		return none, trust.Refuse(trust.NotReady, "%s has not published a trust list", v.Own)
 	}

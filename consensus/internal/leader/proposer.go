@@ -91,11 +91,11 @@ func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, e
 	case *state.AppendBatches:
 		l := lane{name: "batches", width: batchesInFlight, maxItems: state.MaxBatches, maxBytes: maxMergedBytes, flush: p.flushBatches}
 		return p.queue.do(ctx, l, &write{batch: c, items: 1, size: len(c.Batches[0])})
-	case *state.AdoptUpdate:
+	case *state.AcceptUpdate:
 		if err := p.updates.wait(ctx); err != nil {
 			return state.Reply{}, err
 		}
-		defer p.updates.adopted(time.Now())
+		defer p.updates.accepted(time.Now())
 	}
 	return p.Propose(ctx, body)
 }

@@ -17,16 +17,16 @@ const updateGap = 100 * time.Millisecond
 const maxUpdateGap = 500 * time.Millisecond
 
 // An updateBatcher releases foreign heads in groups, which Raft writes with one fsync and applies in one batch. The first head after
-// a pause passes immediately. If an adoption takes longer than updateGap, the next group collects heads for as long. The zero value is
+// a pause passes immediately. If an acceptance takes longer than updateGap, the next group collects heads for as long. The zero value is
 // ready to use.
 type updateBatcher struct {
 	mu      sync.Mutex
 	release time.Time     // of the latest group, which may still be waiting
-	took    time.Duration // the latest adoption
+	took    time.Duration // the latest acceptance
 }
 
-// adopted records the end of an adoption that began at start.
-func (b *updateBatcher) adopted(start time.Time) {
+// accepted records the end of an acceptance that began at start.
+func (b *updateBatcher) accepted(start time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.took = time.Since(start)
@@ -46,6 +46,6 @@ func (b *updateBatcher) wait(ctx context.Context) error {
 	case <-time.After(delay):
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("%w: waiting to adopt a group of heads: %v", state.ErrBusy, ctx.Err())
+		return fmt.Errorf("%w: waiting to accept a group of heads: %v", state.ErrBusy, ctx.Err())
 	}
 }

@@ -67,7 +67,7 @@ type Config struct {
 	// stated that there is no other province.
 	Witnesses Witnesses
 	// Mirrors names the mirrors that may have own data that the recovering cluster lacks: they have not reported during this recovery, or
-	// have reported more. They pass it to AdoptUpdate themselves. Only Run calls it, and it may be nil.
+	// have reported more. They pass it to AcceptUpdate themselves. Only Run calls it, and it may be nil.
 	Mirrors func(*registry.View) []string
 
 	// TLS protects the traffic between the nodes. It may be nil only if all members are on this machine.
@@ -261,7 +261,7 @@ func (c Config) Raft() *raft.Config {
 type Witnesses interface {
 	// QueryHeads asks peers of other provinces for their heads and returns the responses that arrive before ctx is done. It asks the
 	// connected peers and, unless connected is true, a peer of every other province. It also fetches missing data in the background and
-	// passes it to AdoptUpdate or StageLeaves.
+	// passes it to AcceptUpdate or StageLeaves.
 	QueryHeads(ctx context.Context, connected bool) []Testimony
 }
 

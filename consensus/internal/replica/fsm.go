@@ -159,7 +159,7 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 	if err := f.core.supervisor.Failure(); err != nil {
 		return err
 	}
-	if err := f.core.snapshots.adopt(in.incoming); err != nil {
+	if err := f.core.snapshots.install(in.incoming); err != nil {
 		f.core.supervisor.DiskFailed(err)
 		return err
 	}

@@ -48,9 +48,9 @@ func (s *Snapshots) replace(t *transfer) {
 	}
 }
 
-// adopt switches the store to a verified snapshot.
-func (s *Snapshots) adopt(in *store.Incoming) error {
-	if err := s.store.Adopt(in); err != nil {
+// install switches the store to a verified snapshot.
+func (s *Snapshots) install(in *store.Incoming) error {
+	if err := s.store.Install(in); err != nil {
 		return err
 	}
 	s.pending.Store(nil)

@@ -108,7 +108,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	return meta, s.pins.add(meta, c.Reader()), nil
 }
 
-// received carries a complete snapshot through Raft to FSM.Restore, which adopts it without reading.
+// received carries a complete snapshot through Raft to FSM.Restore, which installs it without reading.
 type received struct {
 	io.ReadCloser
 	incoming *store.Incoming

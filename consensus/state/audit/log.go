@@ -81,7 +81,7 @@ func (a *Auditor) leaf(v *store.View, code trust.Province, index uint64, keys *m
 	}
 	if verified {
 		key := (*keys)[s.KeyID]
-		if key == nil { // a new list may have been adopted since the keys were read
+		if key == nil { // a new list may have been accepted since the keys were read
 			if *keys, err = statusKeys(v, code); err != nil {
 				return err
 			}

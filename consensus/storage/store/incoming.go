@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// An Incoming extracts an archive into a new database next to the live one. Call Write, Finish and Store.Adopt in order. Before Adopt,
+// An Incoming extracts an archive into a new database next to the live one. Call Write, Finish and Store.Install in order. Before Install,
 // Drop or a crash discards it. Only Progress may be called concurrently. A Store supports one Incoming at a time.
 type Incoming struct {
 	store  *Store
@@ -82,14 +82,14 @@ func (in *Incoming) Finish() (Header, error) {
 	return in.head, nil
 }
 
-// Drop removes the received data. It does nothing after Adopt.
+// Drop removes the received data. It does nothing after Install.
 func (in *Incoming) Drop() {
 	in.pipe.CloseWithError(errors.New("the archive was dropped"))
 	<-in.done
 	in.store.mu.Lock()
-	adopted := in.store.number >= in.number
+	installed := in.store.number >= in.number
 	in.store.mu.Unlock()
-	if adopted {
+	if installed {
 		return
 	}
 	if in.db != nil {
@@ -99,8 +99,8 @@ func (in *Incoming) Drop() {
 	in.store.cfg.FS.RemoveAll(in.store.path(in.number))
 }
 
-// Adopt points CURRENT to a finished archive. Views of the old database remain valid until they are closed. An error is fatal.
-func (s *Store) Adopt(in *Incoming) error {
+// Install points CURRENT to a finished archive. Views of the old database remain valid until they are closed. An error is fatal.
+func (s *Store) Install(in *Incoming) error {
 	if err := s.writePointer(in.number); err != nil {
 		// The next Open finds out which database CURRENT names.
 		in.db.release()
@@ -135,7 +135,7 @@ func (s *Store) Restore(r io.Reader) error {
 	if _, err := in.Finish(); err != nil {
 		return err
 	}
-	return s.Adopt(in)
+	return s.Install(in)
 }
 
 // Restored returns how often the state was replaced since it was opened.

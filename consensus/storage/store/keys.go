@@ -15,7 +15,7 @@ const (
 	tableRival        = 'r' // digest → national list of another chain, kept forever
 	tableList         = 'l' // province, digest → trust list
 	tableProvince     = 'p' // province → state of its log and list
-	tableHead         = 'h' // province → last signed or adopted head
+	tableHead         = 'h' // province → last signed or accepted head
 	tablePastHead     = 'H' // province, epoch, list number, hour → earlier head
 	tablePending      = 'w' // province → payload that waits for its signature
 	tableEvidence     = 'q' // province → two heads of its epoch that contradict each other
@@ -23,7 +23,7 @@ const (
 	tableLeaf         = 'b' // province, position, part → part of a leaf
 	tableLeafMetadata = 'i' // province, index → position of a leaf, and metadata for counting it
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
-	tableFloor        = 'f' // province → lowest head that may be adopted
+	tableFloor        = 'f' // province → lowest head that may be accepted
 	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
 	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
 	tableCut          = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
@@ -154,7 +154,7 @@ func BatchKey(p trust.Province, d trust.Digest) []byte {
 	return append(provinceKey(tableBatch, p), d[:]...)
 }
 
-// FloorKey returns the key of the lowest head of a province that may be adopted.
+// FloorKey returns the key of the lowest head of a province that may be accepted.
 func FloorKey(p trust.Province) []byte { return provinceKey(tableFloor, p) }
 
 // AsideKey returns the key of a leaf that was set aside from a position.

@@ -59,7 +59,7 @@ func (c Config) Files() cryptfs.Database {
 	return cryptfs.Database{Disk: c.FS, Keys: c.Keys, Name: "state"}
 }
 
-// A Store is the state of one node. Commit, Adopt and Restore must be called by one goroutine at a time (Raft's state
+// A Store is the state of one node. Commit, Install and Restore must be called by one goroutine at a time (Raft's state
 // machine goroutine); View, Checkpoint and Sync may be called by any.
 type Store struct {
 	cfg   Config // its FS encrypts

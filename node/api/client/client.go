@@ -219,13 +219,13 @@ func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.C
 }
 
 // PublishNational submits a national list.
-func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.Adopted, error) {
-	return call[api.Adopted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope), again: idempotent})
+func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
+	return call[api.ListAccepted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope), again: idempotent})
 }
 
 // PublishList submits a trust list. The node must belong to the list's province.
-func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.Adopted, error) {
-	return call[api.Adopted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope), again: idempotent})
+func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
+	return call[api.ListAccepted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope), again: idempotent})
 }
 
 // Node returns the state of the first node.

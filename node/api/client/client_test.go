@@ -82,23 +82,23 @@ func TestClient(t *testing.T) {
 	}
 
 	raw := p.NextNational()
-	adopted, err := c.PublishNational(ctx, raw)
-	if err != nil || adopted.Number != 2 {
-		t.Errorf("PublishNational = %+v, %v, want number 2", adopted, err)
+	accepted, err := c.PublishNational(ctx, raw)
+	if err != nil || accepted.Number != 2 {
+		t.Errorf("PublishNational = %+v, %v, want number 2", accepted, err)
 	}
 	if got, err := c.Raw(ctx, "/v1/national-list"); err != nil || string(got) != string(raw) {
 		t.Errorf("Raw = %d bytes, %v, want the list as published", len(got), err)
 	}
 	doc, err := national.Read(raw)
-	if err != nil || doc.Digest != adopted.Digest {
-		t.Errorf("digest %s, %v, want %s", doc.Digest, err, adopted.Digest)
+	if err != nil || doc.Digest != accepted.Digest {
+		t.Errorf("digest %s, %v, want %s", doc.Digest, err, accepted.Digest)
 	}
 	reading := p.Registry.Reading()
 	list := reading.View.Provinces[sample.Code].List
 	_ = reading.Close()
 	raw = p.TrustList(list.Number+1, list.Digest, nil)
-	if adopted, err = c.PublishList(ctx, raw); err != nil || adopted.Number != 2 {
-		t.Errorf("PublishList = %+v, %v, want number 2", adopted, err)
+	if accepted, err = c.PublishList(ctx, raw); err != nil || accepted.Number != 2 {
+		t.Errorf("PublishList = %+v, %v, want number 2", accepted, err)
 	}
 	state, err := c.Node(ctx)
 	if err != nil || state.National == nil || state.National.Sequence != 2 || len(state.Provinces) != 1 || state.Provinces[0].List != 2 {

@@ -76,7 +76,7 @@ func (r *response) write(c *route.Call, version string, build func() api.Credent
 func (h *handler) types(c *route.Call) error {
 	v := h.Source.View()
 	if v.National == nil {
-		return trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	switch c.R.URL.Query().Get("issuers") {
 	case "false":

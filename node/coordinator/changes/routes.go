@@ -29,7 +29,7 @@ func (w *Watcher) routes(*route.Shared) []route.Route {
 func (w *Watcher) serve(c *route.Call) error {
 	v := w.source.View()
 	if v.National == nil {
-		return trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	var only trust.Province
 	if text := c.R.URL.Query().Get("province"); text != "" {

@@ -25,7 +25,7 @@ import (
 type Config struct {
 	Dir     string                                          // for the signatures
 	InForce func() *national.Document                       // nil before the first list
-	Adopt   func(ctx context.Context, chain [][]byte) error // puts fully signed lists in force
+	Accept  func(ctx context.Context, chain [][]byte) error // puts fully signed lists in force
 	Log     *slog.Logger
 }
 
@@ -121,7 +121,7 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 func (b *Manager) Post(ctx context.Context, raw []byte) error {
 	s := b.state()
 	if s.inForce == nil {
-		return trust.Refuse(trust.NotReady, "no national list has been adopted")
+		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	e, err := draft.Format.Parse(raw)
 	if err != nil {
@@ -203,7 +203,7 @@ func (b *Manager) publish(ctx context.Context) error {
 		if d.Missing() > 0 || d.Previous != b.cfg.InForce().Digest {
 			continue
 		}
-		if err := b.cfg.Adopt(ctx, [][]byte{d.Raw}); err != nil {
+		if err := b.cfg.Accept(ctx, [][]byte{d.Raw}); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ func (b *Manager) Feature() feature.Feature {
 		Step: "opening the drafts of the national list",
 		Open: func(h *feature.Host) error {
 			return b.Open(Config{
-				Dir: filepath.Join(h.Config.DataDir, "drafts"), Adopt: h.Registry.AdoptNational, Log: h.Log.With("part", "drafts"),
+				Dir: filepath.Join(h.Config.DataDir, "drafts"), Accept: h.Registry.AcceptNational, Log: h.Log.With("part", "drafts"),
 				InForce: func() *national.Document { return h.Source.View().National },
 			})
 		},

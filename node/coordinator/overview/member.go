@@ -68,7 +68,7 @@ func examine(v *registry.View, p *registry.Province, format uint64, now trust.Ti
 
 // examineData judges the age of an admitted member's own data, and the national list that it holds.
 func (m *member) examineData(v *registry.View, p *registry.Province, now trust.Time) {
-	if p.Equivocation != nil { // its later heads are not adopted
+	if p.Equivocation != nil { // its later heads are not accepted
 		return
 	}
 	if v.OwnAge(p, now).Freshness == registry.Unavailable {

@@ -21,8 +21,8 @@ import (
 type Registry interface {
 	View() *registry.View
 	Linearize(context.Context) error
-	AdoptNational(ctx context.Context, chain [][]byte) error
-	AdoptUpdate(context.Context, registry.Update) error
+	AcceptNational(ctx context.Context, chain [][]byte) error
+	AcceptUpdate(context.Context, registry.Update) error
 	StageLeaves(context.Context, registry.Update) error
 }
 
@@ -93,7 +93,7 @@ func (h handler) copy(c *route.Call) error {
 	return h.grant(c, r.View())
 }
 
-// takeCopy has the registry adopt or stage a copy. It stages only leaves that provably continue the stored ones, so a mirror cannot
+// takeCopy has the registry accept or stage a copy. It stages only leaves that provably continue the stored ones, so a mirror cannot
 // obstruct the fetch from another source.
 func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	v := r.View()
@@ -101,7 +101,7 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		return trust.Refuse(state.Conflict, "the cluster is not recovering")
 	}
 	if len(in.NationalList) > 0 {
-		return r.AdoptNational(ctx, [][]byte{in.NationalList})
+		return r.AcceptNational(ctx, [][]byte{in.NationalList})
 	}
 	_, own, err := v.Member(v.Own)
 	if err != nil {
@@ -114,7 +114,7 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 			return err
 		}
 		if log, u.From = &h.Log, h.Log.Size; len(in.Leaves) == 0 {
-			return r.AdoptUpdate(ctx, u)
+			return r.AcceptUpdate(ctx, u)
 		}
 	}
 	s := statuslog.Subtree{Level: uint(min(in.Level, statuslog.MaxLevel+1)), Index: in.Index, Leaves: in.Leaves, Path: in.Path}
@@ -129,7 +129,7 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves", v.Own, stored.Size)
 	}
 	if u.From, u.Leaves = s.Start(), s.Leaves; len(in.Head) > 0 && s.End() == log.Size {
-		return r.AdoptUpdate(ctx, u)
+		return r.AcceptUpdate(ctx, u)
 	}
 	return r.StageLeaves(ctx, u)
 }

@@ -13,16 +13,16 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Lists adopts signed lists. A nil error means that the list is durable in the cluster, at the returned Raft index.
+// Lists accepts signed lists. A nil error means that the list is durable in the cluster, at the returned Raft index.
 type Lists interface {
-	Adopt(ctx context.Context, chain [][]byte) (index uint64, err error)
+	PublishNational(ctx context.Context, chain [][]byte) (index uint64, err error)
 	Publish(ctx context.Context, raw []byte) (index uint64, err error)
 }
 
 func (h *Handler) nationalList(c *route.Call) error {
 	n := h.Source.View().National
 	if n == nil {
-		return route.NotFound("No national list has been adopted yet")
+		return route.NotFound("No national list has been accepted yet")
 	}
 	number := c.R.URL.Query().Get("sequence")
 	if number == "" || number == strconv.FormatUint(n.List.Sequence, 10) {
@@ -122,7 +122,7 @@ func writeEnvelope(c *route.Call, digest trust.Digest, raw []byte) error {
 	return c.Write(route.JSONType, raw)
 }
 
-func (h *Handler) adoptNational(c *route.Call) error {
+func (h *Handler) acceptNational(c *route.Call) error {
 	raw, err := c.ReadBody(h.ListBodies, national.MaxBytes)
 	if err != nil {
 		return err
@@ -133,11 +133,11 @@ func (h *Handler) adoptNational(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	index, err := h.lists.Adopt(ctx, [][]byte{raw})
+	index, err := h.lists.PublishNational(ctx, [][]byte{raw})
 	if err != nil {
 		return err
 	}
-	return c.WriteJSON(api.Adopted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
+	return c.WriteJSON(api.ListAccepted{Digest: doc.Digest, Number: doc.List.Sequence, Index: index})
 }
 
 func (h *Handler) publish(c *route.Call) error {
@@ -155,5 +155,5 @@ func (h *Handler) publish(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	return c.WriteJSON(api.Adopted{Digest: doc.Digest, Number: doc.List.Number, Index: index})
+	return c.WriteJSON(api.ListAccepted{Digest: doc.Digest, Number: doc.List.Number, Index: index})
 }

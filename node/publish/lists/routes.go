@@ -41,12 +41,12 @@ func (h *Handler) Routes() []route.Route {
 			ZH: "读取国家清单", EN: "Read the national list", Query: "sequence", Header: "If-None-Match", Answer: "application/json",
 		},
 		{
-			Pattern: "POST /v1/national-list", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.adoptNational,
-			ZH: "发布国家清单", EN: "Publish a national list", Media: "application/json", Out: api.Adopted{},
+			Pattern: "POST /v1/national-list", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.acceptNational,
+			ZH: "发布国家清单", EN: "Publish a national list", Media: "application/json", Out: api.ListAccepted{},
 		},
 		{
 			Pattern: "POST /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.publish,
-			ZH: "发布省级信任清单", EN: "Publish a trust list", Media: "application/json", Out: api.Adopted{},
+			ZH: "发布省级信任清单", EN: "Publish a trust list", Media: "application/json", Out: api.ListAccepted{},
 		},
 		{
 			Pattern: "GET /v1/trust-lists/{province}", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.trustList,
@@ -63,7 +63,7 @@ func (h *Handler) Routes() []route.Route {
 
 // noteBody implements route.Route.Note.
 func noteBody(c *route.Call, body any) {
-	if b, ok := body.(api.Adopted); ok {
+	if b, ok := body.(api.ListAccepted); ok {
 		c.Audit.Note("document", b.Digest.String())
 	}
 }

@@ -31,15 +31,15 @@ type listedRoots struct {
 }
 
 // OpenFederation loads the files. The pair must name the given node. The optional CAs, except private ones, may certify the nodes of
-// every admitted province. Each handshake calls adopted, which returns the national list or nil.
-func OpenFederation(cfg tlcpcert.Config, own trust.Province, node string, adopted func() *national.Document) (*Federation, error) {
+// every admitted province. Each handshake calls accepted, which returns the national list or nil.
+func OpenFederation(cfg tlcpcert.Config, own trust.Province, node string, accepted func() *national.Document) (*Federation, error) {
 	cfg.Setting = "tlcp-federation"
 	cfg.Check = func(id *tlcp.Identity, _ *tlcp.Authorities) error { return checkOwn(pairOf(id), own, node) }
 	files, err := tlcpcert.Open(cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &Federation{Files: files, national: adopted}, nil
+	return &Federation{Files: files, national: accepted}, nil
 }
 
 // Secure implements admission.Channel.
@@ -66,7 +66,7 @@ func (f *Federation) CheckIssuer() error {
 	return fmt.Errorf("the issuer of the pair in tlcp-federation.pem is neither in its file nor in tlcp-federation-ca.pem: %w", err)
 }
 
-// Warnings reports it if the own pair fails the checks of other provinces under the adopted national list. f may be nil.
+// Warnings reports it if the own pair fails the checks of other provinces under the accepted national list. f may be nil.
 func (f *Federation) Warnings() []string {
 	if f == nil || f.national() == nil {
 		return nil

@@ -31,7 +31,7 @@ func TestReady(t *testing.T) {
 		{"all is well", func(*registry.View) {}, "a", ""},
 		{"no leader", func(*registry.View) {}, "", "leader"},
 		{"not caught up since its start", func(*registry.View) {}, "a", "caught-up"},
-		{"nothing adopted", func(v *registry.View) { *v = registry.View{Own: v.Own} }, "a", "national-list"},
+		{"nothing accepted", func(v *registry.View) { *v = registry.View{Own: v.Own} }, "a", "national-list"},
 		{"national list at its nextUpdate", nextUpdate(now), "a", ""},
 		{"national list stale", nextUpdate(now - 1), "a", ""},
 		{"national list at the end of grace", nextUpdate(now - grace), "a", ""},

@@ -71,9 +71,9 @@ func TestFloodOfBodies(t *testing.T) {
 	others := func(t *testing.T) {
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: strings.Repeat("x", verify.MaxFile)}), &v)
-		var adopted api.Adopted
+		var accepted api.ListAccepted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(next)}), &adopted)
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(next)}), &accepted)
 		_, handle := apitest.Issue(t, w.Operated)
 		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
 		var receipt api.Receipt

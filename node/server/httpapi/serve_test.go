@@ -169,10 +169,10 @@ func TestLists(t *testing.T) {
 	}
 
 	next := w.NextNational()
-	var adopted api.Adopted
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/national-list", Kind: route.JSONType, Body: string(next)}), &adopted)
-	if adopted.Number != number+1 || adopted.Index == 0 || adopted.Digest.String() != w.Held().National {
-		t.Errorf("adopted %+v, want the next number and the digest in force", adopted)
+	var accepted api.ListAccepted
+	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/national-list", Kind: route.JSONType, Body: string(next)}), &accepted)
+	if accepted.Number != number+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().National {
+		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
 	if got := f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}}); got.Code != 200 || !bytes.Equal(got.Body.Bytes(), next) {
 		t.Errorf("with the old tag: status %d, want 200 with the new list", got.Code)
@@ -182,9 +182,9 @@ func TestLists(t *testing.T) {
 	}
 
 	raw := w.TrustList(list+1, currentList(w).Digest, nil)
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(raw)}), &adopted)
-	if adopted.Number != list+1 || adopted.Index == 0 || adopted.Digest.String() != w.Held().List {
-		t.Errorf("adopted %+v, want the next number and the digest in force", adopted)
+	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(raw)}), &accepted)
+	if accepted.Number != list+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().List {
+		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
 	shown := f.Send(apitest.Request{Path: "/v1/trust-lists/310000"})
 	if shown.Code != http.StatusOK || !bytes.Equal(shown.Body.Bytes(), raw) {

@@ -227,7 +227,7 @@ func TestMetrics(t *testing.T) {
 	}
 	tables := k.openTables()
 	all := keys(3)
-	tables.Adopt([]*sm2sig.PublicKey{all[0].Public(), all[1].Public(), all[2].Public()})
+	tables.SetKeys([]*sm2sig.PublicKey{all[0].Public(), all[1].Public(), all[2].Public()})
 	for tables.BuildNext() {
 	}
 	families, err := r.Gather()

@@ -73,7 +73,7 @@ func (h *Handler) state(c *route.Call) error {
 	return c.WriteJSON(state)
 }
 
-// nationalState returns nil if no national list has been adopted.
+// nationalState returns nil if no national list has been accepted.
 func nationalState(v *registry.View, now trust.Time) *api.NationalState {
 	n := v.National
 	if n == nil {

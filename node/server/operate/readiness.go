@@ -234,7 +234,7 @@ func nationalCheck(v *registry.View, now trust.Time) check {
 	case v.UnreadFormat() > 0:
 		c.failure = fmt.Sprintf("list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run", v.National.Sequence, v.UnreadFormat())
 	case age.Freshness == registry.Unavailable:
-		c.failure = "none adopted yet"
+		c.failure = "none accepted yet"
 	case age.Freshness == registry.Expired:
 		c.failure = "past grace: " + age.Part.String()
 	}
@@ -281,4 +281,4 @@ func clockBehind(v *registry.View, now trust.Time) bool {
 	return now+skew < v.Newest
 }
 
-const defaultSkew = 60 // seconds; applies until a national list is adopted
+const defaultSkew = 60 // seconds; applies until a national list is accepted

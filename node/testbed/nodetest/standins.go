@@ -119,8 +119,8 @@ func (s *standIns) ListRaw(_ trust.Province, digest trust.Digest) ([]byte, error
 	return s.lists[digest], nil
 }
 
-// AdoptUpdate keeps the heads of the real clusters, so that they stop sending them.
-func (s *standIns) AdoptUpdate(_ context.Context, u registry.Update) error {
+// AcceptUpdate keeps the heads of the real clusters, so that they stop sending them.
+func (s *standIns) AcceptUpdate(_ context.Context, u registry.Update) error {
 	doc, err := head.Read(u.Head)
 	if err != nil || slices.ContainsFunc(s.configs, func(c federation.Config) bool { return c.Own == doc.Province }) {
 		return err
@@ -136,9 +136,9 @@ func (*standIns) Leading() bool                                      { return fa
 func (*standIns) PeerConfirmed()                                     {}
 func (*standIns) Linearize(context.Context) error                    { return nil }
 func (*standIns) Rival(trust.Digest) ([]byte, error)                 { return nil, nil }
-func (*standIns) AdoptNational(context.Context, [][]byte) error      { return errors.ErrUnsupported }
+func (*standIns) AcceptNational(context.Context, [][]byte) error     { return errors.ErrUnsupported }
 func (*standIns) StageLeaves(context.Context, registry.Update) error { return errors.ErrUnsupported }
-func (*standIns) AdoptProof(context.Context, evidence.Proof) error   { return errors.ErrUnsupported }
+func (*standIns) AcceptProof(context.Context, evidence.Proof) error  { return errors.ErrUnsupported }
 
 func (*standIns) Leaves(trust.Province, uint64, uint64, int) ([][]byte, error) {
 	return nil, nil

@@ -25,13 +25,13 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 	}
 }
 
-// StartRegistry runs a registry with RegistryConfig and makes it adopt the national lists of w. stop stops and closes it.
+// StartRegistry runs a registry with RegistryConfig and makes it accept the national lists of w. stop stops and closes it.
 func StartRegistry(ctx context.Context, dir string, w *trusttest.World) (r *consensus.Registry, stop func() error, err error) {
 	if r, err = consensus.Open(RegistryConfig(dir, w)); err != nil {
 		return nil, nil, err
 	}
 	stop = Background(r.Run, r.Close)
-	if err := retryNoLeader(ctx, func() error { return r.AdoptNational(ctx, w.Raws()) }); err != nil {
+	if err := retryNoLeader(ctx, func() error { return r.AcceptNational(ctx, w.Raws()) }); err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
 	return r, stop, nil

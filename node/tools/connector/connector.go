@@ -236,7 +236,7 @@ func (c *Connector) refresh(ctx context.Context) error {
 		c.abandon()
 		whole, err := c.compare(ctx, c.authority)
 		if err == nil {
-			err = c.adopt(ctx, whole)
+			err = c.useComparison(ctx, whole)
 		}
 		if err != nil {
 			return err
@@ -258,8 +258,8 @@ func (c *Connector) refresh(ctx context.Context) error {
 	return nil
 }
 
-// adopt makes the result of a comparison the connector's.
-func (c *Connector) adopt(ctx context.Context, whole *reading) error {
+// useComparison makes the result of a comparison the basis of what the connector sends.
+func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 	c.compared = nil // until all of it is absorbed
 	if c.store.Rows == 0 && len(whole.unmapped) > 0 {
 		whole.rows.close()
@@ -284,7 +284,7 @@ func (c *Connector) adopt(ctx context.Context, whole *reading) error {
 	return nil
 }
 
-// tend starts a comparison in the background if one is due, and adopts one that has ended.
+// tend starts a comparison in the background if one is due, and accepts one that has ended.
 func (c *Connector) tend(ctx context.Context) error {
 	r := c.running
 	if r == nil {
@@ -316,7 +316,7 @@ func (c *Connector) tend(ctx context.Context) error {
 		return nil
 	}
 	c.since = r.since // its rows are older than those that were followed meanwhile, so read those again
-	return c.adopt(ctx, r.result)
+	return c.useComparison(ctx, r.result)
 }
 
 // betweenComparisons lets comparisons take a hundredth of the time, or a fifth while a held table waits to be repaired. A heartbeat interval may

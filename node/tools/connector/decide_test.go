@@ -206,7 +206,7 @@ func TestComparisonsFollowTheInterval(t *testing.T) {
 	c.authority = &authority{}
 	c.authority.Interval = 60
 	for i, took := range []time.Duration{10 * time.Second, 20 * time.Second} {
-		if err := c.adopt(t.Context(), &reading{rows: &sorter{}, count: 1, took: took}); err != nil {
+		if err := c.useComparison(t.Context(), &reading{rows: &sorter{}, count: 1, took: took}); err != nil {
 			t.Fatal(err)
 		}
 		if rest := c.betweenComparisons(); rest != 15*time.Second || strings.Count(log.String(), "too large") != i {

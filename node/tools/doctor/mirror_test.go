@@ -15,7 +15,7 @@ func TestMirrorGetsItsOwnAdvice(t *testing.T) {
 		"not-pinned": {mendUpstream, mendUpstream, mendMirror},
 	} {
 		var r Report
-		r.notReady("[-] caught-up: no data\n[-] national-list: none adopted yet")
+		r.notReady("[-] caught-up: no data\n[-] national-list: none accepted yet")
 		r.state(&api.NodeState{Warnings: []string{"no home node answers"}}, 0)
 		adviseMirror(r.Findings, &api.MirrorState{LastError: lastError})
 		var got []advice

@@ -245,7 +245,7 @@ func (k *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	return err
 }
 
-// forget deletes fetched keys that are no longer listed. It does nothing until a national list is adopted.
+// forget deletes fetched keys that are no longer listed. It does nothing until a national list is accepted.
 func (k *Cache) forget(view *registry.View) {
 	if view.National == nil {
 		return

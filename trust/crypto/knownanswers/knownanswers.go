@@ -25,7 +25,7 @@ func SM2() bool {
 	if err != nil || !right() {
 		return false
 	}
-	tables.Adopt([]*sm2sig.PublicKey{key})
+	tables.SetKeys([]*sm2sig.PublicKey{key})
 	return right() && tables.BuildNext() && right()
 }
 

@@ -11,7 +11,7 @@ import (
 func TestVerifyBatch(t *testing.T) {
 	private := []*PrivateKey{generate(t), generate(t), generate(t)}
 	tables := newTables(t, 2*TableSize)
-	tables.Adopt([]*PublicKey{private[0].Public(), private[1].Public()})
+	tables.SetKeys([]*PublicKey{private[0].Public(), private[1].Public()})
 	tables.build()
 	var all []Signed
 	for i := range 2*batchSize + 3 {
@@ -70,7 +70,7 @@ func TestProvokedInBatch(t *testing.T) {
 	n := new(big.Int).SetBytes(unhex(t, order))
 	hostile, honest := fixedKey(t, sampleD), generate(t)
 	tables := newTables(t, 2*TableSize)
-	tables.Adopt([]*PublicKey{hostile.Public(), honest.Public()})
+	tables.SetKeys([]*PublicKey{hostile.Public(), honest.Public()})
 	tables.build()
 	message := []byte("m")
 	good, err := honest.SignRaw(message)
@@ -109,7 +109,7 @@ func TestProvokedInBatch(t *testing.T) {
 func TestBatchAllocates(t *testing.T) {
 	k := generate(t)
 	tables := newTables(t, TableSize)
-	tables.Adopt([]*PublicKey{k.Public()})
+	tables.SetKeys([]*PublicKey{k.Public()})
 	tables.build()
 	message := []byte("m")
 	rs, err := k.SignRaw(message)

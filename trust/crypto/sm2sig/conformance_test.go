@@ -67,7 +67,7 @@ func TestConformanceSM2(t *testing.T) {
 		for _, k := range keys {
 			known[k] = again(t, k)
 		}
-		tables.Adopt(slices.Collect(maps.Values(known)))
+		tables.SetKeys(slices.Collect(maps.Values(known)))
 		tables.build()
 		verify := func(k *PublicKey, e trust.Digest, der []byte) bool {
 			good := k.verifyHash(e, der)

@@ -52,7 +52,7 @@ type PublicKey struct {
 	id    trust.KeyID
 	za    trust.Digest // SM3 of user id, curve and point: the start of every hash under this key
 
-	known atomic.Pointer[knownKey] // set by Tables.Adopt; affects only speed
+	known atomic.Pointer[knownKey] // set by Tables.SetKeys; affects only speed
 }
 
 // ParsePublicKey parses a canonical DER SubjectPublicKeyInfo. It rejects compressed points, other curves and algorithms, non-minimal

@@ -17,9 +17,9 @@ const TableSize int64 = 256 << 10
 const missThreshold = 64
 
 // Tables manages precomputed tables within a memory budget. A table makes verification under its key about four times as fast and never
-// changes the result. The caller selects the keys with Adopt and builds the tables with BuildNext, which takes about 3 ms each.
+// changes the result. The caller selects the keys with SetKeys and builds the tables with BuildNext, which takes about 3 ms each.
 //
-// Keys get tables in adoption order until the budget is full. After that, a key with 64 misses evicts the least recently used table,
+// Keys get tables in acceptance order until the budget is full. After that, a key with 64 misses evicts the least recently used table,
 // but only if that table was unused during those misses. Equally busy keys therefore do not evict each other.
 //
 // Tables is safe for concurrent use and starts no goroutine.
@@ -31,7 +31,7 @@ type Tables struct {
 	budget  int64
 	used    int64 // bytes, including tables being built
 	known   map[trust.KeyID]*knownKey
-	order   []*knownKey // adoption order
+	order   []*knownKey // acceptance order
 	waiting []*knownKey // for BuildNext
 	built   []*knownKey // those with a table
 }
@@ -58,16 +58,16 @@ func NewTables(budget int64) (*Tables, error) {
 	return &Tables{budget: max(budget, 0), known: make(map[trust.KeyID]*knownKey), wake: make(chan struct{}, 1)}, nil
 }
 
-// Adopt replaces the set of known keys. Keys that remain keep their tables, and the other tables are dropped. Duplicates are allowed,
+// SetKeys replaces the set of known keys. Keys that remain keep their tables, and the other tables are dropped. Duplicates are allowed,
 // and zero keys are skipped.
-func (t *Tables) Adopt(keys []*PublicKey) {
+func (t *Tables) SetKeys(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.replace(keys)
 	t.enqueueAll()
 }
 
-// Admit is Adopt for keys that may never be used: a key gets a table only after 64 misses.
+// Admit is SetKeys for keys that may never be used: a key gets a table only after 64 misses.
 func (t *Tables) Admit(keys []*PublicKey) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -115,7 +115,7 @@ func (t *Tables) SetBudget(budget int64) {
 	}
 }
 
-// enqueueAll queues every key without a table, in adoption order.
+// enqueueAll queues every key without a table, in acceptance order.
 func (t *Tables) enqueueAll() {
 	t.waiting = nil
 	for _, n := range t.order {

@@ -66,14 +66,14 @@ func TestTableSize(t *testing.T) {
 	}
 }
 
-func TestAdopt(t *testing.T) {
+func TestAccept(t *testing.T) {
 	keys := publicKeys(t, 4)
 	tables := newTables(t, 3*TableSize+1)
-	tables.Adopt([]*PublicKey{keys[0], nil, keys[1], {}, again(t, keys[0])})
+	tables.SetKeys([]*PublicKey{keys[0], nil, keys[1], {}, again(t, keys[0])})
 	select {
 	case <-tables.Wake():
 	default:
-		t.Error("Adopt left no token")
+		t.Error("SetKeys left no token")
 	}
 	if got := tabled(keys); got != "----" {
 		t.Errorf("tables before they were built: %s", got)
@@ -85,7 +85,7 @@ func TestAdopt(t *testing.T) {
 
 	// The next list drops the first key, has a copy of the second and adds two. All three fit.
 	renewed := again(t, keys[1])
-	tables.Adopt([]*PublicKey{renewed, keys[2], keys[3]})
+	tables.SetKeys([]*PublicKey{renewed, keys[2], keys[3]})
 	if n := tables.build(); n != 2 || tabled(keys) != "-xxx" {
 		t.Errorf("built %d tables, for %s, want 2, for -xxx", n, tabled(keys))
 	}
@@ -95,11 +95,11 @@ func TestAdopt(t *testing.T) {
 	if got, want := tables.Stats(), (TablesStats{Known: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1}); got != want {
 		t.Errorf("Stats = %+v, want %+v", got, want)
 	}
-	tables.Adopt(nil)
+	tables.SetKeys(nil)
 	if got := tables.Stats(); got.Known != 0 || got.Tables != 0 || got.Bytes != 0 || tabled(keys) != "----" {
 		t.Errorf("after all keys went: %+v, %s", got, tabled(keys))
 	}
-	tables.Adopt(keys[:1]) // one that was there before
+	tables.SetKeys(keys[:1]) // one that was there before
 	if n := tables.build(); n != 1 || tabled(keys) != "x---" {
 		t.Errorf("built %d tables, for %s, want 1, for x---", n, tabled(keys))
 	}
@@ -109,12 +109,12 @@ func TestAdopt(t *testing.T) {
 func TestKeyRemovedDuringBuild(t *testing.T) {
 	keys := publicKeys(t, 1)
 	for name, change := range map[string]func(*Tables){
-		"the key goes":   func(t *Tables) { t.Adopt(nil) },
+		"the key goes":   func(t *Tables) { t.SetKeys(nil) },
 		"switched off":   func(t *Tables) { t.SetBudget(0) },
-		"goes and comes": func(t *Tables) { t.Adopt(nil); t.Adopt(keys); t.waiting = nil },
+		"goes and comes": func(t *Tables) { t.SetKeys(nil); t.SetKeys(keys); t.waiting = nil },
 	} {
 		tables := newTables(t, 2*TableSize)
-		tables.Adopt(keys)
+		tables.SetKeys(keys)
 		n := tables.next()
 		change(tables)
 		tables.mu.Lock() // as BuildNext does after building
@@ -143,7 +143,7 @@ func TestBudget(t *testing.T) {
 		}
 	}
 	tables := newTables(t, 3*TableSize)
-	tables.Adopt(keys)
+	tables.SetKeys(keys)
 	if n := tables.build(); n != 3 || tabled(keys) != "xxx---" {
 		t.Fatalf("built %d tables, for %s, want 3, for xxx---", n, tabled(keys))
 	}
@@ -200,7 +200,7 @@ func TestBudget(t *testing.T) {
 func TestBudgetRestored(t *testing.T) {
 	keys := publicKeys(t, 12)
 	tables := newTables(t, 3*TableSize)
-	tables.Adopt(keys)
+	tables.SetKeys(keys)
 	tables.build()
 	tables.SetBudget(0)
 	tables.SetBudget(3 * TableSize)
@@ -213,7 +213,7 @@ func TestBudgetRestored(t *testing.T) {
 func TestEvictedKeyCompetesAgain(t *testing.T) {
 	keys := publicKeys(t, 2)
 	tables := newTables(t, TableSize)
-	tables.Adopt(keys)
+	tables.SetKeys(keys)
 	tables.build()
 	rs := bytes.Repeat([]byte{1}, RawSize)
 	for round := range 4 {
@@ -232,13 +232,13 @@ func TestManyKeys(t *testing.T) {
 	one := generate(t).Public()
 	many := make([]*PublicKey, 100_000)
 	for i := range many {
-		// Adopt compares only IDs, so the keys can share a point.
+		// SetKeys compares only IDs, so the keys can share a point.
 		k := &PublicKey{point: one.point, spki: one.spki, za: one.za}
 		k.id[0], k.id[1], k.id[2] = byte(i>>16), byte(i>>8), byte(i)
 		many[i] = k
 	}
 	tables := newTables(t, 4*TableSize)
-	tables.Adopt(many)
+	tables.SetKeys(many)
 	if n := tables.build(); n != 4 {
 		t.Errorf("built %d tables, want 4", n)
 	}
@@ -251,7 +251,7 @@ func TestManyKeys(t *testing.T) {
 func TestKeyOffTheCurve(t *testing.T) {
 	k := &PublicKey{point: generate(t).Public().point}
 	tables := newTables(t, TableSize)
-	tables.Adopt([]*PublicKey{k})
+	tables.SetKeys([]*PublicKey{k})
 	if tables.build(); tabled([]*PublicKey{k}) != "-" || tables.Stats().Bytes != 0 {
 		t.Errorf("a key off the curve has a table: %+v", tables.Stats())
 	}
@@ -320,7 +320,7 @@ func TestTablesInTraffic(t *testing.T) {
 		})
 	}
 	for i := range 40 {
-		tables.Adopt(keys[:1+i%3])
+		tables.SetKeys(keys[:1+i%3])
 		tables.SetBudget(int64(i%4) * TableSize)
 		tables.build()
 	}

@@ -136,7 +136,7 @@ func (v *Verified) newView() *registry.View {
 	return registry.New(registry.View{National: n, Contested: v.manifest.Contested, Provinces: provinces, Newest: issued})
 }
 
-// CheckHead checks that a pack of the given time may carry h. A head that a node adopted earlier fails if its key or epoch has ended.
+// CheckHead checks that a pack of the given time may carry h. A head that a node accepted earlier fails if its key or epoch has ended.
 func CheckHead(h *head.Document, entry *national.Province, policy national.Policy, issued trust.Time) error {
 	return cmp.Or(h.CheckSigned(entry), h.CheckFollows(nil, entry, issued, policy))
 }

@@ -23,7 +23,7 @@ type Head struct {
 	Issued       trust.Time        `json:"issued"`
 	TrustList    ListRef           `json:"trustList"`
 	Log          national.LogState `json:"log"`
-	NationalList NationalRef       `json:"nationalList"`        // the newest that the signer has adopted
+	NationalList NationalRef       `json:"nationalList"`        // the newest that the signer has accepted
 	Heartbeats   []byte            `json:"heartbeats,omitzero"` // see EncodeHeartbeats
 }
 

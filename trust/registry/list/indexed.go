@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
-// An Indexed is an adopted trust list with its summary and findings. It parses an anchor when a Selection yields it, and keeps it in a Cache
+// An Indexed is an accepted trust list with its summary and findings. It parses an anchor when a Selection yields it, and keeps it in a Cache
 // (docs/decisions/0114). It is safe for concurrent use.
 type Indexed struct {
 	Summary
@@ -177,7 +177,7 @@ func (h *Indexed) note(err error) {
 	}
 }
 
-// Damage returns the first error from loading a part of the list, or nil. The list was parsed before adoption, so an error means corrupt
+// Damage returns the first error from loading a part of the list, or nil. The list was parsed before acceptance, so an error means corrupt
 // memory or disk. A damaged list does not count, and yields no further anchor.
 func (h *Indexed) Damage() error {
 	if err := h.damage.Load(); err != nil {

@@ -20,7 +20,7 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 	return d.CheckKeys(entry)
 }
 
-// CheckKeys returns a ThresholdMissed refusal if too few signers of an adopted list are still listed. It ignores the epoch, because
+// CheckKeys returns a ThresholdMissed refusal if too few signers of an accepted list are still listed. It ignores the epoch, because
 // the previous epoch's list applies until a new one arrives.
 func (d *Document) CheckKeys(entry *national.Province) error {
 	return national.CheckThreshold(d.envelope, PayloadType, entry.ListKeys, entry.ListThreshold, "the list keys of "+string(entry.Code))

@@ -140,7 +140,7 @@ func provincesExcept(code trust.Province) []trust.Province {
 	return slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == code })
 }
 
-// waitLog waits until the nodes have adopted the current log of home. observe is called with each polled state.
+// waitLog waits until the nodes have accepted the current log of home. observe is called with each polled state.
 func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func(api.ProvinceState)) error {
 	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
 	for i := 0; i < len(nodes) && err == nil; i++ {

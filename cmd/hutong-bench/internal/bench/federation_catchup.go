@@ -16,7 +16,7 @@ type CatchUp struct {
 	Events       int     `json:"catchup_events"`
 	Singles      int     `json:"catchup_singles"`
 	LocalBulk    float64 `json:"local_bulk_events_per_s"` // written by the receiver itself, in batches of 1,000
-	Bulk         float64 `json:"catchup_events_per_s"`    // adopting the same number of events into an empty log
+	Bulk         float64 `json:"catchup_events_per_s"`    // accepting the same number of events into an empty log
 	LocalSingles float64 `json:"local_singles_per_s"`     // written by the receiver itself, in batches of one
 	BulkSingles  float64 `json:"catchup_singles_per_s"`
 
@@ -31,7 +31,7 @@ type CatchUp struct {
 func (c *CatchUp) overLocal() float64        { return round(c.Bulk/c.LocalBulk, 2) }
 func (c *CatchUp) singlesOverLocal() float64 { return round(c.BulkSingles/c.LocalSingles, 2) }
 
-// measureCatchUp compares the rate at which a receiver writes its own events with the rate at which it adopts those of another province.
+// measureCatchUp compares the rate at which a receiver writes its own events with the rate at which it accepts those of another province.
 func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*CatchUp, error) {
 	c := &CatchUp{Events: events / smallBatch * smallBatch, Singles: o.Singles}
 	o.Progress("two provinces for the catch-up")
@@ -59,7 +59,7 @@ func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*Catc
 }
 
 // catchUp writes c.Events at the source while the receiver is stopped, and then starts the receiver. It measures Bulk, the curve and the
-// memory from the receiver's election until it has adopted all events.
+// memory from the receiver's election until it has accepted all events.
 func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer, batchSize int) error {
 	source, receiver := f.Clusters[0], f.Clusters[1]
 	if err := receiver.Nodes[0].Stop(); err != nil {

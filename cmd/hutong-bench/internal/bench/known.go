@@ -33,7 +33,7 @@ func newKnownKeys(like []*signature) *knownKeys {
 		sign := func(by int) *signature { return newSignature(public[by], s.Message, must(keys[by].SignRaw(s.Message))) }
 		k.one, k.many = append(k.one, sign(knownIssuers)), append(k.many, sign(i%knownIssuers))
 	}
-	k.tables.Adopt(public)
+	k.tables.SetKeys(public)
 	for k.tables.BuildNext() {
 	}
 	return k

@@ -154,7 +154,7 @@ func (m *mirrorRun) writeEvents(ctx context.Context) error {
 			return err
 		}
 	}
-	m.options.Progress("the node adopts them")
+	m.options.Progress("the node accepts them")
 	return cmp.Or(m.awaitData(ctx, m.node), calm(ctx, m.node))
 }
 

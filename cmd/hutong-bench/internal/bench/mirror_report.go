@@ -116,7 +116,7 @@ func (r *MirrorReport) Print(w io.Writer) {
 	download("download of the lists", r.ListsDownload)
 	download("download of the events", r.EventsDownload)
 	line("bytes per event", "%.1f on the wire, %.1f on disk", r.WirePerEvent, r.DiskPerEvent)
-	line("events adopted per CPU second", "%.0f", r.EventsPerCPU)
+	line("events accepted per CPU second", "%.0f", r.EventsPerCPU)
 	fmt.Fprintln(w)
 	for _, a := range r.Aims {
 		line(a.Name, "%-8g aim %s: %s", a.Value, a.Aim, map[bool]string{true: "met", false: "MISSED"}[a.Met])

@@ -61,7 +61,7 @@ func (r *FederationReport) Plot(w io.Writer) error {
 			title: fmt.Sprintf("From a revocation's receipt until invalid at all %d provinces", last.Provinces), x: "milliseconds", y: "share, %",
 			curves: []curve{{"idle", shares(last.idle)}, {fmt.Sprintf("%.0f events per second", last.Loaded), shares(last.loaded)}},
 		},
-		{title: fmt.Sprintf("Catching up, in batches of %d", smallBatch), x: "seconds", y: "leaves adopted or staged"},
+		{title: fmt.Sprintf("Catching up, in batches of %d", smallBatch), x: "seconds", y: "leaves accepted or staged"},
 	}
 	for _, c := range r.CatchUps {
 		p := &plots[len(plots)-1]

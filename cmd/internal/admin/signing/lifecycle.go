@@ -241,7 +241,7 @@ func (l *Lifecycle[D]) savePending(raw []byte) (*Progress, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := l.progress(d) // before the write, so that a list which no node would adopt is never completed
+	p, err := l.progress(d) // before the write, so that a list which no node would accept is never completed
 	if err != nil {
 		return nil, err
 	}

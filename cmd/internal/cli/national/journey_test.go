@@ -52,7 +52,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	case route == "POST /v1/national-list":
 		n.lists = append(n.lists, trusttest.Must(national.Read(body)))
-		reply(api.Adopted{})
+		reply(api.ListAccepted{})
 	case route == "GET /v1/node" && n.lists == nil:
 		reply(api.NodeState{Provinces: []api.ProvinceState{}})
 	case n.lists == nil:

@@ -100,7 +100,7 @@ func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, c
 	return last, nil
 }
 
-// checkSuspended rejects a node that may still adopt heads of the province. The withdrawal must name a head that is still the last one
+// checkSuspended rejects a node that may still accept heads of the province. The withdrawal must name a head that is still the last one
 // when the list is signed, days later.
 func checkSuspended(ctx context.Context, node string, code trust.Province) error {
 	state, err := cli.NodeState(ctx, node)
@@ -108,11 +108,11 @@ func checkSuspended(ctx context.Context, node string, code trust.Province) error
 		return err
 	}
 	if state.Province == code {
-		return trust.Refuse(trust.NotReady, "%s is a node of %s itself, which keeps signing heads that no other province adopts; ask a node of another province", node, code)
+		return trust.Refuse(trust.NotReady, "%s is a node of %s itself, which keeps signing heads that no other province accepts; ask a node of another province", node, code)
 	}
 	for _, p := range state.Provinces {
 		if p.Province == code && p.Status != string(national.Suspended) {
-			return trust.Refuse(trust.NotReady, "%s has %s as %s and still adopts its heads; first publish the list that suspends it to that node", node, code, p.Status)
+			return trust.Refuse(trust.NotReady, "%s has %s as %s and still accepts its heads; first publish the list that suspends it to that node", node, code, p.Status)
 		}
 	}
 	return nil

@@ -196,7 +196,7 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 			return http.StatusConflict, string(refusal.Code)
 		}
 		f.lists = append(f.lists, d)
-		return http.StatusOK, api.Adopted{Number: d.Number, Digest: d.Digest}
+		return http.StatusOK, api.ListAccepted{Number: d.Number, Digest: d.Digest}
 	case route == "POST /v1/settings":
 		s := trusttest.Must(settings.Read(body))
 		if s.Number <= f.signed(i).Number {

@@ -73,8 +73,8 @@ func nationalListFrom(c *cobra.Command, p *province.Province, files []string, no
 
 func sendNational(c *cobra.Command, node string, list []byte) error {
 	cli.SayNode(c, node)
-	_, err := cli.CallNode(node, func(n *client.Client) (api.Adopted, error) {
-		return client.WhileBusy(c.Context(), func() (api.Adopted, error) { return n.PublishNational(c.Context(), list) })
+	_, err := cli.CallNode(node, func(n *client.Client) (api.ListAccepted, error) {
+		return client.WhileBusy(c.Context(), func() (api.ListAccepted, error) { return n.PublishNational(c.Context(), list) })
 	})
 	return err
 }

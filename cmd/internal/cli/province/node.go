@@ -145,7 +145,7 @@ func nodeMove() *cobra.Command {
 	var to province.Addresses
 	c := cli.Command("move NODE HOST", cobra.ExactArgs(2), "Give a node another address, in the cluster, the bundles and the next lists")
 	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many nodes have moved that there is
-no leader, run it for each and install all bundles; the cluster then adopts the addresses automatically.
+no leader, run it for each and install all bundles; the cluster then records the addresses automatically.
 Away from the key directory it does the cluster's part, and HOST may have a port.`
 	base, inCluster := addressFlags(c, &to), clusterFlags(c)
 	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {

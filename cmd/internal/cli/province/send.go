@@ -36,10 +36,10 @@ func (b *publication) sendSettings() {
 
 // sendNational gives the cluster a national list that is newer than its own, since the trust list may be signed by keys that only it names.
 func (b *publication) sendNational(d *national.Document) error {
-	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence { // a new cluster adopts that of its bundle
+	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence { // a new cluster accepts that of its bundle
 		return nil
 	}
-	if err := b.nodes.submit(func(n *client.Client) (api.Adopted, error) { return n.PublishNational(b.c.Context(), d.Raw) }); err != nil {
+	if err := b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) { return n.PublishNational(b.c.Context(), d.Raw) }); err != nil {
 		return fmt.Errorf("sending national list %d: %w; run `hutong doctor`", d.Sequence, err)
 	}
 	return nil
@@ -49,7 +49,7 @@ func (b *publication) sendNational(d *national.Document) error {
 func (b *publication) sendList(d *list.Document) (err error) {
 	if b.nodes.newestList() != d.Digest {
 		b.busy = true
-		err = b.nodes.submit(func(n *client.Client) (api.Adopted, error) { return n.PublishList(b.c.Context(), d.Raw) })
+		err = b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) { return n.PublishList(b.c.Context(), d.Raw) })
 		if err == nil {
 			cli.PreviewWriter(b.c).Printf("the cluster accepted trust list %d\n", d.Number)
 		}

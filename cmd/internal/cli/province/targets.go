@@ -164,7 +164,7 @@ func (s *targets) until(pause time.Duration, done func() bool) {
 }
 
 // submit sends a list through Raft: it tries the nodes in turn while they lack a leader, until one accepts or refuses it.
-func (s *targets) submit(send func(*client.Client) (api.Adopted, error)) (err error) {
+func (s *targets) submit(send func(*client.Client) (api.ListAccepted, error)) (err error) {
 	err = cli.ErrNoNode
 	announce := sync.OnceFunc(func() { cli.Stderr(s.c).Printf("waiting for the cluster to elect a leader and become ready\n") })
 	s.until(5*pollInterval, func() bool {

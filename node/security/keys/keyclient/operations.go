@@ -128,7 +128,7 @@ func (k *heldKey) call(code frame.Code, data []byte, good func([]byte) bool) ([]
 func (k *heldKey) Sign(message []byte) ([]byte, error) {
 	if k.signed.Add(1) == tableAfter {
 		if tables, err := sm2sig.NewTables(sm2sig.TableSize); err == nil { // otherwise verifying stays slower
-			tables.Adopt([]*sm2sig.PublicKey{k.file.Public})
+			tables.SetKeys([]*sm2sig.PublicKey{k.file.Public})
 			tables.BuildNext()
 		}
 	}

@@ -37,7 +37,7 @@ export async function requireSession(role, ...others) {
         h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))),
     ]);
   }
-  adopt(next);
+  setSession(next);
   for (const type of ["keydown", "pointerdown", "wheel"]) addEventListener(type, keepAlive, { capture: true, passive: true });
   document.addEventListener("visibilitychange", () => document.hidden || checkExpiry());
   return next.user;
@@ -68,7 +68,7 @@ export async function keepAlive() {
   if (resuming || Math.abs(Date.now() - renewedAt) < renewEvery) return;
   renewedAt = Date.now();
   // After a failure, the next request or the timer locks the page.
-  await post("../v1/session/renew").then(adopt, () => {});
+  await post("../v1/session/renew").then(setSession, () => {});
 }
 
 /** Ends the session. It throws an APIError if the node cannot be reached. */
@@ -91,7 +91,7 @@ async function loadState() {
   }
 }
 
-function adopt(next) {
+function setSession(next) {
   state = { ...next, endsAt: Date.now() + next.user.secondsLeft * 1000 };
   showUser(state.user);
   clearTimeout(expiry);
@@ -103,7 +103,7 @@ async function checkExpiry() {
   const before = signIns;
   const next = await fetchState();
   if (resuming || before !== signIns) return;
-  if (next?.user?.id === state.user.id) adopt(next);
+  if (next?.user?.id === state.user.id) setSession(next);
   else if (next || Date.now() >= state.endsAt) lock();
 }
 
@@ -121,7 +121,7 @@ function lock() {
   ]).then((next) => {
     resuming = null;
     signIns++;
-    adopt(next);
+    setSession(next);
   });
 }
 

@@ -1,6 +1,6 @@
 //go:build integration
 
-package adopt
+package accept
 
 import (
 	"testing"

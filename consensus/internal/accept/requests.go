@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"github.com/hutong-project/hutong/trust"
@@ -7,9 +7,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// The requests that an Adopter executes. All their exported fields are untrusted. The other fields are not sent to another node.
+// The requests that a Verifier executes. All their exported fields are untrusted. The other fields are not sent to another node.
 
-// National asks to adopt national lists.
+// National asks to accept national lists.
 type National struct {
 	_     struct{} `cbor:",toarray"`
 	Chain [][]byte // in ascending order
@@ -46,7 +46,7 @@ func BatchOf(s *statuslog.SignedBatch) Batch { return Batch{Raw: s.Raw, parsed: 
 // Parsed returns the argument of BatchOf, or nil for a request of another node.
 func (q Batch) Parsed() *statuslog.SignedBatch { return q.parsed }
 
-// Update asks to adopt the head of another province. It is the wire form of a registry.Update.
+// Update asks to accept the head of another province. It is the wire form of a registry.Update.
 type Update struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province
@@ -67,5 +67,5 @@ func (u Update) value() registry.Update {
 	return registry.Update{Province: u.Province, Head: u.Head, Verified: u.verified, List: u.List, From: u.From, Leaves: u.Leaves}
 }
 
-// Leaves asks to stage the leaves of an update without adopting its head.
+// Leaves asks to stage the leaves of an update without accepting its head.
 type Leaves Update

@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 )
 
 // AppendBatch waits for room in the backlog, verifies a batch and proposes it.
-func (a *Adopter) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err error) {
+func (a *Verifier) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err error) {
 	s := q.parsed
 	if s == nil { // forwarded by another node
 		if s, err = statuslog.ReadBatch(q.Raw); err != nil {

@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ type checkedLeaf struct {
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
 // stored, within the quota, but do not count. A malformed leaf is a refusal. h is nil for leaves that the national list pins, which
 // have no quota.
-func (a *Adopter) verifyLeaves(d *state.Reading, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
+func (a *Verifier) verifyLeaves(d *state.Reading, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
 	if len(leaves) == 0 {
 		return nil, nil
 	}

@@ -18,7 +18,7 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	r := w.open()
 	old := w.revoke()
-	w.check(r.AdoptUpdate(ctx, w.revoke("a")))
+	w.check(r.AcceptUpdate(ctx, w.revoke("a")))
 	next := w.revoke("b")
 
 	changed, short, forged := next, next, next
@@ -26,18 +26,18 @@ func TestALyingUpstreamChangesNothing(t *testing.T) {
 	changed.Leaves[1][len(changed.Leaves[1])-1] ^= 1
 	short.Leaves = next.Leaves[:1]
 	forged.Head = must(w.p.Heads[2].Sign(consensustest.Key("stranger")))
-	w.wantRefusal("an older head", r.AdoptUpdate(ctx, old), trust.Rollback)
-	w.wantRefusal("a changed byte", r.AdoptUpdate(ctx, changed), trust.RootMismatch)
-	w.wantRefusal("a missing leaf", r.AdoptUpdate(ctx, short), trust.RootMismatch)
-	if err := r.AdoptUpdate(ctx, forged); err == nil {
-		t.Error("a stranger's head is adopted")
+	w.wantRefusal("an older head", r.AcceptUpdate(ctx, old), trust.Rollback)
+	w.wantRefusal("a changed byte", r.AcceptUpdate(ctx, changed), trust.RootMismatch)
+	w.wantRefusal("a missing leaf", r.AcceptUpdate(ctx, short), trust.RootMismatch)
+	if err := r.AcceptUpdate(ctx, forged); err == nil {
+		t.Error("a stranger's head is accepted")
 	}
 	wantStatus(t, r, "a", statuslog.StatusRevoked)
 	wantStatus(t, r, "b", 0)
 
 	w.check(r.StageLeaves(ctx, next))
 	wantStatus(t, r, "b", 0)
-	w.check(r.AdoptUpdate(ctx, registry.Update{Province: code, Head: next.Head, From: 2}))
+	w.check(r.AcceptUpdate(ctx, registry.Update{Province: code, Head: next.Head, From: 2}))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
 	if got := r.View().Age(code, start); got.Freshness != registry.Fresh {
 		t.Errorf("Age() = %+v, want fresh", got)
@@ -49,27 +49,27 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 	w.cfg.Pin[0] ^= 1
 	r := must(standalone.Open(w.cfg))
 	defer r.Close()
-	w.wantRefusal("its national list", r.AdoptNational(t.Context(), w.Raws()), trust.NotPinned)
-	w.wantRefusal("its head", r.AdoptUpdate(t.Context(), w.revoke()), trust.NotReady)
+	w.wantRefusal("its national list", r.AcceptNational(t.Context(), w.Raws()), trust.NotPinned)
+	w.wantRefusal("its head", r.AcceptUpdate(t.Context(), w.revoke()), trust.NotReady)
 }
 
 func TestContradictionsAreKept(t *testing.T) {
 	for name, present := range map[string]func(w *world, r *standalone.Registry, a, b []byte){
 		"a second head": func(w *world, r *standalone.Registry, _, b []byte) {
-			w.wantRefusal("it", r.AdoptUpdate(w.t.Context(), registry.Update{Province: code, Head: b}), trust.Equivocation)
+			w.wantRefusal("it", r.AcceptUpdate(w.t.Context(), registry.Update{Province: code, Head: b}), trust.Equivocation)
 		},
 		"a proof": func(w *world, r *standalone.Registry, a, b []byte) {
-			w.check(r.AdoptProof(w.t.Context(), evidence.Proof{Kind: evidence.Heads, Province: code, A: a, B: b}))
+			w.check(r.AcceptProof(w.t.Context(), evidence.Proof{Kind: evidence.Heads, Province: code, A: a, B: b}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.NextNational(nil)
 			r, first := w.open(), w.revoke("a")
-			w.check(r.AdoptUpdate(t.Context(), first))
+			w.check(r.AcceptUpdate(t.Context(), first))
 			present(w, r, first.Head, w.p.Restart().NextHead(start, func(h *head.Head) { h.Sequence = 1 }).Raw)
 			rival := w.Rival(func(l *national.List) { l.NextUpdate++ })
-			w.wantRefusal("a rival national list", r.AdoptNational(t.Context(), [][]byte{rival.Raw}), trust.Equivocation)
+			w.wantRefusal("a rival national list", r.AcceptNational(t.Context(), [][]byte{rival.Raw}), trust.Equivocation)
 			w.check(r.Close())
 			if v := w.open().View(); v.Provinces[code].Equivocation == nil || !v.Contested {
 				t.Errorf("after a restart: equivocation %v, contested %t; want both", v.Provinces[code].Equivocation, v.Contested)
@@ -78,11 +78,11 @@ func TestContradictionsAreKept(t *testing.T) {
 	}
 }
 
-func TestNothingIsAdoptedUnderAnUnknownFormat(t *testing.T) {
+func TestNothingIsAcceptedUnderAnUnknownFormat(t *testing.T) {
 	w := newWorld(t)
 	w.NextNational(func(l *national.List) { l.Policy.FormatVersion = national.NewestFormat + 1 })
 	r := w.open()
-	w.wantRefusal("a head", r.AdoptUpdate(t.Context(), w.revoke("a")), trust.NotReady)
+	w.wantRefusal("a head", r.AcceptUpdate(t.Context(), w.revoke("a")), trust.NotReady)
 	w.wantRefusal("the log", r.View().CheckLog(code, start), trust.NotReady)
 }
 
@@ -90,14 +90,14 @@ func TestAWrongClockLeavesNoTrace(t *testing.T) {
 	w := newWorld(t)
 	w.ahead.Store(day)
 	r := w.open()
-	w.check(r.AdoptUpdate(t.Context(), w.revoke("a")))
+	w.check(r.AcceptUpdate(t.Context(), w.revoke("a")))
 	if got := r.View().Newest; got != start {
 		t.Errorf("with a clock that is a day ahead, Newest = %s, want %s", got, start)
 	}
 
 	w.ahead.Store(-day)
 	next := w.revoke("b")
-	w.wantRefusal("a head, with a clock that is a day behind", r.AdoptUpdate(t.Context(), next), trust.FromFuture)
+	w.wantRefusal("a head, with a clock that is a day behind", r.AcceptUpdate(t.Context(), next), trust.FromFuture)
 	w.check(r.Close())
 	r = w.open()
 	if got := r.View().Newest; got != start {
@@ -105,7 +105,7 @@ func TestAWrongClockLeavesNoTrace(t *testing.T) {
 	}
 
 	w.ahead.Store(0)
-	w.check(r.AdoptUpdate(t.Context(), next))
+	w.check(r.AcceptUpdate(t.Context(), next))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
 }
 
@@ -114,7 +114,7 @@ func TestOneProvinceCannotAdvanceTheTime(t *testing.T) {
 	w := newWorld(t)
 	r := w.open()
 	h := w.p.NextHead(start+trust.Time(w.National().Policy.Skew), nil)
-	w.check(r.AdoptUpdate(t.Context(), registry.Update{Province: code, Head: h.Raw, List: w.p.Lists[0].Raw}))
+	w.check(r.AcceptUpdate(t.Context(), registry.Update{Province: code, Head: h.Raw, List: w.p.Lists[0].Raw}))
 	if got := r.View().Newest; got != start {
 		t.Errorf("Newest = %s, want %s", got, start)
 	}

@@ -1,9 +1,9 @@
-// Package adopt turns signed input into commands: national lists, trust lists, status batches and the updates of other provinces. The
+// Package accept turns signed input into commands: national lists, trust lists, status batches and the updates of other provinces. The
 // leader verifies everything before it proposes a command, so that apply only compares and stores. A mirror is its own leader.
 //
-// Each request in requests.go has one method of Adopter, which runs on the leader. The Adopter reuses checks made in its own process
+// Each request in requests.go has one method of Verifier, which runs on the leader. The Verifier reuses checks made in its own process
 // (see head.Verified), but never those of a forwarding node.
-package adopt
+package accept
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type Proposer interface {
 	Commit(ctx context.Context, command any) (state.Reply, error)
 }
 
-// Config configures an Adopter. The methods that only verify need no Proposer.
+// Config configures a Verifier. The methods that only verify need no Proposer.
 type Config struct {
 	Pin      trust.Digest // of the first national list
 	Now      func() trust.Time
@@ -38,19 +38,19 @@ type Config struct {
 	NoticeLost func(context.Context, *head.Document) error // starts a recovery if the head is an own one that the cluster has lost
 }
 
-// An Adopter verifies input and proposes it. It runs on the leader and is safe for concurrent use.
-type Adopter struct {
+// A Verifier verifies input and proposes it. It runs on the leader and is safe for concurrent use.
+type Verifier struct {
 	cfg Config
 
-	updating        sync.Map // by province, a chan struct{} that is full while an update is adopted
+	updating        sync.Map // by province, a chan struct{} that is full while an update is accepted
 	evaluator       evaluator
 	unauthenticated unauthenticatedQuota
 	badLeaves       state.BadLeaves
 }
 
-// New returns an adopter.
-func New(cfg Config) *Adopter {
-	return &Adopter{
+// New returns a verifier.
+func New(cfg Config) *Verifier {
+	return &Verifier{
 		cfg: cfg, evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
 	}
 }

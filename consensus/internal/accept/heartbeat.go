@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"context"
@@ -15,7 +15,7 @@ type SignedHeartbeat struct {
 }
 
 // RecordSignedHeartbeat verifies an issuer heartbeat and proposes it.
-func (a *Adopter) RecordSignedHeartbeat(ctx context.Context, q SignedHeartbeat) (state.Reply, error) {
+func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, q SignedHeartbeat) (state.Reply, error) {
 	s, err := statuslog.ReadHeartbeat(q.Raw)
 	if err != nil {
 		return state.Reply{}, err
@@ -31,7 +31,7 @@ func (a *Adopter) RecordSignedHeartbeat(ctx context.Context, q SignedHeartbeat) 
 }
 
 // RecordHeartbeat proposes an issuer heartbeat that came with the authority's access token alone.
-func (a *Adopter) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) (state.Reply, error) {
+func (a *Verifier) RecordHeartbeat(ctx context.Context, s statuslog.Heartbeat) (state.Reply, error) {
 	if err := s.Check(); err != nil {
 		return state.Reply{}, err
 	}

@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 
 // StageLeaves verifies the head, the trust list and the leaves of an update, and proposes the leaves. Leaves of the own log that the
 // national list pins need no head.
-func (a *Adopter) StageLeaves(ctx context.Context, q Leaves) (state.Reply, error) {
+func (a *Verifier) StageLeaves(ctx context.Context, q Leaves) (state.Reply, error) {
 	if len(q.Head) > 0 {
 		return state.Reply{}, a.withUpdate(ctx, Update(q), nil, a.stageLeaves)
 	}
@@ -24,7 +24,7 @@ func (a *Adopter) StageLeaves(ctx context.Context, q Leaves) (state.Reply, error
 	return state.Reply{}, a.stageLeaves(ctx, &parsedUpdate{Update: Update(q).value()})
 }
 
-func (a *Adopter) stageLeaves(ctx context.Context, u *parsedUpdate) error {
+func (a *Verifier) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 	if len(u.Leaves) == 0 {
 		return a.dropStaged(ctx, u)
 	}
@@ -32,7 +32,7 @@ func (a *Adopter) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 }
 
 // dropStaged drops a province's staged leaves in several commands, so that other writes can interleave.
-func (a *Adopter) dropStaged(ctx context.Context, u *parsedUpdate) error {
+func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	for {
 		reply, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyStage(d, u, u.From, nil) })
 		if err == nil {
@@ -57,7 +57,7 @@ const (
 )
 
 // stageRuns proposes the runs in order, starting at index from. It verifies the next run while one is applied.
-func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, runs [][][]byte) error {
+func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, runs [][][]byte) error {
 	type verified struct {
 		command any
 		err     error
@@ -103,7 +103,7 @@ func (a *Adopter) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, r
 	return nil
 }
 
-func (a *Adopter) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
+func (a *Verifier) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
 	p, pinned, err := a.verifyPin(d, u, from+uint64(len(leaves)))
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (a *Adopter) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, le
 
 // verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It returns the trust list under which to
 // verify them. Without a head that is the stored one, if any; the first list of the epoch then verifies the leaves that fail.
-func (a *Adopter) verifyPin(d *state.Reading, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
+func (a *Verifier) verifyPin(d *state.Reading, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
 	if u.head == nil {
 		_, p, err := d.View.Member(u.Province)
 		switch {
@@ -135,7 +135,7 @@ func (a *Adopter) verifyPin(d *state.Reading, u *parsedUpdate, size uint64) (*re
 		return nil, nil, err
 	}
 	if contradiction != nil {
-		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the adopted one")
+		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted one")
 	}
 	pinned, err := a.verifyList(d, p, u.head, u.list)
 	return p, pinned, err

@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 // decides the rest.
 
 // ClaimNote proposes to store a note.
-func (a *Adopter) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Reply, error) {
+func (a *Verifier) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Reply, error) {
 	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
 		return state.Reply{}, err
 	}
@@ -22,7 +22,7 @@ func (a *Adopter) ClaimNote(ctx context.Context, c state.ClaimNote) (state.Reply
 }
 
 // CountNotes proposes to raise counters.
-func (a *Adopter) CountNotes(ctx context.Context, c state.CountNotes) (state.Reply, error) {
+func (a *Verifier) CountNotes(ctx context.Context, c state.CountNotes) (state.Reply, error) {
 	if err := checkEncoding(c, 2*state.MaxNoteBytes); err != nil {
 		return state.Reply{}, err
 	}
@@ -31,7 +31,7 @@ func (a *Adopter) CountNotes(ctx context.Context, c state.CountNotes) (state.Rep
 }
 
 // PutObjection proposes to store or delete an objection.
-func (a *Adopter) PutObjection(ctx context.Context, c state.PutObjection) (state.Reply, error) {
+func (a *Verifier) PutObjection(ctx context.Context, c state.PutObjection) (state.Reply, error) {
 	if err := checkEncoding(c, 2*state.MaxObjectionBytes); err != nil {
 		return state.Reply{}, err
 	}
@@ -39,7 +39,7 @@ func (a *Adopter) PutObjection(ctx context.Context, c state.PutObjection) (state
 }
 
 // PutSettings proposes to store province settings and removals.
-func (a *Adopter) PutSettings(ctx context.Context, c state.PutSettings) (state.Reply, error) {
+func (a *Verifier) PutSettings(ctx context.Context, c state.PutSettings) (state.Reply, error) {
 	if err := checkEncoding(c, math.MaxInt); err != nil { // Propose bounds every command
 		return state.Reply{}, err
 	}
@@ -47,7 +47,7 @@ func (a *Adopter) PutSettings(ctx context.Context, c state.PutSettings) (state.R
 }
 
 // OpenProposal proposes to store events for a second officer.
-func (a *Adopter) OpenProposal(ctx context.Context, c state.OpenProposal) (state.Reply, error) {
+func (a *Verifier) OpenProposal(ctx context.Context, c state.OpenProposal) (state.Reply, error) {
 	if err := checkProposal(c, c.Authority); err != nil {
 		return state.Reply{}, err
 	}
@@ -56,7 +56,7 @@ func (a *Adopter) OpenProposal(ctx context.Context, c state.OpenProposal) (state
 }
 
 // DecideProposal proposes an officer's decision.
-func (a *Adopter) DecideProposal(ctx context.Context, c state.DecideProposal) (state.Reply, error) {
+func (a *Verifier) DecideProposal(ctx context.Context, c state.DecideProposal) (state.Reply, error) {
 	if err := checkProposal(c, c.Authority); err != nil {
 		return state.Reply{}, err
 	}

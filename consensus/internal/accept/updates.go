@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"context"
@@ -12,15 +12,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// AdoptUpdate verifies an update and proposes it, in several commands if it is large. An own head that the cluster has lost starts a
+// AcceptUpdate verifies an update and proposes it, in several commands if it is large. An own head that the cluster has lost starts a
 // recovery first.
-func (a *Adopter) AdoptUpdate(ctx context.Context, q Update) (state.Reply, error) {
-	return state.Reply{}, a.withUpdate(ctx, q, a.cfg.NoticeLost, a.adoptUpdate)
+func (a *Verifier) AcceptUpdate(ctx context.Context, q Update) (state.Reply, error) {
+	return state.Reply{}, a.withUpdate(ctx, q, a.cfg.NoticeLost, a.acceptUpdate)
 }
 
 // withUpdate parses an update and calls process. It calls onHead, which may be nil, before it parses the trust list. Updates of one
 // province run one at a time, or their staged leaves would mix.
-func (a *Adopter) withUpdate(ctx context.Context, q Update, onHead func(context.Context, *head.Document) error, process func(context.Context, *parsedUpdate) error) error {
+func (a *Verifier) withUpdate(ctx context.Context, q Update, onHead func(context.Context, *head.Document) error, process func(context.Context, *parsedUpdate) error) error {
 	unlock, err := a.Lock(ctx, q.Province)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ type parsedUpdate struct {
 	list *list.Document // nil: the update has no list
 }
 
-func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
+func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
 	if err := a.stageExcess(ctx, u); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (a *Adopter) adoptUpdate(ctx context.Context, u *parsedUpdate) error {
 }
 
 // stillRefused returns the refusal for a head whose contradiction has just been recorded.
-func (a *Adopter) stillRefused(h *head.Document) error {
+func (a *Verifier) stillRefused(h *head.Document) error {
 	d := a.cfg.Source.Reading()
 	defer d.Close()
 	p := d.View.Provinces[h.Province]
@@ -70,13 +70,13 @@ func (a *Adopter) stillRefused(h *head.Document) error {
 	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Why)
 }
 
-// VerifyUpdate returns the command that adopts u or records a contradiction, or nil if u is already adopted. h and l are parsed from u.
-func (a *Adopter) VerifyUpdate(ctx context.Context, d *state.Reading, u registry.Update, h *head.Document, l *list.Document) (any, error) {
+// VerifyUpdate returns the command that accepts u or records a contradiction, or nil if u is already accepted. h and l are parsed from u.
+func (a *Verifier) VerifyUpdate(ctx context.Context, d *state.Reading, u registry.Update, h *head.Document, l *list.Document) (any, error) {
 	return a.verifyUpdate(ctx, d, &parsedUpdate{u, h, l})
 }
 
 // verifyUpdate defines the order of checks: head signature, succession, trust list, log root, leaf signatures.
-func (a *Adopter) verifyUpdate(ctx context.Context, d *state.Reading, u *parsedUpdate) (any, error) {
+func (a *Verifier) verifyUpdate(ctx context.Context, d *state.Reading, u *parsedUpdate) (any, error) {
 	h, l := u.head, u.list
 	p, contradiction, err := a.verifyHead(d, u)
 	if err != nil {
@@ -110,7 +110,7 @@ func (a *Adopter) verifyUpdate(ctx context.Context, d *state.Reading, u *parsedU
 		return nil, err
 	}
 	verified = append(verified, staged...)
-	c := &state.AdoptUpdate{
+	c := &state.AcceptUpdate{
 		Now: a.cfg.Now(), Basis: basis, Province: u.Province, Head: u.Head,
 		From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.StagedList,
 	}
@@ -124,8 +124,8 @@ func (a *Adopter) verifyUpdate(ctx context.Context, d *state.Reading, u *parsedU
 	return c, err
 }
 
-// verifyHead checks signature and succession. If the head contradicts the adopted one, it returns the command that records both.
-func (a *Adopter) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
+// verifyHead checks signature and succession. If the head contradicts the accepted one, it returns the command that records both.
+func (a *Verifier) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
 	h := u.head
 	entry, p, err := d.View.Member(u.Province)
 	if err != nil {
@@ -153,7 +153,7 @@ func (a *Adopter) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Provi
 }
 
 // verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
-func (a *Adopter) verifyList(d *state.Reading, p *registry.Province, h *head.Document, l *list.Document) (*pinnedList, error) {
+func (a *Verifier) verifyList(d *state.Reading, p *registry.Province, h *head.Document, l *list.Document) (*pinnedList, error) {
 	if l == nil {
 		if p.List == nil || p.List.Digest != h.TrustList.Digest {
 			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored", p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
@@ -231,7 +231,7 @@ func after(u registry.Update, t *statuslog.Tree) [][]byte {
 
 // stageExcess reduces u to the size of one command. It drops staged leaves of a different log and stages all but the last run of
 // leaves.
-func (a *Adopter) stageExcess(ctx context.Context, u *parsedUpdate) error {
+func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
 	d := a.cfg.Source.Reading()
 	if p := d.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
 		d.Close()
@@ -256,14 +256,14 @@ func (a *Adopter) stageExcess(ctx context.Context, u *parsedUpdate) error {
 	return a.stageRuns(ctx, u, t.from, runs[:len(runs)-1])
 }
 
-// Lock blocks the adoption of a province's updates until unlock is called. It returns state.ErrBusy if ctx ends first.
-func (a *Adopter) Lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
+// Lock blocks the acceptance of a province's updates until unlock is called. It returns state.ErrBusy if ctx ends first.
+func (a *Verifier) Lock(ctx context.Context, code trust.Province) (unlock func(), err error) {
 	stored, _ := a.updating.LoadOrStore(code, make(chan struct{}, 1))
 	slot := stored.(chan struct{})
 	select {
 	case slot <- struct{}{}:
 		return func() { <-slot }, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: another update of %s is being adopted: %v", state.ErrBusy, code, ctx.Err())
+		return nil, fmt.Errorf("%w: another update of %s is being accepted: %v", state.ErrBusy, code, ctx.Err())
 	}
 }

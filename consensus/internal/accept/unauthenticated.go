@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"fmt"
@@ -56,7 +56,7 @@ func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trus
 
 // checkQuota charges the unauthenticated ones among the leaves that h pins. It applies only after a head of the same epoch: earlier epochs
 // may have had other keys, and a joining cluster must accept the log as the others have it.
-func (a *Adopter) checkQuota(d *state.Reading, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
+func (a *Verifier) checkQuota(d *state.Reading, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
 	if p.Local || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"cmp"
@@ -50,7 +50,7 @@ func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.
 
 // NewList computes everything that apply needs to know about a trust list. verified lists the indexes of stored leaves that verify
 // under the list's new keys. A hostile list can take seconds here, but does not delay other writes.
-func (a *Adopter) NewList(ctx context.Context, d *state.Reading, p *registry.Province, doc *list.Document, verified []uint64) (*state.NewList, error) {
+func (a *Verifier) NewList(ctx context.Context, d *state.Reading, p *registry.Province, doc *list.Document, verified []uint64) (*state.NewList, error) {
 	findings, err := a.evaluator.find(ctx, doc, p.Entry, d.View.National)
 	if err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *stat
 }
 
 // newFindings evaluates again the trust lists that the national list n affects or puts back in force.
-func (a *Adopter) newFindings(ctx context.Context, d *state.Reading, n *national.Document) (all []state.NewFindings, err error) {
+func (a *Verifier) newFindings(ctx context.Context, d *state.Reading, n *national.Document) (all []state.NewFindings, err error) {
 	for _, code := range d.View.Codes() {
 		held := d.View.Provinces[code].List
 		var doc *list.Document

@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"context"
@@ -11,8 +11,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// AdoptProof verifies a proof of equivocation and proposes it, unless one is stored.
-func (a *Adopter) AdoptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
+// AcceptProof verifies a proof of equivocation and proposes it, unless one is stored.
+func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
 	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
 		entry, p, err := d.View.Member(proof.Province)
 		if err != nil {

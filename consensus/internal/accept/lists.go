@@ -1,4 +1,4 @@
-package adopt
+package accept
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// AdoptNational verifies a chain of national lists and proposes the new ones.
-func (a *Adopter) AdoptNational(ctx context.Context, q National) (state.Reply, error) {
+// AcceptNational verifies a chain of national lists and proposes the new ones.
+func (a *Verifier) AcceptNational(ctx context.Context, q National) (state.Reply, error) {
 	if len(q.Chain) == 0 {
 		return state.Reply{}, trust.Refuse(trust.Malformed, "the request is empty")
 	}
@@ -28,10 +28,10 @@ func (a *Adopter) AdoptNational(ctx context.Context, q National) (state.Reply, e
 	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.VerifyNational(ctx, d, docs) })
 }
 
-// VerifyNational returns the command that adopts the new lists of a chain or records a fork, or nil if no list is new. It verifies the
+// VerifyNational returns the command that accepts the new lists of a chain or records a fork, or nil if no list is new. It verifies the
 // key proofs of a list after its signatures, because anybody may send one.
-func (a *Adopter) VerifyNational(ctx context.Context, d *state.Reading, docs []*national.Document) (any, error) {
-	c := &state.AdoptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
+func (a *Verifier) VerifyNational(ctx context.Context, d *state.Reading, docs []*national.Document) (any, error) {
+	c := &state.AcceptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
 	last := d.View.National
 	if last != nil {
 		c.Before = last.Digest
@@ -66,7 +66,7 @@ func (a *Adopter) VerifyNational(ctx context.Context, d *state.Reading, docs []*
 }
 
 // checkNext verifies doc as the successor of last, or as the first list if last is nil.
-func (a *Adopter) checkNext(last, doc *national.Document) (err error) {
+func (a *Verifier) checkNext(last, doc *national.Document) (err error) {
 	if last == nil {
 		err = doc.CheckPinned(a.cfg.Pin)
 	} else {
@@ -111,7 +111,7 @@ func sameNational(raw []byte, doc *national.Document) bool {
 }
 
 // PublishList verifies and evaluates a trust list and proposes it.
-func (a *Adopter) PublishList(ctx context.Context, q List) (state.Reply, error) {
+func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error) {
 	doc, err := list.Read(q.Raw)
 	if err != nil {
 		return state.Reply{}, err
@@ -144,7 +144,7 @@ func (a *Adopter) PublishList(ctx context.Context, q List) (state.Reply, error) 
 }
 
 // BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l makes verifiable.
-func (a *Adopter) BasisOf(d *state.Reading, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
+func (a *Verifier) BasisOf(d *state.Reading, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
 	basis := state.Basis{National: d.View.National.Digest, Size: p.Log.Size}
 	if l == nil || p.List != nil && p.List.Digest == l.Digest {
 		return basis, nil, nil
@@ -154,7 +154,7 @@ func (a *Adopter) BasisOf(d *state.Reading, p *registry.Province, l *list.Docume
 }
 
 // markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
-func (a *Adopter) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
+func (a *Verifier) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
 	for len(verified) > state.MaxVerifiedLeaves {
 		if _, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Verified: verified[:state.MaxVerifiedLeaves]}); err != nil {
 			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)

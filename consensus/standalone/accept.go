@@ -1,0 +1,86 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hutong-project/hutong/consensus/internal/accept"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// Except for ImportCut, these methods have the contracts and refusals of those of consensus.Registry. Each may also return ErrFull, and
+// NotReady once the national list requires a format version that this program does not read.
+
+// AcceptNational appends national lists, given in ascending order. The first list must be the pinned one.
+func (r *Registry) AcceptNational(ctx context.Context, chain [][]byte) error {
+	for _, run := range accept.SplitChain(chain) {
+		if _, err := r.verifier.AcceptNational(ctx, run); err != nil {
+			return fmt.Errorf("accepting a national list: %w", err)
+		}
+	}
+	return nil
+}
+
+// AcceptUpdate atomically accepts a province's head, with the trust list and the leaves that it pins.
+func (r *Registry) AcceptUpdate(ctx context.Context, u registry.Update) error {
+	if _, err := r.verifier.AcceptUpdate(ctx, accept.UpdateOf(u)); err != nil {
+		return fmt.Errorf("accepting an update of %s: %w", u.Province, err)
+	}
+	return nil
+}
+
+// StageLeaves stores leaves ahead of an update that is too large for one call. A crash may lose the last of them.
+func (r *Registry) StageLeaves(ctx context.Context, u registry.Update) error {
+	if _, err := r.verifier.StageLeaves(ctx, accept.Leaves(accept.UpdateOf(u))); err != nil {
+		return fmt.Errorf("staging leaves of %s: %w", u.Province, err)
+	}
+	return nil
+}
+
+// AcceptProof stores a proof that a province equivocated in its current epoch.
+func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error {
+	if _, err := r.verifier.AcceptProof(ctx, proof); err != nil {
+		return fmt.Errorf("accepting a proof against %s: %w", proof.Province, err)
+	}
+	return nil
+}
+
+// ImportCut replaces the events that an upstream reports as cut from a province's log: see state.Reading.CutEvents. They can only leave
+// a status in doubt. Events that this registry has cut itself stay. Call it before the upstream's head is accepted, and with nil if the
+// upstream reports none. It writes nothing if the set is unchanged. Refusals: those of state.NewCutReport, NotReady and UnknownProvince.
+func (r *Registry) ImportCut(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
+	if err := r.importCut(ctx, code, events); err != nil {
+		return fmt.Errorf("importing the cut events of %s: %w", code, err)
+	}
+	return nil
+}
+
+func (r *Registry) importCut(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
+	report, err := state.NewCutReport(code, events)
+	if err != nil {
+		return err
+	}
+	unlock, err := r.verifier.Lock(ctx, code)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	d := r.Reading()
+	stored, err := report.Stored(d.Store())
+	d.Close()
+	if stored || err != nil {
+		return err
+	}
+	reply, err := r.write((*store.Batch).CommitDurably, func(b *store.Batch, index uint64) (state.Reply, error) {
+		return r.machine.Report(b, index, term, report)
+	})
+	if err != nil {
+		return err
+	}
+	return reply.Err()
+}
