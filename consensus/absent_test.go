@@ -16,7 +16,7 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 		c.begin()
 		absent := c.follower()
 		for number := uint64(1); number <= 4; number++ {
-			c.cut(absent)
+			c.disconnect(absent)
 			c.push(number, fmt.Sprint(number))
 			away := time.Duration(30+3*number) * time.Second // ends at different points of that sleep
 			time.Sleep(away)
@@ -41,7 +41,7 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 			_, ok := o.Data.(raft.FailedHeartbeatObservation)
 			return ok
 		}))
-		c.cut(absent)
+		c.disconnect(absent)
 		<-failed
 		time.Sleep(10 * time.Millisecond) // Raft's pause after the first failure
 		c.join(absent)
@@ -62,7 +62,7 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
 		leader, member := c.leader(), c.follower()
-		c.cut(leader)
+		c.disconnect(leader)
 		time.Sleep(leader.cfg.HeartbeatTimeout / 4) // heartbeats have failed, but the lease still holds
 		start := time.Now()
 		leader.core.Met(member.id)
@@ -81,7 +81,7 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
 		leader, absent := c.leader(), c.follower()
-		c.cut(absent)
+		c.disconnect(absent)
 		c.push(1, "before")
 		time.Sleep(time.Minute)
 		for range 4 {

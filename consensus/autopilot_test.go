@@ -64,7 +64,7 @@ func TestHealthyAfterASnapshot(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { founded(cfg); cfg.TrailingLogs = 1 })
 		behind := c.follower()
 		c.settle()
-		c.cut(behind)
+		c.disconnect(behind)
 		before := c.leader()
 		c.stop(before) // for a new term
 		c.start(before)
@@ -89,9 +89,9 @@ func TestAutopilotWatches(t *testing.T) {
 		c := startCluster(t, 3, founded)
 		c.begin()
 		m := c.joinNode("n4", 1, false)
-		c.cut(m)
+		c.disconnect(m)
 		dead := c.follower()
-		c.cut(dead)
+		c.disconnect(dead)
 		time.Sleep(10 * time.Minute)
 		leader := c.leader()
 		for _, id := range []string{m.id, dead.id} {

@@ -23,7 +23,7 @@ func TestCaughtUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.start(m)
-		c.cut(m)
+		c.disconnect(m)
 		time.Sleep(time.Minute)
 		if m.CaughtUp() {
 			t.Errorf("CaughtUp() = true without a leader, with %d applied", m.View().Applied)

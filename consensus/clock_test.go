@@ -162,7 +162,7 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 		c.stop(m)
 		c.start(m)
 		check("after a restart", time.Second, m)
-		c.cut(m)
+		c.disconnect(m)
 		check("in a partition", time.Minute, m)
 		c.join(m)
 		all[m.id].jump(-8 * time.Hour)

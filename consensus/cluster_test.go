@@ -27,10 +27,10 @@ type node struct {
 	logs      *raft.InmemStore
 	transport *raft.InmemTransport
 
-	stop    context.CancelFunc
-	ran     chan error
-	cutOff  bool
-	members []Member
+	stop         context.CancelFunc
+	ran          chan error
+	disconnected bool
+	members      []Member
 }
 
 type cluster struct {
@@ -106,7 +106,7 @@ func (c *cluster) start(m *node) {
 		c.t.Fatal(err)
 	}
 	m.Registry = r
-	if !m.cutOff {
+	if !m.disconnected {
 		c.ways.Store(m.id, r)
 	}
 	m.run()
@@ -142,26 +142,26 @@ func (c *cluster) stop(m *node) {
 		c.t.Errorf("Close(%s) = %v, want no error", m.id, err)
 	}
 	m.Registry = nil
-	c.cut(m)
+	c.disconnect(m)
 }
 
 // join connects a node with all that are not cut off.
 func (c *cluster) join(m *node) {
-	m.cutOff = false
+	m.disconnected = false
 	if m.Registry != nil {
 		c.ways.Store(m.id, m.Registry)
 	}
 	for _, o := range c.nodes {
-		if o != m && o.Registry != nil && !o.cutOff {
+		if o != m && o.Registry != nil && !o.disconnected {
 			m.transport.Connect(o.transport.LocalAddr(), o.transport)
 			o.transport.Connect(m.transport.LocalAddr(), m.transport)
 		}
 	}
 }
 
-// cut takes a node off the network.
-func (c *cluster) cut(m *node) {
-	m.cutOff = true
+// disconnect takes a node off the network.
+func (c *cluster) disconnect(m *node) {
+	m.disconnected = true
 	c.ways.Delete(m.id)
 	m.transport.DisconnectAll()
 	for _, o := range c.nodes {
@@ -193,7 +193,7 @@ func (c *cluster) leader() *node {
 	c.eventually("one leader", func() bool {
 		n := 0
 		for _, m := range c.nodes {
-			if m.Registry == nil || m.cutOff {
+			if m.Registry == nil || m.disconnected {
 				continue
 			}
 			if _, _, self := m.Leader(); self {
@@ -210,7 +210,7 @@ func (c *cluster) leader() *node {
 func (c *cluster) follower() *node {
 	leader := c.leader()
 	for _, m := range c.nodes {
-		if m != leader && m.Registry != nil && !m.cutOff {
+		if m != leader && m.Registry != nil && !m.disconnected {
 			return m
 		}
 	}
@@ -237,7 +237,7 @@ func (c *cluster) settle() {
 		synctest.Wait()
 		seen := map[uint64]bool{}
 		for _, m := range c.nodes {
-			if m.Registry != nil && !m.cutOff {
+			if m.Registry != nil && !m.disconnected {
 				seen[m.View().Applied] = true
 			}
 		}
@@ -266,7 +266,7 @@ func (c *cluster) checkEqual() {
 	c.settle()
 	want := ""
 	for _, m := range c.nodes {
-		if m.Registry == nil || m.cutOff {
+		if m.Registry == nil || m.disconnected {
 			continue
 		}
 		if got := m.digest(c.t); want == "" {

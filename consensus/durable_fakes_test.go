@@ -92,7 +92,7 @@ func (l stepLogs) StoreLogs(e []*raft.Log) error {
 }
 
 func (l stepLogs) DeleteRange(low, high uint64) error {
-	return l.i.do("cut log", func() error { return l.LogStore.DeleteRange(low, high) })
+	return l.i.do("truncate log", func() error { return l.LogStore.DeleteRange(low, high) })
 }
 
 func (l stepLogs) Set(key, value []byte) error {

@@ -42,7 +42,7 @@ func (f *frail) exit(code int) {
 	f.w.mu.Lock()
 	delete(f.w.nodes, f.node.id)
 	f.w.mu.Unlock()
-	f.w.c.cut(f.node)
+	f.w.c.disconnect(f.node)
 	f.fs = f.node.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(1, 1))})
 	f.logs = copyLogs(f.node.logs)
 	if strings.HasPrefix(f.i.hit, "set ") {
@@ -60,7 +60,7 @@ func (f *frail) fail(kind string, fault consensustest.Fault) {
 // A write to one member's Raft log or vote fails under load, with or without effect. The member exits, the others continue, and after a
 // restart all have the same state.
 func TestRaftLogOfAMemberFails(t *testing.T) {
-	for _, kind := range []string{"store logs", "cut log", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand"} {
+	for _, kind := range []string{"store logs", "truncate log", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand"} {
 		for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 			for _, leading := range []bool{true, false} {
 				if leading && strings.HasPrefix(kind, "set ") {
@@ -81,7 +81,7 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 			cfg.Logs, cfg.Exit = stepLogs{cfg.Logs, &f.i}, f.exit
 		}
 		cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 32, time.Second, 2*replica.MaxInFlight
-		if kind == "cut log" {
+		if kind == "truncate log" {
 			cfg.TrailingLogs = 16
 		}
 	})

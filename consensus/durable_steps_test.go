@@ -28,7 +28,7 @@ const (
 // follows returns the expected reaction when the n-th step of a kind fails.
 func follows(kind string, n int) string {
 	switch {
-	case strings.HasPrefix(kind, "set "), kind == "store logs", kind == "cut log":
+	case strings.HasPrefix(kind, "set "), kind == "store logs", kind == "truncate log":
 		return ends // the content of the disk is unknown, and Raft would continue
 	case strings.Contains(kind, "canary"), strings.Contains(kind, "audit.json"):
 		return goesOn
@@ -54,7 +54,7 @@ func TestEachStepOfANodeFails(t *testing.T) {
 	whole := &injector{}
 	runWith(t, whole)
 	for _, kind := range []string{
-		"store logs", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand", "cut log",
+		"store logs", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand", "truncate log",
 		"rename data/identity.json", "rename data/audit.json", "sync data/audit.json.new", "sync data/next-canary",
 	} {
 		if whole.steps[kind] == 0 {

@@ -34,7 +34,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			c.begin()
 			m := c.follower()
 			c.settle()
-			c.cut(m)
+			c.disconnect(m)
 			if err := m.core.Store().Sync(); err != nil { // or the old state would be the empty one until the log is replayed
 				t.Fatal(err)
 			}
@@ -49,7 +49,7 @@ func TestCrashWhileInstalling(t *testing.T) {
 			c.join(m)
 			c.eventually("the end of the installation", func() bool { return m.core.Store().Restored() > 0 })
 			crash.node.Store(nil)
-			c.cut(m)
+			c.disconnect(m)
 			c.stop(m)
 			if crash.fs != nil {
 				m.fs, m.logs = crash.fs, crash.logs

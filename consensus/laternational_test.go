@@ -64,8 +64,8 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 	})
 }
 
-// The peers remove the leaves that a new epoch cuts. A restored cluster would call their credentials valid without a word.
-func TestRecoveryNamesLeavesThatAnEpochCut(t *testing.T) {
+// The peers remove the leaves that a new epoch truncates. A restored cluster would call their credentials valid without a word.
+func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -85,7 +85,7 @@ func TestRecoveryNamesLeavesThatAnEpochCut(t *testing.T) {
 			heard := []Testimony{{Province: foreign, Heads: [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))}}}
 			v.Recovering = &registry.Recovering{Without: row.without}
 			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
-			if strings.Contains(found.Problem, "has cut published leaves") != row.want {
+			if strings.Contains(found.Problem, "has truncated published leaves") != row.want {
 				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v", row.leaves, row.without, found, row.want)
 			}
 		}

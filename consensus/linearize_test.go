@@ -50,7 +50,7 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		c.cut(old)
+		c.disconnect(old)
 		for _, wait := range []time.Duration{0, 5 * time.Second} {
 			time.Sleep(wait)
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -97,7 +97,7 @@ func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 		gate.Store(new(make(chan struct{})))
 		time.Sleep(old.cfg.Raft().HeartbeatTimeout / 5) // the longest pause between two heartbeats
 		synctest.Wait()
-		c.cut(old)
+		c.disconnect(old)
 		result := make(chan error, 1)
 		go func() { result <- old.Linearize(t.Context()) }()
 		synctest.Wait()

@@ -61,7 +61,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				d.newEpoch(own, stands)
 				d.eventually("that it names the loss", func() bool {
 					u := m.View().Recovering
-					return u != nil && strings.Contains(u.Problem, "has cut published leaves")
+					return u != nil && strings.Contains(u.Problem, "has truncated published leaves")
 				})
 				if err := m.Cluster().GiveUp(t.Context(), own); err != nil {
 					t.Fatal(err)

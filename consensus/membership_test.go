@@ -132,7 +132,7 @@ func (c *cluster) sameDigests() {
 	c.t.Helper()
 	var want string
 	for _, m := range c.nodes {
-		if m.Registry == nil || m.cutOff {
+		if m.Registry == nil || m.disconnected {
 			continue
 		}
 		if got := m.digest(c.t); want == "" {
@@ -218,7 +218,7 @@ func TestChangesKeepAMajority(t *testing.T) {
 		wantCode(t, "Remove(nobody)", leader.Cluster().Remove(ctx, "n7", false), trust.UnknownMember)
 		wantCode(t, "Promote(nobody)", leader.Cluster().Promote(ctx, "n7", false), trust.UnknownMember)
 		wantCode(t, "TransferLeader(nobody)", leader.Cluster().TransferLeader(ctx, "n7"), trust.UnknownMember)
-		c.cut(others[0])
+		c.disconnect(others[0])
 		wantCode(t, "Remove(one of two that answer)", leader.Cluster().Remove(ctx, others[1].id, false), trust.NoQuorum)
 		wantCode(t, "Demote(one of two that answer)", leader.Cluster().Demote(ctx, others[1].id, false), trust.NoQuorum)
 		if err := leader.Cluster().Remove(ctx, others[0].id, false); err != nil {
@@ -247,7 +247,7 @@ func TestJoiningNodeMakesNoCluster(t *testing.T) {
 		m, _ := c.newcomer("n4")
 		c.joining(m)
 		for range 3 {
-			c.cut(m)
+			c.disconnect(m)
 			time.Sleep(time.Minute)
 			if id, _, _ := m.Leader(); id != "" {
 				t.Errorf("leader of a node that never joined = %q, want none", id)

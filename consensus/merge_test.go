@@ -151,7 +151,7 @@ func TestQueueIsBounded(t *testing.T) {
 		const batchLanes = 2        // entries of batches in flight
 		for _, o := range c.nodes { // nothing commits from here on
 			if o != m {
-				c.cut(o)
+				c.disconnect(o)
 			}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

@@ -227,7 +227,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			var group sync.WaitGroup
 			if round%2 == 0 {
-				c.cut(old) // before: the entry cannot be agreed
+				c.disconnect(old) // before: the entry cannot be agreed
 			}
 			group.Go(func() {
 				_, err := old.AppendOnce(ctx, consensustest.Labour, key, revokedNow(name))
@@ -237,7 +237,7 @@ func TestOnceAcrossLeaders(t *testing.T) {
 			})
 			group.Wait()
 			cancel()
-			c.cut(old)
+			c.disconnect(old)
 			next := c.leader()
 			first, err := next.once(t, key, name)
 			if err != nil {
@@ -262,7 +262,7 @@ func TestOnceSurvives(t *testing.T) {
 		c.begin()
 		away := c.follower()
 		c.settle()
-		c.cut(away)
+		c.disconnect(away)
 		first, err := c.leader().once(t, "kept", "a")
 		if err != nil {
 			t.Fatal(err)

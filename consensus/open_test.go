@@ -218,7 +218,7 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		before := m.View().Applied
-		command := consensustest.Must(state.Encode(&state.CutHead{Now: now()}))
+		command := consensustest.Must(state.Encode(&state.PrepareHead{Now: now()}))
 		command[1]++ // the version
 		if _, err := m.core.Apply(t.Context(), command); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
 			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
@@ -272,7 +272,7 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 // Commands have exactly one encoding.
 func FuzzCommand(f *testing.F) {
 	for _, body := range []any{
-		&state.CutHead{Now: 1}, &state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},
+		&state.PrepareHead{Now: 1}, &state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},
 		&state.AcceptNational{Raws: [][]byte{{1}, nil}}, &state.StageLeaves{Province: foreign, Unverified: []uint64{1}},
 		&state.PublishList{Raw: []byte("x")}, &state.SignHead{Raw: []byte("y")}, &state.AcceptUpdate{}, &state.RecordEquivocation{},
 		&state.AddToken{Now: 1}, &state.Enroll{Member: state.Member{ID: "n4"}}, &state.Retire{ID: "n4"}, &state.Relocate{ID: "n4"}, &state.RaiseVersion{To: 1},

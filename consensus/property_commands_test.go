@@ -245,7 +245,7 @@ func (d *driver) diverged() bool {
 	return size > q.Log.Size || rootOf(d.now_.leaves[own][:size]) != entry.LogState.Root
 }
 
-func (d *driver) cutHead(t *rapid.T) {
+func (d *driver) prepareHead(t *rapid.T) {
 	want := refused
 	if v := d.view(); v.National != nil && v.Recovering == nil {
 		q := v.Provinces[own]
@@ -254,9 +254,9 @@ func (d *driver) cutHead(t *rapid.T) {
 			want = applied
 		}
 	}
-	d.propose(&state.CutHead{Now: d.tick(t, 0)}, want)
+	d.propose(&state.PrepareHead{Now: d.tick(t, 0)}, want)
 	if want == applied && d.pending(own) == nil {
-		t.Fatal("a head was cut and none waits for its signature")
+		t.Fatal("a head was prepared and none waits for its signature")
 	}
 }
 

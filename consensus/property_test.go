@@ -301,7 +301,7 @@ func TestRandomCommands(t *testing.T) {
 		return
 	}
 	for _, body := range []any{
-		&state.AcceptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.CutHead{}, &state.SignHead{}, &state.AcceptUpdate{},
+		&state.AcceptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.PrepareHead{}, &state.SignHead{}, &state.AcceptUpdate{},
 		&state.StageLeaves{}, &state.RecordEquivocation{}, &state.StartRecovery{}, &state.FinishRecovery{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
 	} {
 		if seen[fmt.Sprintf("%T true", body)] == 0 {
@@ -315,7 +315,7 @@ func TestRandomCommands(t *testing.T) {
 func (d *driver) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"national": d.acceptNational, "list": d.publishList, "batches": d.appendBatches, "more batches": d.appendBatches,
-		"cut": d.cutHead, "sign": d.signHead, "sign again": d.signHead, "foreign": d.foreignGrows, "update": d.acceptUpdate,
+		"prepare": d.prepareHead, "sign": d.signHead, "sign again": d.signHead, "foreign": d.foreignGrows, "update": d.acceptUpdate,
 		"another update": d.acceptUpdate, "stage": d.stageLeaves, "equivocation": d.recordEquivocation, "unsettle": d.unsettle,
 		"take back": d.takeBack, "settle": d.settleCluster, "settle again": d.settleCluster, "third batches": d.appendBatches,
 		"token": d.addToken, "enroll": d.enroll, "retire": d.retire,

@@ -24,11 +24,11 @@ func TestRaft697DivergentTail(t *testing.T) {
 		c.begin()
 		c.settle()
 		old := c.leader()
-		c.cut(old)
+		c.disconnect(old)
 		before, _ := old.logs.LastIndex()
 		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
 		for range 2 * replica.MaxInFlight { // twice the limit
-			go old.leader.Proposer.Propose(ctx, &state.CutHead{Now: now()})
+			go old.leader.Proposer.Propose(ctx, &state.PrepareHead{Now: now()})
 		}
 		time.Sleep(500 * time.Millisecond)
 		cancel()
@@ -54,7 +54,7 @@ func TestRaft697DivergentTail(t *testing.T) {
 		if err := old.logs.GetLog(before+1, new(raft.Log)); err == nil {
 			t.Error("the deposed leader kept an entry that was never committed")
 		}
-		if _, err := next.leader.Proposer.Propose(t.Context(), &state.CutHead{Now: now()}); err != nil {
+		if _, err := next.leader.Proposer.Propose(t.Context(), &state.PrepareHead{Now: now()}); err != nil {
 			t.Log(err) // a refusal is an entry too
 		}
 		c.checkEqual()
@@ -94,7 +94,7 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		c.eventually("n1 to lead", func() bool { return paused.leader.Proposer.Ready() })
 		c.published()
 		c.settle()
-		c.cut(paused)
+		c.disconnect(paused)
 		c.push(1, "acknowledged")
 		successor := c.leader()
 		if !paused.core.Leads() {
@@ -183,7 +183,7 @@ func TestRaft503HungLeader(t *testing.T) {
 		if got := a.exit(m.id); got != ExitDiskHung {
 			t.Errorf("exit code %d, want %d", got, ExitDiskHung)
 		}
-		c.cut(m) // as its process is gone
+		c.disconnect(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {
 			t.Errorf("AppendBatch() on the others = %v", err)
 		}

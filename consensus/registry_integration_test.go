@@ -33,7 +33,7 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 						synctest.Wait() // so that state and log are those of one moment
 						clone = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(stop, uint64(percent)))})
 						logs = copyLogs(m.logs)
-						c.cut(m)
+						c.disconnect(m)
 						c.stop(m)
 					}
 					if number%10 == 0 {

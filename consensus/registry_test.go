@@ -104,7 +104,7 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			if round%2 == 0 {
 				time.Sleep(time.Duration(round*37) * time.Millisecond)
 			}
-			c.cut(old)
+			c.disconnect(old)
 			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 			_, err := old.AppendBatch(ctx, c.world.Provinces[own].Batch(number+1, consensustest.Revoked("x")))
 			cancel()
@@ -198,7 +198,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		c.begin()
 		m := c.follower()
 		c.settle()
-		c.cut(m)
+		c.disconnect(m)
 		kept := m.Reading()
 		for number := range uint64(40) {
 			if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {

@@ -45,7 +45,7 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		c.settle()
 		behind, largest := c.follower(), 0
 		earlier, _ := behind.core.Snapshots().Stats()
-		c.cut(behind)
+		c.disconnect(behind)
 		for number := uint64(1); number <= 200; number++ {
 			if number == 30 {
 				c.join(behind)

@@ -139,7 +139,7 @@ func TestFullRaftLog(t *testing.T) {
 		if err := m.core.Supervisor().Failure(); err == nil || !strings.Contains(err.Error(), "--free-reserve") {
 			t.Errorf("it stopped for %v, want the remedy in it", err)
 		}
-		c.cut(m) // as its process is gone
+		c.disconnect(m) // as its process is gone
 		if _, err := c.leader().AppendBatch(t.Context(), signed); err != nil {
 			t.Errorf("AppendBatch() on the others = %v", err)
 		}

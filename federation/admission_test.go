@@ -98,9 +98,9 @@ func TestSourcesAreInOrder(t *testing.T) {
 func TestHeadsBeyond(t *testing.T) {
 	w := newWorld(t, sh, zj)
 	reg := w.at[sh].reg
-	reg.cut(leaf(0, 10))
+	reg.signHead(leaf(0, 10))
 	first := reg.View().Provinces[sh].Head
-	reg.cut()
+	reg.signHead()
 	second := reg.View().Provinces[sh].Head
 	line := func(d *head.Document) wire.Summary {
 		return wire.Summary{Provinces: []wire.ProvinceSummary{{Province: sh, Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}}}
@@ -137,7 +137,7 @@ func TestNationalListComesFromAnySource(t *testing.T) {
 		}
 		w.at[sh].reg.setLeading(false)
 		w.at[zj].reg.setLeading(false)
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}

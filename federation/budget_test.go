@@ -43,7 +43,7 @@ func TestPeerBudget(t *testing.T) {
 		if got := w.at[sh].counted("turned_away_total", "reason=over-budget"); got < 100 {
 			t.Errorf("rejected over budget = %d, want at least 100", got)
 		}
-		w.at[zj].reg.cut(leaf(0, 10))
+		w.at[zj].reg.signHead(leaf(0, 10))
 		later(100 * time.Millisecond)
 		w.holds(sh, zj)
 		later(time.Second)
@@ -70,7 +70,7 @@ func TestBudgetOfTrustLists(t *testing.T) {
 					l.Anchors = append(l.Anchors, anchorNamed(j))
 				}
 			})
-			w.at[gd].reg.cut(leaf(uint64(i), 10))
+			w.at[gd].reg.signHead(leaf(uint64(i), 10))
 			later(200 * time.Millisecond)
 		}
 		if got := len(w.at[sh].reg.lists); got < 3 || got > renewals/2 {
@@ -80,7 +80,7 @@ func TestBudgetOfTrustLists(t *testing.T) {
 			t.Error("no list over the budget was counted")
 		}
 		w.at[zj].reg.setList(func(*list.List) {})
-		w.at[zj].reg.cut(leaf(0, 10))
+		w.at[zj].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		w.holds(sh, zj)
 		later(2 * time.Minute)

@@ -231,7 +231,7 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 			last.From, last.Leaves = run.from, run.leaves
 			return last, nil
 		case run.bytes >= wire.LeavesBytes || run.end() == c.log.Size:
-			if err := c.stageRun(ctx, run.cut(stageBytes)); err != nil {
+			if err := c.stageRun(ctx, run.take(stageBytes)); err != nil {
 				return c.update, err
 			}
 			continue
@@ -248,7 +248,7 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 		}
 		// Stage the verified leaves, so that the next attempt need not fetch them.
 		if len(run.leaves) > 0 {
-			if err := c.stageRun(context.WithoutCancel(ctx), run.cut(stageBytes)); err != nil {
+			if err := c.stageRun(context.WithoutCancel(ctx), run.take(stageBytes)); err != nil {
 				return c.update, err
 			}
 		}

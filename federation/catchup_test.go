@@ -36,7 +36,7 @@ const (
 // away creates 上海's log and copies it to all provinces except 浙江.
 func away(t *testing.T, leaves [][]byte) *absence {
 	w := newWorld(t, sh, zj, gd, sc, js, fj, hb)
-	w.at[sh].reg.cut(leaves...)
+	w.at[sh].reg.signHead(leaves...)
 	truth := w.at[sh].reg.View().Provinces[sh]
 	for _, code := range w.order {
 		w.at[code].reg.setLeading(false)
@@ -168,7 +168,7 @@ func TestCatchUpResumes(t *testing.T) {
 		const first, second = 24_000, 30_000
 		all := manyLeaves(second, 500)
 		w := newWorld(t, sh, zj)
-		w.at[sh].reg.cut(all[:first]...)
+		w.at[sh].reg.signHead(all[:first]...)
 		w.at[sh].reg.setLeading(false)
 		w.at[zj].reg.setLeading(false)
 		w.at[sh].addHost()
@@ -208,7 +208,7 @@ func TestCatchUpResumes(t *testing.T) {
 		mu.Lock()
 		limit = second
 		mu.Unlock()
-		truth.cut(all[first:]...)
+		truth.signHead(all[first:]...)
 		c = late.node.receiveRelayed(w.at[sh].id, truth.View().Provinces[sh].Head.Raw)
 		<-c.done
 		if c.err != nil {
@@ -259,7 +259,7 @@ func TestStagedLeavesOfAnotherLogAreDroppedBehindAHead(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		all := manyLeaves(9000, 1000)
-		w.at[sh].reg.cut(all[:10]...)
+		w.at[sh].reg.signHead(all[:10]...)
 		later(time.Second)
 		w.holds(zj, sh)
 		head := w.at[sh].reg.View().Provinces[sh].Head
@@ -268,7 +268,7 @@ func TestStagedLeavesOfAnotherLogAreDroppedBehindAHead(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.at[sh].reg.setLeading(false)
-		w.at[sh].reg.cut(all[10:]...)
+		w.at[sh].reg.signHead(all[10:]...)
 		c := w.at[zj].node.receiveRelayed(w.at[sh].id, w.at[sh].reg.View().Provinces[sh].Head.Raw)
 		<-c.done
 		if c.err != nil {

@@ -414,7 +414,7 @@ func (r *fakeRegistry) answerLog(q *wire.LogRequest) wire.Message {
 	return &wire.LogResponse{}
 }
 
-// setList signs and accepts the own province's next trust list; a head follows with cut.
+// setList signs and accepts the own province's next trust list; a head follows with signHead.
 func (r *fakeRegistry) setList(edit func(*list.List)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -433,8 +433,8 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	r.change(r.own, func(p *registry.Province) { p.List = evaluated })
 }
 
-// cut appends leaves to the own log and signs the next head.
-func (r *fakeRegistry) cut(leaves ...[]byte) {
+// signHead appends leaves to the own log and signs the next head.
+func (r *fakeRegistry) signHead(leaves ...[]byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	tree := r.trees[r.own].Clone()

@@ -122,8 +122,8 @@ func (w *world) linkAll() {
 	}
 }
 
-// cut ends the connection between two provinces and the ability to make one.
-func (w *world) cut(a, b trust.Province) {
+// disconnect ends the connection between two provinces and the ability to make one.
+func (w *world) disconnect(a, b trust.Province) {
 	ida, idb := w.at[a].id, w.at[b].id
 	for _, l := range w.mn.LinksBetweenPeers(ida, idb) {
 		if err := w.mn.Unlink(l); err != nil {

@@ -18,13 +18,13 @@ func TestTwoLogsAreProved(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		liar := w.at[sh].reg
-		liar.cut(leaf(0, 10), leaf(1, 10))
+		liar.signHead(leaf(0, 10), leaf(1, 10))
 		later(time.Second)
 		w.holds(zj, sh)
 		first := w.at[zj].reg.View().Provinces[sh].Head
 
 		liar.forget(1)
-		liar.cut(leaf(1, 20), leaf(2, 10), leaf(3, 10))
+		liar.signHead(leaf(1, 20), leaf(2, 10), leaf(3, 10))
 		later(time.Minute)
 		held := w.at[zj].reg.View().Provinces[sh]
 		if held.Equivocation == nil || held.Head.Digest != first.Digest {
@@ -48,7 +48,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		for i := range uint64(size) {
 			leaves = append(leaves, leaf(i, 200))
 		}
-		liar.cut(leaves...)
+		liar.signHead(leaves...)
 		later(10 * time.Second)
 		w.holds(zj, sh)
 		first := w.at[zj].reg.View().Provinces[sh].Head
@@ -60,7 +60,7 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 		liar.mu.Lock()
 		liar.served = 0
 		liar.mu.Unlock()
-		liar.cut(leaves...)
+		liar.signHead(leaves...)
 		later(time.Minute)
 		held := w.at[zj].reg.View().Provinces[sh]
 		if held.Equivocation == nil || held.Equivocation.Fork == nil {
@@ -90,27 +90,27 @@ func TestForkIsPassedOn(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		liar := w.at[sh].reg
-		liar.cut(leaf(0, 10), leaf(1, 10))
+		liar.signHead(leaf(0, 10), leaf(1, 10))
 		later(time.Second)
-		w.cut(sh, zj)
-		w.cut(zj, gd)
-		w.cut(zj, sc)
-		liar.cut(leaf(2, 10)) // zj alone does not hear of it
+		w.disconnect(sh, zj)
+		w.disconnect(zj, gd)
+		w.disconnect(zj, sc)
+		liar.signHead(leaf(2, 10)) // zj alone does not hear of it
 		later(time.Minute)
 		w.holds(gd, sh)
 		w.holds(sc, sh)
 		honest := w.at[gd].reg.View().Provinces[sh].Head
 
-		w.cut(sh, gd)
-		w.cut(sh, sc)
+		w.disconnect(sh, gd)
+		w.disconnect(sh, sc)
 		liar.forget(1)
 		must(w.mn.LinkPeers(w.at[sh].id, w.at[zj].id))
-		liar.cut(leaf(1, 20), leaf(2, 20), leaf(3, 20))
+		liar.signHead(leaf(1, 20), leaf(2, 20), leaf(3, 20))
 		later(time.Minute)
 		if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e == nil || e.Fork == nil {
 			t.Fatalf("Equivocation at %s = %v, want a fork", zj, e)
 		}
-		w.cut(sh, zj)
+		w.disconnect(sh, zj)
 		must(w.mn.LinkPeers(w.at[zj].id, w.at[gd].id)) // sc hears it from gd
 		later(3 * time.Minute)
 		for _, at := range []trust.Province{gd, sc} {
@@ -134,10 +134,10 @@ func TestFalseProofsAreRefused(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10), leaf(1, 10))
+		w.at[sh].reg.signHead(leaf(0, 10), leaf(1, 10))
 		later(time.Second)
 		one := w.at[sh].reg.View().Provinces[sh].Head
-		w.at[sh].reg.cut(leaf(2, 10))
+		w.at[sh].reg.signHead(leaf(2, 10))
 		later(time.Second)
 		two := w.at[sh].reg.View().Provinces[sh].Head
 		w.holds(zj, sh)
@@ -175,7 +175,7 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		w.holds(zj, sh)
 		for code, size := range map[trust.Province]int{sh: 30, gd: 40} {
@@ -187,8 +187,8 @@ func TestLyingSourceProvesNothing(t *testing.T) {
 				return &wire.LogResponse{Level: q.Level, Leaves: lies}
 			})
 		}
-		w.cut(sh, zj)
-		w.at[sh].reg.cut(leaf(1, 10))
+		w.disconnect(sh, zj)
+		w.at[sh].reg.signHead(leaf(1, 10))
 		head := w.at[sh].reg.View().Provinces[sh].Head
 		doc := w.at[zj].node.receiveRelayed(w.at[gd].id, head.Raw)
 		if doc != nil {

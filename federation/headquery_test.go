@@ -15,7 +15,7 @@ func TestQueryHeads(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		lost := w.at[sh].reg.View().Provinces[sh].Head
 		var handed []registry.Update
@@ -60,7 +60,7 @@ func TestQueryHeadsEndsInTime(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()
 		later(time.Second)
-		w.cut(sh, zj)
+		w.disconnect(sh, zj)
 		w.mn.UnlinkPeers(w.at[sh].id, w.at[zj].id)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

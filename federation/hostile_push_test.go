@@ -36,7 +36,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		if got, want := w.at[sh].counted("turned_away_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
 			t.Errorf("streams rejected = %d, want %d", got, want)
 		}
-		w.at[zj].reg.cut(leaf(0, 10))
+		w.at[zj].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		w.holds(sh, zj)
 		later(wire.HeadProtocol.Timeout)
@@ -124,7 +124,7 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 		w.at[sh].reg.setLeading(false)
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10), leaf(1, 10))
+		w.at[sh].reg.signHead(leaf(0, 10), leaf(1, 10))
 		m := wire.Push{Head: w.at[sh].reg.View().Provinces[sh].Head.Raw, List: []byte("[]"), Leaves: [][]byte{leaf(0, 10), leaf(9, 10)}}
 		if r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, m); r.outcome != wire.Accepted {
 			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
@@ -155,7 +155,7 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		w.at[zj].start()
 		later(20 * time.Second)
 		w.at[sh].node.net.Update(silent.id, func(p *transport.PeerState) { p.LastOK = time.Now().Add(time.Second) }) // the one that answered last
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(hedge - time.Second)
 		w.holdsNone(zj, sh)
 		later(2 * time.Second)
@@ -181,7 +181,7 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 		w.at[sh].start()
 		w.at[zj].start()
 		for i := range 300 {
-			hostile.reg.cut(leaf(uint64(i), 10))
+			hostile.reg.signHead(leaf(uint64(i), 10))
 			n := w.at[sh].node
 			n.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{Head: hostile.reg.View().Provinces[gd].Head.Raw})
 			later(200 * time.Millisecond)
@@ -209,7 +209,7 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 			}
 			return nil
 		}
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(5 * time.Second)
 		w.holds(zj, sh)
 		if got := w.at[zj].counted("refusals_total"); got != 0 {

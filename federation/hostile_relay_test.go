@@ -25,7 +25,7 @@ func relayRows() []hostileRow {
 	// lure has 310000 ask the peer for a list and two leaves that its next head pins.
 	lure := func(x *hostile, leaves func(q *wire.LogRequest, truth [][]byte) wire.Message) {
 		x.c.reg.setList(func(*list.List) {})
-		x.c.reg.cut(leaf(2, 10), leaf(3, 10))
+		x.c.reg.signHead(leaf(2, 10), leaf(3, 10))
 		x.c.serveListsOf(x.c.reg)
 		truth := must(x.c.reg.Leaves(gd, 2, 4, 1<<20))
 		answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return leaves(q, truth) })

@@ -123,8 +123,8 @@ func runHostileRow(t *testing.T, row hostileRow) {
 			}
 		}
 		x.c.reg.setList(func(*list.List) {}) // number 2
-		x.c.reg.cut(leaf(0, 10))
-		x.c.reg.cut(leaf(1, 10))
+		x.c.reg.signHead(leaf(0, 10))
+		x.c.reg.signHead(leaf(1, 10))
 		x.held = x.c.reg.View().Provinces[gd].Head
 		first := registry.Update{
 			Province: gd, Head: x.held.Raw, List: x.c.reg.View().Provinces[gd].List.Raw(), Leaves: must(x.c.reg.Leaves(gd, 0, 2, 1<<20)),
@@ -142,8 +142,8 @@ func runHostileRow(t *testing.T, row hostileRow) {
 
 		go row.does(x)
 		later(200 * time.Millisecond)
-		w.at[zj].reg.cut(leaf(0, 10))
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[zj].reg.signHead(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		w.holds(sh, zj)
 		w.holds(zj, sh)

@@ -89,7 +89,7 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		mallory := w.unlisted("mallory")
 		w.linkAll()
@@ -121,7 +121,7 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		for _, code := range w.order {
-			w.at[code].reg.cut(leaf(0, 10))
+			w.at[code].reg.signHead(leaf(0, 10))
 		}
 		later(time.Second)
 		w.holds(sh, gd)
@@ -144,8 +144,8 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 			}
 		}
 		before := w.at[sh].reg.View().Provinces[gd].Head.Sequence
-		w.at[gd].reg.cut(leaf(1, 10))
-		w.at[sh].reg.cut(leaf(1, 10))
+		w.at[gd].reg.signHead(leaf(1, 10))
+		w.at[sh].reg.signHead(leaf(1, 10))
 		later(time.Minute)
 		if got := w.at[sh].reg.View().Provinces[gd].Head.Sequence; got != before {
 			t.Errorf("head of a suspended province = %d, want %d: its peers are not heard", got, before)
@@ -227,7 +227,7 @@ func TestLyingSource(t *testing.T) {
 				w := newWorld(t, sh, zj, gd)
 				w.at[sh].reg.setLeading(false) // does not push: all comes through the liar's exchange
 				w.at[zj].reg.setLeading(false)
-				w.at[sh].reg.cut(leaf(0, 100), leaf(1, 100), leaf(2, 100))
+				w.at[sh].reg.signHead(leaf(0, 100), leaf(1, 100), leaf(2, 100))
 				liar := w.at[gd]
 				for _, code := range w.order {
 					w.at[code].addHost()
@@ -274,7 +274,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		for i := range 12 {
 			leaves = append(leaves, leaf(uint64(i), 1000<<10))
 		}
-		w.at[sh].reg.cut(leaves...)
+		w.at[sh].reg.signHead(leaves...)
 		liar, truth := w.at[gd], w.at[sh].reg
 		for _, code := range w.order {
 			w.at[code].addHost()
@@ -292,7 +292,7 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 		})
 		w.at[sh].start()
 		w.at[zj].start()
-		w.cut(sh, zj) // the sources race for the first leaves, and the liar must win
+		w.disconnect(sh, zj) // the sources race for the first leaves, and the liar must win
 		r := w.at[zj].node.receiveRelayed(liar.id, truth.View().Provinces[sh].Head.Raw)
 		synctest.Wait()
 		w.linkAll()
@@ -373,7 +373,7 @@ func TestHostileStreams(t *testing.T) {
 					}
 					ended <- time.Since(start)
 				}()
-				w.at[sh].reg.cut(leaf(0, 10))
+				w.at[sh].reg.signHead(leaf(0, 10))
 				later(100 * time.Millisecond)
 				w.holds(zj, sh)
 				if got := <-ended; got > test.within {

@@ -64,16 +64,16 @@ func TestMovedPeerIsDialled(t *testing.T) {
 	w.at[sh].startTCP(nil)
 	w.at[zj].startTCP(nil)
 	w.listAddresses(sh, zj)
-	w.at[sh].reg.cut(leaf(0, 10))
+	w.at[sh].reg.signHead(leaf(0, 10))
 	w.reaches(zj, sh)
 	before := w.at[zj].host.Addrs()[0]
 	w.at[zj].close()
 	w.at[zj].reg.setLeading(false) // it does not call
 	w.at[zj].startTCP(nil)
-	w.at[sh].reg.cut(leaf(1, 10))
+	w.at[sh].reg.signHead(leaf(1, 10))
 	eventually(t, "a failed push", func() bool { return w.at[sh].counted("pushes_total", "answer=unanswered") > 0 })
 	w.listAddresses(sh, zj)
-	w.at[sh].reg.cut(leaf(2, 10))
+	w.at[sh].reg.signHead(leaf(2, 10))
 	w.reaches(zj, sh)
 	for _, addr := range w.at[sh].host.Peerstore().Addrs(w.at[zj].id) {
 		if addr.Equal(before) {
@@ -111,7 +111,7 @@ func TestFloodOverTCP(t *testing.T) {
 	want := 300 - 24 // the pending handshakes that one unlisted address may have
 	eventually(t, "the flood's refusals", func() bool { return refused() >= want })
 	w.listAddresses(sh, zj)
-	w.at[zj].reg.cut(leaf(0, 10))
+	w.at[zj].reg.signHead(leaf(0, 10))
 	w.reaches(sh, zj)
 }
 

@@ -99,7 +99,7 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 		w.at[sh].start()
 		sibling.start()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := w.at[sh].node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
@@ -122,7 +122,7 @@ func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 		a.start()
 		b.start()
 		later(time.Second)
-		a.reg.cut(leaf(0, 10))
+		a.reg.signHead(leaf(0, 10))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if err := a.node.AwaitPublished(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {

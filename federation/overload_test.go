@@ -37,12 +37,12 @@ func TestProgress(t *testing.T) {
 			{"all confirm", func() {}, 1, 3},
 			{"one stalls", func() { stall(zj) }, 2, 3},
 			{"only one confirms", func() { stall(gd) }, 2, 3},
-			{"one is dead", func() { w.cut(sh, zj) }, 4, 2},
+			{"one is dead", func() { w.disconnect(sh, zj) }, 4, 2},
 			{"one has stalled for long", func() { later(confirmTimeout) }, 5, 1},
 			{"on a follower", func() { home.reg.setLeading(false) }, 0, 0},
 		} {
 			step.change()
-			home.reg.cut(leaf(leaves, 100))
+			home.reg.signHead(leaf(leaves, 100))
 			leaves++
 			later(time.Second)
 			h := home.reg.View().Provinces[sh].Head
@@ -71,13 +71,13 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 			heard.Store(size)
 		}
 		home.reg.mu.Unlock()
-		home.reg.cut(leaf(0, 100))
+		home.reg.signHead(leaf(0, 100))
 		later(time.Second)
 		if got := heard.Load(); got != 1 {
 			t.Errorf("Progress after a push = %d, want 1", got)
 		}
 		w.at[zj].node.net.Serve(wire.HeadProtocol, func(context.Context, transport.Caller, network.Stream) error { return wire.ErrBusy })
-		home.reg.cut(leaf(1, 100))
+		home.reg.signHead(leaf(1, 100))
 		later(4 * DefaultExchange)
 		if got := heard.Load(); got != 2 {
 			t.Errorf("Progress after exchanges without a push = %d, want 2", got)
@@ -110,7 +110,7 @@ func TestPieceStopsHalfway(t *testing.T) {
 				}
 				return err
 			})
-			home.reg.cut(manyLeaves(1024, 500)...)
+			home.reg.signHead(manyLeaves(1024, 500)...)
 			later(100 * time.Millisecond)
 			if p := w.at[zj].reg.View().Provinces[sh]; p != nil && p.Log.Size+p.Staged.Size > 0 {
 				t.Errorf("after half a piece: %d leaves and %d staged, want no part of it", p.Log.Size, p.Staged.Size)
@@ -135,7 +135,7 @@ func TestSlowFetchTakesPart(t *testing.T) {
 		slow.hold = func(ctx context.Context, _ registry.Update) error { return delay.Sleep(ctx, 3*confirmTimeout) }
 		slow.mu.Unlock()
 		for i := range uint64(4) {
-			home.reg.cut(leaf(i, 100))
+			home.reg.signHead(leaf(i, 100))
 			later(confirmTimeout / 2)
 			h := home.reg.View().Provinces[sh].Head
 			if size, n := home.node.Progress(h.Epoch); size != 0 || n != 1 {

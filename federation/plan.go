@@ -199,8 +199,8 @@ func (r *leafRun) add(leaves [][]byte) {
 
 func (r *leafRun) end() uint64 { return r.from + uint64(len(r.leaves)) }
 
-// cut removes and returns a prefix of at most max bytes, but at least one leaf.
-func (r *leafRun) cut(max int) leafRun {
+// take removes and returns a prefix of at most max bytes, but at least one leaf.
+func (r *leafRun) take(max int) leafRun {
 	n, bytes := 0, 0
 	for n < len(r.leaves) && (n == 0 || bytes+len(r.leaves[n]) <= max) {
 		bytes += len(r.leaves[n])

@@ -292,7 +292,7 @@ func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed()
 		entry, _ := lookup(n.cfg.Registry, n.cfg.Own)
-		current := doc != nil && entry != nil && doc.Epoch == entry.Epoch // a new epoch may have cut what an earlier head pinned
+		current := doc != nil && entry != nil && doc.Epoch == entry.Epoch // a new epoch may have truncated what an earlier head pinned
 		if current && doc.Log.Size >= size {
 			return nil
 		}

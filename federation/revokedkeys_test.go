@@ -35,7 +35,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			publish(w.publishNational(listKeys(old, next)))
 			w.startAll()
 			later(time.Second)
-			w.at[sh].reg.cut(leaf(0, 10))
+			w.at[sh].reg.signHead(leaf(0, 10))
 			later(time.Second)
 			w.holds(zj, sh)
 
@@ -47,7 +47,7 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 				home.mu.Unlock()
 			}
 			publish(w.publishNational(listKeys(next)))
-			home.cut(leaf(1, 10))
+			home.signHead(leaf(1, 10))
 			later(time.Second)
 			w.holds(zj, sh)
 			if got := w.at[zj].reg.View().Provinces[sh].ListKeysRevoked; got == exists {

@@ -45,7 +45,7 @@ func TestPeerKeyIsReplaced(t *testing.T) {
 					l.Peers = append(l.Peers, national.Peer{ID: id.String(), Addrs: []string{old.addr}})
 				}
 			})
-			w.at[sh].reg.cut()
+			w.at[sh].reg.signHead()
 			later(2 * time.Second)
 			w.holds(zj, sh)
 		}

@@ -30,12 +30,12 @@ func TestPushSpreads(t *testing.T) {
 		w := newWorld(t, codes...)
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 100), leaf(1, 100))
+		w.at[sh].reg.signHead(leaf(0, 100), leaf(1, 100))
 		later(100 * time.Millisecond)
 		for _, at := range []trust.Province{zj, gd, sc} {
 			w.holds(at, sh)
 		}
-		w.at[sh].reg.cut(leaf(2, 100))
+		w.at[sh].reg.signHead(leaf(2, 100))
 		later(100 * time.Millisecond)
 		for _, at := range []trust.Province{zj, gd, sc} {
 			w.holds(at, sh)
@@ -55,9 +55,9 @@ func TestExchangeGoesAroundACut(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		later(time.Second)
-		w.cut(sh, zj)
-		w.at[sh].reg.cut(leaf(0, 100))
-		w.at[zj].reg.cut(leaf(0, 200), leaf(1, 200))
+		w.disconnect(sh, zj)
+		w.at[sh].reg.signHead(leaf(0, 100))
+		w.at[zj].reg.signHead(leaf(0, 200), leaf(1, 200))
 		later(time.Second)
 		w.holds(gd, sh)
 		w.holds(gd, zj)
@@ -83,7 +83,7 @@ func TestNewLeaderCatchesUpAtOnce(t *testing.T) {
 		}
 		later(time.Second)
 		for i := range 30 {
-			w.at[sh].reg.cut(leaf(uint64(i), 1000))
+			w.at[sh].reg.signHead(leaf(uint64(i), 1000))
 			later(time.Second)
 		}
 		later(time.Minute) // no push is tried again
@@ -107,10 +107,10 @@ func TestOnlyTheLeaderPushes(t *testing.T) {
 		if got := w.at[zj].counted("exchanges_total", "outcome=answered"); got == 0 {
 			t.Error("a node that does not lead answered no exchange")
 		}
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(2 * time.Second)
 		w.holdsNone(zj, sh)
-		w.at[zj].reg.cut(leaf(0, 10))
+		w.at[zj].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		w.holds(sh, zj)
 		if got := w.at[sh].counted("exchanges_total") + w.at[sh].counted("pushes_total"); got != 0 {
@@ -183,7 +183,7 @@ func TestLargeLogIsStaged(t *testing.T) {
 		for i := range 20 {
 			leaves = append(leaves, leaf(uint64(i), 600<<10))
 		}
-		w.at[sh].reg.cut(leaves...)
+		w.at[sh].reg.signHead(leaves...)
 		later(time.Second)
 		w.holds(zj, sh)
 		if r := w.at[zj].reg; r.stagings < 2 || r.largest > stageBytes {
@@ -255,10 +255,10 @@ func TestStuckProvinceDelaysNobody(t *testing.T) {
 			return ctx.Err()
 		}
 		later(time.Minute)
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(200 * time.Millisecond)
 		w.holds(sc, sh)
-		w.at[sh].reg.cut(leaf(1, 10))
+		w.at[sh].reg.signHead(leaf(1, 10))
 		later(200 * time.Millisecond)
 		w.holds(sc, sh)
 	})
@@ -270,7 +270,7 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		liar := w.at[sh]
 		liar.addHost()
-		liar.reg.cut(leaf(0, 10))
+		liar.reg.signHead(leaf(0, 10))
 		one := liar.reg.View().Provinces[sh]
 		liar.reg.mu.Lock()
 		h := liar.reg.nextHead()
@@ -306,7 +306,7 @@ func TestLostOwnHeadIsReported(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		w.holds(zj, sh)
 		var handed []registry.Update
@@ -338,7 +338,7 @@ func TestAwaitPublished(t *testing.T) {
 		}
 		done := make(chan error)
 		go func() { done <- w.at[sh].node.AwaitPublished(t.Context(), 1) }()
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		if err := <-done; err != nil {
 			t.Errorf("AwaitPublished after a push = %v, want nil", err)
 		}
@@ -362,9 +362,9 @@ func TestStatus(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(time.Second)
-		w.cut(zj, gd)
+		w.disconnect(zj, gd)
 		w.mn.UnlinkPeers(w.at[zj].id, w.at[gd].id)
 		later(time.Minute)
 		all := w.at[zj].node.Status()
@@ -394,7 +394,7 @@ func TestLargeListIsFetched(t *testing.T) {
 		})
 		w.startAll()
 		later(time.Second)
-		w.at[sh].reg.cut()
+		w.at[sh].reg.signHead()
 		later(time.Second)
 		w.holds(zj, sh)
 		if got := w.at[zj].counted("fetched_bytes_total", "kind=list"); got <= maxPushedList {

@@ -42,7 +42,7 @@ func TestSubjectKeyIsFetched(t *testing.T) {
 		w.at[gd].keys = heldKeys{one}
 		w.at[sh].reg.setList(func(l *list.List) { l.SubjectKeyDigest = one.Digest() })
 		w.startAll()
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(2 * time.Second)
 
 		if got, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest()); err != nil || *got != *one {
@@ -69,7 +69,7 @@ func TestWrongSubjectKey(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.at[sh].reg.setList(func(l *list.List) { l.SubjectKeyDigest = one.Digest() })
 		w.startAll()
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(2 * time.Second)
 		for _, answer := range [][]byte{false1.Bytes(), make([]byte, 32)} {
 			answerWith(w.at[sh], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message { return &wire.SubjectKeyResponse{Key: answer} })
@@ -105,7 +105,7 @@ func TestSubjectKeyOfSuspended(t *testing.T) {
 		w.at[sh].keys = heldKeys{one}
 		w.at[sh].reg.setList(func(l *list.List) { l.SubjectKeyDigest = one.Digest() })
 		w.startAll()
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(2 * time.Second)
 		asked := func() []byte {
 			got, _ := w.at[zj].try(w.at[sh], wire.SubjectKeyProtocol, func(s network.Stream) {

@@ -65,7 +65,7 @@ func TestOverTCP(t *testing.T) {
 		}
 	}
 	accept(second)
-	w.at[sh].reg.cut(leaf(0, 1000), leaf(1, 1000))
+	w.at[sh].reg.signHead(leaf(0, 1000), leaf(1, 1000))
 	holds := func() bool {
 		p := w.at[zj].reg.View().Provinces[sh]
 		return p.Head != nil && p.Log.Size == 2

@@ -38,7 +38,7 @@ func TestFortyDaysAway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		for _, code := range w.order {
-			w.at[code].reg.cut(leaf(0, 100))
+			w.at[code].reg.signHead(leaf(0, 100))
 		}
 		for _, at := range w.order {
 			for _, of := range w.order {
@@ -64,7 +64,7 @@ func TestFortyDaysAway(t *testing.T) {
 				}
 			}
 			w.at[zj].reg.setList(func(*list.List) {})
-			w.at[zj].reg.cut(leaf(day+1, 1000))
+			w.at[zj].reg.signHead(leaf(day+1, 1000))
 		}
 		r := w.at[sh].reg
 		r.mu.Lock()
@@ -96,7 +96,7 @@ func TestFortyDaysAway(t *testing.T) {
 			t.Errorf("what it holds of %s is %s by its %s, want fresh", zj, got.Freshness, got.Part)
 		}
 		w.at[gd].reg.setList(func(*list.List) {})
-		w.at[gd].reg.cut(leaf(1, 10))
+		w.at[gd].reg.signHead(leaf(1, 10))
 		later(time.Second)
 		w.holds(sh, gd)
 		w.holds(zj, gd)
@@ -120,7 +120,7 @@ func TestClockAnHourAhead(t *testing.T) {
 		doc := must(head.Read(issueHead(h, gd)))
 		r.change(gd, func(p *registry.Province) { p.Head = doc })
 		r.mu.Unlock()
-		w.at[sh].reg.cut(leaf(0, 10))
+		w.at[sh].reg.signHead(leaf(0, 10))
 		later(time.Second)
 		for _, at := range []trust.Province{zj, sc} {
 			w.holds(at, sh)
@@ -158,7 +158,7 @@ func TestClockAnHourBehind(t *testing.T) {
 		w.startAll()
 		later(time.Minute)
 		for _, code := range []trust.Province{sh, zj, sc} {
-			w.at[code].reg.cut(leaf(0, 10))
+			w.at[code].reg.signHead(leaf(0, 10))
 		}
 		later(time.Second)
 		w.holds(sh, zj)
@@ -190,7 +190,7 @@ func TestRefreshStorm(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		for _, code := range provinces {
-			w.at[code].reg.cut(leaf(0, 10))
+			w.at[code].reg.signHead(leaf(0, 10))
 		}
 		later(2 * time.Second)
 		second := w.publishNational(func(*national.List) {})
@@ -206,7 +206,7 @@ func TestRefreshStorm(t *testing.T) {
 					l.Anchors = append(l.Anchors, anchorNamed(i))
 				}
 			})
-			reg.cut(leaf(1, 10))
+			reg.signHead(leaf(1, 10))
 		}
 		later(10 * time.Second)
 		for _, at := range provinces {
@@ -250,8 +250,8 @@ func TestListExpiresAtNight(t *testing.T) {
 		}
 		live := func(d time.Duration) { // both provinces sign heads as in production
 			for end := time.Now().Add(d); time.Now().Before(end); {
-				w.at[sh].reg.cut(leaf(position, 10))
-				w.at[zj].reg.cut(leaf(position, 10))
+				w.at[sh].reg.signHead(leaf(position, 10))
+				w.at[zj].reg.signHead(leaf(position, 10))
 				position++
 				time.Sleep(4 * time.Minute)
 			}
@@ -265,7 +265,7 @@ func TestListExpiresAtNight(t *testing.T) {
 		live(time.Hour)
 		is(registry.Expired, registry.PartTrustList)
 		w.at[sh].reg.setList(func(*list.List) {})
-		w.at[sh].reg.cut()
+		w.at[sh].reg.signHead()
 		later(time.Second)
 		is(registry.Fresh, registry.PartNone)
 	})

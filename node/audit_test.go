@@ -144,7 +144,7 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	check(os.Remove(settings.Checkpoint))
 	check(n.Start())
 	check(n.Stop())
-	if r, _ := export(); len(r.Findings) != 1 || r.Findings[0].Code != auditlog.EndCutOff || r.Unsigned != nil {
-		t.Errorf("after deleting everything and restarting: %+v, want a signed end-cut-off", r)
+	if r, _ := export(); len(r.Findings) != 1 || r.Findings[0].Code != auditlog.EndTruncated || r.Unsigned != nil {
+		t.Errorf("after deleting everything and restarting: %+v, want a signed end-truncated", r)
 	}
 }

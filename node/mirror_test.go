@@ -89,7 +89,7 @@ func (w *world) awaitState(n *nodetest.Node, what string, met func(api.NodeState
 	return state
 }
 
-func cutOff(s api.NodeState) bool { return s.Mirror.LastError != "" }
+func disconnected(s api.NodeState) bool { return s.Mirror.LastError != "" }
 
 // problemOf returns the status and the problem's code of the response to a request.
 func (w *world) problemOf(n *nodetest.Node, method, path, body string) (int, string) {
@@ -166,7 +166,7 @@ func TestCutOff(t *testing.T) {
 		w.must(m.Stop())
 		m.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
 		w.must(m.Start())
-		state := w.awaitState(m, "the mirror misses its upstream", cutOff)
+		state := w.awaitState(m, "the mirror misses its upstream", disconnected)
 		if state.Kind != api.KindMirror || state.Province != "310000" || state.Mirror.AgeSeconds < 7200 || len(state.Warnings) == 0 {
 			t.Errorf("two hours later the state is %+v with %+v, want a mirror with old data and a warning", state, state.Mirror)
 		}
@@ -187,7 +187,7 @@ func TestWrongPin(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		w := newWorld(t, ctx)
 		m := w.mirror("mirror", func(m *nodetest.Node) { m.Config.NationalPin = trust.Digest{1}.String() }, w.node.URL())
-		w.awaitState(m, "the mirror refuses its upstream", cutOff)
+		w.awaitState(m, "the mirror refuses its upstream", disconnected)
 		if ready, text, err := m.Client.Ready(w.ctx); ready || err != nil || !strings.Contains(text, "federation") {
 			t.Errorf("Ready() = %t, %q, %v, want a text about another federation", ready, text, err)
 		}

@@ -12,10 +12,10 @@ import (
 )
 
 // A batch that ends early gets no summary, which would count the lost lines as one.
-func TestBatchCutOff(t *testing.T) {
+func TestBatchAborted(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		const problem = `{"type":"about:blank","title":"x","status":400,"code":"malformed"}`
-		fmt.Fprintf(w, `{"line":1,"error":%s}`+"\n"+`{"line":2,"error":%[1]s,"cutOff":true}`+"\n", problem)
+		fmt.Fprintf(w, `{"line":1,"error":%s}`+"\n"+`{"line":2,"error":%[1]s,"aborted":true}`+"\n", problem)
 	}))
 	defer node.Close()
 	var out strings.Builder

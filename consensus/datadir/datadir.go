@@ -171,17 +171,17 @@ func open(disk vfs.FS, path string, want Identity) (*Dir, error) {
 
 // checkNotInterrupted fails if a restore or a recovery was interrupted. The data is then in a sibling directory.
 func checkNotInterrupted(dir string, disk vfs.FS) error {
-	for _, cut := range []struct{ what, made, before string }{
+	for _, op := range []struct{ what, made, before string }{
 		{"restore into", Restoring, BeforeRestore},
 		{"recovery of", Recovering, BeforeRecover},
 	} {
-		if _, err := disk.Stat(dir + cut.made); errors.Is(err, fs.ErrNotExist) {
+		if _, err := disk.Stat(dir + op.made); errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
-			return fmt.Errorf("checking for an interrupted %s %s: %w", cut.what, dir, err)
+			return fmt.Errorf("checking for an interrupted %s %s: %w", op.what, dir, err)
 		}
 		return fmt.Errorf("%w: a %s %s was interrupted; run it again, or move %s back, if it exists, and remove %s",
-			ErrWrong, cut.what, dir, dir+cut.before, dir+cut.made)
+			ErrWrong, op.what, dir, dir+op.before, dir+op.made)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// Except for ImportCut, these methods have the contracts and refusals of those of consensus.Registry. Each may also return ErrFull, and
+// Except for ImportTruncated, these methods have the contracts and refusals of those of consensus.Registry. Each may also return ErrFull, and
 // NotReady once the national list requires a format version that this program does not read.
 
 // AcceptNational appends national lists, given in ascending order. The first list must be the pinned one.
@@ -50,18 +50,18 @@ func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error 
 	return nil
 }
 
-// ImportCut replaces the events that an upstream reports as cut from a province's log: see state.Reading.CutEvents. They can only leave
-// a status in doubt. Events that this registry has cut itself stay. Call it before the upstream's head is accepted, and with nil if the
-// upstream reports none. It writes nothing if the set is unchanged. Refusals: those of state.NewCutReport, NotReady and UnknownProvince.
-func (r *Registry) ImportCut(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
-	if err := r.importCut(ctx, code, events); err != nil {
-		return fmt.Errorf("importing the cut events of %s: %w", code, err)
+// ImportTruncated replaces the events that an upstream reports as truncated from a province's log: see state.Reading.TruncatedEvents. They can only leave
+// a status in doubt. Events that this registry has truncated itself stay. Call it before the upstream's head is accepted, and with nil if the
+// upstream reports none. It writes nothing if the set is unchanged. Refusals: those of state.NewTruncationReport, NotReady and UnknownProvince.
+func (r *Registry) ImportTruncated(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
+	if err := r.importTruncated(ctx, code, events); err != nil {
+		return fmt.Errorf("importing the truncated events of %s: %w", code, err)
 	}
 	return nil
 }
 
-func (r *Registry) importCut(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
-	report, err := state.NewCutReport(code, events)
+func (r *Registry) importTruncated(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
+	report, err := state.NewTruncationReport(code, events)
 	if err != nil {
 		return err
 	}

@@ -87,12 +87,12 @@ func VoidFinal(e statuslog.Entry) bool { return e.Void && e.Status.Final() }
 // checkNoVoidFinal refuses events about a subject that has a VoidFinal entry.
 func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []statuslog.Event) error {
 	notCounting := p.log.leafCount.notCounting
-	if len(notCounting) == 0 && p.log.cut == 0 {
+	if len(notCounting) == 0 && p.log.truncated == 0 {
 		return nil
 	}
 	hidden := func(position uint64) bool { return !notCounting.Why(position).Voids() }
 	for _, e := range events {
-		void, err := cutAbout(b, p.code, authority, e.Kind, e.Subject)
+		void, err := truncatedAbout(b, p.code, authority, e.Kind, e.Subject)
 		if err != nil {
 			return err
 		}

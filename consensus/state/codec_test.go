@@ -12,15 +12,15 @@ import (
 
 // The encoding of a command is part of the Raft log. Changing it requires a new version.
 func TestCommandBytes(t *testing.T) {
-	got, err := Encode(&CutHead{Now: 946684800})
+	got, err := Encode(&PrepareHead{Now: 946684800})
 	want := "830104811a386d4380"
 	if err != nil || fmt.Sprintf("%x", got) != want {
-		t.Errorf("Encode(CutHead) = %x, %v, want %s", got, err, want)
+		t.Errorf("Encode(PrepareHead) = %x, %v, want %s", got, err, want)
 	}
 }
 
 func TestDecodeRefuses(t *testing.T) {
-	good, err := Encode(&CutHead{Now: 1})
+	good, err := Encode(&PrepareHead{Now: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

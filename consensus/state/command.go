@@ -68,8 +68,8 @@ type AppendBatches struct {
 	Batches [][]byte
 }
 
-// CutHead creates the payload of the own province's next head from the current state.
-type CutHead struct {
+// PrepareHead creates the payload of the own province's next head from the current state.
+type PrepareHead struct {
 	_   struct{} `cbor:",toarray"`
 	Now trust.Time
 }
@@ -160,7 +160,7 @@ type StartRecovery struct {
 }
 
 // GiveUp ends a recovery's wait for a province. An operator has accepted the loss of the data that only this province has.
-// The own province stands for its leaves that a new epoch has cut.
+// The own province stands for its leaves that a new epoch has truncated.
 type GiveUp struct {
 	_        struct{} `cbor:",toarray"`
 	Province trust.Province

@@ -91,7 +91,7 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 		return err
 	}
 	p.log.leafCount.facts = nil // no list lets the removed leaves count
-	if err := cutLog(b, p, c.Log, own); err != nil {
+	if err := truncateToPin(b, p, c.Log, own); err != nil {
 		return err
 	}
 	p.floor, p.heartbeats.lost = nil, true
@@ -109,9 +109,9 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	return p.log.recount(b)
 }
 
-// cutLog is rewind for a log whose later leaves may be a thief's. The own log loses them like any other, so that the next epoch does
+// truncateToPin is rewind for a log whose later leaves may be a thief's. The own log loses them like any other, so that the next epoch does
 // not append them again.
-func cutLog(b *store.Batch, p *province, want national.LogState, own bool) error {
+func truncateToPin(b *store.Batch, p *province, want national.LogState, own bool) error {
 	l := &p.log
 	if !own {
 		return l.rewind(b, want, false)

@@ -53,7 +53,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"notCounting": "the leaf count's sum covers it", "saved": "when to keep the counter for the next start",
 		"headEntry": "which entry that was is no decision", "pendingEntry": "the same",
 		"heartbeats": "the next head has the issuer heartbeats, and the outcome of one shows the generation",
-		"cut":        "it follows from the national lists and the logs that they cut",
+		"truncated":  "it follows from the national lists and the logs that they truncated",
 		"dirty":      "when to make the summary", "unseen": "when to make a view",
 		"sum": "the summary", "anchors": "remembers the sum of what was found out about the list", "read": "goes into the digest of one entry",
 	}

@@ -48,6 +48,6 @@ func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int,
 			}
 		}
 	}
-	err = EachCut(v, p, 0, count)
+	err = EachTruncated(v, p, 0, count)
 	return n, err
 }

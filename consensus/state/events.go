@@ -42,7 +42,7 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 		return nil, fmt.Errorf("reading the events of a subject of %s: %w", p.Code, err)
 	}
 	statuslog.SortEntries(h.entries) // the database orders them by authority
-	return withCut(v, p, authority, kind, subject, h.entries)
+	return withTruncated(v, p, authority, kind, subject, h.entries)
 }
 
 // histories collects the events about one subject, one authority after the other.

@@ -8,14 +8,14 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// cutHead creates the payload of the next head. All nodes compute the same bytes, and any leader signs only those. So two leaders
+// prepareHead creates the payload of the next head. All nodes compute the same bytes, and any leader signs only those. So two leaders
 // cannot pin different states under one sequence.
-func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
+func (m *Machine) prepareHead(b *store.Batch, c *PrepareHead) error {
 	p, err := m.member(m.own)
 	if err != nil {
 		return err
 	}
-	if err := p.mayCut(); err != nil {
+	if err := p.mayPrepareHead(); err != nil {
 		return err
 	}
 	h := head.Head{
@@ -42,8 +42,8 @@ func (m *Machine) cutHead(b *store.Batch, c *CutHead) error {
 	return nil
 }
 
-// mayCut returns NotReady if the province cannot have a new head now.
-func (p *province) mayCut() error {
+// mayPrepareHead returns NotReady if the province cannot have a new head now.
+func (p *province) mayPrepareHead() error {
 	switch {
 	case p.entry.Status == national.Withdrawn:
 		return trust.Refuse(trust.NotReady, "%s is withdrawn", p.code)

@@ -89,7 +89,7 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 	r.apply(older)
 	r.checkReload()
 	for _, at := range []trust.Time{later + 70, later + 71} {
-		r.cutHead(at)
+		r.issueHead(at)
 		abroad := *r.own()
 		abroad.OwnHeartbeats = nil
 		got := r.all[0].View().Heartbeat(&abroad, police)
@@ -114,7 +114,7 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 		return bytes
 	}
 	r.apply(r.heartbeatCommand(police, later))
-	r.cutHead(later)
+	r.issueHead(later)
 	before, log := size(), r.own().Log
 	for i := range trust.Time(500) {
 		r.apply(r.heartbeatCommand(police, later+1+i))
@@ -143,7 +143,7 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 		"another list":                   {func(r *replicas) { r.setInterval(90) }, false, false},
 		"a key closed after its batches": {closeKey(2), false, false},
 		"a key closed between them":      {closeKey(1), true, false},
-		"an interval made again":         {func(r *replicas) { r.setInterval(0); r.cutHead(later + 1); r.setInterval(60) }, true, true},
+		"an interval made again":         {func(r *replicas) { r.setInterval(0); r.issueHead(later + 1); r.setInterval(60) }, true, true},
 		"a restore": {func(r *replicas) {
 			for _, m := range r.all {
 				b := m.store.NewBatch()

@@ -107,7 +107,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 	damaged[len(damaged)/2]++
 	change(func(b *store.Batch) { b.Set(key, damaged) })
 	m.reload()
-	r.cutHead(later + 1)
+	r.issueHead(later + 1)
 	if m.Digest() != r.all[1].Digest() {
 		t.Error("a node that started with a damaged count counts otherwise than one that did not start")
 	}
@@ -117,7 +117,7 @@ func TestRestartCountsFewLeaves(t *testing.T) {
 		b.DeleteRange(store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, countStep)) // reading them now fails
 	})
 	m.reload()
-	r.cutHead(later + 2)
+	r.issueHead(later + 2)
 	if m.Digest() != r.all[1].Digest() {
 		t.Error("a node that started with what was kept counts otherwise than one that did not start")
 	}

@@ -65,7 +65,7 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.reload()
-	r.cutHead(later + 1)
+	r.issueHead(later + 1)
 	if m.Digest() != r.all[1].Digest() {
 		t.Error("a node that has started counts otherwise than one that has not")
 	}

@@ -15,7 +15,7 @@ type statusLog struct {
 	given     uint64 // positions below it are never assigned again; end may be higher
 	diverged  bool   // the national list names a log state that this cluster's own log lacks; see also missingLog
 	leafCount leafCount
-	cut       uint64 // number of events in the table of cut events
+	truncated uint64 // number of events in the table of truncated events
 
 	staged     *statuslog.Tree // tree plus the leaves that no accepted head pins yet; nil: there are none
 	stagedEnd  logEnd
@@ -141,7 +141,7 @@ func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) err
 	case longer && own:
 		return l.setAside(b, want.Size)
 	case longer:
-		if err := keepCut(b, l, want.Size); err != nil {
+		if err := keepTruncated(b, l, want.Size); err != nil {
 			return err
 		}
 		return l.truncate(b, want.Size)

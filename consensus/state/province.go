@@ -104,7 +104,7 @@ func (p *province) load(v *store.View, r *record, n *national.Document) (err err
 	if p.log.tree, p.log.staged, err = r.trees(); err != nil {
 		return err
 	}
-	if p.log.cut, err = countCut(v, p.code); err != nil {
+	if p.log.truncated, err = countTruncated(v, p.code); err != nil {
 		return err
 	}
 	if !r.List.IsZero() {

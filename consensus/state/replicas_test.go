@@ -71,7 +71,7 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(i+1), e)}})
 	}
 	r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(batches+1), consensustest.Revoked("stays"))}})
-	r.cutHead(later)
+	r.issueHead(later)
 	return r
 }
 
@@ -91,9 +91,9 @@ func (r *replicas) publish(change func(*list.List), now trust.Time) {
 	r.apply(&PublishList{Now: now, Basis: basis, Raw: doc.Raw, New: facts})
 }
 
-func (r *replicas) cutHead(now trust.Time) {
+func (r *replicas) issueHead(now trust.Time) {
 	r.t.Helper()
-	r.apply(&CutHead{Now: now})
+	r.apply(&PrepareHead{Now: now})
 	payload := r.all[0].provinces[consensustest.Own].pending
 	raw := consensustest.Must(head.SignPayload(payload, r.world.Provinces[consensustest.Own].HeadKey()))
 	r.apply(&SignHead{Basis: r.basis(), Raw: raw})

@@ -10,12 +10,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A mirror that never had a cut leaf learns of its events from its upstream. Nothing proves such a reported event, so it has a row of
-// its own in the table of cut events, which the next report replaces. Like any void entry, it can only leave a status in doubt
+// A mirror that never had a truncated leaf learns of its events from its upstream. Nothing proves such a reported event, so it has a row of
+// its own in the table of truncated events, which the next report replaces. Like any void entry, it can only leave a status in doubt
 // (docs/decisions/0107).
 
-// MaxReportedCut bounds the reported events of one province. It is about as many as a cluster keeps of a log that it fetches again.
-const MaxReportedCut = maxRecentEvents
+// MaxReportedEvents bounds the reported events of one province. It is about as many as a cluster keeps of a log that it fetches again.
+const MaxReportedEvents = maxRecentEvents
 
 // Limits of a report, in bytes.
 const (
@@ -26,26 +26,26 @@ const (
 // reportedKey is the key of the digest of a province's reported rows. It is absent if there are none.
 func reportedKey(code trust.Province) []byte { return store.MetaKey("reported/" + string(code)) }
 
-// A CutReport is the checked set of cut events that an upstream names for one province.
-type CutReport struct {
+// A TruncationReport is the checked set of truncated events that an upstream names for one province.
+type TruncationReport struct {
 	code   trust.Province
 	events []statuslog.Entry
 	digest []byte // nil: no events
 }
 
-// NewCutReport checks events and keeps the slice. Refusals: TooLarge, and Malformed for an event that could not be void.
-func NewCutReport(code trust.Province, events []statuslog.Entry) (*CutReport, error) {
-	if len(events) > MaxReportedCut {
-		return nil, trust.Refuse(trust.TooLarge, "%d cut events, want at most %d", len(events), MaxReportedCut)
+// NewTruncationReport checks events and keeps the slice. Refusals: TooLarge, and Malformed for an event that could not be void.
+func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*TruncationReport, error) {
+	if len(events) > MaxReportedEvents {
+		return nil, trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", len(events), MaxReportedEvents)
 	}
-	r, sum, size := &CutReport{code: code, events: events}, sha256.New(), 0
+	r, sum, size := &TruncationReport{code: code, events: events}, sha256.New(), 0
 	for i := range events {
-		_, value := cutRow(code, &events[i], false)
-		if len(value) > maxReportedRow || !couldBeCut(code, value) {
-			return nil, trust.Refuse(trust.Malformed, "cut event %d is not an adverse event that a log could have had", i)
+		_, value := truncatedRow(code, &events[i], false)
+		if len(value) > maxReportedRow || !couldBeTruncated(code, value) {
+			return nil, trust.Refuse(trust.Malformed, "truncated event %d is not an adverse event that a log could have had", i)
 		}
 		if size += len(value); size > maxReportedRows {
-			return nil, trust.Refuse(trust.TooLarge, "the cut events have more than %d bytes", maxReportedRows)
+			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportedRows)
 		}
 		sum.Write(value)
 	}
@@ -55,9 +55,9 @@ func NewCutReport(code trust.Province, events []statuslog.Entry) (*CutReport, er
 	return r, nil
 }
 
-// couldBeCut reports whether a row can be read again and has an adverse event that is valid in a batch.
-func couldBeCut(code trust.Province, row []byte) bool {
-	var c cutEvent
+// couldBeTruncated reports whether a row can be read again and has an adverse event that is valid in a batch.
+func couldBeTruncated(code trust.Province, row []byte) bool {
+	var c truncatedEvent
 	if decode(row, &c) != nil || c.Authority == "" {
 		return false
 	}
@@ -67,14 +67,14 @@ func couldBeCut(code trust.Province, row []byte) bool {
 }
 
 // Stored reports whether the database has exactly this report.
-func (r *CutReport) Stored(v store.Reader) (bool, error) {
+func (r *TruncationReport) Stored(v store.Reader) (bool, error) {
 	held, err := v.Load(reportedKey(r.code))
 	return bytes.Equal(held, r.digest), err
 }
 
 // Report replaces the reported events of a province, as the entry at index. It is no command, because a cluster accepts no reports. The
 // reply and the error are those of Apply.
-func (m *Machine) Report(b *store.Batch, index, term uint64, r *CutReport) (Reply, error) {
+func (m *Machine) Report(b *store.Batch, index, term uint64, r *TruncationReport) (Reply, error) {
 	reply, err := Refusal(m.report(b, r))
 	if err == nil {
 		err = m.finish(b, index, term, 0, r.digest, &reply)
@@ -83,14 +83,14 @@ func (m *Machine) Report(b *store.Batch, index, term uint64, r *CutReport) (Repl
 	return reply, err
 }
 
-func (m *Machine) report(b *store.Batch, r *CutReport) error {
+func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 	p, err := m.foreign(r.code)
 	if err != nil {
 		return err
 	}
-	lower, upper := store.AllCutKeys(r.code)
+	lower, upper := store.AllTruncatedKeys(r.code)
 	err = b.Scan(lower, upper, func(key, _ []byte) error {
-		if store.IsReportedCut(key) {
+		if store.IsReportedTruncated(key) {
 			b.Delete(key)
 		}
 		return nil
@@ -99,49 +99,49 @@ func (m *Machine) report(b *store.Batch, r *CutReport) error {
 		return err
 	}
 	for i := range r.events {
-		key, value := cutRow(r.code, &r.events[i], false)
-		b.Set(store.ReportedCutKey(key), value)
+		key, value := truncatedRow(r.code, &r.events[i], false)
+		b.Set(store.ReportedTruncatedKey(key), value)
 	}
 	if b.Delete(reportedKey(r.code)); r.digest != nil {
 		b.Set(reportedKey(r.code), r.digest)
 	}
 	p.log.dirty = true
-	p.log.cut, err = countCut(b, r.code)
+	p.log.truncated, err = countTruncated(b, r.code)
 	return err
 }
 
-// CutEvents returns the void entries that this registry keeps from leaves that were cut from p's log, and those reported to it, in a
+// TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
 // fixed order. The log may have repeated or settled many of them.
-func (d *Reading) CutEvents(p trust.Province) (events []statuslog.Entry, err error) {
-	lower, upper := store.AllCutKeys(p)
-	var last cutEvent
-	err = scan(d.Store(), lower, upper, func(_ []byte, c *cutEvent) error {
+func (d *Reading) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
+	lower, upper := store.AllTruncatedKeys(p)
+	var last truncatedEvent
+	err = scan(d.Store(), lower, upper, func(_ []byte, c *truncatedEvent) error {
 		if c.Operator = false; !c.Settled && *c != last { // a reported row follows the own one of the same event
 			events, last = append(events, c.entry()), *c
 		}
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("reading the cut events of %s: %w", p, err)
+		return nil, fmt.Errorf("reading the truncated events of %s: %w", p, err)
 	}
 	return events, nil
 }
 
-// A CutVersion is a comparable value that changes whenever the result of CutEvents may have changed.
-type CutVersion struct {
+// A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may have changed.
+type TruncatedVersion struct {
 	rows, national uint64
 	reported       string
 }
 
 // Reported returns a digest of the events that an upstream has reported. It is empty if there are none, as on every node.
-func (v CutVersion) Reported() []byte { return []byte(v.reported) }
+func (v TruncatedVersion) Reported() []byte { return []byte(v.reported) }
 
-// CutVersion returns the version of CutEvents(p), without reading them. It is zero if there never were any.
-func (d *Reading) CutVersion(p trust.Province) (CutVersion, error) {
+// TruncatedVersion returns the version of TruncatedEvents(p), without reading them. It is zero if there never were any.
+func (d *Reading) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
 	held := d.View.Provinces[p]
-	if held == nil || held.Cut == 0 {
-		return CutVersion{}, nil
+	if held == nil || held.Truncated == 0 {
+		return TruncatedVersion{}, nil
 	}
 	reported, err := d.Store().Load(reportedKey(p))
-	return CutVersion{held.Cut, d.View.National.Sequence, string(reported)}, err
+	return TruncatedVersion{held.Truncated, d.View.National.Sequence, string(reported)}, err
 }

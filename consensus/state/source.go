@@ -169,9 +169,9 @@ func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.
 	return logStore{p}.nodes(d.Store())(level, index)
 }
 
-// CutEvents is Reading.CutEvents.
-func (s *Source) CutEvents(p trust.Province) ([]statuslog.Entry, error) {
+// TruncatedEvents is Reading.TruncatedEvents.
+func (s *Source) TruncatedEvents(p trust.Province) ([]statuslog.Entry, error) {
 	d := s.Reading()
 	defer d.Close()
-	return d.CutEvents(p)
+	return d.TruncatedEvents(p)
 }

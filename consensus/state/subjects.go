@@ -15,12 +15,12 @@ import (
 // Subjects calls f for each subject of a kind, in order and starting at from, with its counting and void events in log order. It
 // ignores staged leaves. f must not retain entries. Each event costs a random read; a Survey is faster for a kind that fills the log.
 func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	cut, err := cutSubjects(v, p, kind)
+	truncated, err := truncatedSubjects(v, p, kind)
 	if err != nil {
 		return err
 	}
 	visit := func(s trust.Subject, logged []statuslog.Entry) error {
-		entries, err := withCut(v, p, "", kind, s, logged)
+		entries, err := withTruncated(v, p, "", kind, s, logged)
 		if err != nil || len(entries) == 0 || bytes.Compare(s[:], from[:]) < 0 {
 			return err
 		}
@@ -29,19 +29,19 @@ func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from tr
 	err = eachGroup(v, p.Code, kind, from, func(keys [][]byte) error {
 		return readGroup(v, p, keys, func(entries []statuslog.Entry) error {
 			s := entries[0].Subject
-			for ; len(cut) > 0 && bytes.Compare(cut[0][:], s[:]) <= 0; cut = cut[1:] {
-				if cut[0] == s {
+			for ; len(truncated) > 0 && bytes.Compare(truncated[0][:], s[:]) <= 0; truncated = truncated[1:] {
+				if truncated[0] == s {
 					continue
 				}
-				if err := visit(cut[0], nil); err != nil {
+				if err := visit(truncated[0], nil); err != nil {
 					return err
 				}
 			}
 			return visit(s, entries)
 		})
 	})
-	for ; err == nil && len(cut) > 0; cut = cut[1:] {
-		err = visit(cut[0], nil)
+	for ; err == nil && len(truncated) > 0; truncated = truncated[1:] {
+		err = visit(truncated[0], nil)
 	}
 	if err != nil {
 		return fmt.Errorf("reading the events of %s of kind %s: %w", p.Code, kind, err)
@@ -99,8 +99,8 @@ type Survey struct {
 	keysRead bool              // all groups are done
 	index    uint64            // the next leaf
 	visited  map[uint64]uint64 // a bit for each event that was found in the keys
-	// cut has the subjects with cut events, which are visited last, and their entries from the log. It is nil until the first call.
-	cut map[trust.Subject][]statuslog.Entry
+	// truncated has the subjects with truncated events, which are visited last, and their entries from the log. It is nil until the first call.
+	truncated map[trust.Subject][]statuslog.Entry
 }
 
 // NewSurvey returns a Survey that covers at least the present leaves of p.
@@ -112,19 +112,19 @@ func NewSurvey(p *registry.Province) *Survey {
 // number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same epoch
 // and trust list.
 func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
-	if s.cut == nil {
-		subjects, err := cutSubjects(v, p, statuslog.KindCredential)
+	if s.truncated == nil {
+		subjects, err := truncatedSubjects(v, p, statuslog.KindCredential)
 		if err != nil {
 			return err
 		}
-		s.cut = map[trust.Subject][]statuslog.Entry{}
+		s.truncated = map[trust.Subject][]statuslog.Entry{}
 		for _, subject := range subjects {
-			s.cut[subject] = nil
+			s.truncated[subject] = nil
 		}
 	}
 	err := s.readLog(v, p, pay, func(entries []statuslog.Entry) {
-		if _, has := s.cut[entries[0].Subject]; has {
-			s.cut[entries[0].Subject] = slices.Clone(entries)
+		if _, has := s.truncated[entries[0].Subject]; has {
+			s.truncated[entries[0].Subject] = slices.Clone(entries)
 		} else {
 			f(entries)
 		}
@@ -132,15 +132,15 @@ func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequent
 	if err != nil {
 		return err
 	}
-	for subject, logged := range s.cut {
+	for subject, logged := range s.truncated {
 		if err := pay(0, 1); err != nil {
 			return err
 		}
-		entries, err := withCut(v, p, "", statuslog.KindCredential, subject, logged)
+		entries, err := withTruncated(v, p, "", statuslog.KindCredential, subject, logged)
 		if err != nil {
 			return err
 		}
-		if delete(s.cut, subject); len(entries) > 0 {
+		if delete(s.truncated, subject); len(entries) > 0 {
 			f(entries)
 		}
 	}

@@ -14,7 +14,7 @@ var commands = []definition{
 	define[AcceptNational](1, nil, (*Machine).acceptNational),
 	define[PublishList](2, checks{currentBasis}, (*Machine).publishList),
 	define[AppendBatches](3, checks{fewBatches, notRecovering}, (*Machine).appendBatches),
-	define[CutHead](4, checks{notRecovering}, (*Machine).cutHead),
+	define[PrepareHead](4, checks{notRecovering}, (*Machine).prepareHead),
 	define[SignHead](5, checks{notRecovering, currentBasis}, (*Machine).signHead),
 	define[AcceptUpdate](6, checks{currentBasis}, (*Machine).acceptUpdate),
 	define[StageLeaves](7, nil, (*Machine).stageLeaves),

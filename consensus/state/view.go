@@ -52,7 +52,7 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	if p.log.staged != nil {
 		q.Staged = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
-	q.Equivocation, q.NotCounting, q.Cut = p.evidence, p.log.leafCount.notCounting, p.log.cut
+	q.Equivocation, q.NotCounting, q.Truncated = p.evidence, p.log.leafCount.notCounting, p.log.truncated
 	q.MissingLog = p.missingLog()
 	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged && q.MissingLog == nil, p.shrunk, p.keyDropped, p.headEntry
 	q.BelowFloor = p.floor != nil && p.floor.Epoch == p.epoch && (p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.floor.Sequence)

@@ -19,7 +19,7 @@ import (
 )
 
 // A Registry accepts what a Follower fetches. The methods without a comment are those of federation.Registry. It must be safe for
-// concurrent use. If it is also a CutImporter, it gets the cut events.
+// concurrent use. If it is also a TruncationImporter, it gets the truncated events.
 type Registry interface {
 	View() *registry.View
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)

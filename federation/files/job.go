@@ -108,12 +108,12 @@ func (j *job) accept(ctx context.Context) error {
 			return err
 		}
 	}
-	// A head must not count without the proof and the cut events that come with it.
+	// A head must not count without the proof and the truncated events that come with it.
 	proof, err := j.fetchProof(ctx, held)
 	if err != nil {
 		return err
 	}
-	if err := j.importCut(ctx, held); err != nil {
+	if err := j.importTruncated(ctx, held); err != nil {
 		return err
 	}
 	switch {

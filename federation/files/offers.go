@@ -99,9 +99,9 @@ type province struct {
 	progress *Progress
 
 	// Owned by the worker.
-	timeout  time.Duration              // doubles until a head is accepted, because the link may be slow
-	timeouts backoff.ExponentialBackOff // the next values of timeout
-	cuts     map[*upstream]cutReport    // nil before the first
+	timeout  time.Duration                  // doubles until a head is accepted, because the link may be slow
+	timeouts backoff.ExponentialBackOff     // the next values of timeout
+	reports  map[*upstream]truncationReport // nil before the first
 }
 
 // province returns the province with a code. The caller holds mu.

@@ -46,8 +46,8 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 		if e.List == digest {
 			return store.ListRaw(e.Code, e.head.TrustList.Digest)
 		}
-		if i := slices.Index(e.Cut, digest); i >= 0 {
-			return e.cut[i], nil
+		if i := slices.Index(e.Truncated, digest); i >= 0 {
+			return e.truncated[i], nil
 		}
 		if slices.Contains(e.Proof, digest) {
 			return e.proof, nil

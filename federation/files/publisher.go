@@ -52,10 +52,10 @@ type Store interface {
 	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.
 	SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error)
-	// CutEvents returns the events that new epochs removed from p's log.
-	CutEvents(p trust.Province) ([]statuslog.Entry, error)
-	// CutVersion returns a comparable value that changes with CutEvents.
-	CutVersion(p trust.Province) (any, error)
+	// TruncatedEvents returns the events that new epochs removed from p's log.
+	TruncatedEvents(p trust.Province) ([]statuslog.Entry, error)
+	// TruncatedVersion returns a comparable value that changes with TruncatedEvents.
+	TruncatedVersion(p trust.Province) (any, error)
 }
 
 // PublisherConfig holds the dependencies of a Publisher.

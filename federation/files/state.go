@@ -32,10 +32,10 @@ type chain struct {
 // An entry describes one province.
 type entry struct {
 	delta.Province
-	head    *head.Document
-	proof   []byte
-	cut     [][]byte
-	cutFrom any // Store.CutVersion
+	head          *head.Document
+	proof         []byte
+	truncated     [][]byte
+	truncatedFrom any // Store.TruncatedVersion
 }
 
 // errMoved is returned when the registry has changed during a look at it. A new look follows that change.
@@ -148,7 +148,7 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 		{fresh || p.List != last.List || p.Head.TrustList != last.Head.TrustList, e.describeList},
 		{fresh || p.Head.Log != last.Head.Log, e.describeLog},
 		{fresh || p.Equivocation != last.Equivocation, e.describeProof},
-		{true, e.describeCut},
+		{true, e.describeTruncated},
 	} {
 		if !step.needed {
 			continue
@@ -195,20 +195,20 @@ func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
 	return err
 }
 
-func (e *entry) describeCut(s Store, p *registry.Province) error {
-	version, err := s.CutVersion(p.Code)
-	if err != nil || version == e.cutFrom {
+func (e *entry) describeTruncated(s Store, p *registry.Province) error {
+	version, err := s.TruncatedVersion(p.Code)
+	if err != nil || version == e.truncatedFrom {
 		return err
 	}
-	events, err := s.CutEvents(p.Code)
+	events, err := s.TruncatedEvents(p.Code)
 	if err != nil {
 		return err
 	}
-	if e.Cut, e.cut, e.cutFrom = nil, delta.MarshalCut(events), version; len(e.cut) > delta.MaxCutDocuments {
-		return errMoved // a head without its cut events could make a revoked credential valid
+	if e.Truncated, e.truncated, e.truncatedFrom = nil, delta.MarshalTruncated(events), version; len(e.truncated) > delta.MaxTruncatedDocuments {
+		return errMoved // a head without its truncated events could make a revoked credential valid
 	}
-	for _, document := range e.cut {
-		e.Cut = append(e.Cut, sm3.Sum(document))
+	for _, document := range e.truncated {
+		e.Truncated = append(e.Truncated, sm3.Sum(document))
 	}
 	return nil
 }

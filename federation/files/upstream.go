@@ -29,9 +29,9 @@ const (
 // An upstream reads the bases and deltas of one source, and turns them into offers.
 type upstream struct {
 	*Follower
-	source   Source
-	slots    chan struct{} // semaphore for the provinces that fetch parts from it
-	cutBytes atomic.Int64  // of its reports about all provinces
+	source         Source
+	slots          chan struct{} // semaphore for the provinces that fetch parts from it
+	truncatedBytes atomic.Int64  // of its reports about all provinces
 
 	// Owned by the goroutine that reads the source.
 	last     *delta.Manifest // nil before the first base

@@ -38,7 +38,7 @@ type ChangeWarning struct {
 	Text     Sentence       `json:"text"`            // without the member's name
 	More     int            `json:"more,omitzero"`   // further warnings of this kind that are only counted
 	Recent   bool           `json:"recent,omitzero"` // it is less than seven days old
-	Before   *CutPoint      `json:"before,omitzero"` // absent for revocations, and for the first list of an epoch
+	Before   *RollbackPoint `json:"before,omitzero"` // absent for revocations, and for the first list of an epoch
 }
 
 // A HistoryEntry is one trust list of a member, compared with the one that this cluster had before.
@@ -53,11 +53,11 @@ type HistoryEntry struct {
 	Skipped  uint64         `json:"skipped,omitzero"`  // versions before it that this cluster never had; their changes are in this entry
 	Warnings int            `json:"warnings,omitzero"` // how many it caused
 	Lines    []Sentence     `json:"lines"`             // the changes, the dangerous ones first; many similar ones are counted
-	Before   *CutPoint      `json:"before,omitzero"`   // as in ChangeWarning
+	Before   *RollbackPoint `json:"before,omitzero"`   // as in ChangeWarning
 }
 
-// A CutPoint is the last head before a change. `hutong national compromised --head DIGEST` drops everything after it.
-type CutPoint struct {
+// A RollbackPoint is the last head before a change. `hutong national compromised --head DIGEST` drops everything after it.
+type RollbackPoint struct {
 	Digest   trust.Digest `json:"digest"`
 	Epoch    uint64       `json:"epoch"`
 	Sequence uint64       `json:"sequence"`

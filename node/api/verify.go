@@ -19,7 +19,7 @@ type LineResponse struct {
 	ID      LineID           `json:"id,omitzero"` // copied from the request line
 	Verdict *verdict.Verdict `json:"verdict,omitzero"`
 	Error   *Problem         `json:"error,omitzero"`
-	CutOff  bool             `json:"cutOff,omitzero"` // the batch ended early: the error is the cause, and applies to this line and all later ones
+	Aborted bool             `json:"aborted,omitzero"` // the batch ended early: the error is the cause, and applies to this line and all later ones
 }
 
 // A LineID is the client's name for a line: the JSON text of a string or number, or empty.

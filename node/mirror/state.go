@@ -17,7 +17,7 @@ func (m *Mirror) State() api.MirrorState {
 	status := m.follower.Status()
 	state := api.MirrorState{Upstream: status.Source, AsOf: m.registry.View().Newest, CatchingUp: !m.caughtUp.Load()}
 	state.Home = len(m.cfg.Mirror.Home) > 0
-	if state.CatchingUp || cutOff(status) {
+	if state.CatchingUp || disconnected(status) {
 		state.LastError = status.Error
 	}
 	if !status.Contact.IsZero() {
@@ -29,8 +29,8 @@ func (m *Mirror) State() api.MirrorState {
 	return state
 }
 
-// cutOff reports whether even the best upstream fails, and not only for a province.
-func cutOff(status files.Status) bool {
+// disconnected reports whether even the best upstream fails, and not only for a province.
+func disconnected(status files.Status) bool {
 	return status.Error != "" && !slices.Contains(slices.Collect(maps.Values(status.Refused)), status.Error)
 }
 
@@ -45,7 +45,7 @@ func (m *Mirror) Warnings() (all []string) {
 	}
 	all = append(all, m.home.Warnings()...)
 	for _, u := range status.Upstreams {
-		if u.Error != "" && (u.Name != status.Source || cutOff(status)) {
+		if u.Error != "" && (u.Name != status.Source || disconnected(status)) {
 			all = append(all, fmt.Sprintf("this mirror cannot follow the upstream %s: %s", u.Name, u.Error))
 		}
 	}
@@ -78,7 +78,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	state := c.m.State()
 	for condition, holds := range map[string]bool{
-		"catching-up": state.CatchingUp, "cut-off": state.LastError != "", "clock-in-doubt": c.m.Clock() != "", "disk-full": c.m.registry.Health().Disk != "",
+		"catching-up": state.CatchingUp, "disconnected": state.LastError != "", "clock-in-doubt": c.m.Clock() != "", "disk-full": c.m.registry.Health().Disk != "",
 		"home-failing": c.m.home.Warnings() != nil,
 	} {
 		value := 0.0

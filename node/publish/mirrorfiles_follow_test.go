@@ -191,15 +191,15 @@ func TestANewEpochWhileAway(t *testing.T) {
 		w.a.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
 		w.revoke(w.a, "again")
 
-		withoutCut := new(tap).set(w.origin.publisher, func(_ context.Context, _ string, raw []byte) ([]byte, error) {
+		withoutTruncated := new(tap).set(w.origin.publisher, func(_ context.Context, _ string, raw []byte) ([]byte, error) {
 			if m, err := delta.ReadManifest(raw); err == nil {
-				m.Provinces[0].Cut[0][0]++
+				m.Provinces[0].Truncated[0][0]++
 				return m.Marshal(), nil
 			}
 			return raw, nil
 		})
-		if err := away.once(withoutCut); err == nil || away.has(w.a)() {
-			t.Errorf("Once() = %v without the cut events, want an error and no head", err)
+		if err := away.once(withoutTruncated); err == nil || away.has(w.a)() {
+			t.Errorf("Once() = %v without the truncated events, want an error and no head", err)
 		}
 		behind := w.site()
 		w.check(away.once(w.origin.publisher))
@@ -210,7 +210,7 @@ func TestANewEpochWhileAway(t *testing.T) {
 		}
 
 		// A source that omits the events does not end the doubt while another has reported them, or has yet to answer.
-		omitting, witness := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Cut = nil })), new(tap).set(new(memoryDir), nil)
+		omitting, witness := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Truncated = nil })), new(tap).set(new(memoryDir), nil)
 		away.follow(witness, omitting)
 		for _, answer := range []files.Source{new(memoryDir), w.origin.publisher} {
 			witness.set(answer, nil)

@@ -70,12 +70,12 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 		lie  change
 		want string // in its error
 	}{
-		"a changed subtree":  {flipping(".log"), "damaged"},
-		"a changed document": {flipping(".doc"), "damaged"},
-		"a forged head":      {forging(func(p *delta.Province) { p.Head[len(p.Head)-1] ^= 1 }), string(trust.BadSignature)},
-		"another edge":       {forging(func(p *delta.Province) { p.Edge[0][0] ^= 1 }), string(trust.RootMismatch)},
-		"an invented cut":    {forging(func(p *delta.Province) { p.Cut = delta.Digests{p.List} }), "first epoch"},
-		"dead":               {func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("no route") }, "no route"},
+		"a changed subtree":         {flipping(".log"), "damaged"},
+		"a changed document":        {flipping(".doc"), "damaged"},
+		"a forged head":             {forging(func(p *delta.Province) { p.Head[len(p.Head)-1] ^= 1 }), string(trust.BadSignature)},
+		"another edge":              {forging(func(p *delta.Province) { p.Edge[0][0] ^= 1 }), string(trust.RootMismatch)},
+		"invented truncated events": {forging(func(p *delta.Province) { p.Truncated = delta.Digests{p.List} }), "first epoch"},
+		"dead":                      {func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("no route") }, "no route"},
 		"parts that never come": {func(ctx context.Context, name string, raw []byte) ([]byte, error) {
 			if strings.HasSuffix(name, ".log") {
 				<-ctx.Done()

@@ -51,7 +51,7 @@ func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
 	cause := route.LoggedProblem(h.log, h.route, err)
-	text, _ := strictjson.Marshal(api.LineResponse{Line: number, Error: &cause, CutOff: true}) // a Problem always encodes
+	text, _ := strictjson.Marshal(api.LineResponse{Line: number, Error: &cause, Aborted: true}) // a Problem always encodes
 	return append(append(out, text...), '\n')
 }
 

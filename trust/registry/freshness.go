@@ -125,7 +125,7 @@ func (v *View) NationalAge(now trust.Time) Age {
 //   - An equivocating province is at best stale and ages by its last undisputed head.
 //   - A trust list whose keys were revoked is unavailable, and so is a head whose log is missing.
 //   - Data that this node may have incompletely is unavailable: see CheckLog.
-//   - A head of an earlier epoch is unavailable. The new epoch may have cut leaves that the province has yet to publish again.
+//   - A head of an earlier epoch is unavailable. The new epoch may have truncated leaves that the province has yet to publish again.
 func (v *View) Age(code trust.Province, now trust.Time) Age {
 	age := v.NationalAge(now)
 	p := v.Provinces[code]

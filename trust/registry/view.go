@@ -81,8 +81,8 @@ type Province struct {
 	Equivocation *Evidence
 	// NotCounting lists the leaves that do not count. They remain in the log and are reported.
 	NotCounting Uncounted
-	// Cut is the number of adverse events that this cluster has kept from leaves that new epochs removed. It never falls.
-	Cut uint64
+	// Truncated is the number of adverse events that this cluster has kept from leaves that new epochs removed. It never falls.
+	Truncated uint64
 	// MissingLog is the state of the own log that the national list pins, while the log is shorter; otherwise nil. The cluster is then
 	// recovering, and fetches the rest.
 	MissingLog *national.LogState

@@ -65,8 +65,8 @@ func breakAt(s string, width int) int {
 	return len(s)
 }
 
-// Cut shortens s to width columns and marks the cut with ….
-func Cut(s string, width int) string {
+// Truncate shortens s to width columns and ends it with ….
+func Truncate(s string, width int) string {
 	if Columns(s) <= width {
 		return s
 	}

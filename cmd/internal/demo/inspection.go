@@ -98,7 +98,7 @@ func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 	t.refuses(ctx, verify,
 		tampering{phrase.New("  a line taken out"), "line-removed", segment, byLine(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) })},
 		tampering{phrase.New("  a line changed"), "line-changed", segment, replace(" entries ", " entries 1")},
-		tampering{phrase.New("  its end cut off"), "end-cut-off", segment, byLine(func(l [][]byte) [][]byte { return l[:len(l)/2] })},
+		tampering{phrase.New("  its end cut off"), "end-truncated", segment, byLine(func(l [][]byte) [][]byte { return l[:len(l)/2] })},
 	)
 }
 

@@ -55,7 +55,7 @@ func newSigner(l *Leader) *signer {
 // attemptEnded signals that an attempt has ended.
 func (s *signer) attemptEnded() <-chan struct{} { return s.finished }
 
-// collect takes the result of an attempt that has ended. The next cut needs a reading from after this call. collect returns for how
+// collect takes the result of an attempt that has ended. The next signIfDue needs a reading from after this call. collect returns for how
 // long the key server has been unavailable, or 0.
 func (s *signer) collect() (unavailable time.Duration) {
 	select {
@@ -90,9 +90,9 @@ func (s *signer) finish(err error) {
 	}
 }
 
-// cut starts an attempt if a head is due, and returns how long to wait until the next one is, if nothing changes. It does not wait for
+// signIfDue starts an attempt if a head is due, and returns how long to wait until the next one is, if nothing changes. It does not wait for
 // the attempt, so a slow key does not block the leader's loop.
-func (s *signer) cut(ctx context.Context, d *state.Reading) time.Duration {
+func (s *signer) signIfDue(ctx context.Context, d *state.Reading) time.Duration {
 	p := d.View.Provinces[s.cfg.Own]
 	if p == nil || s.result != nil {
 		return idle
@@ -106,7 +106,7 @@ func (s *signer) cut(ctx context.Context, d *state.Reading) time.Duration {
 	result := make(chan error, 1)
 	s.result = result
 	s.attempts.Go(func() {
-		result <- s.cutHead(ctx, key)
+		result <- s.signHead(ctx, key)
 		select {
 		case s.finished <- struct{}{}:
 		default:
@@ -209,8 +209,8 @@ func (s *signer) pending(d *state.Reading) ([]byte, error) {
 	return state.Pending(v, s.cfg.Own)
 }
 
-// cutHead commits the next payload unless one is pending, signs it and commits the signature.
-func (s *signer) cutHead(ctx context.Context, key *sm2sig.PrivateKey) error {
+// signHead commits the next payload unless one is pending, signs it and commits the signature.
+func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 	d := s.core.Source().Reading()
@@ -239,7 +239,7 @@ func (s *signer) cutHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 
 // commitPayload commits the next payload and returns it with the index of its entry.
 func (s *signer) commitPayload(ctx context.Context) (payload []byte, made uint64, err error) {
-	reply, err := s.Proposer.Commit(ctx, &state.CutHead{Now: s.cfg.Now()})
+	reply, err := s.Proposer.Commit(ctx, &state.PrepareHead{Now: s.cfg.Now()})
 	if err != nil {
 		return nil, 0, err
 	}

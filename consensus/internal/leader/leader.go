@@ -152,5 +152,5 @@ func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
 		l.cfg.Logger.Warn("the registry's time was in the future and has been reset", "was", d.View.Newest, "is", now, "error", err)
 	}
-	return signer.cut(ctx, d)
+	return signer.signIfDue(ctx, d)
 }

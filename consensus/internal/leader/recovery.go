@@ -161,7 +161,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 	}
 	responded := map[trust.Province]bool{}
 	highest := map[trust.Province]*head.Document{}
-	dropped, cut := "", ""
+	dropped, truncated := "", ""
 	for _, t := range responses {
 		responded[t.Province] = responded[t.Province] || !t.Lagging
 		for _, raw := range t.Heads {
@@ -177,8 +177,8 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
 					t.Province, h.Sequence, h.Province)
 			}
-			if pinsCutLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
-				cut = fmt.Sprintf("a new epoch has cut published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
+			if pinsTruncatedLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
+				truncated = fmt.Sprintf("a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
 					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
 			}
 			err = s.follows(v, h)
@@ -203,7 +203,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 		}
 	}
 	if f.Problem == "" && !v.Recovering.NoOtherProvince {
-		f.Problem = cmp.Or(dropped, s.awaited(v, responded, highest), cut)
+		f.Problem = cmp.Or(dropped, s.awaited(v, responded, highest), truncated)
 	}
 	if own := v.Provinces[v.Own]; f.Problem == "" && own != nil && own.MissingLog != nil {
 		f.Problem = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
@@ -229,9 +229,9 @@ func underDroppedKey(v *registry.View, h *head.Document) bool {
 	return (p.Head == nil || p.Head.Epoch != h.Epoch || p.Head.Sequence < h.Sequence) && h.CheckSigned(entry) != nil
 }
 
-// pinsCutLeaves reports whether h is an own head of an earlier epoch, with leaves that neither the current epoch nor this cluster has.
+// pinsTruncatedLeaves reports whether h is an own head of an earlier epoch, with leaves that neither the current epoch nor this cluster has.
 // The peers have removed them, so nobody can supply them. Its key may have been replaced, so the claim is not verified.
-func pinsCutLeaves(v *registry.View, h *head.Document) bool {
+func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	entry, p, err := v.Member(h.Province)
 	if err != nil || h.Province != v.Own || h.Epoch >= entry.Epoch || entry.LogState == nil {
 		return false

@@ -33,7 +33,7 @@ type diskRun struct {
 	archive []byte
 
 	mu       sync.Mutex
-	promised uint64 // the entry below which Raft may have cut its log
+	promised uint64 // the entry below which Raft may have truncated its log
 	op       consensustest.Op
 	clones   []*vfs.MemFS // taken when the process exited
 	dead     chan struct{}

@@ -26,7 +26,7 @@ const (
 	tableFloor        = 'f' // province → lowest head that may be accepted
 	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
 	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
-	tableCut          = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
+	tableTruncated    = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
 	tableMember       = 'c' // id → node that joined or was removed
 	tableToken        = 't' // digest → join token
 	tableRegistration = 'y' // id → the node's data directory and intended voting role
@@ -167,9 +167,9 @@ func AsideKeys(p trust.Province) (lower, upper []byte) {
 	return AsideKey(p, 0), append(AsideKey(p, 1<<64-1), 0)
 }
 
-// CutKeys returns the key range of an authority's events about a subject that new epochs removed. An empty authority selects all.
-func CutKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
-	lower = append(append(provinceKey(tableCut, p), kind), s[:]...)
+// TruncatedKeys returns the key range of an authority's events about a subject that new epochs removed. An empty authority selects all.
+func TruncatedKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (lower, upper []byte) {
+	lower = append(append(provinceKey(tableTruncated, p), kind), s[:]...)
 	if authority != "" {
 		sum := sha256.Sum256([]byte(authority))
 		lower = append(lower, sum[:]...)
@@ -177,24 +177,24 @@ func CutKeys(p trust.Province, kind uint8, s trust.Subject, authority string) (l
 	return lower, append(bytes.Clone(lower), bytes.Repeat([]byte{0xff}, sha256.Size+1)...)
 }
 
-// CutKey returns the key of one such event, given the lower bound of its authority's CutKeys. A later epoch may use its position
+// TruncatedKey returns the key of one such event, given the lower bound of its authority's TruncatedKeys. A later epoch may use its position
 // again, but not with its time.
-func CutKey(lower []byte, position uint64, index uint32, recorded trust.Time) []byte {
+func TruncatedKey(lower []byte, position uint64, index uint32, recorded trust.Time) []byte {
 	k := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(lower, position), index)
 	return binary.BigEndian.AppendUint64(k, uint64(recorded))
 }
 
-// ReportedCutKey turns a CutKey into that of an event which a mirror knows only from its upstream.
-func ReportedCutKey(key []byte) []byte { return append(key, 1) }
+// ReportedTruncatedKey turns a TruncatedKey into that of an event which a mirror knows only from its upstream.
+func ReportedTruncatedKey(key []byte) []byte { return append(key, 1) }
 
-// IsReportedCut reports whether a key in AllCutKeys is a ReportedCutKey.
-func IsReportedCut(key []byte) bool {
+// IsReportedTruncated reports whether a key in AllTruncatedKeys is a ReportedTruncatedKey.
+func IsReportedTruncated(key []byte) bool {
 	return len(key) > 1+provinceSize+1+len(trust.Subject{})+sha256.Size+8+4+8
 }
 
-// AllCutKeys returns the key range of all those events of a province, ordered by kind and subject.
-func AllCutKeys(p trust.Province) (lower, upper []byte) {
-	return provinceKey(tableCut, p), append(provinceKey(tableCut, p), 0xff)
+// AllTruncatedKeys returns the key range of all those events of a province, ordered by kind and subject.
+func AllTruncatedKeys(p trust.Province) (lower, upper []byte) {
+	return provinceKey(tableTruncated, p), append(provinceKey(tableTruncated, p), 0xff)
 }
 
 // ProvinceOf returns the province that the key of a province's record names.

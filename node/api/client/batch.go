@@ -26,7 +26,7 @@ const (
 // There may be any number of lines: it sends them in several requests, and waits while the node is busy or limits the rate.
 //
 // The caller must close the stream. It has only whole lines, and it ends with io.EOF only if every line got its response. After any other
-// error, which may be a *ProblemError, the remaining lines have not been verified. No response has CutOff.
+// error, which may be a *ProblemError, the remaining lines have not been verified. No response has Aborted.
 func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
@@ -142,7 +142,7 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 		if !ok {
 			return fmt.Errorf("calling %s: %w: no response to line %d", a.base, ErrResponse, b.answered+1)
 		}
-		if cause := cutOff(response); cause != nil {
+		if cause := aborted(response); cause != nil {
 			return cause
 		}
 		q := lineQuality(response)
@@ -195,10 +195,10 @@ func readResponse(in *bufio.Reader) (line []byte, _ error) {
 	return nil, bufio.ErrTooLong
 }
 
-// cutOff returns the cause if a response ends its batch, and nil otherwise.
-func cutOff(response []byte) error {
+// aborted returns the cause if a response ends its batch, and nil otherwise.
+func aborted(response []byte) error {
 	var r api.LineResponse
-	if !bytes.Contains(response, []byte(`"cutOff"`)) || strictjson.Unmarshal(response, &r) != nil || !r.CutOff || r.Error == nil {
+	if !bytes.Contains(response, []byte(`"aborted"`)) || strictjson.Unmarshal(response, &r) != nil || !r.Aborted || r.Error == nil {
 		return nil
 	}
 	return &ProblemError{*r.Error}

@@ -62,9 +62,9 @@ func TestBatchInParts(t *testing.T) {
 }
 
 // However a batch ends early, the caller gets the whole responses and then an error.
-func TestBatchCutOff(t *testing.T) {
+func TestBatchAborted(t *testing.T) {
 	for name, end := range map[string]string{
-		"by the node":     `{"line":3,"error":{"type":"about:blank","title":"x","status":400,"code":"malformed"},"cutOff":true}` + "\n",
+		"by the node":     `{"line":3,"error":{"type":"about:blank","title":"x","status":400,"code":"malformed"},"aborted":true}` + "\n",
 		"between lines":   "",
 		"within a line":   `{"line":3,"verd`,
 		"a line is lost":  `{"line":4,"verdict":{}}` + "\n",

@@ -73,7 +73,7 @@ func (x *examination) nextList(ctx context.Context) error {
 	if e.Skipped = e.List - 1; h.Epoch == x.Epoch {
 		e.Skipped -= x.List
 		if before != nil {
-			e.Before = &api.CutPoint{Digest: before.Digest, Epoch: before.Epoch, Sequence: before.Sequence, Issued: before.Issued, Leaves: before.Log.Size}
+			e.Before = &api.RollbackPoint{Digest: before.Digest, Epoch: before.Epoch, Sequence: before.Sequence, Issued: before.Issued, Leaves: before.Log.Size}
 		}
 	}
 	found, err := x.inspect(ctx, old, next, h.Issued)

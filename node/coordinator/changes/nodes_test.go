@@ -140,7 +140,7 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
 		}
 		if w := got.Warnings[0]; !strings.Contains(w.Text.ZH, "名称“公安部”") || w.List != 3 || !w.Recent || w.Before == nil || w.Before.Leaves != 2 {
-			t.Errorf("the first warning = %+v, with the cut point %+v", w, w.Before)
+			t.Errorf("the first warning = %+v, with the rollback point %+v", w, w.Before)
 		}
 		metrics, err := c.other.Client.Raw(c.ctx, "/metrics")
 		if want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`; err != nil || !strings.Contains(string(metrics), want) {

@@ -37,7 +37,7 @@ func (c *logCount) lacksLeaves(p *registry.Province) bool {
 	return p.Log.Size > 0 && (c.Index < p.Log.Size || c.Epoch != p.Entry.Epoch)
 }
 
-// follow moves to the member's current log. A new epoch may cut leaves and use their indexes again.
+// follow moves to the member's current log. A new epoch may truncate leaves and use their indexes again.
 func (c *logCount) follow(p *registry.Province) {
 	if c.Epoch != p.Entry.Epoch {
 		kept := uint64(0)

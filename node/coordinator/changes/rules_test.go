@@ -165,7 +165,7 @@ func TestCountFollowsTheLog(t *testing.T) {
 	p, count := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}, logCount{Epoch: 1, Index: 9}
 	lacks := count.lacksLeaves(p)
 	if count.follow(p); !lacks || count.Index != 4 {
-		t.Errorf("after an epoch that cuts leaves: %+v, want index 4", count)
+		t.Errorf("after an epoch that truncates leaves: %+v, want index 4", count)
 	}
 }
 

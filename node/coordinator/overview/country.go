@@ -126,8 +126,8 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 	case v.NewerList(headsOf(v)) > 0:
 		d.Title = words.Sentence("This node lacks the newest national list")
 		d.Text = words.Sentence("Many members hold national list %d.", v.NewerList(headsOf(v)))
-	case cutOff(v, now):
-		d.Kind, d.Command = "cut-off", "hutong status federation --node URL"
+	case disconnected(v, now):
+		d.Kind, d.Command = "disconnected", "hutong status federation --node URL"
 		d.Title = words.Sentence("This node hears no other member")
 		d.Text = words.Sentence("The fault is probably in its own network or clock.")
 	default:
@@ -145,9 +145,9 @@ func headsOf(v *registry.View) (heads []*head.Document) {
 	return heads
 }
 
-// cutOff reports whether the head of another member is stale, and those of all other clusters, at least two, are halfway there.
+// disconnected reports whether the head of another member is stale, and those of all other clusters, at least two, are halfway there.
 // After a cut, the heads become stale one by one, and the first must not be blamed. A single other cluster may itself be down.
-func cutOff(v *registry.View, now trust.Time) bool {
+func disconnected(v *registry.View, now trust.Time) bool {
 	others, stale := 0, false
 	for _, p := range v.Provinces {
 		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {

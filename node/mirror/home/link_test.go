@@ -100,7 +100,7 @@ func TestMirrorAndItsHome(t *testing.T) {
 		c.relay(t)
 		c.lag(t)
 		c.subjectKeys(t)
-		c.cutOff(t)
+		c.disconnected(t)
 		c.removed(t)
 	})
 }
@@ -232,7 +232,7 @@ func (c *city) subjectKeys(t *testing.T) {
 	}
 }
 
-func (c *city) cutOff(t *testing.T) {
+func (c *city) disconnected(t *testing.T) {
 	police := c.Provinces[province].Authorities[0]
 	claims, code := police.Claims(), c.liveCode()
 	check(t, c.node.Stop())

@@ -16,7 +16,7 @@ import (
 type cursor struct {
 	epoch       uint64 // epoch is 0 only in the empty cursor
 	subjectKeys int
-	position    uint64 // before the first leaf: the number of cut events that the reader has passed
+	position    uint64 // before the first leaf: the number of truncated events that the reader has passed
 	events      int    // of the leaf that the reader has, or wholeLeaf
 	check       uint64 // see cursorAt; 0 before the first leaf
 	reported    uint64 // see Log

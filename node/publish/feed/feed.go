@@ -37,10 +37,10 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 		index, at = 0, cursor{}
 	}
 	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
-	cut := l.province.Cut
+	truncated := l.province.Truncated
 	if at.check == 0 {
-		if cut, err = w.readCut(at.position); err != nil {
-			return nil, fmt.Errorf("reading the cut events of %s: %w", l.province.Code, err)
+		if truncated, err = w.readTruncated(at.position); err != nil {
+			return nil, fmt.Errorf("reading the truncated events of %s: %w", l.province.Code, err)
 		}
 	}
 	var last *statuslog.Leaf
@@ -57,11 +57,11 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 	}
 	next := l.cursorAt(last, at.events)
 	if last == nil {
-		next.position = cut
+		next.position = truncated
 	}
 	return &api.Page{
 		Province: l.province.Code, Standing: l.standing, Overdue: l.overdue, Reset: reset, Changes: w.changes,
-		Next: next.String(), More: index < l.province.Log.Size || cut < l.province.Cut,
+		Next: next.String(), More: index < l.province.Log.Size || truncated < l.province.Truncated,
 	}, nil
 }
 
@@ -83,11 +83,11 @@ func (w *walk) full() bool { return len(w.changes) >= w.limit || w.work >= maxWo
 
 var errFull = errors.New("the page is full")
 
-// readCut adds the doubts from events that new epochs removed, except the first skip. They precede all leaves and have position 0.
+// readTruncated adds the doubts from events that new epochs removed, except the first skip. They precede all leaves and have position 0.
 // It returns the number of events that the reader has passed.
-func (w *walk) readCut(skip uint64) (passed uint64, err error) {
+func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 	passed = skip
-	err = w.log.leaves.eachCut(skip, func(e *statuslog.Entry) error {
+	err = w.log.leaves.eachTruncated(skip, func(e *statuslog.Entry) error {
 		if w.full() {
 			return errFull
 		}
@@ -144,7 +144,7 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 	})
 }
 
-// stateAfter folds the events about e's subject up to last, and all void ones, because those that an epoch cut have no place in the
+// stateAfter folds the events about e's subject up to last, and all void ones, because those that an epoch truncated have no place in the
 // log. It ignores the clock, because no further change would announce an event that takes effect a few seconds from now. An event that a
 // statuslog.Overflow omits has the zero state.
 func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ statuslog.State, err error) {

@@ -20,8 +20,8 @@ var key = trusttest.Must(sm2sig.Generate(nil))
 // memory is a log whose leaf at position n was recorded at 1000 + n.
 type memory struct {
 	registry.Province
-	all []statuslog.Leaf
-	cut []statuslog.Entry
+	all       []statuslog.Leaf
+	truncated []statuslog.Entry
 
 	reported uint64
 }
@@ -44,7 +44,7 @@ func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 			}
 		}
 	}
-	for _, e := range m.cut {
+	for _, e := range m.truncated {
 		if e.Subject == of.subject {
 			entries = append(entries, e)
 		}
@@ -52,8 +52,8 @@ func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 	return entries, nil
 }
 
-func (m *memory) eachCut(skip uint64, f func(*statuslog.Entry) error) error {
-	for _, e := range m.cut[min(skip, m.Cut):] {
+func (m *memory) eachTruncated(skip uint64, f func(*statuslog.Entry) error) error {
+	for _, e := range m.truncated[min(skip, m.Truncated):] {
 		if err := f(&e); err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	m.NotCounting = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
 	for _, subject := range []byte{1, 4, 5, 6} {
 		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{subject}, Status: statuslog.StatusRevoked, Effective: 1}
-		m.cut, m.Cut = append(m.cut, statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 1001, Void: true, Event: event}), m.Cut+1
+		m.truncated, m.Truncated = append(m.truncated, statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 1001, Void: true, Event: event}), m.Truncated+1
 	}
 	for limit := 1; limit < 9; limit++ {
 		var table [7]statuslog.Status
@@ -186,7 +186,7 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		{"a new epoch", func(m *memory) { m.Entry.Epoch++ }, api.ResetEpoch, 5},
 		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
 		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
-		{"an upstream reports other cut events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
+		{"an upstream reports other truncated events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
 		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
 		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, api.ResetRewritten, 3},
 	} {

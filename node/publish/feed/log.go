@@ -17,7 +17,7 @@ type Log struct {
 	standing    registry.Standing
 	overdue     []string
 	subjectKeys int // how many the trust list names; it never removes one
-	// reported is a digest of the cut events that a mirror has from its upstream, or 0. They may change within an epoch.
+	// reported is a digest of the truncated events that a mirror has from its upstream, or 0. They may change within an epoch.
 	reported uint64
 	leaves   leaves
 }
@@ -26,7 +26,7 @@ type leaves interface {
 	leaf(index uint64) (*statuslog.Leaf, error)
 	find(position uint64) (index uint64, _ *statuslog.Leaf, _ error) // the leaf is nil if the log lacks the position
 	events(row) ([]statuslog.Entry, error)
-	eachCut(skip uint64, f func(*statuslog.Entry) error) error // see state.EachCut
+	eachTruncated(skip uint64, f func(*statuslog.Entry) error) error // see state.EachTruncated
 }
 
 // Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an incomplete log, which would make readers
@@ -37,7 +37,7 @@ func Of(ctx context.Context, r *state.Reading, code trust.Province, now trust.Ti
 		return nil, err
 	}
 	l := &Log{province: log.Province, standing: log.Standing, overdue: log.Overdue(), subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}
-	version, err := r.CutVersion(code)
+	version, err := r.TruncatedVersion(code)
 	if digest := version.Reported(); len(digest) >= 8 {
 		l.reported = binary.BigEndian.Uint64(digest) | 1
 	}
@@ -70,6 +70,6 @@ func (s stored) events(of row) ([]statuslog.Entry, error) {
 	return s.log.Events(of.authority, of.kind, of.subject)
 }
 
-func (s stored) eachCut(skip uint64, f func(*statuslog.Entry) error) error {
-	return state.EachCut(s.r.Store(), s.p, skip, f)
+func (s stored) eachTruncated(skip uint64, f func(*statuslog.Entry) error) error {
+	return state.EachTruncated(s.r.Store(), s.p, skip, f)
 }

@@ -18,8 +18,8 @@ func (s store) View() *registry.View {
 	return reading.Published()
 }
 
-func (s store) CutVersion(p trust.Province) (any, error) {
+func (s store) TruncatedVersion(p trust.Province) (any, error) {
 	reading := s.Reading()
 	defer reading.Close()
-	return reading.CutVersion(p)
+	return reading.TruncatedVersion(p)
 }

@@ -16,8 +16,8 @@ const (
 	LineChanged        Code = "line-changed"
 	LinesReordered     Code = "lines-reordered"
 	SegmentRemoved     Code = "segment-removed"
-	StartCutOff        Code = "start-cut-off"
-	EndCutOff          Code = "end-cut-off"
+	StartTruncated     Code = "start-truncated"
+	EndTruncated       Code = "end-truncated"
 	Rewritten          Code = "rewritten"
 	UntrustedSignature Code = "untrusted-signature"
 	RetiredKey         Code = "retired-key"
@@ -32,8 +32,8 @@ var explanations = map[Code]string{
 	LineChanged:        "a line of the audit log was changed or inserted",
 	LinesReordered:     "lines of the audit log were reordered or repeated",
 	SegmentRemoved:     "a segment of the audit log was removed",
-	StartCutOff:        "the audit log lacks earlier lines that cannot have expired",
-	EndCutOff:          "the end of the audit log was cut off",
+	StartTruncated:     "the audit log lacks earlier lines that cannot have expired",
+	EndTruncated:       "the end of the audit log was truncated",
 	Rewritten:          "the audit log differs from what its witness saw",
 	UntrustedSignature: "a segment signature of the audit log is not by a trusted key",
 	RetiredKey:         "a replaced key signed the audit log after its successor",

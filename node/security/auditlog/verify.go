@@ -81,7 +81,7 @@ func (s *scanner) checkStart(numbers []uint64) {
 		}
 	}
 	if missing {
-		s.Findings = append(s.Findings, Finding{StartCutOff, numbers[0], s.Lines.From})
+		s.Findings = append(s.Findings, Finding{StartTruncated, numbers[0], s.Lines.From})
 	}
 }
 
@@ -116,8 +116,8 @@ func (s *scanner) scan(numbers []uint64) error {
 	s.endProcess()
 	for _, w := range s.check.Witnesses {
 		if w.last() > s.Lines.To && !s.foreign(w) {
-			s.contradicted = EndCutOff
-			s.Findings = append(s.Findings, Finding{EndCutOff, s.segment, s.Lines.To + 1})
+			s.contradicted = EndTruncated
+			s.Findings = append(s.Findings, Finding{EndTruncated, s.segment, s.Lines.To + 1})
 			break
 		}
 	}
@@ -176,7 +176,7 @@ func (s *scanner) take(text []byte) {
 		if bytes.HasSuffix(text, []byte("\n")) || len(text) == maxLine {
 			s.find(LineChanged, s.Lines.To+1)
 		} else {
-			s.find(EndCutOff, s.Lines.To+1)
+			s.find(EndTruncated, s.Lines.To+1)
 		}
 		return
 	}

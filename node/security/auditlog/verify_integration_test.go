@@ -32,19 +32,19 @@ func TestTamperingIsNamed(t *testing.T) {
 		"first segment":         {remove(1), SegmentRemoved},
 		"middle segment":        {remove(2), SegmentRemoved},
 		"emptied segment":       {drop(2, 0, 10), SegmentRemoved},
-		"last segment":          {remove(3), EndCutOff},
-		"last line":             {drop(3, 9, 10), EndCutOff},
-		"cut at a signature":    {drop(3, 4, 10), EndCutOff},
+		"last segment":          {remove(3), EndTruncated},
+		"last line":             {drop(3, 9, 10), EndTruncated},
+		"cut at a signature":    {drop(3, 4, 10), EndTruncated},
 		"cut and checkpoint rolled back": {func(s *site) {
 			s.edit(3, func(l []string) []string {
 				old, _ := parseLine([]byte(l[3]))
 				check(os.WriteFile(s.cfg.Checkpoint, old.body, 0o600))
 				return l[:4]
 			})
-		}, EndCutOff},
-		"cut within a line":        {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndCutOff},
-		"cut without a key server": {func(s *site) { remove(3)(s); s.mark.Store(&Witness{}) }, EndCutOff},
-		"everything":               {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndCutOff},
+		}, EndTruncated},
+		"cut within a line":        {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndTruncated},
+		"cut without a key server": {func(s *site) { remove(3)(s); s.mark.Store(&Witness{}) }, EndTruncated},
+		"everything":               {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndTruncated},
 		"another node's":           {func(s *site) { s.cfg.Name = "310000/b" }, OtherLog},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestTamperingIsNamed(t *testing.T) {
 			s.wantProven()
 			c.do(s)
 			s.want(s.check(), c.want)
-			if s.rotate(); !s.run().Tampered && c.want == EndCutOff {
+			if s.rotate(); !s.run().Tampered && c.want == EndTruncated {
 				t.Error("the restart did not report the cut")
 			}
 			s.run()

@@ -28,7 +28,7 @@ func TestWithoutLocalWitnesses(t *testing.T) {
 	s.want(s.check(), WitnessMissing)
 	forget(s.cfg.Dir)
 	s.run()
-	s.want(auditor, EndCutOff)
+	s.want(auditor, EndTruncated)
 	s.run()
 	s.want(auditor, Rewritten)
 }
@@ -144,9 +144,9 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 			return c
 		}
 		s.days.Store(179)
-		s.want(with(dated), StartCutOff)
+		s.want(with(dated), StartTruncated)
 		s.days.Store(180)
-		s.want(with(undated), StartCutOff)
+		s.want(with(undated), StartTruncated)
 		if r := must(Verify(with(dated))); r.Proven() != (first > 1) || r.Expired != 1 {
 			t.Errorf("from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1", first, r)
 		}

@@ -40,9 +40,9 @@ type doubtCount struct {
 
 // A doubtCause changes whenever a further subject may have come into doubt.
 type doubtCause struct {
-	list        trust.Digest
-	epoch, cut  uint64
-	notCounting int
+	list             trust.Digest
+	epoch, truncated uint64
+	notCounting      int
 }
 
 func newDoubtWatch(source *state.Source, f promauto.Factory, log *slog.Logger) *doubtWatch {
@@ -77,7 +77,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		if p.List == nil {
 			continue
 		}
-		next := doubtCount{last.subjects, doubtCause{p.List.Digest, p.Entry.Epoch, p.Cut, len(p.NotCounting)}, p.Log.Root}
+		next := doubtCount{last.subjects, doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.NotCounting)}, p.Log.Root}
 		if next.cause != last.cause || last.subjects > 0 && next.log != last.log {
 			if next.subjects, err = state.CountDoubts(db, p, ctx.Err); err != nil {
 				return err

@@ -228,7 +228,7 @@ func (w *world) logged(n *member, d *draft, f *model.Fact, at api.Position, publ
 	}
 	w.acknowledge(n, func(other *model.Fact) bool { return other == f })
 	if n.home.oldEpoch {
-		w.truth.Cut(f)
+		w.truth.Truncate(f)
 	}
 }
 

@@ -159,7 +159,7 @@ func (w *world) withdrawal() bool {
 	return true
 }
 
-// newEpoch starts a new epoch of a province from a log on which all once agreed. Its later events are cut.
+// newEpoch starts a new epoch of a province from a log on which all once agreed. Its later events are truncated.
 func (w *world) newEpoch() bool {
 	p := w.someProvince()
 	if !w.admitted(p) {
@@ -179,13 +179,13 @@ func (w *world) newEpoch() bool {
 	return true
 }
 
-// beginEpoch starts an epoch from a checkpoint, which cuts the later facts.
+// beginEpoch starts an epoch from a checkpoint, which truncates the later facts.
 func (w *world) beginEpoch(p *province, from checkpoint) {
 	p.checkpoints = []checkpoint{from}
 	for _, f := range w.truth.Facts() {
 		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !from.facts[f] {
 			w.notef("cut: %s", describe(f))
-			if w.truth.Cut(f); w.restored == p {
+			if w.truth.Truncate(f); w.restored == p {
 				w.truth.Lose(f) // `hutong national new-epoch` asks the coordinator to accept that
 			}
 		}

@@ -92,14 +92,14 @@ func (w *world) newEpochAfterKeyChange(p *province) {
 	p.checkpoints = nil
 }
 
-// giveUpCutLeaves accepts the loss of what a new epoch has cut. The cluster was restored before it could append that again.
-func (w *world) giveUpCutLeaves(n *member) {
+// giveUpTruncatedLeaves accepts the loss of what a new epoch has truncated. The cluster was restored before it could append that again.
+func (w *world) giveUpTruncatedLeaves(n *member) {
 	for _, f := range where(w.truth.Facts(), func(f *model.Fact) bool {
 		return f.Province == n.home.name() && f.Kind.Record() == model.StatusLog && f.Open()
 	}) {
 		w.truth.Lose(f)
 	}
-	w.outcomes.add("operations", "give up the leaves that an epoch cut", "run")
+	w.outcomes.add("operations", "give up the leaves that an epoch truncated", "run")
 	w.write(n, request{route: "POST /v1/cluster/give-up", token: n.home.operatorToken, body: object{"province": n.home.Code}}, nil)
 }
 
@@ -125,7 +125,7 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 					w.write(n, request{route: "POST /v1/cluster/give-up", token: p.operatorToken, body: object{"province": out.Code}}, nil)
 				}
 				if strings.Contains(s.Recovering, "give-up "+p.name()) {
-					w.giveUpCutLeaves(n)
+					w.giveUpTruncatedLeaves(n)
 				}
 				why = n.name + " is recovering: " + s.Recovering
 			case !w.catchUp(n):

@@ -13,11 +13,11 @@ type fate struct {
 	order        int              // in which the facts were last stated
 	acknowledged map[string]int64 // when the cluster of a province first confirmed it
 	published    bool             // other provinces confirmed it too, so it survives the loss of its cluster
-	cut          bool             // a new epoch started from a log without it
+	truncated    bool             // a new epoch started from a log without it
 }
 
 // Open reports whether the fact's province may lack it.
-func (f *Fact) Open() bool { return f.acknowledged[f.Province] == 0 || f.cut }
+func (f *Fact) Open() bool { return f.acknowledged[f.Province] == 0 || f.truncated }
 
 // AcknowledgedBefore reports whether the fact's province had acknowledged it before the second t.
 func (f *Fact) AcknowledgedBefore(t int64) bool {
@@ -126,9 +126,9 @@ func (w *World) Restore(province string, backup Knowledge) {
 	}
 }
 
-// Cut records that a new epoch starts from a log without f. An endpoint that had to know an adverse f must not say valid.
-func (w *World) Cut(f *Fact) {
-	if f.cut = true; !f.published {
+// Truncate records that a new epoch starts from a log without f. An endpoint that had to know an adverse f must not say valid.
+func (w *World) Truncate(f *Fact) {
+	if f.truncated = true; !f.published {
 		clear(f.acknowledged)
 	}
 }
@@ -149,7 +149,7 @@ func (w *World) Lose(f *Fact) {
 // of its loss only from the other provinces, so it may apply f until its next Agree. A province that is not admitted takes part in none.
 func (w *World) Settle(f *Fact, logged bool, now int64) {
 	if logged {
-		f.cut = false
+		f.truncated = false
 		w.Acknowledge(f, f.Province, now)
 		return
 	}
@@ -186,7 +186,7 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 			continue
 		}
 		must := s.Live && n.knows[f] || f.AcknowledgedBefore(s.AsOf)
-		if !must || f.cut && (s.Says != Valid || w.lifted(f)) {
+		if !must || f.truncated && (s.Says != Valid || w.lifted(f)) {
 			optional = append(optional, f)
 		}
 		facts = append(facts, f)

@@ -38,7 +38,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		revocation   *Fact
 	}
 	lose := func(s scene) { // and heal without the foreign node
-		s.Cut(s.revocation)
+		s.Truncate(s.revocation)
 		s.Settle(s.revocation, false, now)
 		s.Agree([]string{home}, now)
 	}
@@ -71,7 +71,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		}},
 		{"a new epoch keeps what is published", "says valid", func(s scene) (*Node, Statement) {
 			s.Agree([]string{home, "440000"}, now)
-			s.Cut(s.revocation)
+			s.Truncate(s.revocation)
 			return s.foreign, says(Valid)
 		}},
 		{"a refused event", "says invalid", func(s scene) (*Node, Statement) {

@@ -38,7 +38,7 @@ func (w *world) current(n *member) bool {
 	return w.admitted(n.home) && (n.mirror == nil || n.mirror.current)
 }
 
-// addMirrors configures the mirrors. Their home is the favourite province or another one, which keeps the events that are cut there.
+// addMirrors configures the mirrors. Their home is the favourite province or another one, which keeps the events that are truncated there.
 func (w *world) addMirrors(dir string) {
 	home := pick(w, "home of the mirrors", w.provinces)
 	var nodes []string
@@ -97,7 +97,7 @@ func (w *world) mirrorAway() bool {
 	return true
 }
 
-// replaceMirror starts a mirror anew. It has then seen no event that was cut before.
+// replaceMirror starts a mirror anew. It has then seen no event that was truncated before.
 func (w *world) replaceMirror() bool {
 	w.renew(pick(w, "mirror", w.mirrors))
 	w.touchProvince(w.favourite)

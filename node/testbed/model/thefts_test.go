@@ -99,7 +99,7 @@ func (w *world) compromised() bool {
 
 // pinHonestHead has the coordinator pin the last head of p with an honest trust list.
 func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
-	w.meanwhile(p) // the pin cuts it for good
+	w.meanwhile(p) // the pin truncates it for good
 	time.Sleep(time.Second)
 	var history struct{ Heads [][]byte }
 	witness := where(w.provinces, func(other *province) bool { return other != p })[0].nodes[0]
@@ -137,7 +137,7 @@ func (w *world) replaceStolenKeys(p *province) {
 	})
 	p.Lists, p.pinned, p.checkpoints = p.Lists[:p.pinned], 0, nil
 	w.signFirstList(p)
-	if w.calm = false; w.chance("a mirror that never had the cut events", 50) {
+	if w.calm = false; w.chance("a mirror that never had the truncated events", 50) {
 		w.renew(pick(w, "mirror", w.mirrors))
 	}
 	w.heal()

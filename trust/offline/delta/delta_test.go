@@ -158,15 +158,15 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 	}
 }
 
-var cut = []statuslog.Entry{{
+var truncated = []statuslog.Entry{{
 	Ref: statuslog.EventRef{Position: 3, Index: 1}, Authority: "A", Recorded: 9, Number: 2, Void: true,
 	Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: 8},
 }}
 
-func TestCutEventsRoundTrip(t *testing.T) {
-	documents := delta.MarshalCut(slices.Repeat(cut, delta.MaxElements+1))
-	if got, err := delta.ReadCut(documents[1]); err != nil || !reflect.DeepEqual(got, cut) {
-		t.Errorf("ReadCut() = %v, %v; want %v", got, err, cut)
+func TestTruncatedEventsRoundTrip(t *testing.T) {
+	documents := delta.MarshalTruncated(slices.Repeat(truncated, delta.MaxElements+1))
+	if got, err := delta.ReadTruncated(documents[1]); err != nil || !reflect.DeepEqual(got, truncated) {
+		t.Errorf("ReadTruncated() = %v, %v; want %v", got, err, truncated)
 	}
 }
 
@@ -195,12 +195,12 @@ func FuzzFile(f *testing.F) {
 	for name, raw := range samples() {
 		f.Add(name, raw)
 	}
-	f.Add("", delta.MarshalCut(cut)[0])
+	f.Add("", delta.MarshalTruncated(truncated)[0])
 	f.Add("", manifest().Marshal()[:len(manifest().Marshal())-trust.HashSize])
 	f.Fuzz(func(t *testing.T, name string, raw []byte) {
 		_ = delta.Check(name, raw)
-		if events, err := delta.ReadCut(raw); err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalCut(events)[0], raw) {
-			t.Error("cut events have two encodings")
+		if events, err := delta.ReadTruncated(raw); err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalTruncated(events)[0], raw) {
+			t.Error("truncated events have two encodings")
 		}
 		sum := sm3.Sum(raw)
 		raw = slices.Concat(raw, sum[:])

@@ -15,11 +15,11 @@ const FormatVersion = 1
 
 // Limits of a manifest.
 const (
-	MaxManifestBytes = 4 << 20
-	MaxInlineBytes   = 256 << 10 // of all leaves in a delta
-	MaxNational      = 1 << 13   // national lists; the newest
-	MaxRivals        = 64
-	MaxCutDocuments  = 64 // of one province
+	MaxManifestBytes      = 4 << 20
+	MaxInlineBytes        = 256 << 10 // of all leaves in a delta
+	MaxNational           = 1 << 13   // national lists; the newest
+	MaxRivals             = 64
+	MaxTruncatedDocuments = 64 // of one province
 
 	maxPointerBytes = 128
 )
@@ -89,9 +89,9 @@ type Province struct {
 	// From is the index of the first leaf that is new in a delta, and 0 in a base.
 	From uint64
 	// Leaves are all leaves from From on, or none. If there are none, subtrees provide them.
-	Leaves Leaves
-	Proof  Digests // at most one file with a proof of equivocation
-	Cut    Digests // for ReadCut
+	Leaves    Leaves
+	Proof     Digests // at most one file with a proof of equivocation
+	Truncated Digests // for ReadTruncated
 }
 
 // Name returns the name of the manifest's file.
@@ -163,7 +163,7 @@ func (p *Province) check(base bool) error {
 	switch {
 	case base && (p.From > 0 || len(p.Leaves) > 0):
 		return trust.Refuse(trust.Malformed, "a base with new leaves of %s", p.Code)
-	case len(p.Head) > head.MaxBytes || len(p.Edge) > statuslog.MaxPath || len(p.Proof) > 1 || len(p.Cut) > MaxCutDocuments:
+	case len(p.Head) > head.MaxBytes || len(p.Edge) > statuslog.MaxPath || len(p.Proof) > 1 || len(p.Truncated) > MaxTruncatedDocuments:
 		return trust.Refuse(trust.TooLarge, "a field of %s exceeds its limit", p.Code)
 	}
 	return nil
@@ -171,7 +171,7 @@ func (p *Province) check(base bool) error {
 
 // Documents returns the digests of all documents that p names.
 func (p *Province) Documents() Digests {
-	return slices.Concat(Digests{p.List}, p.Proof, p.Cut)
+	return slices.Concat(Digests{p.List}, p.Proof, p.Truncated)
 }
 
 // Open parses the head and checks that the entry fits it. It verifies no signature. The subtrees of edge make up the log that the head

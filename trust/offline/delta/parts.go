@@ -106,8 +106,8 @@ func (s *Subtree) Root(n statuslog.Node, level uint, index uint64) trust.Digest 
 	}
 }
 
-// cutEvent is an element of a document of cut events.
-type cutEvent struct {
+// truncatedEvent is an element of a document of truncated events.
+type truncatedEvent struct {
 	_                   struct{} `cbor:",toarray"`
 	Authority           string
 	Number              uint64
@@ -119,12 +119,12 @@ type cutEvent struct {
 	Index               uint32
 }
 
-// MarshalCut returns the documents that list the events which new epochs removed from a log.
-func MarshalCut(events []statuslog.Entry) (documents [][]byte) {
+// MarshalTruncated returns the documents that list the events which new epochs removed from a log.
+func MarshalTruncated(events []statuslog.Entry) (documents [][]byte) {
 	for run := range slices.Chunk(events, MaxElements) {
-		all := make([]cutEvent, len(run))
+		all := make([]truncatedEvent, len(run))
 		for i, e := range run {
-			all[i] = cutEvent{
+			all[i] = truncatedEvent{
 				Authority: e.Authority, Number: e.Number, Kind: e.Kind, Subject: e.Subject, Status: e.Status,
 				Effective: e.Effective, Recorded: e.Recorded, Position: e.Ref.Position, Index: e.Ref.Index,
 			}
@@ -134,15 +134,15 @@ func MarshalCut(events []statuslog.Entry) (documents [][]byte) {
 	return documents
 }
 
-// ReadCut returns the void entries in one such document. Nothing proves them. Refusal: Malformed.
-func ReadCut(document []byte) (events []statuslog.Entry, err error) {
-	var all []cutEvent
+// ReadTruncated returns the void entries in one such document. Nothing proves them. Refusal: Malformed.
+func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
+	var all []truncatedEvent
 	if err := decode(document, &all); err != nil {
 		return nil, err
 	}
 	for _, c := range all {
 		if len(c.Authority) > statuslog.MaxAuthorityBytes {
-			return nil, trust.Refuse(trust.Malformed, "a cut event whose authority has %d bytes", len(c.Authority))
+			return nil, trust.Refuse(trust.Malformed, "a truncated event whose authority has %d bytes", len(c.Authority))
 		}
 		events = append(events, statuslog.Entry{
 			Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,

@@ -137,7 +137,7 @@ func corrected(entries []Entry, at trust.Time) map[int]bool {
 		j, _ := slices.BinarySearchFunc(entries[:i], *c.Corrects, func(e Entry, ref EventRef) int {
 			return cmp.Or(cmp.Compare(e.Ref.Position, ref.Position), cmp.Compare(e.Ref.Index, ref.Index))
 		})
-		for j < i && entries[j].Void { // a leaf that an epoch cut may share its position with one that counts
+		for j < i && entries[j].Void { // a leaf that an epoch truncated may share its position with one that counts
 			j++
 		}
 		if j == i || entries[j].Ref != *c.Corrects {

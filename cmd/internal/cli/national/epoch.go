@@ -32,7 +32,7 @@ func nationalNewEpoch() *cobra.Command {
 		"Start a new epoch of a province from an agreed status log, after equivocation or a stolen head key")
 	ws := workspaceFlags(c)
 	c.Flag("node").Usage = "address of a node; repeat it for every other province (default: the first node of each). Without --size, all must have the same log"
-	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are cut")
+	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are truncated")
 	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
 	newEpoch := func(f *coordinator.Coordinator, code trust.Province) (err error) {
@@ -64,7 +64,7 @@ func nationalNewEpoch() *cobra.Command {
 			w.Printf("%s begins epoch %d in the draft, with the status log of\n", out.Province, out.Epoch)
 			w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
 			for _, h := range out.Differing {
-				w.Printf("%s has another log, with %d leaves. It will cut the leaves that the agreed log lacks.\n", h.Node, h.Log.Size)
+				w.Printf("%s has another log, with %d leaves. It will truncate the leaves that the agreed log lacks.\n", h.Node, h.Log.Size)
 			}
 			if len(out.Differing) > 0 {
 				w.Printf("Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n")
@@ -127,7 +127,7 @@ func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Provin
 		}
 	}
 	if missing != nil {
-		return nil, trust.Refuse(trust.Incomplete, "no node of %s was asked. Revocations that only they have would be cut from the log of %s; "+
+		return nil, trust.Refuse(trust.Incomplete, "no node of %s was asked. Revocations that only they have would be truncated from the log of %s; "+
 			"add a --node of each, or accept that with --without", strings.Join(missing, ", "), code)
 	}
 	return held, nil

@@ -169,7 +169,7 @@ func (o *showOutput) printSummary(w words.Printer) {
 	var t cli.Table
 	t.Header("member", "status", "epoch", "may grant")
 	for _, p := range d.Provinces {
-		t.Row(string(p.Code)+" "+cli.Cut(w.Pick(p.NameZH, p.NameEN), nameColumns), phrase.Word(p.Status), p.Epoch, strings.Join(p.Types, " "))
+		t.Row(string(p.Code)+" "+cli.Truncate(w.Pick(p.NameZH, p.NameEN), nameColumns), phrase.Word(p.Status), p.Epoch, strings.Join(p.Types, " "))
 	}
 	t.Print(w)
 }

@@ -69,7 +69,7 @@ func printCountry(w words.Printer, all api.Country) {
 	t.Header("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
 	for _, m := range all.Members {
 		a := m.Authorities
-		t.Row(string(m.Province)+" "+cli.Cut(say(w, m.Name), nameColumns), say(w, m.State), heldList(m), ageOf(m), known(m.FormatVersion > 0, m.FormatVersion),
+		t.Row(string(m.Province)+" "+cli.Truncate(say(w, m.Name), nameColumns), say(w, m.State), heldList(m), ageOf(m), known(m.FormatVersion > 0, m.FormatVersion),
 			known(m.TrustList > 0, a.Total), known(m.TrustList > 0, a.None), known(m.TrustList > 0, a.Overdue))
 	}
 	t.Print(w)

@@ -99,7 +99,7 @@ func printNode(w words.Printer, n nodeStatus) {
 	var t cli.Table
 	t.Header("  province", "state", "head", "age", "list", "anch", "log", "from")
 	for _, p := range s.Provinces {
-		t.Row("  "+string(p.Province)+" "+cli.Cut(p.NameZH, 12), phrase.Word(stateOf(&p)), p.Sequence, ageText(p.Sequence, p.AgeSeconds),
+		t.Row("  "+string(p.Province)+" "+cli.Truncate(p.NameZH, 12), phrase.Word(stateOf(&p)), p.Sequence, ageText(p.Sequence, p.AgeSeconds),
 			p.List, p.Anchors, p.Log.Size, sourceOf(p.Local, p.Source))
 	}
 	t.Print(w)

@@ -48,7 +48,7 @@ func printFederation(w words.Printer, s *api.FederationState) {
 	var t cli.Table
 	t.Header("province", "standing", "head", "age", "lag", "leaves", "from")
 	for _, p := range s.Provinces {
-		t.Row(string(p.Province)+" "+cli.Cut(p.NameZH, 12), phrase.Word(p.Standing), headOf(p.Epoch, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
+		t.Row(string(p.Province)+" "+cli.Truncate(p.NameZH, 12), phrase.Word(p.Standing), headOf(p.Epoch, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
 			lagOf(&p), fmt.Sprint(p.Log.Size), sourceOf(p.Local, p.Source))
 	}
 	t.Print(w)

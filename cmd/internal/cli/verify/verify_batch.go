@@ -63,20 +63,20 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	out := bufio.NewWriter(c.OutOrStdout())
 	scan := bufio.NewScanner(responses)
 	scan.Buffer(make([]byte, 64<<10), maxResponseLine)
-	var cutOff error
+	var aborted error
 	for scan.Scan() {
 		var response api.LineResponse
 		if err := strictjson.Unmarshal(scan.Bytes(), &response); err != nil {
 			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
-		if response.CutOff && response.Error != nil {
-			cutOff = &client.ProblemError{Problem: *response.Error}
+		if response.Aborted && response.Error != nil {
+			aborted = &client.ProblemError{Problem: *response.Error}
 		} else {
 			sum.add(&response)
 		}
 		if cli.WantsJSON(c) {
 			_, err = fmt.Fprintf(out, "%s\n", scan.Bytes())
-		} else if cutOff == nil {
+		} else if aborted == nil {
 			err = printLine(cli.Stdout(c).To(out), &response)
 		}
 		if err != nil {
@@ -88,7 +88,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	if err := errors.Join(out.Flush(), c.Context().Err()); err != nil {
 		return err
 	}
-	if err := cmp.Or(cutOff, scan.Err()); err != nil { // no summary: it would look like that of a whole batch
+	if err := cmp.Or(aborted, scan.Err()); err != nil { // no summary: it would look like that of a whole batch
 		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v", sum.Lines+1, err) // not %w: it is no verdict
 	}
 	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)

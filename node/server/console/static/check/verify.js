@@ -83,7 +83,7 @@ export async function verifyLines(texts) {
       if (!response.ok) throw new APIError(response.status);
       return (await response.text()).trim().split("\n").map((line) => JSON.parse(line));
     });
-    const answers = new Map(lines.filter((answer) => !answer.cutOff).map((answer) => [answer.line, answer]));
+    const answers = new Map(lines.filter((answer) => !answer.aborted).map((answer) => [answer.line, answer]));
     return texts.map((_, i) => {
       const { verdict, error } = answers.get(i + 1) ?? {};
       return verdict ?? ([400, 413].includes(error?.status) ? unusableLine() : unanswered(error?.status));

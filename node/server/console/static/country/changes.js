@@ -6,13 +6,13 @@ import { provinceName } from "../lib/shell.js";
 import { t, when } from "../lib/text.js";
 import { get, memberLink, muted, nothing, part, say } from "./parts.js";
 
-const cutPoint = (before) => before && h("details", h("summary", t("如果这是盗用密钥的人做的", "If a thief did this")),
+const rollbackPoint = (before) => before && h("details", h("summary", t("如果这是盗用密钥的人做的", "If a thief did this")),
   h("p", t(`把该成员的数据退回到 ${when(before.issued)} 的声明，此后的全部作废。在 hutong national compromised 后加上：`,
     `Go back to the member's head of ${when(before.issued)}, which drops everything after it. Give hutong national compromised this flag:`)),
   h("p.code", `--head ${before.digest}`));
 
 const warningRow = (w, brief) => h("li", sign("open"), h("div", h("b", memberLink(w)), " ", muted(when(w.time)),
-  h("p", say(w.text), w.more && t(`（同类另有 ${count(w.more)} 条）`, ` (and ${count(w.more)} more of this kind)`)), !brief && cutPoint(w.before)));
+  h("p", say(w.text), w.more && t(`（同类另有 ${count(w.more)} 条）`, ` (and ${count(w.more)} more of this kind)`)), !brief && rollbackPoint(w.before)));
 
 /** Lists the warnings of an api.CountryChanges. With a limit it shows only the first ones, and leads to the rest. */
 export function warningSheet({ warnings, behind }, limit) {

@@ -47,9 +47,9 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	}
 }
 
-// The events that a new epoch cuts stay in doubt until the province logs them again or the authority settles them. That survives a
+// The events that a new epoch truncates stay in doubt until the province logs them again or the authority settles them. That survives a
 // restart.
-func TestCutRevocationsStayInDoubt(t *testing.T) {
+func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 	for name, forked := range map[string]bool{"a shorter log": false, "another log": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestCutRevocationsStayInDoubt(t *testing.T) {
 				p.Append(ago, kept)
 				c.newEpoch(foreign, national.LogState{Size: 1, Root: p.Tree.Root()})
 				if got := c.leader().View().Age(foreign, now()); got.Freshness != registry.Unavailable {
-					t.Errorf("under the old head the cut log is %s, want unavailable", got.Freshness)
+					t.Errorf("under the old head the truncated log is %s, want unavailable", got.Freshness)
 				}
 				time.Sleep(time.Second)
 				p.Append(ago+1, again)

@@ -12,8 +12,8 @@ import (
 // A new epoch may remove leaves from another province's log. Their adverse events stay in a table of their own, and readers get them
 // as void entries (docs/decisions/0059). A cluster never deletes rows, so the feed can page through them by number.
 
-// cutEvent is a row of that table.
-type cutEvent struct {
+// truncatedEvent is a row of that table.
+type truncatedEvent struct {
 	_         struct{} `cbor:",toarray"`
 	Position  uint64
 	Index     uint32
@@ -28,7 +28,7 @@ type cutEvent struct {
 	Settled   bool // by an event that the log no longer has
 }
 
-func (c *cutEvent) entry() statuslog.Entry {
+func (c *truncatedEvent) entry() statuslog.Entry {
 	return statuslog.Entry{
 		Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
 		Operator: c.Operator, Void: true,
@@ -36,18 +36,18 @@ func (c *cutEvent) entry() statuslog.Entry {
 	}
 }
 
-func cutRow(code trust.Province, e *statuslog.Entry, settled bool) (key, value []byte) {
-	lower, _ := store.CutKeys(code, uint8(e.Kind), e.Subject, e.Authority)
-	return store.CutKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(cutEvent{
+func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, value []byte) {
+	lower, _ := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
+	return store.TruncatedKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(truncatedEvent{
 		Position: e.Ref.Position, Index: e.Ref.Index, Recorded: e.Recorded, Authority: e.Authority, Number: e.Number, Operator: e.Operator,
 		Kind: uint8(e.Kind), Subject: e.Subject, Status: uint8(e.Status), Effective: e.Effective, Settled: settled,
 	})
 }
 
-// cutAbout returns an authority's rows about a subject that are not marked as settled. An empty authority selects all.
-func cutAbout(r store.Reader, code trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
-	lower, upper := store.CutKeys(code, uint8(kind), subject, authority)
-	err = scan(r, lower, upper, func(_ []byte, c *cutEvent) error {
+// truncatedAbout returns an authority's rows about a subject that are not marked as settled. An empty authority selects all.
+func truncatedAbout(r store.Reader, code trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
+	lower, upper := store.TruncatedKeys(code, uint8(kind), subject, authority)
+	err = scan(r, lower, upper, func(_ []byte, c *truncatedEvent) error {
 		if !c.Settled {
 			entries = append(entries, c.entry())
 		}
@@ -56,8 +56,8 @@ func cutAbout(r store.Reader, code trust.Province, authority string, kind status
 	return entries, err
 }
 
-func countCut(r store.Reader, code trust.Province) (n uint64, err error) {
-	lower, upper := store.AllCutKeys(code)
+func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
+	lower, upper := store.AllTruncatedKeys(code)
 	err = r.Scan(lower, upper, func(_, _ []byte) error {
 		n++
 		return nil
@@ -65,9 +65,9 @@ func countCut(r store.Reader, code trust.Province) (n uint64, err error) {
 	return n, err
 }
 
-// keepCut keeps the adverse events of the leaves from an index on, which are about to be removed. It omits leaves that no listed key
+// keepTruncated keeps the adverse events of the leaves from an index on, which are about to be removed. It omits leaves that no listed key
 // signed, and events that the authority had already reversed. One event stands for the rest of a history that is too long.
-func keepCut(b *store.Batch, l *statusLog, from uint64) (err error) {
+func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 	type history struct {
 		authority string
 		kind      statuslog.Kind
@@ -102,18 +102,18 @@ func keepCut(b *store.Batch, l *statusLog, from uint64) (err error) {
 				}
 			}
 			if e.Adverse() {
-				b.Set(cutRow(l.code, &e, false))
+				b.Set(truncatedRow(l.code, &e, false))
 			}
 		}
 	}
-	l.cut, err = countCut(b, l.code)
+	l.truncated, err = countTruncated(b, l.code)
 	return err
 }
 
 // maxRecentEvents bounds the work of keepRecent, which delays all other writes, to about a second.
 const maxRecentEvents = 1 << 18
 
-// keepRecent is keepCut for a log that is about to be fetched again. The log may be merely behind or may have forked at an unknown
+// keepRecent is keepTruncated for a log that is about to be fetched again. The log may be merely behind or may have forked at an unknown
 // leaf, so keepRecent covers its newest leaves.
 func keepRecent(b *store.Batch, l *statusLog) error {
 	from := l.tree.Size()
@@ -124,28 +124,28 @@ func keepRecent(b *store.Batch, l *statusLog) error {
 		}
 		events += 4 + len(signed.Events) // a leaf costs as much as four events
 	}
-	return keepCut(b, l, from)
+	return keepTruncated(b, l, from)
 }
 
 // markSettled marks the rows with the authority and subject of e for which settled returns true. It leaves reported rows to the
 // upstream, which could otherwise have a row that this registry has seen itself overwritten.
 func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry, settled func(void *statuslog.Entry) bool) error {
-	lower, upper := store.CutKeys(code, uint8(e.Kind), e.Subject, e.Authority)
-	return scan(b, lower, upper, func(key []byte, c *cutEvent) error {
-		if void := c.entry(); !c.Settled && !store.IsReportedCut(key) && settled(&void) {
-			b.Set(cutRow(code, &void, true))
+	lower, upper := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
+	return scan(b, lower, upper, func(key []byte, c *truncatedEvent) error {
+		if void := c.entry(); !c.Settled && !store.IsReportedTruncated(key) && settled(&void) {
+			b.Set(truncatedRow(code, &void, true))
 		}
 		return nil
 	})
 }
 
-// withCut adds an authority's cut events about a subject to its entries from the log, unless the log has them again. An empty authority
+// withTruncated adds an authority's truncated events about a subject to its entries from the log, unless the log has them again. An empty authority
 // selects all. The result is in log order.
-func withCut(r store.Reader, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject, logged []statuslog.Entry) ([]statuslog.Entry, error) {
-	if p.Cut == 0 {
+func withTruncated(r store.Reader, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject, logged []statuslog.Entry) ([]statuslog.Entry, error) {
+	if p.Truncated == 0 {
 		return logged, nil
 	}
-	rows, err := cutAbout(r, p.Code, authority, kind, subject)
+	rows, err := truncatedAbout(r, p.Code, authority, kind, subject)
 	if err != nil || len(rows) == 0 {
 		return logged, err
 	}
@@ -159,9 +159,9 @@ func withCut(r store.Reader, p *registry.Province, authority string, kind status
 	return all, nil
 }
 
-// cutSubjects returns the subjects of a kind that have cut events, in order.
-func cutSubjects(r store.Reader, p *registry.Province, kind statuslog.Kind) (subjects []trust.Subject, err error) {
-	err = EachCut(r, p, 0, func(e *statuslog.Entry) error {
+// truncatedSubjects returns the subjects of a kind that have truncated events, in order.
+func truncatedSubjects(r store.Reader, p *registry.Province, kind statuslog.Kind) (subjects []trust.Subject, err error) {
+	err = EachTruncated(r, p, 0, func(e *statuslog.Entry) error {
 		if e.Kind == kind {
 			subjects = append(subjects, e.Subject)
 		}
@@ -170,19 +170,19 @@ func cutSubjects(r store.Reader, p *registry.Province, kind statuslog.Kind) (sub
 	return slices.Compact(subjects), err
 }
 
-// EachCut calls f with the p.Cut events that new epochs removed from p's log, except the first skip, until f returns an error. Their
+// EachTruncated calls f with the p.Truncated events that new epochs removed from p's log, except the first skip, until f returns an error. Their
 // order is fixed within an epoch. Many may be settled; InDoubt tells.
-func EachCut(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
-	if skip >= p.Cut {
+func EachTruncated(r store.Reader, p *registry.Province, skip uint64, f func(e *statuslog.Entry) error) error {
+	if skip >= p.Truncated {
 		return nil
 	}
-	lower, upper := store.AllCutKeys(p.Code)
+	lower, upper := store.AllTruncatedKeys(p.Code)
 	return r.Scan(lower, upper, func(_, value []byte) error {
 		if skip > 0 {
 			skip--
 			return nil
 		}
-		var c cutEvent
+		var c truncatedEvent
 		if err := decode(value, &c); err != nil {
 			return err
 		}

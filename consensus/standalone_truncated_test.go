@@ -16,17 +16,17 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-func cutOf(r *standalone.Registry) ([]statuslog.Entry, state.CutVersion) {
+func truncatedOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedVersion) {
 	d := r.Reading()
 	defer d.Close()
-	return must(d.CutEvents(code)), must(d.CutVersion(code))
+	return must(d.TruncatedEvents(code)), must(d.TruncatedVersion(code))
 }
 
 func invented(handle string) statuslog.Entry {
 	return statuslog.Entry{Authority: consensustest.Police, Recorded: start, Event: consensustest.Revoked(handle)}
 }
 
-func TestCutEventsReachAMirrorThatNeverHadThem(t *testing.T) {
+func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	w, ctx := newWorld(t), t.Context()
 	witness := w.open()
 	w.check(witness.AcceptUpdate(ctx, w.revoke("again", "lost")))
@@ -36,11 +36,11 @@ func TestCutEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	next := w.revoke("again")
 	w.check(witness.AcceptNational(ctx, w.Raws()))
 	w.check(witness.AcceptUpdate(ctx, next))
-	honest, _ := cutOf(witness)
+	honest, _ := truncatedOf(witness)
 
 	w.cfg.FS = vfs.NewMem()
 	late := w.open()
-	w.check(late.ImportCut(ctx, code, honest))
+	w.check(late.ImportTruncated(ctx, code, honest))
 	w.check(late.AcceptUpdate(ctx, next))
 	w.check(late.Close())
 	late = w.open()
@@ -50,31 +50,31 @@ func TestCutEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			wantStatus(t, r, "lost", statuslog.StatusInDoubt)
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 
-			_, before := cutOf(r)
-			w.check(r.ImportCut(ctx, code, []statuslog.Entry{invented("again"), invented("innocent")}))
+			_, before := truncatedOf(r)
+			w.check(r.ImportTruncated(ctx, code, []statuslog.Entry{invented("again"), invented("innocent")}))
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)
-			if _, after := cutOf(r); after == before {
-				t.Error("CutVersion() is unchanged after another report")
+			if _, after := truncatedOf(r); after == before {
+				t.Error("TruncatedVersion() is unchanged after another report")
 			}
 			if r == witness {
 				wantStatus(t, r, "lost", statuslog.StatusInDoubt)
 			}
 
-			w.check(r.ImportCut(ctx, code, honest))
+			w.check(r.ImportTruncated(ctx, code, honest))
 			wantStatus(t, r, "innocent", 0)
-			if got, _ := cutOf(r); !slices.Equal(got, honest) {
-				t.Errorf("CutEvents() = %+v, want %+v", got, honest)
+			if got, _ := truncatedOf(r); !slices.Equal(got, honest) {
+				t.Errorf("TruncatedEvents() = %+v, want %+v", got, honest)
 			}
 			applied := r.View().Applied
-			if w.check(r.ImportCut(ctx, code, honest)); r.View().Applied != applied {
+			if w.check(r.ImportTruncated(ctx, code, honest)); r.View().Applied != applied {
 				t.Error("an unchanged report is written again")
 			}
 		})
 	}
 }
 
-func TestMalformedCutEvents(t *testing.T) {
+func TestMalformedTruncatedEvents(t *testing.T) {
 	w := newWorld(t)
 	r := w.open()
 	for name, change := range map[string]func(*statuslog.Entry){
@@ -88,8 +88,8 @@ func TestMalformedCutEvents(t *testing.T) {
 	} {
 		e := invented("a")
 		change(&e)
-		w.wantRefusal(name, r.ImportCut(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
+		w.wantRefusal(name, r.ImportTruncated(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
 	}
-	w.wantRefusal("too many", r.ImportCut(t.Context(), code, make([]statuslog.Entry, state.MaxReportedCut+1)), trust.TooLarge)
-	w.wantRefusal("another province", r.ImportCut(t.Context(), "110000", []statuslog.Entry{invented("a")}), trust.UnknownProvince)
+	w.wantRefusal("too many", r.ImportTruncated(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)), trust.TooLarge)
+	w.wantRefusal("another province", r.ImportTruncated(t.Context(), "110000", []statuslog.Entry{invented("a")}), trust.UnknownProvince)
 }

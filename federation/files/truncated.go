@@ -1,0 +1,110 @@
+package files
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// A TruncationImporter keeps the events that upstreams report as truncated from a log. Nothing proves them, and they can only put a status in doubt.
+type TruncationImporter interface {
+	// ImportTruncated replaces the reported events of a province. It refuses too many as TooLarge.
+	ImportTruncated(ctx context.Context, p trust.Province, events []statuslog.Entry) error
+	// TruncatedEvents is that of Store.
+	TruncatedEvents(p trust.Province) ([]statuslog.Entry, error)
+}
+
+// maxTruncatedBytes bounds the memory for the reports of one source, about 400,000 events.
+const maxTruncatedBytes = 32 << 20
+
+// A truncationReport has the truncated events that one source names for a province.
+type truncationReport struct {
+	heard     bool // otherwise these are the events that the registry had at the start
+	digests   delta.Digests
+	documents [][]byte
+}
+
+func (r truncationReport) size() (n int64) {
+	for _, document := range r.documents {
+		n += int64(len(document))
+	}
+	return n
+}
+
+// importTruncated gives the registry the union of the last reports of all sources, so that none can end a doubt that another reports.
+func (j *job) importTruncated(ctx context.Context, held *registry.Province) error {
+	importer, ok := j.cfg.Registry.(TruncationImporter)
+	last, report := j.reports[j.from], truncationReport{heard: true, digests: j.Truncated}
+	switch {
+	case !ok || last.heard && slices.Equal(last.digests, report.digests):
+		return nil
+	case len(j.Truncated) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
+		return trust.Refuse(trust.Malformed, "truncated events in the first epoch")
+	}
+	if j.reports == nil {
+		stored, err := importer.TruncatedEvents(j.code)
+		if err != nil {
+			return err
+		}
+		inherited := truncationReport{documents: delta.MarshalTruncated(stored)}
+		j.reports = map[*upstream]truncationReport{}
+		for _, u := range j.upstreams {
+			j.reports[u] = inherited
+		}
+	}
+	others := j.from.truncatedBytes.Load()
+	if last.heard {
+		others -= last.size()
+	} else {
+		last = truncationReport{}
+	}
+	for _, digest := range j.Truncated {
+		document, err := fetchDocument(ctx, j, digest)
+		if err != nil {
+			return err
+		}
+		if report.documents = append(report.documents, document); others+report.size() > maxTruncatedBytes {
+			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes", maxTruncatedBytes)
+		}
+	}
+	reports := maps.Clone(j.reports)
+	reports[j.from] = report
+	err := j.importUnion(ctx, importer, reports, func(truncationReport) bool { return true })
+	if refusalCode(err) == trust.TooLarge { // a large report must not keep out a small one
+		err = j.importUnion(ctx, importer, reports, func(r truncationReport) bool { return r.size() <= report.size() })
+	}
+	if err == nil {
+		j.reports = reports
+		j.from.truncatedBytes.Add(report.size() - last.size())
+	}
+	return err
+}
+
+// importUnion imports the events of the chosen reports. A stale source's report may have events that a dropped leaf has settled. That
+// doubt is kept, because leaving the report out could lose a true one.
+func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport, chosen func(truncationReport) bool) error {
+	var all []statuslog.Entry
+	seen := map[statuslog.Entry]bool{}
+	for _, u := range j.upstreams {
+		if !chosen(reports[u]) {
+			continue
+		}
+		for _, document := range reports[u].documents {
+			events, err := delta.ReadTruncated(document)
+			if err != nil {
+				return err
+			}
+			for _, e := range events {
+				if !seen[e] {
+					seen[e], all = true, append(all, e)
+				}
+			}
+		}
+	}
+	return importer.ImportTruncated(ctx, j.code, all)
+}
