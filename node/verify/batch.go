@@ -74,7 +74,7 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 	standing := c.Standing()
 	return &lineHandler{
 		defaults: defaults, log: c.Log, route: c.R.Pattern,
-		admit: func(ctx context.Context, lines int) error { return h.Gate.Wait(ctx, c.R, lines) },
+		admit: func(ctx context.Context, lines int) error { return h.AddressFilter.Wait(ctx, c.R, lines) },
 		open: func(ctx context.Context) (Verifier, func(), error) {
 			err := h.await(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
 			h.cores <- struct{}{}

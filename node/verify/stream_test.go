@@ -36,13 +36,13 @@ type stream struct {
 }
 
 // streaming runs f in a bubble against a server with an empty registry, so that lines are cheap.
-func streaming(t *testing.T, g func(t testing.TB) *access.Gate, f func(t *testing.T, s *stream)) {
+func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(t *testing.T, s *stream)) {
 	w := apitest.Open(t)
 	tokens := access.NewTokens(nil) // those of the world are shared
 	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
 	synctest.Test(t, func(t *testing.T) {
 		front := w.FrontWith(t, func(c *apitest.Config) {
-			c.Reader, c.Gate, c.Consistency = apitest.FixedView{View: registry.New(registry.View{})}, g(t), never{}
+			c.Reader, c.AddressFilter, c.Consistency = apitest.FixedView{View: registry.New(registry.View{})}, g(t), never{}
 			c.Tokens = tokens
 		})
 		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
@@ -95,7 +95,7 @@ func (s *stream) expect(t *testing.T, line int, word string) {
 	}
 }
 
-func admitAll(t testing.TB) *access.Gate { return apitest.Everybody(t) }
+func admitAll(t testing.TB) *access.AddressFilter { return apitest.Everybody(t) }
 
 // TestLongBatch checks that a slow batch has no overall time limit while slots are free.
 func TestLongBatch(t *testing.T) {
@@ -227,7 +227,9 @@ func TestBatchEndsWithItsToken(t *testing.T) {
 
 // TestBatchRate checks that a batch waits for the rate limit per credential while single requests still pass.
 func TestBatchRate(t *testing.T) {
-	limited := func(t testing.TB) *access.Gate { return apitest.Gate(t, []string{"127.0.0.0/8"}, 10, 40) }
+	limited := func(t testing.TB) *access.AddressFilter {
+		return apitest.AddressFilter(t, []string{"127.0.0.0/8"}, 10, 40)
+	}
 	streaming(t, limited, func(t *testing.T, s *stream) {
 		begun := time.Now()
 		s.begin(t, strings.Repeat("a\n", 220))
@@ -239,7 +241,7 @@ func TestBatchRate(t *testing.T) {
 					t.Fatal(err)
 				}
 				r.RemoteAddr = "127.0.0.1:7"
-				if status := s.Shared.Gate.Admit(r); status != 0 {
+				if status := s.Shared.AddressFilter.Admit(r); status != 0 {
 					t.Errorf("a single query beside the batch is refused with %d", status)
 				}
 			}

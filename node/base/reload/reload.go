@@ -1,5 +1,5 @@
 // Package reload tells a running node when to read a file again, such as a certificate or the access tokens. A Watch notices that files
-// have changed, and a Pace keeps requests from going to the disk more than once a second.
+// have changed, and a Throttle keeps requests from going to the disk more than once a second.
 //
 // The package reads no content and starts no goroutine. The owner of the files parses them, keeps the last usable content, and decides
 // when to repeat a reading that failed.
@@ -48,16 +48,16 @@ func (w *Watch) Changed() (changed bool, err error) {
 	return changed, err
 }
 
-// A Pace lets one caller per Interval check the files. The others do not wait for the disk. It is safe for concurrent use.
-type Pace struct {
+// A Throttle lets one caller per Interval check the files. The others do not wait for the disk. It is safe for concurrent use.
+type Throttle struct {
 	checked atomic.Pointer[time.Time] // nil before Start and during a check
 }
 
 // Start begins the first interval. Call it once, after the first reading. Until then Do does nothing.
-func (p *Pace) Start() { p.checked.Store(new(time.Now())) }
+func (p *Throttle) Start() { p.checked.Store(new(time.Now())) }
 
 // Do calls check if the last check ended at least an Interval ago. Checks never overlap, so check may use a Watch without a lock.
-func (p *Pace) Do(check func()) {
+func (p *Throttle) Do(check func()) {
 	if last := p.checked.Load(); last != nil && time.Since(*last) >= Interval && p.checked.CompareAndSwap(last, nil) {
 		defer p.Start()
 		check()

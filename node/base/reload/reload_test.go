@@ -40,9 +40,9 @@ func TestWatchReportsEachChangeOnce(t *testing.T) {
 	}
 }
 
-func TestPaceAdmitsOneCheckPerInterval(t *testing.T) {
+func TestThrottleAdmitsOneCheckPerInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var p Pace
+		var p Throttle
 		expect := func(when string, want bool) {
 			got := false
 			if p.Do(func() { got = true }); got != want {

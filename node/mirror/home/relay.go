@@ -161,7 +161,7 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 
 // relayedHeader returns the header for the node. It names the client, so that the node's address filter applies to the client as well.
 func relayedHeader(r *http.Request) http.Header {
-	client, _, _ := net.SplitHostPort(r.RemoteAddr) // the gate has admitted it
+	client, _, _ := net.SplitHostPort(r.RemoteAddr) // the address filter has admitted it
 	h := http.Header{access.RelayHeader: {client}, "X-Forwarded-For": {client}}
 	for _, name := range requestHeaders {
 		if values := r.Header.Values(name); values != nil {

@@ -58,7 +58,7 @@ func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 	}
 	l := New(cfg)
 	l.nodes.first.Store(0)
-	shared := route.NewShared(route.Config{Gate: trusttest.Must(access.NewGate([]string{"0.0.0.0/0"}, 0, 0)), Clock: time.Now})
+	shared := route.NewShared(route.Config{AddressFilter: trusttest.Must(access.NewAddressFilter([]string{"0.0.0.0/0"}, 0, 0)), Clock: time.Now})
 	return httpapi.New(httpapi.Config{Shared: shared, Routes: l.Routes(shared), Tokens: access.NewTokens(nil), Logger: cfg.Logger})
 }
 

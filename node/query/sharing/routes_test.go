@@ -121,7 +121,7 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 func TestSharingRefusesInItsDialect(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
 		withSharing(c)
-		c.Gate = apitest.Gate(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
+		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0.001, 3)
 	})
 	for _, c := range []struct {
 		operation string

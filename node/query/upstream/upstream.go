@@ -48,7 +48,7 @@ type Store struct {
 
 	tokenFile *keyfile.Secret
 	token     atomic.Pointer[string]
-	pace      reload.Pace
+	throttle  reload.Throttle
 }
 
 // Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
@@ -60,7 +60,7 @@ func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
 		s.dialect = dialect.CertShare
 	}
 	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, guard)
-	s.pace.Start()
+	s.throttle.Start()
 	if err := s.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading the store's token: %w", err)
 	}
@@ -111,7 +111,7 @@ func (s *Store) loadToken() error {
 // currentToken reloads the file at most once a second. While it is unreadable, the previous token stays in use.
 func (s *Store) currentToken() string {
 	if s.tokenFile != nil {
-		s.pace.Do(func() { _ = s.loadToken() })
+		s.throttle.Do(func() { _ = s.loadToken() })
 	}
 	return *s.token.Load()
 }

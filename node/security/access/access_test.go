@@ -104,9 +104,9 @@ func TestNobodyWithoutSettings(t *testing.T) {
 	}
 }
 
-func TestGate(t *testing.T) {
+func TestAddressFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, err := NewGate([]string{"127.0.0.0/8", "::1/128"}, 2, 3)
+		g, err := NewAddressFilter([]string{"127.0.0.0/8", "::1/128"}, 2, 3)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,10 +142,10 @@ func TestGate(t *testing.T) {
 	})
 }
 
-// TestGateIPv6 checks that a network shares one rate limit, while the address filter uses the full address.
-func TestGateIPv6(t *testing.T) {
+// TestAddressFilterIPv6 checks that a network shares one rate limit, while the address filter uses the full address.
+func TestAddressFilterIPv6(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, err := NewGate([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, 2, 3)
+		g, err := NewAddressFilter([]string{"2001:db8:1::/48", "2001:db8:2::5/128"}, 2, 3)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -38,8 +38,8 @@ func TestMirrorEntries(t *testing.T) {
 	}
 }
 
-func TestGateChecksBothMirrorAndClient(t *testing.T) {
-	gate, _ := NewGate([]string{"10.0.0.0/8"}, 0, 0)
+func TestAddressFilterChecksBothMirrorAndClient(t *testing.T) {
+	filter, _ := NewAddressFilter([]string{"10.0.0.0/8"}, 0, 0)
 	for _, c := range []struct {
 		from, client string
 		want         int
@@ -47,7 +47,7 @@ func TestGateChecksBothMirrorAndClient(t *testing.T) {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.RemoteAddr = c.from
 		r.Header.Set(RelayHeader, c.client)
-		if got := gate.Admit(r); got != c.want {
+		if got := filter.Admit(r); got != c.want {
 			t.Errorf("Admit(from %s for %q) = %d, want %d", c.from, c.client, got, c.want)
 		}
 	}

@@ -28,7 +28,7 @@ func (p Proxies) Contains(address string) bool {
 
 // Resolve returns r unless it comes from a trusted proxy. Otherwise it returns a copy whose RemoteAddr is the client: the last address in
 // X-Forwarded-For that is not a trusted proxy. The client may have forged everything before that. If the address is malformed, so is
-// RemoteAddr, and a Gate rejects the request. Without the header, the proxy itself is the client.
+// RemoteAddr, and an AddressFilter rejects the request. Without the header, the proxy itself is the client.
 func (p Proxies) Resolve(r *http.Request) *http.Request {
 	if len(p) == 0 || !p.Contains(r.RemoteAddr) {
 		return r
@@ -100,6 +100,6 @@ func SecureContext(r *http.Request) bool {
 	return HTTPS(r) || addr.IsLoopback() || strings.HasSuffix("."+host, ".localhost")
 }
 
-// RelayHeader names the client of a request that a mirror has passed on. A Gate admits the request only if it allows both the mirror and
+// RelayHeader names the client of a request that a mirror has passed on. An AddressFilter admits the request only if it allows both the mirror and
 // that client. The header can only take a right away, so it needs no proof.
 const RelayHeader = "Hutong-Relayed-For"

@@ -28,10 +28,10 @@ type Config struct {
 
 // Files holds the latest usable pair of certificate and key. It is safe for concurrent use.
 type Files struct {
-	cfg  Config
-	key  *keyfile.Secret
-	pair atomic.Pointer[tls.Certificate]
-	pace reload.Pace
+	cfg      Config
+	key      *keyfile.Secret
+	pair     atomic.Pointer[tls.Certificate]
+	throttle reload.Throttle
 }
 
 // Open reads the files. It accepts an expired certificate, so that the node still starts and votes in its cluster.
@@ -40,7 +40,7 @@ func Open(cfg Config) (*Files, error) {
 	if err := f.load(); err != nil {
 		return nil, err
 	}
-	f.pace.Start()
+	f.throttle.Start()
 	return f, nil
 }
 
@@ -63,7 +63,7 @@ func (f *Files) Deadline(own trust.Province) expiry.Deadline {
 }
 
 func (f *Files) current() *tls.Certificate {
-	f.pace.Do(func() {
+	f.throttle.Do(func() {
 		if err := f.load(); err != nil {
 			f.cfg.Logger.Error("https.pem or its key is unusable; the previous certificate stays in use", "error", err)
 		}

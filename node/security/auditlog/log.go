@@ -118,7 +118,7 @@ func (l *Log) Add(e Entry) {
 	defer l.mu.Unlock()
 	if l.admit(&e, size) {
 		if l.enqueue(&e, size); l.next.bytes > maxQueued/16 && !l.state.Unwritable {
-			l.hurry()
+			l.requestFlush()
 		}
 	}
 }
@@ -174,7 +174,7 @@ func (l *Log) submit(e *Entry) (g *group, writable bool) {
 	if l.enqueue(e, size); l.state.Unwritable {
 		return nil, false
 	}
-	l.hurry()
+	l.requestFlush()
 	return l.next, true
 }
 
@@ -207,7 +207,7 @@ func (l *Log) enqueue(e *Entry, size int) {
 	g.entries, g.bytes, g.named = append(g.entries, *e), g.bytes+size+queuedBytes, g.named || e.Who != ""
 }
 
-func (l *Log) hurry() {
+func (l *Log) requestFlush() {
 	select {
 	case l.wake <- struct{}{}:
 	default:

@@ -66,8 +66,8 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	// Now returns the time at which certificates must be in force. Nil means time.Now.
 	Now func() time.Time
-	// Turn, if set, runs before each use of a key by a server, and done after it. It may wait until ctx ends. An error ends the handshake.
-	Turn func(ctx context.Context, remote net.Addr) (done func(), err error)
+	// AcquireKey, if set, runs before each use of a key by a server, and done after it. It may wait until ctx ends. An error ends the handshake.
+	AcquireKey func(ctx context.Context, remote net.Addr) (done func(), err error)
 	// Failed, if set, receives the error of each failed handshake. An http.Server would drop it.
 	Failed func(remote net.Addr, err error)
 }

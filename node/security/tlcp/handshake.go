@@ -160,8 +160,8 @@ func (h *handshake) signedParameters(encrypt *certs.Certificate) []byte {
 
 // withKey calls use, which needs a private key, in the peer's turn.
 func (h *handshake) withKey(use func() ([]byte, error)) ([]byte, error) {
-	if !h.client && h.config.Turn != nil {
-		done, err := h.config.Turn(h.ctx, h.RemoteAddr())
+	if !h.client && h.config.AcquireKey != nil {
+		done, err := h.config.AcquireKey(h.ctx, h.RemoteAddr())
 		if err != nil {
 			return nil, err
 		}

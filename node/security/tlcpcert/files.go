@@ -67,13 +67,13 @@ type Config struct {
 
 // Files provides the latest usable content of the files. It is safe for concurrent use.
 type Files struct {
-	cfg     Config
-	turns   *limit.Queue
-	content atomic.Pointer[content]
-	pace    reload.Pace
-	watch   *reload.Watch // owned by the check that pace admits
-	waiting bool          // for the signature of the CA file; likewise
-	retry   time.Time     // when to read unchanged files again, because the key server was unavailable; likewise
+	cfg      Config
+	turns    *limit.Queue
+	content  atomic.Pointer[content]
+	throttle reload.Throttle
+	watch    *reload.Watch // owned by the check that throttle admits
+	waiting  bool          // for the signature of the CA file; likewise
+	retry    time.Time     // when to read unchanged files again, because the key server was unavailable; likewise
 }
 
 type content struct {
@@ -97,7 +97,7 @@ func Open(cfg Config) (*Files, error) {
 	if err := f.CheckValidity(); err != nil {
 		cfg.Logger.Error("peers reject the TLCP certificates; new ones are loaded without a restart", "error", err)
 	}
-	f.pace.Start()
+	f.throttle.Start()
 	return f, nil
 }
 
@@ -143,7 +143,7 @@ func certificatesOf(id *tlcp.Identity) []*certs.Certificate {
 }
 
 func (f *Files) current() *content {
-	f.pace.Do(f.refresh)
+	f.throttle.Do(f.refresh)
 	return f.content.Load()
 }
 

@@ -22,7 +22,7 @@ func (f *Files) ClientConfig() *tlcp.Config {
 		return nil
 	}
 	return &tlcp.Config{
-		Identity: f.Identity, Authorities: f.Authorities, Turn: f.turn,
+		Identity: f.Identity, Authorities: f.Authorities, AcquireKey: f.acquireKey,
 		OneClientCertificate: f.cfg.OneClientCertificate, SignMessages: f.cfg.SignMessages,
 	}
 }
@@ -64,8 +64,8 @@ const (
 
 var errFlood = errors.New("too many TLCP handshakes from one address")
 
-// turn implements tlcp.Config.Turn.
-func (f *Files) turn(ctx context.Context, remote net.Addr) (done func(), err error) {
+// acquireKey implements tlcp.Config.AcquireKey.
+func (f *Files) acquireKey(ctx context.Context, remote net.Addr) (done func(), err error) {
 	address, _ := netip.ParseAddrPort(remote.String()) // all other kinds count as one address
 	from := subscriber.Of(address.Addr())
 	if f.turns.Waiting(from) >= maxWaiting {

@@ -140,7 +140,9 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		}
 	}
 	*log = fakeAudit{}
-	w.FrontWith(t, func(c *apitest.Config) { c.Audit, c.Gate = log, apitest.Gate(t, []string{"10.0.0.0/8"}, 0, 0) }).Send(revoke)
+	w.FrontWith(t, func(c *apitest.Config) {
+		c.Audit, c.AddressFilter = log, apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 0, 0)
+	}).Send(revoke)
 	if !slices.Equal(log.calls, []string{"add//403"}) {
 		t.Errorf("a forbidden address left %q", log.calls)
 	}

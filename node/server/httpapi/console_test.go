@@ -21,7 +21,9 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 		{"203.0.113.7/32", "/console/", "text/html", http.StatusForbidden, "html"},
 		{"203.0.113.7/32", "/v1/node", "text/html", http.StatusForbidden, "json"},
 	} {
-		f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Console, c.Gate = console.New(), apitest.Gate(t, []string{row.allow}, 0, 0) })
+		f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+			c.Console, c.AddressFilter = console.New(), apitest.AddressFilter(t, []string{row.allow}, 0, 0)
+		})
 		w := f.Send(apitest.Request{Method: http.MethodGet, Path: row.path, Header: http.Header{"Accept": {row.accept}}})
 		if media := w.Header().Get("Content-Type"); w.Code != row.status || !strings.Contains(media, row.media) {
 			t.Errorf("%v: got %d %s", row, w.Code, media)

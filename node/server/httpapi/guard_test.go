@@ -23,7 +23,9 @@ import (
 )
 
 func TestAddresses(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Gate = apitest.Gate(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0) })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		c.AddressFilter = apitest.AddressFilter(t, []string{"10.1.0.0/16", "fd00::/8"}, 0, 0)
+	})
 	for _, c := range []struct {
 		from string
 		want int
@@ -46,7 +48,7 @@ func TestAddresses(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Gate = apitest.Gate(t, []string{"0.0.0.0/0"}, 0.001, 2) })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, 0.001, 2) })
 	from := func(address string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
 		r.RemoteAddr = address

@@ -148,7 +148,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r = s.proxies.Resolve(r)
-	switch s.shared.Gate.Admit(r) {
+	switch s.shared.AddressFilter.Admit(r) {
 	case http.StatusForbidden:
 		s.shared.Usage.Failed(http.StatusForbidden)
 		s.guard.Refused(r, "address-filter", http.StatusForbidden)

@@ -88,7 +88,7 @@ func TestSessionCookie(t *testing.T) {
 
 func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
-		c.Proxies, c.Gate = recorderProxy, apitest.Gate(t, []string{"10.0.0.0/8"}, 1e-6, 1)
+		c.Proxies, c.AddressFilter = recorderProxy, apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 1e-6, 1)
 	})
 	for _, c := range []struct {
 		client string

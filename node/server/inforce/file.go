@@ -54,7 +54,7 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 	if s.started, err = s.configure(first.Document); err != nil {
 		return nil, fmt.Errorf("%w, then install a bundle of `hutong province pack` here", err)
 	}
-	if s.Gate, err = access.NewGate(s.started.API.Allow, 0, 0); err != nil {
+	if s.AddressFilter, err = access.NewAddressFilter(s.started.API.Allow, 0, 0); err != nil {
 		return nil, err
 	}
 	first.Config = s.started

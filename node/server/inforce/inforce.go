@@ -49,8 +49,8 @@ type Snapshot struct {
 
 // A Store holds the settings in force. It is safe for concurrent use.
 type Store struct {
-	Tokens *access.Tokens
-	Gate   *access.Gate
+	Tokens        *access.Tokens
+	AddressFilter *access.AddressFilter
 
 	base, started *config.Config // without shared settings, and with those of the start
 	pin           settings.Pin   // its key is nil without settingsKey
@@ -209,7 +209,7 @@ func (s *Store) apply(next *Snapshot) {
 	next.Stamp.Number, next.Stamp.Digest, next.Stamp.Removals = d.Number, d.Digest, digestOfRemoved(d.Access, next.Access)
 	next.Since, next.Replaced = s.now(), make(chan struct{})
 	s.Tokens.Set(access.Source{Number: d.Number, Digest: d.Digest, MachineTokensOnly: a.MachineTokensOnly}, next.Access)
-	_ = s.Gate.Set(a.Allow, a.Rate.PerSecond, a.Rate.Burst) // package config has checked the ranges
+	_ = s.AddressFilter.Set(a.Allow, a.Rate.PerSecond, a.Rate.Burst) // package config has checked the ranges
 	close(s.current.Swap(next).Replaced)
 }
 

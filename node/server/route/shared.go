@@ -13,29 +13,29 @@ import (
 
 // Config holds the dependencies that all routes of a server have in common.
 type Config struct {
-	Node        string
-	Province    trust.Province
-	Reader      Reader
-	Consistency Consistency
-	HeadKeys    []*sm2sig.PrivateKey // sign receipts; may be nil
-	SubjectKeys registry.SubjectKeys // may be nil
-	Gate        *access.Gate
-	Usage       *Usage // may be nil
-	Audit       Audit  // nil disables the audit log
-	Clock       func() time.Time
-	Fresh       func() bool // decides Shared.Fresh; nil means always
+	Node          string
+	Province      trust.Province
+	Reader        Reader
+	Consistency   Consistency
+	HeadKeys      []*sm2sig.PrivateKey // sign receipts; may be nil
+	SubjectKeys   registry.SubjectKeys // may be nil
+	AddressFilter *access.AddressFilter
+	Usage         *Usage // may be nil
+	Audit         Audit  // nil disables the audit log
+	Clock         func() time.Time
+	Fresh         func() bool // decides Shared.Fresh; nil means always
 }
 
 // Shared is what the handlers of one server share. They only read its fields.
 type Shared struct {
-	Node     string
-	Province trust.Province
-	Source   Source
-	Keys     Keyring
-	HeadKeys []*sm2sig.PrivateKey // may be nil
-	Gate     *access.Gate
-	Usage    *Usage // may be nil
-	Audit    Audit  // may be nil
+	Node          string
+	Province      trust.Province
+	Source        Source
+	Keys          Keyring
+	HeadKeys      []*sm2sig.PrivateKey // may be nil
+	AddressFilter *access.AddressFilter
+	Usage         *Usage // may be nil
+	Audit         Audit  // may be nil
 
 	// The memory of bodies in flight: of requests with a token, of signed lists, and of credentials to verify or look up.
 	TokenBodies, ListBodies, VerifyBodies *BodyQuota
@@ -62,7 +62,7 @@ const freshnessLifetime = 100 * time.Millisecond
 func NewShared(cfg Config) *Shared {
 	s := &Shared{
 		Node: cfg.Node, Province: cfg.Province, Source: Source{cfg.Reader, cfg.Consistency}, Keys: Keyring{cfg.SubjectKeys},
-		HeadKeys: cfg.HeadKeys, Gate: cfg.Gate, Usage: cfg.Usage, Audit: cfg.Audit, clock: cfg.Clock, isFresh: cfg.Fresh,
+		HeadKeys: cfg.HeadKeys, AddressFilter: cfg.AddressFilter, Usage: cfg.Usage, Audit: cfg.Audit, clock: cfg.Clock, isFresh: cfg.Fresh,
 		TokenBodies:  NewBodyQuota(maxTokenBodies, maxTokenBodies/4),
 		ListBodies:   NewBodyQuota(maxListBodies, maxListBodies/4),
 		VerifyBodies: QuotaWithinMemory(maxVerifyBodies),

@@ -84,13 +84,15 @@ func Open(t testing.TB) *World {
 	return shared
 }
 
-// Everybody returns a gate that admits all addresses without a rate limit.
-func Everybody(t testing.TB) *access.Gate { return Gate(t, []string{"0.0.0.0/0", "::/0"}, 0, 0) }
+// Everybody returns a filter that admits all addresses without a rate limit.
+func Everybody(t testing.TB) *access.AddressFilter {
+	return AddressFilter(t, []string{"0.0.0.0/0", "::/0"}, 0, 0)
+}
 
-// Gate returns a gate that admits the given networks at a rate. A rate of 0 means no limit.
-func Gate(t testing.TB, allow []string, perSecond float64, burst int) *access.Gate {
+// AddressFilter returns a filter that admits the given networks at a rate. A rate of 0 means no limit.
+func AddressFilter(t testing.TB, allow []string, perSecond float64, burst int) *access.AddressFilter {
 	t.Helper()
-	g, err := access.NewGate(allow, perSecond, burst)
+	g, err := access.NewAddressFilter(allow, perSecond, burst)
 	if err != nil {
 		t.Fatal(err)
 	}

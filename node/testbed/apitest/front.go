@@ -57,10 +57,10 @@ type Front struct {
 }
 
 func configOf(p *sample.Province, tokens *access.Tokens, log *slog.Logger) Config {
-	everybody := trusttest.Must(access.NewGate([]string{"0.0.0.0/0", "::/0"}, 0, 0))
+	everybody := trusttest.Must(access.NewAddressFilter([]string{"0.0.0.0/0", "::/0"}, 0, 0))
 	return Config{
 		sharedConfig: route.Config{
-			Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, Gate: everybody, Usage: route.NewUsage(nil), Clock: time.Now,
+			Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, AddressFilter: everybody, Usage: route.NewUsage(nil), Clock: time.Now,
 		},
 		serverConfig: httpapi.Config{Tokens: tokens, Logger: log},
 		Issuing:      issuing.Config{StatusLog: p.Registry, Heartbeats: p.Registry},

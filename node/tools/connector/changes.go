@@ -17,7 +17,7 @@ import (
 // Apply treats the source as a list of changes that a person states. It sends those that the log lacks, so it may be repeated. It leaves
 // other licences alone, and sends no issuer heartbeat.
 func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
-	err := again(func() error {
+	err := retryIfLogChanged(func() error {
 		if _, err := c.catchUp(ctx); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 		}
 		return nil
 	}
-	if out.Hold, err = c.guardChanges(in, each); err != nil {
+	if out.Hold, err = c.limitStatedChanges(in, each); err != nil {
 		return out, err
 	}
 	out.Reported, err = o.writeReport(func(report reporter) error {
@@ -97,8 +97,8 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	return out, err
 }
 
-// guardChanges returns the change that must wait for a person, or nil. Its code depends only on the rows, so it outlasts an interruption.
-func (c *Connector) guardChanges(in *reading, each func(func(*row, *statuslog.Event, Problem) error) error) (*Hold, error) {
+// limitStatedChanges returns the change that must wait for a person, or nil. Its code depends only on the rows, so it outlasts an interruption.
+func (c *Connector) limitStatedChanges(in *reading, each func(func(*row, *statuslog.Event, Problem) error) error) (*Hold, error) {
 	var t pendingCounts
 	var encoded []byte
 	sum := sm3.New()
@@ -106,7 +106,7 @@ func (c *Connector) guardChanges(in *reading, each func(func(*row, *statuslog.Ev
 		encoded = r.appendTo(encoded[:0])
 		sum.Write(encoded)
 		if r.since = 1; r.key.kind() != statuslog.KindIssuance && (e != nil || r.key.kind() == 0) {
-			t.add(r, effectOf(r, e), p, &Allowance{})
+			t.add(r, effectOf(r, e), p, &ChangeBudget{})
 		}
 		return nil
 	})

@@ -14,7 +14,7 @@ import (
 var errDamaged = errors.New("the state directory is damaged; remove it, and the next run reads the log and the table again")
 
 func (r *row) flags() [10]*bool {
-	return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.turned, &r.affirms, &r.byDigest, &r.stated, &r.lower, &r.local, &r.pins}
+	return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.stated, &r.lower, &r.local, &r.pins}
 }
 
 func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.word, &r.links} }

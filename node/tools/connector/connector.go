@@ -112,7 +112,7 @@ func Open(cfg Config) (*Connector, error) {
 
 // Close ends a running comparison and unlocks the state directory.
 func (c *Connector) Close() error {
-	c.abandon()
+	c.cancelComparison()
 	err := c.store.db.Close()
 	if c.original != nil {
 		err = errors.Join(err, os.RemoveAll(c.dir), c.original.db.Close())
@@ -183,17 +183,17 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 // Pass treats the source as the whole table. It reads it, sends what the log lacks, and sends an issuer heartbeat if one is due and nothing is
 // held back. The first pass compares the whole table. Later ones follow changes, and compare in the background.
 func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
-	err := again(func() error { return c.pass(ctx) })
+	err := retryIfLogChanged(func() error { return c.pass(ctx) })
 	if c.outcome.Sent, c.outcome.Statuses = c.total, c.statuses; c.compared != nil {
 		c.outcome.Rows = c.compared.count
 	}
 	return c.outcome, err
 }
 
-// again repeats an attempt that another writer of the authority has overtaken. Each repetition has less to send.
-func again(attempt func() error) (err error) {
+// retryIfLogChanged repeats an attempt that another writer of the authority has overtaken. Each repetition has less to send.
+func retryIfLogChanged(attempt func() error) (err error) {
 	for range 100 {
-		if err = attempt(); !errors.Is(err, errMoved) {
+		if err = attempt(); !errors.Is(err, errLogChanged) {
 			break
 		}
 	}
@@ -221,7 +221,7 @@ func (c *Connector) pass(ctx context.Context) error {
 		}
 	}
 	if c.compared == nil { // the log has lost its past meanwhile
-		return errMoved
+		return errLogChanged
 	}
 	asOf := c.compared.AsOf // a later read of changes misses deleted rows, late commits and updates that leave the time alone
 	if c.unsettled || c.failed || c.cfg.DryRun || c.authority.Interval == 0 || asOf.Sub(c.signed) < c.within(time.Minute, 4) {
@@ -233,7 +233,7 @@ func (c *Connector) pass(ctx context.Context) error {
 // refresh brings the copy of the table up to date.
 func (c *Connector) refresh(ctx context.Context) error {
 	if c.compared == nil || !c.compared.Follows {
-		c.abandon()
+		c.cancelComparison()
 		whole, err := c.compare(ctx, c.authority)
 		if err == nil {
 			err = c.useComparison(ctx, whole)
@@ -244,12 +244,12 @@ func (c *Connector) refresh(ctx context.Context) error {
 		c.since = whole.since(0)
 		return nil
 	}
-	if err := c.tend(ctx); err != nil {
+	if err := c.pollComparison(ctx); err != nil {
 		return err
 	}
 	changes, err := c.read(ctx, c.authority, c.since, true)
 	if err == nil {
-		err = c.absorb(ctx, changes, false)
+		err = c.storeRows(ctx, changes, false)
 	}
 	if err != nil {
 		return err
@@ -265,7 +265,7 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 		whole.rows.close()
 		return unmappedError(whole.unmapped)
 	}
-	if err := c.absorb(ctx, whole, true); err != nil {
+	if err := c.storeRows(ctx, whole, true); err != nil {
 		return err
 	}
 	if s := c.store; whole.count > 0 && s.Emptied != 0 {
@@ -284,8 +284,8 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 	return nil
 }
 
-// tend starts a comparison in the background if one is due, and accepts one that has ended.
-func (c *Connector) tend(ctx context.Context) error {
+// pollComparison starts a comparison in the background if one is due, and accepts one that has ended.
+func (c *Connector) pollComparison(ctx context.Context) error {
 	r := c.running
 	if r == nil {
 		if a := c.authority; time.Since(c.compared.ended) >= c.betweenComparisons() || a != c.compared.authority {
@@ -329,8 +329,8 @@ func (c *Connector) betweenComparisons() time.Duration {
 	return min(max(100*c.compared.took, 10*c.cfg.Poll), longest)
 }
 
-// abandon ends the comparison in the background, if there is one.
-func (c *Connector) abandon() {
+// cancelComparison ends the comparison in the background, if there is one.
+func (c *Connector) cancelComparison() {
 	if r := c.running; r != nil {
 		r.cancel()
 		if <-r.done; r.result != nil {

@@ -193,7 +193,7 @@ func restored(o *office) {
 	o.wantReport("by-person", "final", "missing", "older")
 
 	must(0, os.RemoveAll(o.cfg.Dir))
-	o.sql("UPDATE $T SET changed = %s WHERE n = 1", longAgo)
+	o.sql("UPDATE $T SET changed = %s WHERE n = 1", unknownTime)
 	o.once(0, false)
 	o.wantReport("by-person", "final", "older")
 }
@@ -236,7 +236,7 @@ func zones(o *office) {
 	if o.mySQL() {
 		zoned = "timestamp NULL"
 	}
-	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = %s, changed = %[2]s", zoned, longAgo)
+	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = %s, changed = %[2]s", zoned, unknownTime)
 	for n, column := range []string{"zoned", "changed"} {
 		o.database.Query = "SELECT id AS identifier, zt AS status, " + column + " AS effective FROM " + o.table
 		o.sql("UPDATE $T SET zt = '吊销' WHERE n = %d", n)

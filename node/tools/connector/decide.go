@@ -39,7 +39,7 @@ func merge(group []row) row {
 		r.affirms, r.pins = r.affirms || group[i].affirms, r.pins || group[i].pins
 	}
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
-		r.status, r.flaw, r.at = statuslog.StatusOther, Twice, longAgo
+		r.status, r.flaw, r.at = statuslog.StatusOther, Twice, unknownTime
 	}
 	return r
 }
@@ -83,18 +83,18 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		if r.at > last.at && !r.undated && !r.flaw.hidesStatus() && r.status != statuslog.StatusValid && !r.status.Final() {
 			r.before = max(r.before, r.at)
 		}
-		r.status, r.at, r.undated, r.turned, r.batch = last.status, last.at, last.undated, last.turned, last.batch
+		r.status, r.at, r.undated, r.afterAdverse, r.batch = last.status, last.at, last.undated, last.afterAdverse, last.batch
 	default:
 		r.before, r.batch = max(last.before, last.at), last.batch
 		// The same time may return if a word gets mapped, or if r is from a comparison that began before the licence became valid.
-		if last.flaw.hidesStatus() || last.status == statuslog.StatusValid && longAgo < r.at && r.at < last.at {
+		if last.flaw.hidesStatus() || last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at {
 			r.before = max(last.before, last.at-1)
 		}
-		r.turned = settled != nil && settled.status != statuslog.StatusValid && settled.status != statuslog.StatusOther
+		r.afterAdverse = settled != nil && settled.status != statuslog.StatusValid && settled.status != statuslog.StatusOther
 		return r, true
 	}
 	if last.missing || r.flaw != last.flaw || r.key.kind() == 0 && r.spelling > last.spelling ||
-		r.status == statuslog.StatusValid && r.expires != last.expires { // the guard must see it
+		r.status == statuslog.StatusValid && r.expires != last.expires { // the mass-change limit must see it
 		return r, true
 	}
 	r.since = last.since
@@ -103,8 +103,8 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		r.version != last.version || r.lower != last.lower || r.local != last.local || r.pins != last.pins || !slices.Equal(r.other, last.other)
 }
 
-// forgotten reports whether a missing row concerns no licence that could still pass.
-func (r *row) forgotten(now trust.Time) bool {
+// obsolete reports whether a missing row concerns no licence that could still pass.
+func (r *row) obsolete(now trust.Time) bool {
 	return r.missing && (r.key.kind() == 0 || !r.expires.IsZero() && r.expires < now)
 }
 
@@ -121,13 +121,13 @@ func (h *history) state() statuslog.State {
 
 // decide returns the event that brings the log into line with a row of a table, or nil, and the row's line in the report, or 0.
 func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
-	if r.forgotten(now) {
+	if r.obsolete(now) {
 		return nil, 0
 	}
 	s, want, problem := h.state(), *r, r.flaw
 	if r.missing {
 		problem = Missing
-	} else if r.status == statuslog.StatusValid && h.opposed(s) {
+	} else if r.status == statuslog.StatusValid && h.adverseUnderOtherName(s) {
 		problem = ByPerson
 	}
 	reaches, corrects := reach(r, &h, s)
@@ -171,7 +171,7 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 		return Older
 	case r.effective > now.Add(clockSlack):
 		return NotYet
-	case !fromConnector(e) && (!r.turned || at < e.Recorded):
+	case !fromConnector(e) && (!r.afterAdverse || at < e.Recorded):
 		return ByPerson
 	case !fromConnector(e), aboutRow(e):
 	case e.Status != statuslog.StatusOther && at < e.Effective:

@@ -62,7 +62,7 @@ func play(t *testing.T, story string) string {
 		if e, problem = decide(&r, h, now); e != nil {
 			entry.Event = *e
 			h.entries = append(h.entries, entry)
-			if again, _ := decide(&r, h, now); again != nil {
+			if retryIfLogChanged, _ := decide(&r, h, now); retryIfLogChanged != nil {
 				t.Errorf("%s: step %d is sent twice", story, i)
 			}
 		}
@@ -243,7 +243,7 @@ func TestSorter(t *testing.T) {
 	s, want := &sorter{dir: t.TempDir()}, map[key][]row{}
 	defer s.close()
 	for i := range 3000 {
-		r := row{key: keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))), name: strings.Repeat("n", i%500), at: int64(i), turned: i%2 == 0}
+		r := row{key: keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))), name: strings.Repeat("n", i%500), at: int64(i), afterAdverse: i%2 == 0}
 		r.key[0] %= 4 // so that buffers fill
 		r.subjects = []trust.Subject{r.key.subject()}
 		if want[r.key] = append(want[r.key], r); s.add(&r) != nil {

@@ -26,14 +26,14 @@ func spellings(o *office) {
 	twin(0, "吊销")
 	twin(1, "暂扣")
 	o.set("暂扣", "n IN (1, 2, 4)")
-	o.sql("UPDATE $T SET changed = %s", longAgo)
+	o.sql("UPDATE $T SET changed = %s", unknownTime)
 	o.cfg.Poll = time.Hour // no comparison follows the first
 	c, done := o.open()
 	must(c.Pass(o.Context()))
 	twin(2, "正常")
 	twin(3, "暂扣")
 	must(c.Pass(o.Context()))
-	o.sql("UPDATE $T SET changed = %s WHERE n = 503", longAgo) // as if a minute had passed
+	o.sql("UPDATE $T SET changed = %s WHERE n = 503", unknownTime) // as if a minute had passed
 	o.set("正常", "n IN (0, 1, 3, 4)")
 	must(c.Pass(o.Context()))
 	o.want("other suspended suspended suspended valid")
@@ -102,7 +102,7 @@ func restoredInPlace(o *office) {
 	o.once(1, false)
 	o.set("吊销", "n >= 60")
 	o.once(0, true)
-	o.sql("UPDATE $T SET zt = '正常', changed = %s", longAgo)
+	o.sql("UPDATE $T SET zt = '正常', changed = %s", unknownTime)
 	o.once(0, false)
 	o.wantReport("older")
 	dropped := string(must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile))))

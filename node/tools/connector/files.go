@@ -16,7 +16,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
+	"github.com/hutong-project/hutong/node/tools/connector/signedranges"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
@@ -30,7 +30,7 @@ import (
 
 // namedFile is what a row of the source says about a sealed file.
 type namedFile struct {
-	ownfiles.File
+	signedranges.File
 	name     string         // for the report
 	earlier  []trust.Digest // all ranges that were ever read at its path
 	bad      bool           // it is not there as it was issued; File is what is left, or what was there before
@@ -134,7 +134,7 @@ func decodeContent(text string) string {
 type fileNote struct {
 	_     struct{} `cbor:",toarray"`
 	Stamp string   // the size and modification time at which Last was read; empty if it was not whole
-	Last  ownfiles.File
+	Last  signedranges.File
 	All   []trust.Digest
 }
 

@@ -98,17 +98,17 @@ func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 	return reaches, links
 }
 
-// opposed reports whether a person has stated something against the licence under its other name only. s is the state under this name.
-func (h *history) opposed(s statuslog.State) bool {
+// adverseUnderOtherName reports whether a person has stated something against the licence under its other name only. s is the state under this name.
+func (h *history) adverseUnderOtherName(s statuslog.State) bool {
 	o := h.other
 	return o.Entry != nil && o.Status != statuslog.StatusValid && o.Status != statuslog.StatusSuperseded && !fromConnector(o.Entry) &&
 		(s.Status == statuslog.StatusValid || fromConnector(s.Entry))
 }
 
-// notice is how long before its end a licence gets that end in the log. Far ends would cost an event for every licence.
-const notice trust.Time = 24 * 3600
+// expiryLead is how long before its end a licence gets that end in the log. Far ends would cost an event for every licence.
+const expiryLead trust.Time = 24 * 3600
 
-func due(end, now trust.Time) bool { return !end.IsZero() && end <= now+notice }
+func due(end, now trust.Time) bool { return !end.IsZero() && end <= now+expiryLead }
 
 func ended(end, now trust.Time) bool { return !end.IsZero() && end <= now+1 }
 

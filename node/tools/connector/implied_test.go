@@ -269,7 +269,7 @@ func versions(o *office) {
 	must(c.Pass(o.Context()))
 	o.sql("INSERT INTO $T VALUES (0, '%s', '正常', CURRENT_TIMESTAMP(6))", o.version(0, 2))
 	must(c.Pass(o.Context()))
-	o.sql("UPDATE $T SET changed = %s", longAgo)
+	o.sql("UPDATE $T SET changed = %s", unknownTime)
 	o.set("注销", fmt.Sprintf("id = '%s'", o.id(0)))
 	must(c.Pass(o.Context()))
 	done()

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/server/route"
-	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
+	"github.com/hutong-project/hutong/node/tools/connector/signedranges"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -29,7 +29,7 @@ type authority struct {
 	anchors  []list.Anchor
 	listed   map[string]bool         // the codes of the province's authorities
 	keys     []*statuslog.SubjectKey // the current one first
-	files    *ownfiles.Reader
+	files    *signedranges.Reader
 }
 
 // retryTimeout is how long one request is repeated while the node responds with 429 or 503.
@@ -65,11 +65,11 @@ func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
 			return news, fmt.Errorf("reading the authority's batches: %w", err)
 		}
 		if c.authority == nil || c.authority.list != page.TrustList {
-			if err := c.meet(ctx, page.Province, page.TrustList); err != nil {
+			if err := c.loadAuthority(ctx, page.Province, page.TrustList); err != nil {
 				return news, err
 			}
 		}
-		if err := c.keep(&page); err != nil {
+		if err := c.storePage(&page); err != nil {
 			return news, err
 		}
 		if news = news || page.Reset != "" || len(page.Batches) > 0; !page.More {
@@ -78,8 +78,8 @@ func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
 	}
 }
 
-// keep stores a page together with its cursor.
-func (c *Connector) keep(page *api.OwnBatches) error {
+// storePage stores a page together with its cursor.
+func (c *Connector) storePage(page *api.OwnBatches) error {
 	if page.Next == c.store.Cursor && page.Reset == "" {
 		return nil
 	}
@@ -115,8 +115,8 @@ func (c *Connector) keep(page *api.OwnBatches) error {
 	return err
 }
 
-// meet learns who the authority is under a trust list.
-func (c *Connector) meet(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
+// loadAuthority learns who the authority is under a trust list.
+func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
 	node, token := c.cfg.Node, c.cfg.Token
 	a := &authority{province: province, list: digest, listed: map[string]bool{}}
 	if a.AuthorityProfile, err = ask(ctx, c, func() (api.AuthorityProfile, error) { return node.Profile(ctx, token) }); err != nil {
@@ -132,7 +132,7 @@ func (c *Connector) meet(ctx context.Context, province trust.Province, digest tr
 	if err != nil {
 		return err
 	}
-	a.anchors, a.files = d.Anchors, ownfiles.NewReader(d.Anchors, a.Authority)
+	a.anchors, a.files = d.Anchors, signedranges.NewReader(d.Anchors, a.Authority)
 	for i := range a.anchors {
 		a.listed[a.anchors[i].Authority] = true
 	}
@@ -193,7 +193,7 @@ func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 	})
 	if hasCode(err, "conflict") { // the log may have lost changes
 		c.authority, c.compared, c.signed = nil, nil, time.Time{}
-		return errMoved
+		return errLogChanged
 	}
 	if err != nil {
 		return fmt.Errorf("sending an issuer heartbeat: %w", err)

@@ -96,8 +96,8 @@ func (o *outbox) writeReport(fill func(reporter) error) (lines int, _ error) {
 // like those of the report, and only grows.
 const DroppedFile = "dropped.csv"
 
-// drops reports whether r takes back an adverse status that the guard has not cleared. pending and settled may be nil.
-func (a *Allowance) drops(r, pending, settled *row) bool {
+// drops reports whether r takes back an adverse status that the mass-change limit has not cleared. pending and settled may be nil.
+func (a *ChangeBudget) drops(r, pending, settled *row) bool {
 	return pending != nil && !a.clearsAdverse(pending.since) && !pending.missing && !pending.flaw.hidesStatus() &&
 		pending.status != statuslog.StatusValid && (settled == nil || settled.status != pending.status) &&
 		(r.missing || r.status == statuslog.StatusValid)

@@ -57,15 +57,15 @@ type row struct {
 	other              []trust.Subject // like subjects: of the licence's other name, or of a file's licence; nil: none
 	flaw               Problem
 
-	missing bool   // the table has lost the row; the other fields are the last that it had
-	before  int64  // the latest time of change under an earlier status, or under this one if it is adverse; only a later row lifts anything
-	batch   uint64 // the authority's last batch when the table and the log last agreed on an adverse status
-	turned  bool   // the status that was settled before this one was against the licence
-	since   uint64 // the pass that first saw this status
+	missing      bool   // the table has lost the row; the other fields are the last that it had
+	before       int64  // the latest time of change under an earlier status, or under this one if it is adverse; only a later row lifts anything
+	batch        uint64 // the authority's last batch when the table and the log last agreed on an adverse status
+	afterAdverse bool   // the status that was settled before this one was against the licence
+	since        uint64 // the pass that first saw this status
 }
 
-// longAgo is the time of a row whose time of change is empty or wrong. Such a row lifts nothing.
-const longAgo = 1
+// unknownTime is the time of a row whose time of change is empty or wrong. Such a row lifts nothing.
+const unknownTime = 1
 
 // clockSlack is how far the source's clock may be ahead.
 const clockSlack = time.Minute
@@ -103,7 +103,7 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 		r.flaw = max(r.flaw, UnknownStatus)
 	}
 	if in.Malformed {
-		r.flaw, r.at = max(r.flaw, Malformed), longAgo
+		r.flaw, r.at = max(r.flaw, Malformed), unknownTime
 	} else if p.times(in, &r); !known && len(p.unmapped) <= maxUnmapped {
 		p.unmapped[f[source.Status]] = true
 	}
@@ -263,9 +263,9 @@ func (p *parser) times(in *source.Row, r *row) {
 	}
 	switch {
 	case changed.After(latest):
-		r.at, r.flaw = longAgo, max(r.flaw, BadTime)
+		r.at, r.flaw = unknownTime, max(r.flaw, BadTime)
 	case in.Dated:
-		r.at = max(changed.UnixMicro(), longAgo)
+		r.at = max(changed.UnixMicro(), unknownTime)
 	case !effective.IsZero() && !effective.After(latest):
 		r.at = effective.UnixMicro()
 	}

@@ -22,8 +22,8 @@ type Signer interface {
 	SignHeartbeat(statuslog.Heartbeat) ([]byte, error)
 }
 
-// errMoved is returned when the log is not the one that a pass decided on. The next pass decides again.
-var errMoved = errors.New("the authority's log changed while the connector was sending; another connector may be running")
+// errLogChanged is returned when the log is not the one that a pass decided on. The next pass decides again.
+var errLogChanged = errors.New("the authority's log changed while the connector was sending; another connector may be running")
 
 // An item is an event that waits in an outbox, with its row.
 type item struct {
@@ -79,7 +79,7 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 		}
 	}
 	if news, err := c.catchUp(ctx); err != nil || news { // a proposal that was just approved is neither open nor in the copy of the log
-		return nil, cmp.Or(err, errMoved)
+		return nil, cmp.Or(err, errLogChanged)
 	}
 	return o, nil
 }
@@ -199,7 +199,7 @@ func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
 		return o.cfg.Node.PushNumbered(ctx, o.cfg.Token, in)
 	})
 	if hasCode(err, trust.WrongNumber) {
-		return errMoved
+		return errLogChanged
 	} else if err != nil {
 		return fmt.Errorf("sending batch %d: %w", o.number+1, err)
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// pendingCounts counts the pending rows that the guard has not cleared.
+// pendingCounts counts the pending rows that the mass-change limit has not cleared.
 type pendingCounts struct {
 	Counts
 	implied   int    // of Adverse, the rows that other rows imply
-	later     int    // of Adverse, the rows that the guard sees for the first time
+	later     int    // of Adverse, the rows that the mass-change limit sees for the first time
 	latest    uint64 // pass of the newest row that counts
 	undated   bool   // a row without a time lifts a status
 	backwards bool   // a row has lost its final status, as after a restore
@@ -46,7 +46,7 @@ func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 	return effectOf(r, e)
 }
 
-func (t *pendingCounts) add(r *row, does effect, problem Problem, a *Allowance) {
+func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudget) {
 	before := *t
 	if does.adverse && !a.clearsAdverse(r.since) {
 		if t.Adverse++; r.implied() {
@@ -58,24 +58,24 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *Allowance) 
 	}
 	if r.since > a.Cleared {
 		// With the prefix, the authority says that the row is right.
-		vouched := r.flaw == LowerStay && strings.HasPrefix(r.name, identifier.Verbatim)
+		declaredCorrect := r.flaw == LowerStay && strings.HasPrefix(r.name, identifier.Verbatim)
 		if r.missing && !r.lower { // its higher version counts
 			t.Missing++
-		} else if !r.missing && r.flaw != 0 && !vouched && (!r.local || r.flaw == Twice) {
+		} else if !r.missing && r.flaw != 0 && !declaredCorrect && (!r.local || r.flaw == Twice) {
 			t.Flawed++
 		}
 		if does.lifts {
 			t.Lifted, t.undated = t.Lifted+1, t.undated || r.undated
 		}
-		t.backwards = t.backwards || problem == Final && r.turned
+		t.backwards = t.backwards || problem == Final && r.afterAdverse
 	}
 	if t.Counts != before.Counts || problem == Final {
 		t.latest = max(t.latest, r.since)
 	}
 }
 
-// guard clears the pending rows that may go ahead, durably. It returns the change that must wait for a person, or nil.
-func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, error) {
+// limitChanges clears the pending rows that may go ahead, durably. It returns the change that must wait for a person, or nil.
+func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*Hold, error) {
 	s, rows := c.store, c.compared.count
 	code, err := c.confirmed()
 	if err != nil {
@@ -84,15 +84,15 @@ func (c *Connector) guard(ctx context.Context, v *view, now time.Time) (*Hold, e
 	// A row that changes gets a later pass. So the rows up to a pass are among those that the person saw.
 	number, _, _ := strings.Cut(code, "-")
 	if pass, _ := strconv.ParseUint(number, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
-		s.Allowance, s.Rows = Allowance{Cleared: pass, Held: s.Held, Adverse: s.Adverse}, rows
+		s.ChangeBudget, s.Rows = ChangeBudget{Cleared: pass, Held: s.Held, Adverse: s.Adverse}, rows
 	} else if code == c.unnamedCode(pass) {
-		s.Excused = max(s.Excused, pass)
+		s.UnnamedConfirmed = max(s.UnnamedConfirmed, pass)
 	}
 	var t pendingCounts
 	for r := range v.rows(tablePending) {
-		if r.since > s.Cleared && !r.forgotten(trust.TimeOf(now)) {
+		if r.since > s.Cleared && !r.obsolete(trust.TimeOf(now)) {
 			e, problem := decide(r, v.history(r), trust.TimeOf(now))
-			t.add(r, v.effect(r, e, trust.TimeOf(now)), problem, &s.Allowance)
+			t.add(r, v.effect(r, e, trust.TimeOf(now)), problem, &s.ChangeBudget)
 		}
 	}
 	if err := cmp.Or(v.err, ctx.Err()); err != nil {
@@ -145,7 +145,7 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	now, out := time.Now(), Outcome{}
 	o.view = c.store.view()
 	defer func() { err = errors.Join(err, o.view.close()) }()
-	if out.Hold, err = c.guard(ctx, o.view, now); err != nil {
+	if out.Hold, err = c.limitChanges(ctx, o.view, now); err != nil {
 		return err
 	}
 	unnamed, latest := 0, uint64(0)
@@ -155,7 +155,7 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 		}
 		after := c.store.view()
 		for r := range after.rows(tableProblems) {
-			if report(r, r.flaw); r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > c.store.Excused {
+			if report(r, r.flaw); r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > c.store.UnnamedConfirmed {
 				unnamed, latest = unnamed+int(r.spelling), max(latest, r.since)
 			}
 		}
@@ -201,7 +201,7 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		if r.status != statuslog.StatusValid && (it.event.Status == r.status || new(v.history(r)).state().Status == r.status) {
 			r.batch = o.number
 		}
-		if w.delete(tablePending, r.key); r.forgotten(now) {
+		if w.delete(tablePending, r.key); r.obsolete(now) {
 			w.delete(tableSettled, r.key)
 		} else {
 			encoded = r.appendTo(encoded[:0])

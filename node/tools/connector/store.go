@@ -41,12 +41,12 @@ type progress struct {
 	Cursor    string // after the last page of the authority's batches
 	Number    uint64 // of its last batch that counts
 
-	Pass    uint64 // counts the reads that found a change
-	Rows    int    // of the table when it was last accepted; 0 before the first load
-	Applied bool   // a list of changes has passed the guard, so the next is not a first load
-	Emptied uint64 // the pass since which the table is empty; 0 if it has rows
-	Excused uint64 // a person has confirmed the adverse rows without a licence up to this pass
-	Allowance
+	Pass             uint64 // counts the reads that found a change
+	Rows             int    // of the table when it was last accepted; 0 before the first load
+	Applied          bool   // a list of changes has passed the mass-change limit, so the next is not a first load
+	Emptied          uint64 // the pass since which the table is empty; 0 if it has rows
+	UnnamedConfirmed uint64 // a person has confirmed the adverse rows without a licence up to this pass
+	ChangeBudget
 }
 
 // A store is the database in the state directory.

@@ -62,7 +62,7 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 			e, problem := decide(&next, h, now)
 			supplement, problem := v.supplement(&next, h, e, problem, now)
 			noted := cmp.Or(v.row(tableProblems, r.key), &row{})
-			changed = e != nil || supplement != nil || problem != noted.flaw || next.forgotten(now)
+			changed = e != nil || supplement != nil || problem != noted.flaw || next.obsolete(now)
 		}
 		if changed && err == nil {
 			err = found(&r)
@@ -85,8 +85,8 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 	return err
 }
 
-// absorb makes the rows of a reading pending if they say something new. It does so for all rows of a comparison.
-func (c *Connector) absorb(ctx context.Context, in *reading, comparison bool) (err error) {
+// storeRows makes the rows of a reading pending if they say something new. It does so for all rows of a comparison.
+func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool) (err error) {
 	defer in.rows.close()
 	if in.rows.rows == 0 {
 		return nil

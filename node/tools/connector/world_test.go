@@ -79,8 +79,8 @@ type office struct {
 
 var tables atomic.Int32
 
-// longAgo is when the first rows were written.
-const longAgo = "'2024-01-01 08:00:00'"
+// unknownTime is when the first rows were written.
+const unknownTime = "'2024-01-01 08:00:00'"
 
 // office creates a table with the licences 0 to n-1, which are valid.
 func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
@@ -129,7 +129,7 @@ func (o *office) sql(format string, args ...any) {
 func (o *office) insert(from, to int) {
 	var values []string
 	for n := from; n < to; n++ {
-		values = append(values, fmt.Sprintf("(%d, '%s', '正常', %s)", n, o.id(n), longAgo))
+		values = append(values, fmt.Sprintf("(%d, '%s', '正常', %s)", n, o.id(n), unknownTime))
 	}
 	for chunk := range slices.Chunk(values, 5000) {
 		o.sql("INSERT INTO $T VALUES %s", strings.Join(chunk, ","))

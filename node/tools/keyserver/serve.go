@@ -68,7 +68,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 				}
 				return err
 			}
-			if !group.TryGo(func() error { s.converse(ctx, conn); return nil }) {
+			if !group.TryGo(func() error { s.serveConnection(ctx, conn); return nil }) {
 				conn.Close()
 			}
 		}
@@ -91,7 +91,7 @@ func (s *Server) flush(ctx context.Context) error {
 	}
 }
 
-func (s *Server) converse(ctx context.Context, conn net.Conn) {
+func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	by, in := userName(peerUID(conn)), bufio.NewReader(conn)

@@ -47,7 +47,7 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	// All credentials are the province's own, so no record is forwarded.
 	stopRecords := sample.Background(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
 	shared := route.NewShared(route.Config{
-		Node: "bench", Province: sample.Code, Reader: s.Registry, Gate: must(access.NewGate([]string{"127.0.0.0/8"}, 0, 0)), Clock: time.Now,
+		Node: "bench", Province: sample.Code, Reader: s.Registry, AddressFilter: must(access.NewAddressFilter([]string{"127.0.0.0/8"}, 0, 0)), Clock: time.Now,
 	})
 	front := httpapi.New(httpapi.Config{
 		Shared: shared, Routes: verify.New(shared, verify.Config{Records: uses}).Routes(), Tokens: access.NewTokens(nil), Logger: log,

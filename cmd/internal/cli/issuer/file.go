@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/words"
-	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
+	"github.com/hutong-project/hutong/node/tools/connector/signedranges"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/status/statement"
@@ -25,12 +25,12 @@ func isBareFile(data string) bool {
 }
 
 // readFile returns what the authority has signed of a file.
-func (s *sender) readFile(ctx context.Context, data string) (none ownfiles.File, _ error) {
+func (s *sender) readFile(ctx context.Context, data string) (none signedranges.File, _ error) {
 	d, err := s.trustList(ctx)
 	if err != nil {
 		return none, err
 	}
-	return ownfiles.NewReader(d.Anchors, s.authority.Authority).Read(data)
+	return signedranges.NewReader(d.Anchors, s.authority.Authority).Read(data)
 }
 
 // A signedRange has the authority's own statements about one range of a file.

@@ -93,12 +93,12 @@ func (c *Client) Open(file []byte) (*sm2sig.PrivateKey, error) {
 	if f.Public == nil {
 		return nil, errors.New("the file contains a wrapped secret, want an SM2 key")
 	}
-	return sm2sig.NewRemote(f.Public, &heldKey{client: c, file: f, raw: f.Marshal()}), nil
+	return sm2sig.NewRemote(f.Public, &remoteKey{client: c, file: f, raw: f.Marshal()}), nil
 }
 
 // HighWaterMarkOf returns the high-water mark of a series at the key server of key. Its Number is 0 if the key server has none, or if key is not from Open.
 func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, error) {
-	k, held := key.Remote().(*heldKey)
+	k, held := key.Remote().(*remoteKey)
 	if !held {
 		return HighWaterMark{}, nil
 	}
@@ -113,19 +113,19 @@ func HighWaterMarkOf(key *sm2sig.PrivateKey, series string) (HighWaterMark, erro
 // tableAfter is the number of signatures after which a table for verifying them pays off.
 const tableAfter = 64
 
-type heldKey struct {
+type remoteKey struct {
 	client *Client
 	file   *File
 	raw    []byte
 	signed atomic.Uint64
 }
 
-func (k *heldKey) call(code frame.Code, data []byte, good func([]byte) bool) ([]byte, error) {
+func (k *remoteKey) call(code frame.Code, data []byte, good func([]byte) bool) ([]byte, error) {
 	return k.client.call(k.file.Role, frame.Frame{Code: code, Key: k.raw, Data: data}, good)
 }
 
 // Sign implements sm2sig.Remote. sm2sig verifies the signature, too, but Observe would not learn of a wrong one there.
-func (k *heldKey) Sign(message []byte) ([]byte, error) {
+func (k *remoteKey) Sign(message []byte) ([]byte, error) {
 	if k.signed.Add(1) == tableAfter {
 		if tables, err := sm2sig.NewTables(sm2sig.TableSize); err == nil { // otherwise verifying stays slower
 			tables.SetKeys([]*sm2sig.PublicKey{k.file.Public})
@@ -136,19 +136,19 @@ func (k *heldKey) Sign(message []byte) ([]byte, error) {
 }
 
 // Decrypt implements sm2sig.Remote.
-func (k *heldKey) Decrypt(ciphertext []byte) ([]byte, error) {
+func (k *remoteKey) Decrypt(ciphertext []byte) ([]byte, error) {
 	return k.checked(frame.Decrypt, ciphertext, len(ciphertext)-sm2sig.CiphertextOverhead)
 }
 
 // DeriveKey implements sm2sig.Remote.
-func (k *heldKey) DeriveKey(purpose string) (key [32]byte, _ error) {
+func (k *remoteKey) DeriveKey(purpose string) (key [32]byte, _ error) {
 	answer, err := k.checked(frame.Derive, []byte(purpose), len(key))
 	copy(key[:], answer)
 	return key, err
 }
 
 // checked returns a result of size bytes that follows its checksum. Data that a damaged key encrypts would be lost at the next start.
-func (k *heldKey) checked(code frame.Code, data []byte, size int) ([]byte, error) {
+func (k *remoteKey) checked(code frame.Code, data []byte, size int) ([]byte, error) {
 	const at = len(trust.Digest{})
 	request := frame.Frame{Code: code, Key: k.raw, Data: data}
 	answer, err := k.client.call(k.file.Role, request, func(answer []byte) bool {

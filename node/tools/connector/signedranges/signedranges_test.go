@@ -1,11 +1,11 @@
-package ownfiles_test
+package signedranges_test
 
 import (
 	"errors"
 	"slices"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/tools/connector/ownfiles"
+	"github.com/hutong-project/hutong/node/tools/connector/signedranges"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -45,7 +45,7 @@ func TestRead(t *testing.T) {
 		{Authority: code, Roles: issuer, Certificate: own.Signer.Certificate.Raw},
 		{Authority: code, Roles: issuer, Certificate: own.CA.Certificate.Raw, Subjects: []string{code}},
 	} {
-		r := ownfiles.NewReader([]list.Anchor{neighbour, anchor, furtherAnchor}, code)
+		r := signedranges.NewReader([]list.Anchor{neighbour, anchor, furtherAnchor}, code)
 		for _, c := range []struct {
 			name   string
 			data   []byte
@@ -63,12 +63,12 @@ func TestRead(t *testing.T) {
 			{"an OFD with two keys", bareTwice.Zip(t), xml, true, nil},
 			{"a countersigned OFD", sign(bare, other.Signer).Zip(t), xml[:1], true, nil},
 			{"an extended OFD", bare.With("Doc_0/more.xml", nil).Zip(t), xml[:1], false, nil},
-			{"an altered OFD", bare.With("Doc_0/Document.xml", nil).Zip(t), nil, false, ownfiles.ErrAltered},
-			{"an OFD with an identifier", sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t), nil, false, ownfiles.ErrIdentified},
+			{"an altered OFD", bare.With("Doc_0/Document.xml", nil).Zip(t), nil, false, signedranges.ErrAltered},
+			{"an OFD with an identifier", sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t), nil, false, signedranges.ErrIdentified},
 			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
-			{"altered", pdftest.Alter(once.Data), nil, false, ownfiles.ErrAltered},
-			{"with SHA-1", withSHA1.Data, nil, false, ownfiles.ErrUnchecked},
-			{"another's", others.Data, nil, false, ownfiles.ErrOthers},
+			{"altered", pdftest.Alter(once.Data), nil, false, signedranges.ErrAltered},
+			{"with SHA-1", withSHA1.Data, nil, false, signedranges.ErrUnchecked},
+			{"another's", others.Data, nil, false, signedranges.ErrOthers},
 			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
 			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},
 		} {

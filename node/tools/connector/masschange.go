@@ -41,8 +41,8 @@ type Hold struct {
 	Unnamed int `json:"unnamed,omitzero"`
 }
 
-// An Allowance is the state of the guard against mass changes.
-type Allowance struct {
+// A ChangeBudget is the state of the mass-change limit.
+type ChangeBudget struct {
 	Used    [4]float64 // like Counts.all: recent changes that nobody confirmed. Each falls by its limit in a day
 	At      int64      // of Used, in Unix seconds
 	Cleared uint64     // the rows of this and earlier passes may go ahead
@@ -53,7 +53,7 @@ type Allowance struct {
 }
 
 // clearsAdverse reports whether the adverse statuses of a pass may go ahead.
-func (a *Allowance) clearsAdverse(pass uint64) bool {
+func (a *ChangeBudget) clearsAdverse(pass uint64) bool {
 	return pass <= a.Cleared || a.Held < pass && pass <= a.Adverse
 }
 
@@ -70,7 +70,7 @@ func (c *Connector) limits(rows int) Counts {
 }
 
 // exceeds reports whether a change and the recent ones are above any limit. So a mass change cannot pass in slices.
-func (a *Allowance) exceeds(change, limits Counts, now time.Time) (above bool) {
+func (a *ChangeBudget) exceeds(change, limits Counts, now time.Time) (above bool) {
 	days := max(0, float64(now.Unix()-a.At)/(24*3600))
 	a.At = now.Unix()
 	for i, n := range change.all() {
@@ -81,7 +81,7 @@ func (a *Allowance) exceeds(change, limits Counts, now time.Time) (above bool) {
 	return above
 }
 
-func (a *Allowance) use(change Counts) {
+func (a *ChangeBudget) use(change Counts) {
 	for i, n := range change.all() {
 		a.Used[i] += float64(*n)
 	}

@@ -1,8 +1,8 @@
-// Package ownfiles tells an authority which signed ranges of a sealed file its statements must name. See docs/integrate/files.md.
+// Package signedranges tells an authority which signed ranges of a sealed file its statements must name. See docs/integrate/files.md.
 //
 // It guards against the authority's mistakes, such as a damaged file or another's. It checks neither dates nor
 // revocations: only a verdict says whether a key could sign.
-package ownfiles
+package signedranges
 
 import (
 	"errors"

@@ -20,8 +20,8 @@ import (
 // maxClients limits the number of rate limiters in memory.
 const maxClients = 10_000
 
-// A Gate filters and rate-limits requests by client address. An IPv6 network counts as one address. It is safe for concurrent use.
-type Gate struct {
+// An AddressFilter filters and rate-limits requests by client address. An IPv6 network counts as one address. It is safe for concurrent use.
+type AddressFilter struct {
 	rules atomic.Pointer[rules]
 
 	mu      sync.Mutex
@@ -40,14 +40,14 @@ type client struct {
 	seen    time.Time
 }
 
-// NewGate returns a gate that admits the address ranges in allow. perSecond 0 means no rate limit.
-func NewGate(allow []string, perSecond float64, burst int) (*Gate, error) {
-	g := &Gate{clients: map[netip.Prefix]*client{}}
+// NewAddressFilter returns a filter that admits the address ranges in allow. perSecond 0 means no rate limit.
+func NewAddressFilter(allow []string, perSecond float64, burst int) (*AddressFilter, error) {
+	g := &AddressFilter{clients: map[netip.Prefix]*client{}}
 	return g, g.Set(allow, perSecond, burst)
 }
 
-// Set replaces the arguments of NewGate. After an error the gate is unchanged.
-func (g *Gate) Set(allow []string, perSecond float64, burst int) error {
+// Set replaces the arguments of NewAddressFilter. After an error the filter is unchanged.
+func (g *AddressFilter) Set(allow []string, perSecond float64, burst int) error {
 	next := &rules{perSecond: rate.Limit(perSecond), burst: burst}
 	for _, a := range allow {
 		p, err := netip.ParsePrefix(a)
@@ -61,7 +61,7 @@ func (g *Gate) Set(allow []string, perSecond float64, burst int) error {
 }
 
 // Admit returns 0 to accept a request, or the status with which to reject it: 403 or 429.
-func (g *Gate) Admit(r *http.Request) int {
+func (g *AddressFilter) Admit(r *http.Request) int {
 	rules := g.rules.Load()
 	addr, ok := clientOf(r)
 	if !ok || !slices.ContainsFunc(rules.allow, func(p netip.Prefix) bool { return p.Contains(addr) }) {
@@ -79,14 +79,14 @@ func (g *Gate) Admit(r *http.Request) int {
 }
 
 // Allows reports whether an IP address, with an optional port, is in the allowed ranges.
-func (g *Gate) Allows(address string) bool {
+func (g *AddressFilter) Allows(address string) bool {
 	addr := parseAddress(address)
 	return slices.ContainsFunc(g.rules.Load().allow, func(p netip.Prefix) bool { return p.Contains(addr) })
 }
 
 // Wait blocks until the rate limit allows the admitted client of r another n requests, or returns the cause of ctx. It leaves half of
 // the burst to single requests from the same address, so that a long batch does not get them rejected.
-func (g *Gate) Wait(ctx context.Context, r *http.Request, n int) error {
+func (g *AddressFilter) Wait(ctx context.Context, r *http.Request, n int) error {
 	rules := g.rules.Load()
 	if rules.perSecond <= 0 {
 		return nil
@@ -118,7 +118,7 @@ func clientOf(r *http.Request) (netip.Addr, bool) {
 	return addr.Addr().Unmap().WithZone(""), err == nil
 }
 
-func (g *Gate) limiter(rules *rules, addr netip.Addr, now time.Time) *rate.Limiter {
+func (g *AddressFilter) limiter(rules *rules, addr netip.Addr, now time.Time) *rate.Limiter {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	from := subscriber.Of(addr)
@@ -136,7 +136,7 @@ func (g *Gate) limiter(rules *rules, addr netip.Addr, now time.Time) *rate.Limit
 
 // forget drops the clients not seen for a minute, or all clients if that frees nothing. A flood of addresses therefore gains at most a
 // fresh burst. The caller holds mu.
-func (g *Gate) forget(now time.Time) {
+func (g *AddressFilter) forget(now time.Time) {
 	maps.DeleteFunc(g.clients, func(_ netip.Prefix, c *client) bool { return now.Sub(c.seen) > time.Minute })
 	if len(g.clients) >= maxClients {
 		clear(g.clients)
