@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// compactionDelay leaves the cores to the start of the node. See docs/decisions/0057.
+// compactionDelay leaves the cores to the start of the node.
 const compactionDelay = time.Second
 
 // registryFeature has no Close: Node.Close closes the registry last. tokens identifies the clients whose requests other nodes forward.

@@ -1,9 +1,11 @@
-// Package node assembles a node from one configuration: the cluster's registry (consensus), the exchange with other provinces
-// (federation) and the HTTP interface.
+// Package node assembles a node, the server that a province runs, from one configuration. A node has three main parts: the
+// registry (package consensus), which the nodes of one province replicate with Raft; the exchange of signed data with other
+// provinces (package federation); and the HTTP API. Everything else is a feature in the list in features.go.
 //
-// features.go lists its parts. Open opens them in order and closes them if one fails. Run serves until its context ends or a component
-// fails. It first transfers leadership. It then stops HTTP, so that no new requests arrive, and the federation, which writes to the
-// registry. The registry stops last.
+// Open opens the features in the order of that list, and closes them again if one fails. Run serves until its context ends or a
+// component fails. It then transfers Raft leadership, so that the cluster need not wait for an election timeout. Next it stops
+// HTTP, so that no new requests arrive, and the federation, which writes to the registry. The registry stops last, because all
+// the others use it.
 package node
 
 import (

@@ -1,10 +1,14 @@
-// Package config reads the directory of a node or a mirror: node.yaml, and the files with fixed names beside it (layout.go).
+// Package config reads the configuration directory of a node or a mirror: node.yaml, and the keys, certificates and other files
+// that have fixed names beside it (layout.go).
 //
-// A field with the tag yaml:"-" is not a setting: it is the path of such a file, a constant (tuning.go) or derived. A field with the tag scope:"shared"
-// is equal on all nodes and comes from the province's signed settings (Shared).
+// Settings come from two places. Those of one machine are in node.yaml. Those that must be equal on all nodes of a province have
+// the struct tag scope:"shared", and come from a document that the province signs (Shared; docs/formats/settings.md). A field
+// with the tag yaml:"-" is not a setting: it is the path of a file with a fixed name, a constant (tuning.go), or derived from
+// other fields.
 //
-// Unknown and repeated keys are rejected with their line. All other problems are reported together, each with the key, its value and the
-// expected value. The package does not open keys and tokens.
+// An unknown or repeated key is rejected with its line number, so that a typing error cannot silently leave a default in force.
+// All other problems are reported together, each with the key, its value and the expected value. The package does not open
+// private keys or tokens.
 package config
 
 import (

@@ -1,7 +1,12 @@
-// Package issuing serves the routes of issuing authorities. They change the status of credentials: directly, with a second officer, or
-// from a CRL. They look up statuses and histories, and follow a change to the other provinces.
+// Package issuing serves the routes of issuing authorities, the agencies that issue credentials and later suspend or revoke them.
 //
-// The checks here only give early and clear answers. The leader decides what the log accepts; see package consensus.
+// An authority records such changes as events in its province's status log (docs/formats/status-log.md): directly, as a proposal
+// that a second officer must approve, or by delivering a CRL. It sends issuer heartbeats, which state that it has no unreported
+// changes. It can also look up the status and the history of a credential, and follow how far a change has spread to the other
+// provinces.
+//
+// The checks in this package only give early and clear errors. They may run on a follower with older state, so the Raft leader
+// decides what the log accepts; see package consensus.
 package issuing
 
 import (

@@ -32,10 +32,21 @@ func (m *Mirror) addressSources() (all []*client.Client, _ error) {
 	return all, nil
 }
 
-// fresh reports whether the mirror is ready and receives new data. Nothing else decides that: see route.Shared.Fresh.
+// fresh reports whether the mirror is ready and still receives new data. A mirror that has lost its upstream goes on giving
+// verdicts for as long as the national policy accepts heads of that age, but it may be missing a revocation that a node already
+// has. So responses carry this much stricter signal (route.Shared.Fresh), and clients that have another server prefer it.
 //
-// An upstream that hangs causes no error for a long time, so one must have confirmed the data within files.MaxSilence. A directory
-// confirms nothing between its files. There, only the age of the newest head shows a break.
+// All of these must hold:
+//
+//   - If any upstream is an HTTP server, an upstream has confirmed within files.MaxSilence that the mirror has all its data. The
+//     absence of errors is not enough, because a connection that hangs reports none for a long time. An upstream that is not
+//     fresh itself confirms nothing, so the signal propagates along a chain of mirrors.
+//   - The mirror is ready: it has completed its first catch-up, its clock is not in doubt, and it has a usable national list.
+//   - The best upstream is not failing. Refused data of a single province does not count as that.
+//   - The newest head of any province is at most missedHeads head intervals old. Provinces sign heads even when nothing changes,
+//     so this detects a break that no upstream reports. It is the only test for a directory, which says nothing between its
+//     files.
+//   - The mirror has no proof of equivocation by its own province; see homeContradicted.
 func (m *Mirror) fresh() bool {
 	if len(m.dirs) < len(m.cfg.Mirror.Upstreams) && m.server.Clock().Sub(m.follower.Status().Confirmed) > files.MaxSilence {
 		return false
@@ -45,8 +56,10 @@ func (m *Mirror) fresh() bool {
 		!m.homeContradicted()
 }
 
-// homeContradicted reports whether the mirror has proof that its province contradicted itself; without the setting province, that any did.
-// A mirror that a recovery has missed gets such a proof, and takes no further head, while the nodes work on.
+// homeContradicted reports whether the mirror has proof of equivocation by its own province, or by any province if the setting
+// province is absent. This can happen without malice: a cluster that was restored from a backup without hearing from this mirror
+// may sign heads that conflict with one that the mirror has. The mirror then accepts no further head of that province, while the
+// nodes carry on, and the heads of other provinces would still make it look fresh.
 func (m *Mirror) homeContradicted() bool {
 	for code, p := range m.registry.View().Provinces {
 		if p.Equivocation != nil && (m.cfg.Province == "" || code == m.cfg.Code()) {

@@ -22,8 +22,9 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
-// caughtUpFile marks a folder that has had all data at some time. Without it, a mirror that was stopped during its first catch-up would
-// be ready with a part of the provinces.
+// caughtUpFile exists in the data directory once the mirror has completed its first catch-up. A mirror that restarts with this
+// file is ready at once, even without an upstream. Without the file it could not tell complete data from a first catch-up that
+// was interrupted, and would be ready with only some of the provinces.
 const caughtUpFile = "caught-up"
 
 const (

@@ -1,7 +1,14 @@
-// Package mirror assembles a mirror: a verifier without a signing key, Raft or an entry in any list (docs/operate/mirror.md).
+// Package mirror assembles a mirror: a read-only verifier that a city or an office runs close to its clients. Unlike a node, a
+// mirror takes no part in Raft, signs no heads and appears in no signed list, so the federation need not trust it.
 //
-// It follows the signed files of an upstream into a standalone registry, and serves the routes of a node that only read. It judges
-// nothing itself: the state, the verdicts and the server are those of a node. features.go lists its parts.
+// A mirror downloads the signed lists, heads and log entries from an upstream, which is a node, another mirror or a directory
+// (docs/formats/files.md). It verifies them as a node verifies a peer's, and stores them in a standalone registry. An upstream
+// can therefore delay or withhold data, but cannot forge it. The registry's rules, the verdicts and the HTTP server are the same
+// code as in a node; features.go lists the parts. What only a node can do is forwarded (package home) or refused with
+// ErrNodeOnly.
+//
+// A mirror that loses its upstream goes on answering, and its data ages as a node's would in an outage. It tells clients when
+// they should prefer another server (Mirror.fresh), and it gives indeterminate verdicts while its clock is in doubt (clockWatch).
 package mirror
 
 import (

@@ -1,2 +1,4 @@
-// Package publish groups the features that hand out a node's data: trust lists, the feed, files for mirrors, offline packs and addresses.
+// Package publish groups the features through which a node hands out its data: the signed lists (lists), status changes for other
+// systems' databases (feed), files for mirrors (mirrorfiles), packs for devices without a network (packs), and the addresses of
+// the province's servers (addresses). Package settingsync distributes the province's signed settings among its nodes.
 package publish

@@ -91,8 +91,9 @@ func (k *Manager) noteExpiry(kind row.Kind, day row.Day) error {
 	return k.store.Save(expiredName, expired)
 }
 
-// shrink makes the rows of one kind fit into MaxBytes. It evicts the oldest day of the largest sender, so that a flood evicts only its
-// sender's records.
+// shrink evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall would let one sender erase
+// everybody's history with a flood. So it always evicts the oldest day of the sender that uses the most space. It writes the gap
+// for that day first, so that a crash cannot leave the loss unreported.
 func (k *Manager) shrink(ctx context.Context, kind row.Kind) error {
 	for {
 		usage := k.store.Usage()

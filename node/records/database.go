@@ -68,8 +68,10 @@ func (k *Manager) move(ctx context.Context) error {
 	return nil
 }
 
-// checkDatabase prepares the database. If it lacks writes that it has confirmed, it has returned to a backup. Their records are
-// nowhere any more, so their days become gaps.
+// checkDatabase prepares the database, and detects whether it has been restored from a backup. The database counts this node's
+// writes, and the node remembers the last count that was confirmed. A lower count now means that confirmed writes are gone. The
+// node deleted those rows when they were confirmed, so it cannot send them again. It writes a gap for each day that had records
+// in one of the lost writes, and only then lowers its own count, so that a crash in between repeats the check.
 func (k *Manager) checkDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()

@@ -55,10 +55,12 @@ func (k *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 	return search.Found, err
 }
 
-// Find searches all stores of the cluster. It fails only if ctx ends or the Manager is closed.
+// Find searches all stores of the cluster and merges their results. A store that does not respond is no error: the answer names
+// it, and lists its period as a gap. Find fails only if ctx ends or the Manager is closed.
 //
-// It asks the database last, so it cannot miss rows that move there meanwhile. It asks the members before its own store, because their
-// summaries may reveal a loss.
+// The order matters twice. The other members come before the own store, because their summaries may reveal a loss, which the own
+// store then reports. The database comes last, because a row is written there before it is deleted from its node. A row that
+// moves during the search is thus found at least once, and duplicates are removed.
 func (k *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
 	ctx, done, err := k.begin(ctx)
 	if err != nil {
@@ -128,7 +130,8 @@ func (k *Manager) take(a *Answer, f row.Found) {
 	}
 }
 
-// unaccounted returns the periods of the stores that are missing, and the time before the oldest store that any member has known.
+// unaccounted returns the gaps that no gap record describes: the periods of the stores that did not respond, according to their
+// last summaries, and the time before the oldest store that any member has known.
 func (k *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

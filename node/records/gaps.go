@@ -14,8 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
-// A gap is itself a record, with row.GapSubject. So it is stored, delivered and expired like the records that it stands for.
-// These are its causes.
+// A gap is a period in which records may be missing. It is encoded as a record with the subject row.GapSubject, one for each day
+// that it touches. So it needs no mechanism of its own: it is stored, delivered to the home province and expired like the records
+// that it stands for. These are its causes.
 const (
 	gapCrash        = "crash"         // a node stopped before it had written its queue
 	gapNotWritten   = "not-written"   // the queue or the disk was full, or the disk failed
@@ -108,8 +109,10 @@ type gapSource struct {
 	day      row.Day
 }
 
-// bounded returns a gap as its home stores it. Nothing evicts gaps, so a flood of them becomes one for the whole day. The id derives
-// from the content, so that a sender cannot replace a gap.
+// bounded returns a gap in the form in which its home province stores it. Gaps are never evicted, so a hostile or broken sender
+// could fill the disk with them. After exactGaps from one province for one day, each further gap is therefore widened to the
+// whole day. The ID is derived from the content, so those with the same cause become one row, and a sender cannot overwrite an
+// earlier gap by reusing its ID.
 func (k *Manager) bounded(u wire.Use) wire.Use {
 	source := gapSource{u.Verifier, row.DayOf(u.Time)}
 	p, cause := gapIn(&u)

@@ -22,8 +22,10 @@ func (k *Manager) Leaving() bool {
 	return time.Now().Before(k.leavingUntil)
 }
 
-// HandOver lets the member id deliver its outgoing records and move the others to the database, and then calls remove. Unless lose is
-// set, it refuses with trust.HoldsRecords if the member is left with records or does not respond.
+// HandOver prepares the removal of the member id, whose records would otherwise be lost with it. The member stops taking records,
+// delivers those of other provinces, and moves its own to the database if there is one. HandOver then calls remove. Unless lose
+// is set, it instead refuses with trust.HoldsRecords if the member still has records or does not respond. After any failure it
+// tells the member to resume.
 func (k *Manager) HandOver(ctx context.Context, id string, lose bool, remove func() error) error {
 	if others := k.otherIDs(); len(others) == 0 || id != k.cfg.Node && !slices.Contains(others, id) {
 		return remove() // the last node and an unknown one are refused; one that never started has no records

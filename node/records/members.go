@@ -78,8 +78,12 @@ func call[Q, A any](ctx context.Context, k *Manager, id, kind string, handle fun
 	return transport.Ask[A](ctx, k.cfg.Members, id, kind, q)
 }
 
-// A summary says from when on a node's store has records that exist nowhere else. A store cannot report its own loss, so the other
-// members keep its last summary. They name that period as a gap while the node does not respond, and for good once the store is gone.
+// A summary says from what time on a node's store has records that exist nowhere else. It has times only, no records.
+//
+// A store that is destroyed cannot report its own loss. So the members exchange their summaries every exchangeInterval, and each
+// saves the last one of every other. While a node does not respond, answers list the period of its summary as unavailable. Once
+// its store is known to be gone, because the node was removed or came back with another store, the members write that period as a
+// permanent gap.
 type summary struct {
 	_       struct{} `cbor:",toarray"`
 	Node    string
@@ -116,7 +120,10 @@ func (k *Manager) summary() summary {
 	return k.own
 }
 
-// note keeps a member's summary. If the member has another store than before, or an older copy of it, it notes the loss.
+// note saves a member's summary, unless it already has a newer one from the same process. A new Run means that the member has
+// restarted, and its store may have been lost meanwhile. Either Store differs, so the disk was replaced, or the process resumed
+// from a lower Number than we have seen, so the disk was restored from an older copy. In both cases the period of the previous
+// summary becomes a gap.
 func (k *Manager) note(s summary) {
 	if s.Number == 0 || s.Node == k.cfg.Node || k.cfg.Members.Gone(s.Node) {
 		return

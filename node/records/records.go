@@ -1,13 +1,26 @@
-// Package records stores records of use: when and in which province a credential was verified, at whose request, and with what result.
-// Issuing authorities use them to see where their credentials were used. Holders see their own through their home platform.
+// Package records stores records of use (用证记录): when and in which province a credential was verified or queried, at whose
+// request, and with what result. Issuing authorities use them to see where their credentials were used, and holders see their own
+// through their province's platform. A record identifies the credential only by its subject, the digest under which the status
+// log knows it, and says nothing about the person who presented it. docs/formats/records.md specifies the stores.
 //
-// A verdict never waits for a record or fails because of one. A record identifies the credential only by its subject and says nothing
-// about the presenter. Records are stored in the credential's home province, and elsewhere only until delivery. A record stays on the node
-// that took it, or moves from there to PostgreSQL if the province has one. Nodes do not copy each other's records: a query asks them all.
-// Age and size are bounded. An answer names the periods in which records may be missing.
+// # Where records are stored
 //
-// See docs/integrate/records.md for access, docs/formats/records.md for the stores, and docs/decisions/0009-records-of-use.md for the
-// reasons.
+// Records are numerous and no verdict depends on them, so they are kept out of Raft, where each would cost an fsync on a quorum.
+// The record of a verdict is queued in memory and written to the node's own store once a second: a verdict never waits for it or
+// fails because of it. The record of a query is durable before the answer is sent.
+//
+// Records belong to the credential's home province. A node that verified another province's credential keeps the record only
+// until a node of that province has acknowledged it. At home, a record stays on the node that received it, or moves from there to
+// PostgreSQL if the province has one. Nodes do not replicate each other's records, so a search asks all of them. Age and size are
+// bounded.
+//
+// # How losses are reported
+//
+// This design can lose records, and an empty result must not be mistaken for "never used". So every answer lists gaps: the
+// periods in which records may be missing. A node that knows of a loss, such as a full queue, a crash or an eviction, writes a
+// gap record, which is stored and delivered like any other (gaps.go). A node that has lost its disk cannot report that itself, so
+// the members of a cluster keep a summary of the period that each other's store covers (members.go). Each node also counts its
+// writes to PostgreSQL, and so notices when the database was restored from a backup (database.go).
 package records
 
 import (
@@ -143,7 +156,14 @@ func (k *Manager) open(cfg Config) {
 	k.flush(true)
 }
 
-// resume continues from what the last run has saved, or gives a new store its identity.
+// resume loads the summaries that the previous process saved, or gives a new store its random identity. It also accounts for two
+// kinds of loss.
+//
+// A new store in a cluster that has run before may replace one that was lost, so it claims nothing about the time before now
+// (summary.Since). The claim is extended when a member reports an earlier time.
+//
+// A store that was not closed cleanly has lost the records that were still queued in memory. Nobody knows whose they were, so
+// every province gets a gap from the last saved summary until now.
 func (k *Manager) resume() {
 	last := saved{Others: map[string]summary{}}
 	err := cmp.Or(k.store.Load(savedName, &last), k.store.Load(movedName, &k.moved), k.store.Load(expiredName, &k.expired))

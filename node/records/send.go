@@ -98,7 +98,8 @@ func (k *Manager) hasExpired(uses []wire.Use) bool {
 		slices.ContainsFunc(uses, func(u wire.Use) bool { return !isGap(u) || u.Time < k.start(row.Gaps) })
 }
 
-// giveUp replaces the unwanted batches of a queue with a gap.
+// giveUp drops the unwanted batches of a delivery queue, and queues a gap in their place, so that the home province learns what
+// it will never receive. The gap is durable before the batches are deleted.
 func (k *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use) bool) error {
 	var batches []local.Batch
 	var lost period

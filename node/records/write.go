@@ -55,7 +55,8 @@ var results = map[verdict.Result]wire.UseResult{
 	verdict.Valid: wire.UseValid, verdict.Invalid: wire.UseInvalid, verdict.Indeterminate: wire.UseIndeterminate,
 }
 
-// lose notes a record that cannot be written. The caller holds mu.
+// lose notes that a record cannot be written, by widening the period of loss for its home province. That takes constant memory
+// however many records are lost. The caller holds mu.
 func (k *Manager) lose(u *wire.Use, reason string) {
 	l := loss{u.Home, gapNotWritten}
 	k.losses[l] = k.losses[l].with(period{u.Time, u.Time})
@@ -69,7 +70,12 @@ func (k *Manager) noteChange() {
 	k.changed = true
 }
 
-// flush durably writes the queue, the gaps for what was lost, and the summaries. It returns false if that fails.
+// flush makes the queued records durable, together with gap records for the losses noted so far and a new summary. One sync
+// covers all three, so a summary on disk never claims a period whose records or gaps are missing. It reports whether it
+// succeeded.
+//
+// If the write fails, the records are dropped, because keeping them would let a broken disk exhaust memory. Their period stays in
+// losses, where searches see it, until a later flush can write it as a gap.
 func (k *Manager) flush(evenIfIdle bool) bool {
 	k.flushing.Lock()
 	defer k.flushing.Unlock()
@@ -160,6 +166,9 @@ func (k *Manager) Asked(uses []wire.Use) (int, error) {
 	return k.keep(context.Background(), uses, row.Queries, &k.queries, intakeShare)
 }
 
+// keep durably stores records whose sender waits for the result, and returns how many it stored. Records outside the retention
+// period are dropped. It fails with wire.ErrBusy, so that the sender keeps its copies, if the sender has used up its quota of
+// MaxBytes/share, if this node is about to be removed, or if the store fails.
 func (k *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quota *intake, share int64) (int, error) {
 	ctx, done, err := k.begin(ctx)
 	if err != nil {

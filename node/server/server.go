@@ -1,8 +1,9 @@
-// Package server is what a node and a mirror have in common: the guard of their keys, access control, the listeners, the audit log, the
-// HTTP interface and the life cycle.
+// Package server is the part of the process that a node and a mirror have in common: unlocking private keys, access control, the
+// network listeners, the audit log, the HTTP API, and the order of start, reconfiguration and shutdown.
 //
-// Each of the two has a list of features (node/features.go and node/mirror/features.go). The Open methods of a Server are steps of those
-// lists. The package opens neither the registry nor the federation.
+// A node and a mirror each have a list of features that are opened in order (node/features.go and node/mirror/features.go). The
+// Open methods of a Server are steps in those lists, so each of the two decides what it needs and when. The package opens neither
+// the registry nor the federation, because that is where they differ.
 package server
 
 import (

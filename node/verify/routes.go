@@ -1,7 +1,11 @@
-// Package verify serves the routes that judge credentials: one, a stream of many, or one with a signed receipt or its page.
+// Package verify serves the routes that verify credentials: a single one, a stream of many, or one with a signed receipt or a
+// picture of its page. It parses the request and takes a consistent view of the registry. Package verdict decides the result.
 //
-// Anybody may call them, so each kind of work has its own bound. Text never waits for files, and one address cannot take all slots.
-// Every verdict of the API passes Verifier.Conclude, or askHome for a province's own code. Package verdict decides it.
+// Anybody may call these routes, and files cost far more to verify than the text of a QR code. So each kind of work has its own
+// bound: text never waits behind files, and one client address cannot take all slots.
+//
+// Every verdict of the API passes through Verifier.Conclude, with one exception. A code in a province's own format can be
+// resolved only by that province, so askHome sends it there as a query.
 package verify
 
 import (

@@ -1,7 +1,8 @@
-// Package catalogue serves the national catalogue of credential types, and tells which members issue each type
-// (docs/coordinate/types.md).
+// Package catalogue serves the national catalogue of credential types, and tells which members of the federation issue each type.
 //
-// It derives everything from signed public lists. Anybody may ask, so it reads a trust list once, and keeps a response until a list changes.
+// The catalogue is part of the national list (docs/formats/national-list.md). Who issues a type is derived from the members'
+// trust lists. Both are signed and public, so the route needs no token. Because anybody may call it and a trust list can have
+// thousands of entries, the package reads each trust list once, and caches a response until a list changes.
 package catalogue
 
 import (

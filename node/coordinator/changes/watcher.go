@@ -1,8 +1,11 @@
-// Package changes keeps a history of every member's trust list, and warns of what looks wrong (docs/coordinate/changes.md).
+// Package changes keeps a history of every member's trust list, and warns of suspicious changes, much as a monitor does in
+// Certificate Transparency. A province signs its own trust list, so a valid signature does not show that an entry is legitimate:
+// it could, for example, list a certificate under the name of a ministry.
 //
-// The registry stores every trust list that the cluster has had. Each node walks through them in the background, and writes what it finds
-// into one file for each member. The files are derived data: a node without them examines everything again (docs/decisions/0120).
-// Nothing here changes a verdict.
+// The registry stores every trust list that the cluster has accepted. Each node reads them in the background, compares each with
+// its predecessor, and writes the differences and warnings into one file for each member. The files are derived data outside the
+// Raft state: a node that loses them examines everything again, and nodes differ in when they raised a warning. Warnings are for
+// people. Nothing here changes a verdict.
 package changes
 
 import (

@@ -1,9 +1,11 @@
-// Package drafts carries national lists between their signers, and publishes a list once it has enough signatures
-// (docs/formats/national-drafts.md).
+// Package drafts collects the signatures for a new national list, and publishes the list once it has enough of them
+// (docs/formats/national-drafts.md). The list needs several signers who work in different places. Each fetches the draft from a
+// node, signs it and posts it back.
 //
-// A draft stays at the node that got it, in files outside the Raft log, so all signers of a list must name the same node. Each signature
-// has its own file, named after the list's number and the key. So a stranger can store nothing, and one signer cannot displace another.
-// Signers trust nothing that this package says.
+// A draft stays at the node that received it, in files outside the Raft log, so all signers of a list must use the same node.
+// Each signature has its own file, named after the list's number and the signing key. Someone without such a key can therefore
+// store nothing, and one signer cannot displace the signature of another. The node is only a means of transport: signers verify a
+// draft themselves before they sign it.
 package drafts
 
 import (

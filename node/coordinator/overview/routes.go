@@ -1,7 +1,9 @@
-// Package overview tells the state of all members of the federation, and what is due (docs/coordinate/status.md, docs/decisions/0119).
+// Package overview reports the state of all members of the federation as this node sees it: how old their data is, what is wrong,
+// what expires soon, and who must act. It is the source of `hutong national status` and of the coordinator's dashboard.
 //
-// It derives everything from signed public data, changes no verdict, and stores nothing. Anybody may ask, so the state is computed from
-// the indexes of the trust lists without parsing an anchor, and is reused within a second.
+// Everything is derived from signed public data, so members need not send reports, and the routes need no token. Because anybody
+// may call them, the state is computed from the indexes of the trust lists without parsing a certificate, and is cached for a
+// second. The package stores nothing and changes no verdict.
 package overview
 
 import (

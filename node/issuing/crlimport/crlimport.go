@@ -1,5 +1,10 @@
-// Package crlimport puts CRLs into the own province's status log, whether an authority delivers them or the leader fetches them.
-// Package revocation has the rules, and docs/formats/crl.md specifies them.
+// Package crlimport turns a CRL (RFC 5280) into events in the own province's status log, so that verifiers learn of revoked
+// certificates from the log and never contact a CA. It serves both ways in which a CRL arrives: an authority delivers it, or the
+// leader fetches it (package crls).
+//
+// An import appends only the events that the log lacks, and the event that records the CRL itself comes last. After a crash or an
+// error, importing the same CRL again therefore completes the work. Package revocation has the rules for accepting a CRL, and
+// docs/formats/crl.md specifies them.
 package crlimport
 
 import (

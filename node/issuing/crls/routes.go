@@ -1,7 +1,10 @@
-// Package crls fetches the CRLs that the own province's trust list names, over LDAP and HTTP, and imports them into the status log.
+// Package crls fetches the CRLs that the own province's trust list names, over LDAP and HTTP, and imports them into the status
+// log (docs/formats/crl.md).
 //
-// Only the leader fetches, on a schedule that no request for a verdict affects. Servers are not trusted: a CRL counts because its CA
-// signed it. See docs/operate/crls.md and docs/decisions/0081-crls-fetch-themselves.md.
+// Only the Raft leader fetches, on a schedule that follows the validity of each CRL. A request for a verdict never causes a
+// fetch, and no address is taken from a presented credential, so a caller can neither direct the node to a server nor make a
+// verdict wait for one. The servers are not trusted: a CRL counts because its CA signed it. Downloads are bounded in size and
+// time, and go only to public addresses and to those that the operator has allowed.
 package crls
 
 import (

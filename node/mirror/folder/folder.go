@@ -1,9 +1,11 @@
-// Package folder verifies credentials without a node, from the folder that `hutong node run` keeps.
+// Package folder verifies credentials inside another Go program, without a node, by reading the data directory of a mirror.
+// `hutong node run` keeps that directory up to date, and Open takes a snapshot of it, also while the mirror runs.
 //
-// The mirror has verified the data, so opening it is fast, and the caller must trust whoever can write to the folder. The verdicts are
-// those of the mirror. The package writes nothing and uses no network.
+// The mirror has verified the data before it stored it. Opening is therefore fast, but the caller must trust whoever can write to
+// the directory. The verdicts are those that the mirror would give from the same data. A snapshot does not see later revocations:
+// open a new one for that. The package writes nothing and uses no network.
 //
-// It is part of the public API (docs/integrate/go.md).
+// It is part of the public Go API.
 package folder
 
 import (

@@ -1,8 +1,15 @@
-// Package home is a mirror's link to the nodes of its province. Package mirrors is the node's side.
+// Package home connects a mirror to its home nodes, the nodes of the province that has admitted it. Package mirrors is the node's
+// side.
 //
-// It passes on queries and live codes with the office's own credential, and keeps nothing of them. Under the mirror's token it
-// delivers records of use, reports the mirror's heads, follows the province settings, gives a recovering cluster its data back, and fetches subject keys if the operator
-// chose so. It never talks to an upstream, and no verdict waits for a node. See docs/operate/mirror.md and docs/decisions/0112.
+// Some requests need a node: queries to the province that issued a credential, and the short-lived codes that only that province
+// can resolve. The mirror forwards these with the client's own access token, and stores nothing of them. It does not authenticate
+// clients on the nodes' behalf, because it runs on a less protected machine.
+//
+// With its own token, the mirror delivers its records of use, reports which heads it has, fetches the province's settings, and
+// returns signed data to a cluster that is recovering from a backup. If the operator allows it, it also fetches subject keys (see
+// package subjectkeys).
+//
+// This link is separate from the upstream that supplies the signed data, and no verdict on a signed credential waits for it.
 package home
 
 import (

@@ -1,8 +1,12 @@
-// Package mirrors is a node's side of the link to the mirrors of its province. It takes their reports, their records of use and,
-// during a recovery, their copy of the cluster's data. It gives subject keys to those that the operator chose. Package home is the mirror's side.
+// Package mirrors is a node's side of the link to the mirrors of its province. Package home is the mirror's side.
 //
-// The province settings say which mirrors exist. A mirror reports to one node, and the nodes copy the reports from each other, so each can
-// show every mirror's lag. Reports are no part of the registry, and no verdict depends on one. See docs/decisions/0112.
+// The province's signed settings say which mirrors exist. Each periodically reports the heads that it has to one node, which
+// computes its lag. The nodes copy these reports from each other, so an operator sees all mirrors at any node. Reports are not
+// part of the Raft state, and no verdict depends on one.
+//
+// The package also accepts the mirrors' records of use, and gives subject keys to those mirrors that the operator has chosen.
+// While the cluster recovers from a backup, it takes back newer data that a mirror still has. That data is signed or proven, so
+// the mirror need not be trusted.
 package mirrors
 
 import (

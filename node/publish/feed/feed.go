@@ -1,8 +1,12 @@
-// Package feed turns a province's status log into pages for platforms that keep their own tables.
-// docs/integrate/feed.md describes them.
+// Package feed serves a province's status log as pages of changes, for platforms that keep the status of credentials in their own
+// database.
 //
-// The node stores nothing about a reader. A reader that applies every page, and clears its table at a reset, ends with the statuses
-// of the log. The feed has no verdicts: it omits signatures of credentials and trust lists.
+// Each page ends with a cursor, which the reader sends with its next request, so the node stores nothing about readers. If the
+// cursor no longer fits the log, the page is marked as a reset and starts again from the beginning. A reader that applies every
+// page, and clears its table at a reset, ends with the same statuses as the log.
+//
+// The feed is no substitute for a verdict: it says nothing about a credential's signature, or about whether its issuer is
+// trusted.
 package feed
 
 import (

@@ -1,4 +1,10 @@
-// Package mirrorfiles serves the signed data of a node or a mirror as the files that mirrors follow (docs/formats/files.md).
+// Package mirrorfiles serves the signed data of a node or a mirror over HTTP, as the files that mirrors download
+// (docs/formats/files.md). A base describes the whole state, and each delta the changes that follow. Only a small pointer to the
+// newest base ever changes, so the files can pass through caches and one-way gateways.
+//
+// Package federation/files makes the files. This package connects it to the registry and decides who may download: the addresses
+// in api.followers, and any client with a valid token. A response says if this server's data is not fresh, so that a mirror
+// further down a chain does not take it for current.
 package mirrorfiles
 
 import (
@@ -66,7 +72,7 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 
 var anyToken = route.RequireToken(func(access.Principal) bool { return true }, nil)
 
-// Admit accepts the addresses of api.followers, and any valid token from elsewhere (docs/decisions/0108).
+// Admit accepts the addresses of api.followers, and any valid token from elsewhere.
 func (s *Service) Admit(c *route.Call) error {
 	if s.listed(c.R) {
 		return nil

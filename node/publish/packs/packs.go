@@ -1,8 +1,11 @@
-// Package packs makes offline packs (package trust/offline/pack) from a node's registry.
+// Package packs builds offline packs from a node's registry (docs/formats/offline-pack.md). A pack lets a device verify without a
+// network. It has the signed lists and, in place of each province's status log, compact sets of the credentials that may no
+// longer be in force.
 //
-// Anyone may ask for a pack, and making the sets of a province reads all its events. So a Maker reuses sets while the log is unchanged,
-// rests after each scan, and spreads a long scan over several requests.
-// Reused sets always travel with a head that they cover, so a pack never understates its age. It compresses each trust list once.
+// Anyone may request a pack, and building the sets of a province means reading all its events. To bound that work, a Maker reuses
+// the sets while the log is unchanged, pauses after each scan, spreads a long scan over several requests, and compresses each
+// trust list only once. Reused sets are always sent with a head whose log they cover, never with a newer one, so a pack cannot
+// appear more recent than its content.
 package packs
 
 import (

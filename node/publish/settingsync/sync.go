@@ -1,8 +1,10 @@
-// Package settingsync takes province settings and removals from clients, and spreads them in a cluster (docs/formats/settings.md).
+// Package settingsync distributes the province's signed settings, and removals of access tokens, among the nodes of a cluster
+// (docs/formats/settings.md). Package inforce holds and applies them.
 //
-// A change is in force at the receiving node at once, without a quorum. The node then proposes whatever the replicated state lacks, and
-// takes whatever the state has. It also passes changes directly to the other members, which spreads them while there is no leader and
-// tells each node what the others have.
+// An operator must be able to remove a stolen token even while the cluster has no quorum. A change therefore takes effect at the
+// receiving node at once, before Raft has seen it. The node then proposes whatever the replicated state lacks, and takes over
+// whatever that state has in addition. It also sends changes directly to the other members. That spreads them while there is no
+// leader, and tells each node which settings the others have.
 package settingsync
 
 import (

@@ -1,7 +1,12 @@
-// Package adapter is the contract between a node and a licence store that speaks neither GB/T 36906 nor CertShare: three calls, JSON over
-// HTTP. An adapter only looks licences up. Rights, comparisons and the status log stay in the node. docs/formats/adapter.md specifies it.
+// Package adapter defines a small interface between a node and a licence store, the province's database of issued credentials. It
+// is for stores that speak neither GB/T 36906 nor Shandong's CertShare. The province puts an HTTP server, the adapter, in front
+// of its store and implements three calls in JSON (docs/formats/adapter.md). The package has the message types, a handler for
+// adapters written in Go, and a conformance check.
 //
-// Requests and answers contain personal data, and a live code is a secret. None of them may be logged.
+// An adapter only looks licences up. Access rights, the comparison of names and the status log stay in the node, so that these
+// rules are implemented once.
+//
+// Requests and answers contain personal data, and a code that a holder shows is a secret. None of them may be logged.
 package adapter
 
 import (

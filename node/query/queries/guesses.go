@@ -33,7 +33,10 @@ const (
 // namedSearch names the counters of a search whose name the store compares. No query has this operation.
 const namedSearch query.Operation = "named-search"
 
-// guesses limits the misses in each clock hour. The ledger counts them, so a hit costs no write.
+// guesses keeps a requester from finding personal data by trial, for example by comparing one name with many identity numbers. It
+// limits the misses in each clock hour. The counters are in the Raft state, so they hold across the nodes of the cluster, and
+// only a miss costs a write. An attempt that is still running at this node counts as a miss, so that parallel attempts cannot all
+// pass the check before the first has been counted.
 type guesses struct {
 	cfg *Config
 

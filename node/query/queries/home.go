@@ -57,6 +57,8 @@ func (h *Home) Ask(ctx context.Context, q query.Query) query.Answer {
 // outcomeOf returns the match of a comparison, or else the outcome.
 func outcomeOf(a *query.Answer) string { return cmp.Or(string(a.Match), string(a.Outcome)) }
 
+// dispatch runs the operation of a checked query. Objections and requests for consent have their own handlers. Every other answer
+// must leave a record of use, so none is given if records are off, and an error in storing the record replaces the answer.
 func (h *Home) dispatch(ctx context.Context, q query.Query) (query.Answer, error) {
 	switch {
 	case q.Home != h.cfg.Own:

@@ -10,7 +10,7 @@ import (
 const HolderPlatform = "holders"
 
 // checkRight decides whether the requester may learn what a search, a status, a comparison or an identity check reveals. The decision never
-// depends on the store, so a refusal reveals nothing. See docs/decisions/0069.
+// depends on the store, so a refusal reveals nothing.
 func (in *inquiry) checkRight() error {
 	q := &in.q
 	var allowed bool

@@ -63,6 +63,13 @@ func (s *Sender) nameOf(code string) string {
 	return ""
 }
 
+// send finds the home province of q and has it answered there: by the own Home directly, or by another province through the
+// relay.
+//
+// A query contains personal data, so it is checked before it leaves the province. It must be complete, must not carry a holder's
+// secret code in a member that the home would record, and must not go to a province that does not list the issuer while another
+// does. The answer is not fully trusted either: a copy is verified against this node's own registry, and a file is dropped from
+// any other answer.
 func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err error) {
 	if err := Normalize(&q); err != nil {
 		return a, err
@@ -95,7 +102,9 @@ func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err e
 	return a, nil
 }
 
-// holdsStrayCode reports whether a live code was scanned into a member of q, which its home would read and record.
+// holdsStrayCode reports whether a live code, the short-lived secret that a holder's app shows, is in a member of q that is not
+// meant for it. That happens when a scanner types into the wrong input field. The home province would read the code and write it
+// into a record of use.
 func holdsStrayCode(v *registry.View, q query.Query) bool {
 	if q.ID = ""; q.Operation == query.Code {
 		q.Body = nil

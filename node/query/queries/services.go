@@ -1,7 +1,13 @@
-// Package queries asks and answers queries about credentials: their status, fields and copies, and identity checks.
+// Package queries implements both ends of a query about a credential: for its status, its fields or a copy, a comparison of
+// fields, a search, or an identity check. The package comment of node/query describes the whole path, and docs/formats/query.md
+// the messages.
 //
-// A Sender sends a query to exactly one province. A Home decides whether the requester may have the answer, asks the licence store,
-// checks the store's answer and stores a record of use. Neither stores or logs a query in clear. See docs/integrate/services.md.
+// A Sender works for the requester, an office of this province. It sends each query to exactly one province, the credential's
+// home, so that no other province sees the personal data in it. It verifies a copy that comes back before it hands it on.
+//
+// A Home answers for this province's credentials. It decides whether the requester may have the answer, limits failed guesses,
+// calls the licence store, and checks the store's answer against the status log. It stores a record of use before it responds, so
+// the holder can see who has asked. Neither end stores or logs a query in clear.
 package queries
 
 import (

@@ -1,7 +1,13 @@
-// Package relay sends encrypted queries to their home province and answers those of other provinces (docs/formats/query.md).
+// Package relay carries queries to other provinces and receives theirs (docs/formats/query.md). Queries and answers contain
+// personal data, so each is encrypted to the key in the recipient's trust list, and signed with a key in the sender's.
 //
-// It selects keys from the trust lists, rejects replays, and limits open queries per home, so that a hanging home delays no other.
-// It stores nothing, logs no content, and leaves the requester's rights to Config.Home.
+// A query can spend a holder's single-use code, so it is delivered at most once: the sender never retries, and the receiving node
+// rejects a query whose ID it has seen or that is more than five minutes old. Only a signed answer can say "not found" or "not
+// allowed". A timeout or an unsigned refusal becomes "try later".
+//
+// The number of open queries is limited for each home province, so that one that hangs delays no other. The package writes
+// nothing to disk and logs no content. It authenticates the sending province, and leaves the rights of the individual requester
+// to Config.Home.
 package relay
 
 import (
@@ -21,7 +27,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Deadlines. Existing clients expect a response within 8 s.
+// Existing clients expect a response within 8 s. Each hop has a shorter deadline than the one before it, so that the home
+// province stops working on a query before the requester gives up on it.
 const (
 	askWithin    = 7 * time.Second
 	answerWithin = 6500 * time.Millisecond
@@ -44,7 +51,8 @@ type Home interface {
 	Ask(context.Context, query.Query) query.Answer
 }
 
-// A Network delivers a query at most once. Different turns prefer different nodes of the home province.
+// A Network delivers a query to a node of its home province, at most once. turn selects the node that is tried first: the same
+// value prefers the same node, and the next value another.
 type Network interface {
 	SendQuery(ctx context.Context, request *query.Message, turn uint32) (*query.Message, error)
 }
@@ -87,8 +95,11 @@ func (c *Relay) Describe(ch chan<- *prometheus.Desc) { c.queries.Describe(ch) }
 // Collect implements prometheus.Collector.
 func (c *Relay) Collect(ch chan<- prometheus.Metric) { c.queries.Collect(ch) }
 
-// Ask sends q to q.Home and returns within 7 s. Only the home's signed answer can be Answered, NotFound or NotAllowed. After TryLater
-// the home may have processed q, and another attempt needs a new ID.
+// Ask encrypts and signs q, sends it to a node of q.Home, and verifies and decrypts the answer. It returns within 7 s.
+//
+// Only the home's signed answer can be Answered, NotFound or NotAllowed. A failure on the way is TryLater, and the home may then
+// have processed q all the same. Ask does not retry, because q may spend a single-use code. Another attempt needs a new ID, or
+// the home rejects it as a replay. After a failure the next query prefers another node of that province.
 func (c *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()

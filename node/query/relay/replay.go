@@ -14,7 +14,10 @@ const (
 	maxSeen = 1 << 20
 )
 
-// seenIDs remembers each query's ID until the query is too old. The zero value is ready for concurrent use.
+// seenIDs rejects replayed queries. A query is accepted only for maxAge after its signed time, so its ID has to be remembered
+// only that long. IDs are grouped by minute and forgotten a minute at a time. They are in this node's memory only: another node,
+// or this one after a restart, would accept the query again, but only from a peer of the province that signed it. The zero value
+// is ready for concurrent use.
 type seenIDs struct {
 	mu  sync.Mutex
 	ids map[trust.Province]map[trust.Time]map[[16]byte]struct{} // by requester and by the minute of the query

@@ -1,5 +1,11 @@
-// Package sharing serves GB/T 36906 and Shandong's CertShare to existing clients. It translates each request into new queries, so
-// nothing lenient passes it. It decides no rights and stores nothing. See docs/integrate/sharing.md.
+// Package sharing serves the two interfaces that existing government software uses to fetch credentials: GB/T 36906, the national
+// sharing service interface, and Shandong's CertShare. Such software can thus reach other provinces through a node without being
+// changed.
+//
+// Deployed clients deviate from the specifications, so requests are read leniently (package dialect). Each is then translated
+// into newly built queries, and nothing of its raw text is passed on. The lenient parsing therefore ends here, and other
+// provinces see only the strict format. The package decides no rights, which is the home province's task, and stores no
+// credential.
 package sharing
 
 import (

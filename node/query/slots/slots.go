@@ -1,4 +1,9 @@
-// Package slots shares a bounded number of concurrent calls among provinces, so that no province's load or slowness stops another.
+// Package slots divides a bounded number of concurrent calls among provinces, so that one province's load or slowness cannot
+// block the others.
+//
+// Each province has some slots reserved, and may borrow further ones from a shared pool. It may borrow only in proportion to the
+// slots that are still free, which leaves some for a province that becomes active later. A call that finds no slot waits in a
+// bounded queue for a bounded time. A released slot goes to the waiting province that holds the fewest.
 package slots
 
 import (

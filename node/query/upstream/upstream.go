@@ -1,5 +1,9 @@
-// Package upstream asks a province's licence store in GB/T 36906, CertShare or the contract of package adapter. It reports "not found" only if the store says so, and never
-// passes on the store's messages, which may contain personal data. Its caller judges files. See docs/integrate/sharing.md.
+// Package upstream is the client with which a node calls its province's licence store, the database of issued credentials. It
+// speaks GB/T 36906, Shandong's CertShare, or the interface of package adapter (docs/formats/adapter.md).
+//
+// It reports "not found" only if the store says so, because a requester would take that for proof that no such credential exists.
+// It never passes on the store's error messages, which may contain personal data. It does not verify the files that a store
+// returns: its caller does.
 package upstream
 
 import (

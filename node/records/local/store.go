@@ -1,7 +1,11 @@
-// Package local stores records of use in Pebble, on a node's disk.
+// Package local stores records of use in a Pebble database on a node's own disk (docs/formats/records.md).
 //
-// Records of the own province are rows, partitioned by kind and time and sorted by subject. With PostgreSQL the same rows are the spool.
-// Records of other provinces wait in queues. The package makes no decisions about time, size or other nodes. See docs/formats/records.md.
+// Records of the own province's credentials are rows. They are partitioned by kind and time, which is the order in which they
+// expire, and sorted by subject within a partition, which is how they are searched. If the province uses PostgreSQL, the same
+// rows are the spool of what has not been moved there yet. Records of other provinces' credentials wait in queues until they are
+// delivered.
+//
+// The package only stores. Package records decides what expires, what is evicted, and what is sent where.
 package local
 
 import (

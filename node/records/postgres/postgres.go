@@ -1,8 +1,12 @@
-// Package postgres stores records of use in PostgreSQL 13 or later, in one partitioned table.
+// Package postgres stores records of use in PostgreSQL 13 or later, in one partitioned table (docs/formats/records.md). Nodes do
+// not replicate their records, so this is how a province makes them survive the loss of a node's disk.
 //
-// Rows are encrypted, and found by a tag that changes every day. The database's administrator sees how many rows arrive when, and which rows
-// of one day and kind belong together, but no subject, place, office or result. The database counts the writes of each node, so a node
-// notices when it has returned to a backup. See docs/formats/records.md.
+// The database's administrator is not trusted with their content. Rows are encrypted, and are looked up by a keyed tag of the
+// subject that changes every day. The administrator sees how many rows arrive when, and which rows of one day and kind concern
+// the same credential, but no subject, place, office or result.
+//
+// The database counts the writes of each node. A node that finds a lower count than it was once told knows that the database has
+// been restored from a backup and has lost rows.
 package postgres
 
 import (

@@ -1,5 +1,7 @@
-// Package row has what the stores of records of use share: their partitions, the encoding of a record, and the filter of a query.
-// See docs/formats/records.md.
+// Package row defines what the two stores of records of use, packages local and postgres, have in common: how records are
+// partitioned by kind and time, how one is encoded as a key and a value, and how a search filters and orders them. Both stores
+// therefore give the same answer for the same records, and the answers of several stores can be merged. docs/formats/records.md
+// specifies the encoding.
 package row
 
 import "github.com/hutong-project/hutong/trust"

@@ -1,7 +1,8 @@
-// Package console serves the web console: static HTML, CSS and ES modules that are embedded in the binary.
+// Package console serves the web console, the pages with which clerks, issuing authorities and operators use a node from a
+// browser. They are static HTML, CSS and ES modules that are embedded in the binary, so a node needs no web server beside it.
 //
-// The pages use only the public HTTP API, and the package imports no other part of the node. It does no access control: the files hold
-// no secrets. docs/console describes the pages.
+// The pages use only the public HTTP API, and the package imports no other part of the node. It does no access control: the files
+// hold no secrets, and the API checks every call that a page makes.
 package console
 
 import (

@@ -1,9 +1,10 @@
-// Package feature says what a part of a node brings: routes, calls between nodes, background work, and what opens and closes it.
+// Package feature defines how a part of a node plugs into the whole. A Feature declares its HTTP routes, the calls that it
+// answers for other nodes of the cluster, its background work, and how it opens and closes. The node opens the features in the
+// order of the list in node/features.go, and closes them in reverse.
 //
-// The list in node/features.go has one entry for each Feature, and the node does the rest. docs/develop/first-change.md has an example.
-//
-// A package exports a function Feature, whose Config names the other features that it uses. If other features use it in turn, Feature is
-// a method of its service, and opens the zero value in place. The list can then pass the service on before anything is open.
+// By convention a package exports a function Feature, whose Config names the other features that it uses, so all dependencies are
+// visible in that list. If other features use it in turn, Feature is a method of its service, and opens the zero value in place.
+// The list can then pass a pointer to the service to its users before anything is open.
 package feature
 
 import (

@@ -1,13 +1,15 @@
-// Package httpapi is the HTTP server of a node. docs/reference/http-api.md specifies what it serves.
+// Package httpapi is the HTTP server of a node or a mirror. openapi.json, which is generated from the routes, describes what it
+// serves.
 //
-// The server limits connections, filters addresses, limits their rate, and turns a session or a certificate into an access token.
-// It then passes the request to a route. It serves only the sessions and openapi.json itself. Its caller supplies all other routes:
+// The server does what is common to all requests. It limits connections, filters client addresses, limits their rate, and turns a
+// browser session or a client certificate into an access token. It then passes the request to a route. It implements only the
+// session routes and openapi.json itself. The features of the node supply all others, chiefly these packages:
 //
-//   - verifying judges credentials,
+//   - verify gives verdicts on credentials,
 //   - issuing changes and looks up their status,
 //   - lists serves and accepts signed lists,
 //   - operate reports on the node and changes its cluster,
-//   - each feature in node/query and node/publish brings its own.
+//   - those under node/query and node/publish.
 //
-// Package route is what they are written with, and package apitest is what they are tested with. All durable state belongs to package consensus.
+// Routes are written with package route and tested with package apitest. The server has no durable state.
 package httpapi

@@ -1,8 +1,11 @@
-// Package inforce holds the province settings that are in force at one node or mirror, and applies them to its tokens, its gate and its
-// configuration. docs/formats/settings.md has the rules.
+// Package inforce holds the province's signed settings as they currently apply at one node or mirror, and applies them to its
+// access tokens, its address filter and rate limit, and its configuration. docs/formats/settings.md has the rules.
 //
-// In force are the document with the highest number that has been seen under the pinned key, and all removals that have been seen. The
-// package keeps both in a file that a restore does not replace. It talks to nobody: packages settingsync and home bring the changes.
+// Settings arrive by several paths and in any order, so the rule for merging them does not depend on order. In force are the
+// document with the highest number that has been seen under the pinned key, and all removals of tokens that have been seen. Both
+// are kept in a file that a restore does not replace, so restoring an old backup does not bring a removed token back.
+//
+// The package uses no network: packages settingsync and home bring the changes.
 package inforce
 
 import (

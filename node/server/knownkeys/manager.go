@@ -1,7 +1,10 @@
-// Package knownkeys speeds up signature checks with precomputed tables (sm2sig.Tables) for anchors, status signers and head keys.
+// Package knownkeys speeds up SM2 signature verification for keys that are used again and again: those of anchors (the
+// certificates in trust lists), of status signers and of heads. It precomputes a table of curve points for each such key
+// (sm2sig.Tables).
 //
-// A Manager knows the keys of the anchors that are in memory. In the background it builds a table for each key that has verified 64
-// signatures, and drops those of keys that left. Verdicts never wait: the library verifies for a key without a table.
+// Tables take memory and time to build, so a Manager builds one in the background only after a key has verified 64 signatures,
+// and within a memory budget. It drops the tables of keys that are no longer in the lists that it has in memory. A verdict never
+// waits for a table: without one, the signature is verified in the ordinary way, with the same result.
 package knownkeys
 
 import (

@@ -26,7 +26,7 @@ func livez(c *route.Call) error { return c.Write(plainText, []byte("ok\n")) }
 const plainText = "text/plain; charset=utf-8"
 
 // readyz responds with 200 if this node's verdicts are reliable, and with 503 otherwise. With ?verbose it lists every check. A node
-// of a suspended province says so, but stays ready: see docs/decisions/0116-the-national-list-is-offered.md.
+// of a suspended province says so, but stays ready: all its nodes are in that state, so a load balancer would drop them all.
 func (h *Handler) readyz(c *route.Call) error {
 	v := h.Source.View()
 	checks := h.checks(v)

@@ -1,5 +1,10 @@
-// Package operate serves the routes of operators and their monitoring: the state of the node and the federation, probes, metrics, the
-// members of the cluster, and backups.
+// Package operate serves the routes for a province's operators and their monitoring: the state of the node and of the federation,
+// the liveness and readiness probes, metrics and their recent history, changes to the membership of the cluster, and backups. A
+// mirror serves the subset that applies to it.
+//
+// Readiness says whether this server's verdicts can be relied on, for example that it has caught up and that its clock is
+// plausible. A problem that all nodes share, such as old data of another province, is only a warning. Otherwise a load balancer
+// would take every node out of service at once.
 package operate
 
 import (

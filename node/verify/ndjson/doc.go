@@ -1,7 +1,7 @@
-// Package ndjson processes a stream of requests, one per line, and writes one response per line in the same order.
+// Package ndjson processes a stream of newline-delimited requests, and writes one response line for each, in the same order.
+// Batch verification uses it. The Handler defines what requests and responses mean.
 //
-// Memory does not grow with the number of lines: Process keeps a few chunks and reads only as fast as the responses are consumed. A bad
-// line affects only its own response. A chunk closes as soon as no further line is buffered, so a single line is handled immediately.
-//
-// The Handler defines the meaning of requests and responses; see docs/reference/http-api.md.
+// Lines are handled in chunks. Process keeps only a few of them, and reads no faster than the client consumes the responses, so
+// memory does not grow with the length of the stream. A chunk ends as soon as no further line is buffered, so a client that sends
+// one line and waits gets its response at once. A bad line affects only its own response.
 package ndjson

@@ -1,8 +1,13 @@
-// Package subjectkeys manages a node's subject keys. The own province's keys are configured. Other keys that trust lists name are
-// fetched from admitted peers.
+// Package subjectkeys fetches and stores subject keys. The status log names a credential by a digest, its subject. Identifiers
+// can be guessed, so the subject of an identifier is derived with a secret key of the issuing province, and a verifier needs that
+// key to look up the status. A trust list names the keys by their SM3 digests.
 //
-// Each key is checked against its SM3 and stored encrypted, readable only by its owner. Keys never appear in logs, metrics, errors or
-// the registry, so snapshots and backups contain none. A node fetches lost keys again. See docs/decisions/0005-subject-keys.md.
+// The own province's keys are configured. Those of other provinces are fetched from admitted peers, checked against the digest,
+// and stored in encrypted files that only their owner can read. While a key is missing, the verdicts that need it are
+// indeterminate.
+//
+// Keys are kept out of the Raft state, because its snapshots and backups leave the machine. They never appear in logs, metrics or
+// errors either. A node that has lost a key fetches it again.
 package subjectkeys
 
 import (

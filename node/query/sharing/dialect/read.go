@@ -1,5 +1,9 @@
-// Package dialect reads the messages of GB/T 36906 and CertShare as deployed software writes them, and holds the codes and field names of
-// both. It tolerates only deviations that have one possible meaning. Its errors never quote the input. See docs/integrate/sharing.md.
+// Package dialect reads the messages of GB/T 36906 and of Shandong's CertShare as deployed software writes them, and holds the
+// result codes and field names of both. The server side (package sharing) and the client side (package upstream) use it.
+//
+// Implementations differ from the specifications and from each other, for example in character sets and in the spelling of names.
+// The package tolerates a deviation only if it has one possible meaning, because a guess could select another person's
+// credential. Its errors never quote the input, which is personal data.
 package dialect
 
 import (
