@@ -70,7 +70,7 @@ func (o office) approve(id trust.Digest, token, claimed string) error {
 
 func (o office) wantStage(id trust.Digest, want state.Stage) {
 	o.Helper()
-	d := o.Reading()
+	d := o.ReadTx()
 	defer d.Close()
 	if p, _, err := state.ProposalOf(d.Store(), consensustest.Labour, id); err != nil || p.Stage != want {
 		o.Fatalf("ProposalOf() = %+v, %v, want %s", p, err, want)

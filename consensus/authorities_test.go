@@ -35,7 +35,7 @@ func TestEventsOfOneAuthority(t *testing.T) {
 		push(2)
 		check := func(authority string, want []uint64, n int) {
 			t.Helper()
-			d := m.Reading()
+			d := m.ReadTx()
 			defer d.Close()
 			entries, err := d.Events(own, authority, event.Kind, event.Subject)
 			var positions []uint64

@@ -77,7 +77,7 @@ func BenchmarkAbsentSubject(b *testing.B) {
 		}
 	}
 	for b.Loop() {
-		d := m.Reading()
+		d := m.ReadTx()
 		if e, err := d.Events(own, "", statuslog.KindCredential, trust.Subject{1}); err != nil || len(e) != 0 {
 			b.Fatal(e, err)
 		}
@@ -121,7 +121,7 @@ func BenchmarkPublish(b *testing.B) {
 		}
 		for first := true; ; {
 			changed := m.Changed()
-			d := m.Reading()
+			d := m.ReadTx()
 			if first && has(d.View) {
 				signed += time.Since(began)
 				first = false

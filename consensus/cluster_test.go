@@ -283,7 +283,7 @@ func (c *cluster) watch(m *node) {
 	go func() {
 		for {
 			changed := r.Changed()
-			d := r.Reading()
+			d := r.ReadTx()
 			for _, p := range d.View.Provinces {
 				if p.Local && p.Head != nil {
 					c.mu.Lock()

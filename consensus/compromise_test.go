@@ -68,7 +68,7 @@ func checkPinned(t *testing.T, m *node, last *head.Document) {
 
 func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want statuslog.Status) {
 	t.Helper()
-	d := m.Reading()
+	d := m.ReadTx()
 	defer d.Close()
 	entries, err := d.Events(p, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject)
 	if got := statuslog.Fold(entries, math.MaxInt64).Status; err != nil || got != want {

@@ -56,7 +56,7 @@ func TestCRLFloor(t *testing.T) {
 			h := m.View().Provinces[own].Head
 			return h != nil && h.Log.Size == number
 		})
-		d := m.Reading()
+		d := m.ReadTx()
 		defer d.Close()
 		if last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca); err != nil || len(last) != 1 || last[0].SourceCode != "11" {
 			t.Errorf("Events of kind crl = %v, %v, want only number 11", last, err)

@@ -43,7 +43,7 @@ func TestDamageUnderARunningNode(t *testing.T) {
 		if tables == 0 {
 			t.Fatal("there is no table to damage")
 		}
-		d := m.Reading()
+		d := m.ReadTx()
 		failed := 0
 		for number := range uint64(batches) {
 			e := consensustest.Revoked(fmt.Sprint(number))

@@ -42,7 +42,7 @@ func TestDisputesNeedFormat2(t *testing.T) {
 		c.start(m)
 		c.settle()
 		c.checkEqual()
-		d := m.Reading()
+		d := m.ReadTx()
 		defer d.Close()
 		for _, code := range []trust.Province{own, foreign} {
 			entries, err := d.Events(code, statuslog.DisputeAuthority, statuslog.KindDispute, e.Subject)

@@ -4,7 +4,7 @@
 //   - Every change to the registry, local or foreign, is one Raft command.
 //   - A successful write is durable on a majority and visible on the node that accepted it. A write that returns ErrUnknownOutcome may
 //     have taken effect; each method says whether it can be repeated.
-//   - A Reading is a consistent snapshot of the View and its events until it is closed.
+//   - A ReadTx is a consistent snapshot of the View and its events until it is closed.
 //   - A head is signed only after the cluster has committed its payload, so a deposed leader cannot sign a conflicting one.
 //   - A node stops if the content of its disk is unknown or its state diverges from that of the others.
 //

@@ -159,7 +159,7 @@ func (l *diskRun) acknowledged(number uint64) {
 
 // see notes the own head that the node shows.
 func (l *diskRun) see(r *Registry) {
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	p := d.View.Provinces[own]
 	if p == nil || p.Head == nil {
@@ -208,7 +208,7 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	d := r.Reading()
+	d := r.ReadTx()
 	p := d.View.Provinces[own]
 	d.Close()
 	size := uint64(0)
@@ -246,7 +246,7 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 
 // checkEventsOf: the event of every batch is found.
 func checkEventsOf(t *testing.T, what string, r *Registry, p trust.Province, batches uint64) {
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	for number := uint64(1); number <= batches; number++ {
 		e := consensustest.Revoked(fmt.Sprint(number))

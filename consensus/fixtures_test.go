@@ -58,7 +58,7 @@ func unpublishedBackup(c *cluster, batch []byte) []byte {
 
 // sizeOf returns how many leaves a node's own log has.
 func sizeOf(r *Registry) uint64 {
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	if p := d.View.Provinces[own]; p != nil {
 		return p.Log.Size

@@ -62,7 +62,7 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		state := national.LogState{Size: 1, Root: statuslogtest.Side(t, mine).Log.Root}
 		c.newEpoch(foreign, state)
 		c.settle()
-		d := m.Reading()
+		d := m.ReadTx()
 		defer d.Close()
 		if d.View.Provinces[foreign].Equivocation != nil {
 			t.Error("the province counts as contradicting itself in its new epoch")

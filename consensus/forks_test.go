@@ -29,7 +29,7 @@ func (c *cluster) mustAccept(lists ...*national.Document) {
 // checkForks also verifies each proof as a third party would.
 func (c *cluster) checkForks(when string, proofs int, contested bool) {
 	c.t.Helper()
-	d := c.leader().Reading()
+	d := c.leader().ReadTx()
 	defer d.Close()
 	file := consensustest.Must(d.Evidence())
 	if len(file.Proofs) != proofs || d.View.Contested != contested {

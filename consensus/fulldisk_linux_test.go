@@ -84,7 +84,7 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	if err := r.core.Raft().Barrier(10 * time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	if got := d.View.Provinces[own].Log.Size; got < acknowledged || got > acknowledged+1 {
 		t.Errorf("the log holds %d batches, %d were acknowledged", got, acknowledged)

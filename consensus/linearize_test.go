@@ -40,7 +40,7 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 	})
 }
 
-// A partitioned leader gives no linearizable reading, even before it notices that it was deposed.
+// A partitioned leader gives no linearizable read, even before it notices that it was deposed.
 func TestLinearizeOnADeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)

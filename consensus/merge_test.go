@@ -120,7 +120,7 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 		if got := m.View().Provinces[own].Log.Size; got != uint64(len(batches)) {
 			t.Errorf("the log holds %d batches, receipts name %d", got, len(batches))
 		}
-		d := m.Reading()
+		d := m.ReadTx()
 		defer d.Close()
 		for i := range writers {
 			want := 1

@@ -188,7 +188,7 @@ func (m *model) step(from *modelState, states map[string]*modelState, refused ma
 	if got := summary(from.view); got != from.key {
 		m.t.Fatalf("the state in memory was %s, the one read back is %s", from.key, got)
 	}
-	d := state.ReadingOf(from.view, v)
+	d := state.ReadTxOf(from.view, v)
 	for _, what := range m.deliveries {
 		body, err := m.verify(d, what)
 		to := from
@@ -246,7 +246,7 @@ func (m *model) apply(from *modelState, body any) (*modelState, error) {
 }
 
 // verify runs the leader's verification.
-func (m *model) verify(d *Reading, what delivery) (any, error) {
+func (m *model) verify(d *ReadTx, what delivery) (any, error) {
 	if what.national != nil {
 		return m.verifier.VerifyNational(m.t.Context(), d, what.national)
 	}

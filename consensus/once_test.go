@@ -51,7 +51,7 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 // told returns a node's entries for a subject.
 func (m *node) told(t *testing.T, name string) []statuslog.Entry {
 	t.Helper()
-	d := m.Reading()
+	d := m.ReadTx()
 	defer d.Close()
 	entries, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked(name).Subject)
 	if err != nil {

@@ -104,7 +104,7 @@ func (w *network) heal() {
 	}
 }
 
-// A workload writes batches through the nodes in turn and reads concurrently. Every linearizable reading must show all batches that
+// A workload writes batches through the nodes in turn and reads concurrently. Every linearizable read must show all batches that
 // were acknowledged before it began.
 type workload struct {
 	w     *network
@@ -113,7 +113,7 @@ type workload struct {
 	ended sync.WaitGroup
 
 	acked       atomic.Uint64 // batches
-	reads, none atomic.Int64  // linearizable readings, and those that were refused
+	reads, none atomic.Int64  // linearizable reads, and those that were refused
 
 	mu    sync.Mutex
 	stale []string
@@ -133,7 +133,7 @@ func (w *network) work() *workload {
 	return l
 }
 
-// end waits for the last write and the last readings.
+// end waits for the last write and the last reads.
 func (l *workload) end() {
 	l.w.c.t.Helper()
 	l.stop()

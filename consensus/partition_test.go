@@ -82,8 +82,8 @@ func TestOneWayPartitions(t *testing.T) {
 }
 
 // A partitioned leader with a long lease keeps leading for seconds while the others elect a successor and write, like a paused process.
-// No node may return a stale reading.
-func TestMinorityLeaderGivesNoStaleReading(t *testing.T) {
+// No node may return a stale read.
+func TestMinorityLeaderGivesNoStaleRead(t *testing.T) {
 	for _, way := range []string{"both ways", "it is not heard", "it does not hear"} {
 		synctest.Test(t, func(t *testing.T) {
 			w := startNetwork(t, 3, func(cfg *Config) {

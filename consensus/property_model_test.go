@@ -25,7 +25,7 @@ type belief struct {
 }
 
 func beliefOf(t *rapid.T, r *bareReplica) belief {
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	b := belief{d.View, map[trust.Province][][]byte{}}
 	for _, code := range d.View.Codes() {
@@ -214,7 +214,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 			t.Fatalf("leaf %d of %s counts: %v, want %v", i, p.Code, !not, counts)
 		}
 	}
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	for subject, kind := range f.subjects {
 		entries, err := d.Events(p.Code, "", kind, subject)

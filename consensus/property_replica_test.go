@@ -128,7 +128,7 @@ func checkSame(t *rapid.T, what string, a, b *bareReplica) {
 	if x, y := a.stateDigest(), b.stateDigest(); x != y {
 		t.Fatalf("%s: the same log gave the states %s and %s at entry %d", what, x.Short(), y.Short(), a.applied())
 	}
-	x, y := a.Reading(), b.Reading()
+	x, y := a.ReadTx(), b.ReadTx()
 	defer x.Close()
 	defer y.Close()
 	if why := differ(x.View, y.View); why != "" {

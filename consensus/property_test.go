@@ -150,8 +150,8 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 
 // complete evaluates the lists in a command like a leader. It returns the reply if that already decides the outcome.
 func (d *driver) complete(body any) (reply state.Reply, decided bool) {
-	reading := d.a.core.Source().Reading()
-	defer reading.Close()
+	tx := d.a.core.Source().ReadTx()
+	defer tx.Close()
 	var err error
 	switch c := body.(type) {
 	case *state.AcceptNational:
@@ -160,17 +160,17 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 			docs = append(docs, consensustest.Must(national.Read(raw)))
 		}
 		var news any
-		if news, err = d.verifier(c.Pin).VerifyNational(context.Background(), reading, docs); err == nil && news == nil {
+		if news, err = d.verifier(c.Pin).VerifyNational(context.Background(), tx, docs); err == nil && news == nil {
 			return reply, true
 		}
 		if err == nil {
 			*c = *news.(*state.AcceptNational)
 		}
 	case *state.PublishList:
-		c.Verified, c.New, err = d.newList(reading, c.Raw)
+		c.Verified, c.New, err = d.newList(tx, c.Raw)
 		c.Raw = state.CompressList(c.Raw)
 	case *state.AcceptUpdate:
-		c.Verified, c.New, err = d.newList(reading, c.List)
+		c.Verified, c.New, err = d.newList(tx, c.List)
 		c.List = state.CompressList(c.List)
 	}
 	refusal, refused := trust.AsRefusal(err)
@@ -185,15 +185,15 @@ func (d *driver) complete(body any) (reply state.Reply, decided bool) {
 }
 
 // newList returns a leader's findings about a trust list.
-func (d *driver) newList(reading *Reading, raw []byte) (verified []uint64, n *state.NewList, err error) {
+func (d *driver) newList(tx *ReadTx, raw []byte) (verified []uint64, n *state.NewList, err error) {
 	doc := consensustest.Must(list.Read(raw))
-	p := reading.View.Provinces[doc.Province]
+	p := tx.View.Provinces[doc.Province]
 	if err := doc.CheckSigned(p.Entry); err != nil {
 		return nil, nil, err
 	}
-	_, verified, err = d.verifier(d.world.Chain[0].Digest).BasisOf(reading, p, doc)
+	_, verified, err = d.verifier(d.world.Chain[0].Digest).BasisOf(tx, p, doc)
 	if err == nil {
-		n, err = d.verifier(d.world.Chain[0].Digest).NewList(context.Background(), reading, p, doc, verified)
+		n, err = d.verifier(d.world.Chain[0].Digest).NewList(context.Background(), tx, p, doc, verified)
 	}
 	return verified, n, err
 }

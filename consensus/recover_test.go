@@ -38,7 +38,7 @@ func recovered(t *testing.T) (*tcpCluster, Config) {
 }
 
 func (w *tcpCluster) view(id string) *registry.View {
-	d := w.nodes[id].Reading()
+	d := w.nodes[id].ReadTx()
 	defer d.Close()
 	return d.View
 }

@@ -101,7 +101,7 @@ func (o *others) QueryHeads(context.Context, bool) []Testimony {
 		if _, _, self := r.Leader(); !self {
 			continue
 		}
-		d := r.Reading()
+		d := r.ReadTx()
 		held := d.View.Provinces[consensustest.Own]
 		d.Close()
 		for _, raw := range o.heads {
@@ -126,7 +126,7 @@ func later(a, b *head.Document) bool {
 
 // bring gives a leader the missing part of its log.
 func (o *others) bring(r *Registry, u registry.Update) {
-	d := r.Reading()
+	d := r.ReadTx()
 	held := d.View.Provinces[consensustest.Own]
 	d.Close()
 	if held == nil {
@@ -218,9 +218,9 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 			}
 		}
 		s := consensustest.Revoked("never published").Subject
-		reading := m.Reading()
-		entries, err := reading.Events(consensustest.Own, "", statuslog.KindCredential, s)
-		reading.Close()
+		tx := m.ReadTx()
+		entries, err := tx.Events(consensustest.Own, "", statuslog.KindCredential, s)
+		tx.Close()
 		if err != nil || len(entries) != 1 || entries[0].Ref.Position != 6 || before.Position != 1 {
 			t.Errorf("the event that stood at %d unpublished = %+v, %v; want it once, at position 6", before.Position, entries, err)
 		}

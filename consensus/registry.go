@@ -31,7 +31,7 @@ type (
 	NodeVersion = members.NodeVersion // the newest cluster version that a member supports
 	StopError   = replica.StopError   // why a node stopped for good or could not start
 	NodeHealth  = members.NodeHealth  // the leader's view of a member
-	Reading     = state.Reading       // a View with its events
+	ReadTx      = state.ReadTx        // a View with its events
 	Receipt     = state.Receipt       // the position of a status batch in the log
 	NumberError = state.NumberError   // a status batch has an unexpected number
 )
@@ -96,7 +96,7 @@ func (r *Registry) Run(ctx context.Context) error {
 	return r.leader.Run(ctx, r.manager)
 }
 
-// Close transfers leadership, disconnects and closes the data directory, within a few election timeouts. Open readings stay valid until
+// Close transfers leadership, disconnects and closes the data directory, within a few election timeouts. Open read transactions stay valid until
 // they are closed. Further calls wait for the first and return its result.
 func (r *Registry) Close() error { return r.close() }
 
@@ -106,7 +106,7 @@ func (r *Registry) StepDown() { r.core.StepDown() }
 // Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
 func (r *Registry) Leader() (id, address string, self bool) { return r.core.Leader() }
 
-// Linearize waits until this node's readings include every write that any node acknowledged before the call. It returns ErrNoLeader if
+// Linearize waits until this node's read transactions include every write that any node acknowledged before the call. It returns ErrNoLeader if
 // the leader cannot be asked, and ErrBusy if this node does not catch up in time.
 func (r *Registry) Linearize(ctx context.Context) error {
 	reply, err := r.submit(ctx, commitIndex{})

@@ -30,7 +30,7 @@ func TestSingleNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := m.Reading()
+		d := m.ReadTx()
 		defer d.Close()
 		entries, err := d.Events(own, "", statuslog.KindCredential, event.Subject)
 		if err != nil || len(entries) != 1 || entries[0].Status != statuslog.StatusRevoked || entries[0].Recorded != receipt.Recorded {
@@ -151,7 +151,7 @@ func TestNoLeader(t *testing.T) {
 		if took := time.Since(start); took > 5*time.Second {
 			t.Errorf("AppendBatch() took %s without a leader, want at most 5 s", took)
 		}
-		d := f.Reading()
+		d := f.ReadTx()
 		defer d.Close()
 		if _, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("a").Subject); err != nil {
 			t.Errorf("Events() without a leader = %v, want an answer", err)
@@ -191,7 +191,7 @@ func TestRestart(t *testing.T) {
 	})
 }
 
-// A node that catches up by snapshot equals one that replayed the log. Its open readings stay valid.
+// A node that catches up by snapshot equals one that replayed the log. Its open read transactions stay valid.
 func TestSnapshotEqualsReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2 })
@@ -199,7 +199,7 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		m := c.follower()
 		c.settle()
 		c.disconnect(m)
-		kept := m.Reading()
+		kept := m.ReadTx()
 		for number := range uint64(40) {
 			if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
 				t.Fatal(err)
@@ -212,10 +212,10 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
 		if n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject); err != nil || len(n) != 0 {
-			t.Errorf("Events() of a reading from before = %v, %v, want none", n, err)
+			t.Errorf("Events() of a read transaction from before = %v, %v, want none", n, err)
 		}
 		kept.Close()
-		d := m.Reading()
+		d := m.ReadTx()
 		defer d.Close()
 		if n, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject); err != nil || len(n) != 1 {
 			t.Errorf("Events() after the restore = %v, %v, want one", n, err)

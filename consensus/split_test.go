@@ -58,7 +58,7 @@ func (s *splitCluster) watchShown(r *Registry) {
 	go func() {
 		for {
 			changed := r.Changed()
-			d := r.Reading()
+			d := r.ReadTx()
 			if p := d.Published().Provinces[own]; p != nil && p.Head != nil {
 				s.mu.Lock()
 				s.shown[p.Head.Digest.String()] = p.Head

@@ -132,7 +132,7 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	free.Store(0)
 	r = w.open()
 	wantFull()
-	before := r.Reading()
+	before := r.ReadTx()
 	defer before.Close()
 
 	free.Store(2 * leastRoom)

@@ -17,7 +17,7 @@ import (
 )
 
 func truncatedOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedVersion) {
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	return must(d.TruncatedEvents(code)), must(d.TruncatedVersion(code))
 }

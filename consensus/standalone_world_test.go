@@ -87,7 +87,7 @@ func (w *world) nextEntry(change func(*national.Province)) {
 // status returns the status of a credential, which is zero without an event.
 func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Status {
 	t.Helper()
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	entries, err := d.Events(code, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject)
 	if err != nil {

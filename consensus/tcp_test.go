@@ -95,12 +95,12 @@ func TestThreeNodesOverTCP(t *testing.T) {
 	}
 	started.put(leader, r)
 	run(r)
-	newest := nodes[leaderOf(t, ctx, nodes)].Reading()
+	newest := nodes[leaderOf(t, ctx, nodes)].ReadTx()
 	defer newest.Close()
 	if err := r.WaitApplied(ctx, newest.View.Applied); err != nil {
 		t.Fatal(err)
 	}
-	d := r.Reading()
+	d := r.ReadTx()
 	defer d.Close()
 	if got := d.View.Provinces[own].Log.Size; got != 6 {
 		t.Errorf("log size on the node that came back = %d, want 6", got)
@@ -182,7 +182,7 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	if err := insist(ctx, func() error { return nodes[leader].AcceptNational(ctx, w.Raws()) }); err != nil {
 		t.Fatal(err)
 	}
-	d := nodes[leader].Reading()
+	d := nodes[leader].ReadTx()
 	applied := d.View.Applied
 	d.Close()
 	for id, r := range nodes {

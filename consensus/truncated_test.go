@@ -18,7 +18,7 @@ import (
 // checkDoubts checks that every way to read the foreign log finds exactly these credentials in doubt.
 func checkDoubts(t *testing.T, m *node, handles ...string) {
 	t.Helper()
-	d := m.Reading()
+	d := m.ReadTx()
 	defer d.Close()
 	p := d.View.Provinces[foreign]
 	found := map[string][]trust.Subject{"Events": nil, "Subjects": nil, "Survey": nil}

@@ -82,7 +82,7 @@ func TestAcceptUpdate(t *testing.T) {
 
 func checkEvents(t *testing.T, m *node, p trust.Province, e statuslog.Event, want int) {
 	t.Helper()
-	d := m.Reading()
+	d := m.ReadTx()
 	defer d.Close()
 	got, err := d.Events(p, "", e.Kind, e.Subject)
 	got = slices.DeleteFunc(slices.Clone(got), func(e statuslog.Entry) bool { return e.Void })

@@ -47,8 +47,8 @@ func newNode(env Environment, cfg *config.Config, log *slog.Logger) *Node {
 		Close:    n.Close,
 		StepDown: func() { n.server.Registry.StepDown() },
 		Probe: func() {
-			reading := n.server.Registry.Reading()
-			defer reading.Close()
+			tx := n.server.Registry.ReadTx()
+			defer tx.Close()
 			n.server.Registry.Leader()
 			n.peers.Connected()
 		},

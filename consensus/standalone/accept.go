@@ -50,7 +50,7 @@ func (r *Registry) AcceptProof(ctx context.Context, proof evidence.Proof) error 
 	return nil
 }
 
-// ImportTruncated replaces the events that an upstream reports as truncated from a province's log: see state.Reading.TruncatedEvents. They can only leave
+// ImportTruncated replaces the events that an upstream reports as truncated from a province's log: see state.ReadTx.TruncatedEvents. They can only leave
 // a status in doubt. Events that this registry has truncated itself stay. Call it before the upstream's head is accepted, and with nil if the
 // upstream reports none. It writes nothing if the set is unchanged. Refusals: those of state.NewTruncationReport, NotReady and UnknownProvince.
 func (r *Registry) ImportTruncated(ctx context.Context, code trust.Province, events []statuslog.Entry) error {
@@ -70,9 +70,9 @@ func (r *Registry) importTruncated(ctx context.Context, code trust.Province, eve
 		return err
 	}
 	defer unlock()
-	d := r.Reading()
-	stored, err := report.Stored(d.Store())
-	d.Close()
+	tx := r.ReadTx()
+	stored, err := report.Stored(tx.Store())
+	tx.Close()
 	if stored || err != nil {
 		return err
 	}

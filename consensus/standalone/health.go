@@ -54,7 +54,7 @@ func (r *Registry) Health() Health {
 }
 
 // Run audits the stored signatures in the background, as a node does, and records the manifest's checksum. It returns nil when ctx is done or the
-// registry is closed, and a *consensus.StopError when the registry stops. Readings are empty from then on. Call it at most once.
+// registry is closed, and a *consensus.StopError when the registry stops. Read transactions are empty from then on. Call it at most once.
 func (r *Registry) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer context.AfterFunc(r.running, cancel)()
@@ -144,7 +144,7 @@ func stopError(err error) *replica.StopError {
 	return &replica.StopError{Code: replica.ExitStorage, Err: err, Remedy: remedies[replica.ExitStorage]}
 }
 
-// stop ends writes and readings for good, and returns the first reason. A state that cannot be trusted gives no verdicts.
+// stop ends writes and read transactions for good, and returns the first reason. A state that cannot be trusted gives no verdicts.
 func (r *Registry) stop(err error) error {
 	r.end(stopError(err))
 	r.readings.Show()

@@ -168,7 +168,7 @@ func (r *Registry) load(s *store.Store, err error) error {
 		return err
 	}
 	if old := r.store.Swap(s); old != nil {
-		defer old.Close() // read-only; open readings keep it
+		defer old.Close() // read-only; open read transactions keep it
 	}
 	v, err := s.View()
 	if err != nil {
@@ -214,7 +214,7 @@ func newestHead(v *registry.View) (newest trust.Time) {
 	return newest
 }
 
-// Close waits for a write in progress and closes the database. Open readings stay valid until they are closed. Further calls return the
+// Close waits for a write in progress and closes the database. Open read transactions stay valid until they are closed. Further calls return the
 // result of the first.
 func (r *Registry) Close() error { return r.close() }
 

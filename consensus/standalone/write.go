@@ -25,14 +25,14 @@ const (
 type proposer struct{ r *Registry }
 
 // Write implements accept.Proposer. It verifies without a lock, so a large trust list does not delay the heads of other provinces.
-func (p proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
+func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	for range maxAttempts {
 		if err := cmp.Or(context.Cause(p.r.running), ctx.Err()); err != nil {
 			return state.Reply{}, err
 		}
-		d := p.r.Reading()
-		command, err := verify(d)
-		d.Close()
+		tx := p.r.ReadTx()
+		command, err := verify(tx)
+		tx.Close()
 		if err != nil || command == nil {
 			return state.Reply{}, err
 		}
@@ -45,7 +45,7 @@ func (p proposer) Write(ctx context.Context, verify func(*state.Reading) (any, e
 
 // Commit implements accept.Proposer.
 func (p proposer) Commit(ctx context.Context, command any) (state.Reply, error) {
-	return p.Write(ctx, func(*state.Reading) (any, error) { return command, nil })
+	return p.Write(ctx, func(*state.ReadTx) (any, error) { return command, nil })
 }
 
 func (r *Registry) apply(command any) (state.Reply, error) {

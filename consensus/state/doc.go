@@ -7,7 +7,7 @@
 // another list is in force by then, the outcome is Moved and the leader verifies again. Apply checks everything that depends on the
 // state: floors, numbers, spans, digests, tree roots and times.
 //
-// A Source publishes the applied state as Readings: consistent snapshots of a View with its events, lists and leaves. A Reading never
+// A Source publishes the applied state as read transactions: consistent snapshots of a View with its events, lists and leaves. A ReadTx never
 // changes. It keeps old database files on disk until it is closed.
 //
 // The package does not run Raft or use the network. Package store owns the files.

@@ -87,7 +87,7 @@ func (w *Publisher) End(why error) {
 	}
 }
 
-// Close releases the source's snapshot. Open readings remain valid.
+// Close releases the source's snapshot. Open read transactions remain valid.
 func (w *Publisher) Close() error {
 	w.s.mu.Lock()
 	old := w.s.newest

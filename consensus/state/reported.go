@@ -112,10 +112,10 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 
 // TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
 // fixed order. The log may have repeated or settled many of them.
-func (d *Reading) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
+func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
 	lower, upper := store.AllTruncatedKeys(p)
 	var last truncatedEvent
-	err = scan(d.Store(), lower, upper, func(_ []byte, c *truncatedEvent) error {
+	err = scan(tx.Store(), lower, upper, func(_ []byte, c *truncatedEvent) error {
 		if c.Operator = false; !c.Settled && *c != last { // a reported row follows the own one of the same event
 			events, last = append(events, c.entry()), *c
 		}
@@ -137,11 +137,11 @@ type TruncatedVersion struct {
 func (v TruncatedVersion) Reported() []byte { return []byte(v.reported) }
 
 // TruncatedVersion returns the version of TruncatedEvents(p), without reading them. It is zero if there never were any.
-func (d *Reading) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
-	held := d.View.Provinces[p]
+func (tx *ReadTx) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
+	held := tx.View.Provinces[p]
 	if held == nil || held.Truncated == 0 {
 		return TruncatedVersion{}, nil
 	}
-	reported, err := d.Store().Load(reportedKey(p))
-	return TruncatedVersion{held.Truncated, d.View.National.Sequence, string(reported)}, err
+	reported, err := tx.Store().Load(reportedKey(p))
+	return TruncatedVersion{held.Truncated, tx.View.National.Sequence, string(reported)}, err
 }

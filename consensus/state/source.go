@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Source provides the readings of one node. Its other read methods use the newest reading. It is safe for concurrent use.
+// A Source provides the read transactions of one node. Its other read methods use the newest read transaction. It is safe for concurrent use.
 type Source struct {
 	own  trust.Province
 	show func(applied *registry.View) (own, published *registry.View)
@@ -34,23 +34,23 @@ func NewSource(own trust.Province, show func(applied *registry.View) (own, publi
 	return s, &Publisher{s}
 }
 
-// Reading returns the newest snapshot, without disk access. After Publisher.Close its View is empty and its methods return
+// ReadTx returns the newest snapshot, without disk access. After Publisher.Close its View is empty and its methods return
 // ErrClosed.
-func (s *Source) Reading() *Reading {
+func (s *Source) ReadTx() *ReadTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.newest == nil {
-		return &Reading{View: registry.New(registry.View{Own: s.own})}
+		return &ReadTx{View: registry.New(registry.View{Own: s.own})}
 	}
 	s.newest.users.Add(1)
-	return &Reading{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
+	return &ReadTx{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
 }
 
 // View returns the View of the latest reading.
 func (s *Source) View() *registry.View {
-	d := s.Reading()
-	defer d.Close()
-	return d.View
+	tx := s.ReadTx()
+	defer tx.Close()
+	return tx.View
 }
 
 // CaughtUp reports whether this node has reached the cluster's commit index at some time since it started. Until then it may show an
@@ -67,7 +67,7 @@ func (s *Source) derive() {
 	s.newest.view, s.newest.published = s.show(v)
 }
 
-// Changed returns a channel that is closed at the next change of state or leadership. Call it before Reading, so that no change is
+// Changed returns a channel that is closed at the next change of state or leadership. Call it before ReadTx, so that no change is
 // missed.
 func (s *Source) Changed() <-chan struct{} {
 	s.mu.Lock()
@@ -88,9 +88,9 @@ func (s *Source) WaitApplied(ctx context.Context, index uint64) error {
 func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error {
 	for {
 		changed := s.Changed()
-		d := s.Reading()
-		d.Close()
-		if done(d.View) {
+		tx := s.ReadTx()
+		tx.Close()
+		if done(tx.View) {
 			return nil
 		}
 		select {
@@ -107,34 +107,34 @@ func (s *Source) Wait(ctx context.Context, done func(*registry.View) bool) error
 
 // NationalChain returns the envelopes of the national lists from a sequence on, up to maxBytes. The first one may exceed the limit.
 func (s *Source) NationalChain(from uint64, maxBytes int) ([][]byte, error) {
-	d := s.Reading()
-	defer d.Close()
-	return readNationalChain(d.Store(), from, maxBytes)
+	tx := s.ReadTx()
+	defer tx.Close()
+	return readNationalChain(tx.Store(), from, maxBytes)
 }
 
 // Rival returns the envelope of the rival of a fork of the national list, or nil if it is not stored.
 func (s *Source) Rival(digest trust.Digest) ([]byte, error) {
-	d := s.Reading()
-	defer d.Close()
-	return d.Store().Load(store.RivalKey(digest))
+	tx := s.ReadTx()
+	defer tx.Close()
+	return tx.Store().Load(store.RivalKey(digest))
 }
 
 // ListRaw returns the envelope of a current or earlier trust list, or nil if it is not stored.
 func (s *Source) ListRaw(p trust.Province, digest trust.Digest) ([]byte, error) {
-	d := s.Reading()
-	defer d.Close()
-	return ListRaw(d.Store(), p, digest)
+	tx := s.ReadTx()
+	defer tx.Close()
+	return ListRaw(tx.Store(), p, digest)
 }
 
 // Leaves returns the accepted leaves at [from, to), up to maxBytes. The first one may exceed the limit.
 func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error) {
-	d := s.Reading()
-	defer d.Close()
-	v, err := d.Database()
+	tx := s.ReadTx()
+	defer tx.Close()
+	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
-	province := d.View.Provinces[p]
+	province := tx.View.Provinces[p]
 	if province == nil {
 		return nil, nil
 	}
@@ -144,13 +144,13 @@ func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]by
 // Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of the first size leaves. It lowers
 // the level to fit maxBytes. The result is nil for a size beyond the accepted log.
 func (s *Source) Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
-	d := s.Reading()
-	defer d.Close()
-	v, err := d.Database()
+	tx := s.ReadTx()
+	defer tx.Close()
+	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
-	province := d.View.Provinces[p]
+	province := tx.View.Provinces[p]
 	if province == nil || province.Log.Size < size {
 		return nil, nil
 	}
@@ -160,18 +160,18 @@ func (s *Source) Subtree(p trust.Province, size uint64, level uint, index uint64
 // SubtreeRoot returns the root of the 2^level accepted leaves of p's log that start at index·2^level. It is zero if the log lacks
 // one of them.
 func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error) {
-	d := s.Reading()
-	defer d.Close()
-	province := d.View.Provinces[p]
+	tx := s.ReadTx()
+	defer tx.Close()
+	province := tx.View.Provinces[p]
 	if province == nil || index >= province.Log.Size>>level {
 		return trust.Digest{}, nil
 	}
-	return logStore{p}.nodes(d.Store())(level, index)
+	return logStore{p}.nodes(tx.Store())(level, index)
 }
 
-// TruncatedEvents is Reading.TruncatedEvents.
+// TruncatedEvents is ReadTx.TruncatedEvents.
 func (s *Source) TruncatedEvents(p trust.Province) ([]statuslog.Entry, error) {
-	d := s.Reading()
-	defer d.Close()
-	return d.TruncatedEvents(p)
+	tx := s.ReadTx()
+	defer tx.Close()
+	return tx.TruncatedEvents(p)
 }

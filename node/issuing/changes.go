@@ -113,7 +113,7 @@ func (h *Handler) checkRevision(ctx context.Context, authority string, e statusl
 		return err
 	}
 	if direct {
-		prior, err := state.PriorResultOf(log.Reading.Store(), log.Province, authority, revision.String())
+		prior, err := state.PriorResultOf(log.ReadTx.Store(), log.Province, authority, revision.String())
 		if err != nil || prior != nil { // possibly a repeated request; the key decides
 			return err
 		}
@@ -149,7 +149,7 @@ func (h *Handler) preview(c *route.Call) error {
 		return err
 	}
 	defer log.Close()
-	unapproved, err := state.Unapproved(log.Reading.Store(), in.Authority, log.Now)
+	unapproved, err := state.Unapproved(log.ReadTx.Store(), in.Authority, log.Now)
 	if err != nil {
 		return err
 	}

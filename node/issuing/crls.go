@@ -36,7 +36,7 @@ func (h *Handler) importCRL(c *route.Call) error {
 		return err
 	}
 	defer reading.Close()
-	log, err := crlimport.Open(reading.Reading, h.Now())
+	log, err := crlimport.Open(reading.ReadTx, h.Now())
 	if err != nil {
 		return err
 	}

@@ -75,9 +75,9 @@ func (p *publication) AwaitPublished(ctx context.Context, receipt consensus.Rece
 }
 
 func (p *publication) askPublished(ctx context.Context, receipt consensus.Receipt) (bool, error) {
-	reading := p.host.Registry.Reading()
-	held := reading.View.Provinces[reading.View.Own]
-	reading.Close()
+	tx := p.host.Registry.ReadTx()
+	held := tx.View.Provinces[tx.View.Own]
+	tx.Close()
 	if held == nil || held.Log.Size <= receipt.Leaf {
 		return false, consensus.ErrBusy // this node has not applied the leaf yet
 	}

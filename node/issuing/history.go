@@ -86,7 +86,7 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 	}
 	work := budget.New(verdict.MaxWork, c.R.Context().Done())
 	parsed, parseErr := formats.Read(in.Credential, work)
-	verifier := verify.Verifier{View: log.View, Status: log.Reading, SubjectKeys: h.Keys.Held, Now: h.Now, Audit: c.Audit}
+	verifier := verify.Verifier{View: log.View, Status: log.ReadTx, SubjectKeys: h.Keys.Held, Now: h.Now, Audit: c.Audit}
 	resp.Verdict = verifier.Conclude(verdict.Input{Budget: work}, parsed, parseErr)
 	if issuer := resp.Verdict.Issuer; issuer != nil {
 		if resp.Foreign = issuer.Province != h.Province || issuer.Authority != c.Principal.Authority; !resp.Foreign {

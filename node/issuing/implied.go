@@ -100,7 +100,7 @@ func (s states) statementOf(in *api.Event, e statuslog.Event) (out statement.Sta
 // with the same events. So it reads the log as it was before that attempt.
 func (s states) expandBatch(ch *change) error {
 	if ch.key != "" {
-		prior, err := state.PriorResultOf(s.log.Reading.Store(), s.log.Province, s.authority, ch.key)
+		prior, err := state.PriorResultOf(s.log.ReadTx.Store(), s.log.Province, s.authority, ch.key)
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (s states) expandBatch(ch *change) error {
 
 // expandProposal is expandBatch for a proposal, whose ID depends on its key and its events.
 func (s states) expandProposal(ch *change) error {
-	all, err := state.Proposals(s.log.Reading.Store(), s.authority)
+	all, err := state.Proposals(s.log.ReadTx.Store(), s.authority)
 	if err != nil {
 		return err
 	}

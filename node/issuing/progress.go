@@ -43,14 +43,14 @@ func (h *Handler) progress(c *route.Call) error {
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "position: want the position of a receipt")
 	}
-	reading := h.Source.Reading()
-	defer reading.Close()
+	tx := h.Source.ReadTx()
+	defer tx.Close()
 	missing := route.NotFound("This node's log has no batch at this position")
-	own := reading.View.Provinces[h.Province]
+	own := tx.View.Provinces[h.Province]
 	if own == nil || own.Head == nil {
 		return missing
 	}
-	index, leaf, err := state.LeafAt(reading.Store(), own, position)
+	index, leaf, err := state.LeafAt(tx.Store(), own, position)
 	if err != nil {
 		return err
 	} else if leaf == nil {
@@ -62,8 +62,8 @@ func (h *Handler) progress(c *route.Call) error {
 		return err
 	}
 	resp := Progress{Position: position, Recorded: leaf.Recorded, Provinces: []ProvinceProgress{}}
-	for _, code := range slices.Sorted(maps.Keys(reading.View.Provinces)) {
-		if e := reading.View.Provinces[code].Entry; e == nil || code == h.Province || len(e.Peers) == 0 || e.Status == national.Withdrawn {
+	for _, code := range slices.Sorted(maps.Keys(tx.View.Provinces)) {
+		if e := tx.View.Provinces[code].Entry; e == nil || code == h.Province || len(e.Peers) == 0 || e.Status == national.Withdrawn {
 			continue
 		}
 		p := ProvinceProgress{Province: code}

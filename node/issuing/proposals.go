@@ -63,12 +63,12 @@ func (h *Handler) propose(c *route.Call) error {
 }
 
 func (h *Handler) listProposals(c *route.Call) error {
-	reading, err := h.Source.ReadingAt(c.R.Context(), route.Linearizable, 0)
+	tx, err := h.Source.ReadTxAt(c.R.Context(), route.Linearizable, 0)
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
-	all, err := state.Proposals(reading.Store(), c.Principal.Authority)
+	defer tx.Close()
+	all, err := state.Proposals(tx.Store(), c.Principal.Authority)
 	if err != nil {
 		return err
 	}
@@ -129,12 +129,12 @@ func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.Dec
 }
 
 func (h *Handler) loadProposal(c *route.Call, id trust.Digest) (*state.Proposal, []statuslog.Event, error) {
-	reading, err := h.Source.ReadingAt(c.R.Context(), route.Linearizable, 0)
+	tx, err := h.Source.ReadTxAt(c.R.Context(), route.Linearizable, 0)
 	if err != nil {
 		return nil, nil, err
 	}
-	defer reading.Close()
-	p, events, err := state.ProposalOf(reading.Store(), c.Principal.Authority, id)
+	defer tx.Close()
+	p, events, err := state.ProposalOf(tx.Store(), c.Principal.Authority, id)
 	if err == nil && p == nil {
 		err = route.NotFound("This authority has no such proposal")
 	}

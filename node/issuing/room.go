@@ -30,10 +30,10 @@ func (h *Handler) checkRoom(ctx context.Context, authority string, events []stat
 	if refusal == nil {
 		return nil
 	}
-	if _, found, err := state.PositionOf(log.Reading.Store(), h.Province, batch); err != nil || found {
+	if _, found, err := state.PositionOf(log.ReadTx.Store(), h.Province, batch); err != nil || found {
 		return err
 	}
-	if prior, err := state.PriorResultOf(log.Reading.Store(), log.Province, authority, key); err != nil || prior != nil {
+	if prior, err := state.PriorResultOf(log.ReadTx.Store(), log.Province, authority, key); err != nil || prior != nil {
 		return err
 	}
 	return refusal

@@ -59,12 +59,12 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if err := cmp.Or(err, route.CheckConsistency(in.Consistency)); err != nil {
 		return err
 	}
-	reading, err := h.Source.ReadingAt(c.R.Context(), in.Consistency, in.Index)
+	tx, err := h.Source.ReadTxAt(c.R.Context(), in.Consistency, in.Index)
 	if err != nil {
 		return err
 	}
-	defer reading.Close()
-	p := reading.View.Provinces[in.Province]
+	defer tx.Close()
+	p := tx.View.Provinces[in.Province]
 	if p == nil || p.Entry == nil {
 		return unknownProvince
 	}
@@ -74,14 +74,14 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if own && p.NamesOtherAuthority(in.Identifier, c.Principal.Authority) {
 		return route.ErrOthersIdentifier
 	}
-	log, err := reading.Log(c.R.Context(), in.Province, h.Now())
+	log, err := tx.Log(c.R.Context(), in.Province, h.Now())
 	if err != nil {
 		return err
 	}
 	if kind == statuslog.KindFile {
-		subjects, err = h.Keys.FileSubjects(reading.View, in.Province, in.File)
+		subjects, err = h.Keys.FileSubjects(tx.View, in.Province, in.File)
 	} else if keyed {
-		subjects, err = h.Keys.Subjects(reading.View, in.Province, in.Identifier)
+		subjects, err = h.Keys.Subjects(tx.View, in.Province, in.Identifier)
 	}
 	if err != nil {
 		return err

@@ -56,12 +56,12 @@ func TestEventsByIdentifier(t *testing.T) {
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	reading := k.Registry.Reading()
-	defer reading.Close()
+	tx := k.Registry.ReadTx()
+	defer tx.Close()
 	for subject, want := range map[trust.Subject]int{
 		k.one.Subject(apitest.Licence): 3, k.two.Subject(apitest.Licence): 0, k.one.Subject(apitest.OtherLicence): 0, k.two.Subject(apitest.OtherLicence): 1,
 	} {
-		entries, err := reading.Events(sample.Code, "", statuslog.KindCredential, subject)
+		entries, err := tx.Events(sample.Code, "", statuslog.KindCredential, subject)
 		if err != nil || len(entries) != want {
 			t.Errorf("events of a subject = %d, %v, want %d", len(entries), err, want)
 		}

@@ -64,9 +64,9 @@ func newKeyed(t *testing.T) *keyed {
 // name publishes a list that names these keys, the present one first.
 func (k *keyed) name(keys ...*statuslog.SubjectKey) {
 	k.t.Helper()
-	reading := k.Registry.Reading()
-	last := reading.View.Provinces[sample.Code].List
-	reading.Close()
+	tx := k.Registry.ReadTx()
+	last := tx.View.Provinces[sample.Code].List
+	tx.Close()
 	raw := k.TrustList(last.Number+1, last.Digest, func(l *list.List) {
 		l.SubjectKeyDigest = keys[0].Digest()
 		for _, earlier := range keys[1:] {

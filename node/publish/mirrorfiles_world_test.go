@@ -196,7 +196,7 @@ func (s *site) has(provinces ...*province) func() bool {
 
 func (s *site) wantStatus(p *province, handle string, want statuslog.Status) {
 	s.w.t.Helper()
-	d := s.Reading()
+	d := s.ReadTx()
 	defer d.Close()
 	entries := must(d.Events(p.Code, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject))
 	if got := statuslog.Fold(entries, s.w.now()).Status; got != want {

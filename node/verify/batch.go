@@ -84,8 +84,8 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 			if err != nil {
 				return Verifier{}, func() { <-h.cores }, err
 			}
-			reading := h.Source.Reading()
-			return h.verifier(reading, authority, c.Audit), func() { _ = reading.Close(); <-h.cores }, nil
+			tx := h.Source.ReadTx()
+			return h.verifier(tx, authority, c.Audit), func() { _ = tx.Close(); <-h.cores }, nil
 		},
 	}
 }

@@ -51,9 +51,9 @@ func judge(t *testing.T, p *sample.Province, text string) *verdict.Verdict {
 	if err != nil {
 		t.Fatal(err)
 	}
-	reading := p.Registry.Reading()
-	defer reading.Close()
-	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: trust.TimeOf(time.Now())})
+	tx := p.Registry.ReadTx()
+	defer tx.Close()
+	return verdict.Judge(tx.View, tx, c, verdict.Input{Now: trust.TimeOf(time.Now())})
 }
 
 // The cached status of an anchor's certificates is dropped when the state changes.
@@ -71,7 +71,7 @@ func TestCertificateRevoked(t *testing.T) {
 	})
 	is := p.Issuers[0]
 	text, _ := is.Issue()
-	before := p.Registry.Reading()
+	before := p.Registry.ReadTx()
 	defer before.Close()
 	for range 2 { // looked up, then cached
 		if got := judge(t, p, text); got.Result != verdict.Valid {

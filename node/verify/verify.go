@@ -130,7 +130,7 @@ func (h *Handler) await(ctx context.Context, consistency string, index uint64) e
 	return h.Source.Await(ctx, consistency, index)
 }
 
-// judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a reading.
+// judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a read transaction.
 func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
 	in, parseErr := q.Request, q.parseErr
 	if err := h.await(r.Context(), in.Consistency, in.Index); err != nil {
@@ -149,17 +149,17 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 	if parseErr == nil {
 		parsed, parseErr = formats.ReadAs(in.Credential, in.As, work)
 	}
-	reading := h.Source.Reading()
-	defer reading.Close()
+	tx := h.Source.ReadTx()
+	defer tx.Close()
 	if parseErr != nil && q.requester != "" && h.sender != nil && q.then == nil {
-		if scan, ok := verdict.ScanOf(reading.View, parseErr, in); ok {
+		if scan, ok := verdict.ScanOf(tx.View, parseErr, in); ok {
 			return nil, &scan, nil
 		}
 	}
-	if parseErr != nil && q.then == nil && h.mayRelay(r) && verdict.Unreadable(reading.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
+	if parseErr != nil && q.then == nil && h.mayRelay(r) && verdict.Unreadable(tx.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
 		return nil, nil, errForHome
 	}
-	v := h.verifier(reading, q.requester, t)
+	v := h.verifier(tx, q.requester, t)
 	out := v.Conclude(verdict.Input{Request: in, Budget: work}, parsed, parseErr)
 	if q.then != nil {
 		q.then(out)
@@ -167,9 +167,9 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 	return out, nil, nil
 }
 
-func (h *Handler) verifier(reading *consensus.Reading, requester string, t *route.AuditEntry) Verifier {
+func (h *Handler) verifier(tx *consensus.ReadTx, requester string, t *route.AuditEntry) Verifier {
 	v := h.base
-	v.View, v.Status, v.requester, v.Audit, v.notFresh = reading.View, reading, requester, t, !h.Fresh()
+	v.View, v.Status, v.requester, v.Audit, v.notFresh = tx.View, tx, requester, t, !h.Fresh()
 	return v
 }
 

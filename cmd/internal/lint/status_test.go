@@ -12,13 +12,13 @@ import (
 // rawReaders maps the functions that read events without knowing whether the log is complete to the files that may call them.
 var rawReaders = map[string][]string{
 	"(trust/registry.StatusReader).Events": {"registry/log.go"},
-	"(*consensus/state.Reading).Events":    nil,
+	"(*consensus/state.ReadTx).Events":     nil,
 	"(*trust/offline.Copy).Events":         nil,
 	"consensus/state.Events":               {"state/reading.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
 	// These scan a whole log. Their callers have checked it first.
-	"(*consensus/state.Reading).Subjects": {"packs/scan.go", "crlimport/crlimport.go"},
-	"consensus/state.Subjects":            {"state/reading.go"},
-	"consensus/state.NewSurvey":           {"packs/scan.go"},
+	"(*consensus/state.ReadTx).Subjects": {"packs/scan.go", "crlimport/crlimport.go"},
+	"consensus/state.Subjects":           {"state/reading.go"},
+	"consensus/state.NewSurvey":          {"packs/scan.go"},
 }
 
 // Only a registry.Log reads a status, so no interface can decide for itself whether the log is complete.

@@ -21,8 +21,8 @@ func (a *Verifier) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err
 	if s.Operator {
 		return state.Reply{}, trust.Refuse(trust.UnknownKey, "batch %d of %s claims the operator's signature: only the cluster creates such batches", s.Number, s.Authority)
 	}
-	verify := func(d *state.Reading) (any, error) {
-		verified, err := leader.VerifyBatch(d.View, s, a.cfg.Now())
+	verify := func(tx *state.ReadTx) (any, error) {
+		verified, err := leader.VerifyBatch(tx.View, s, a.cfg.Now())
 		if err != nil {
 			return nil, err
 		}

@@ -50,8 +50,8 @@ func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.
 
 // NewList computes everything that apply needs to know about a trust list. verified lists the indexes of stored leaves that verify
 // under the list's new keys. A hostile list can take seconds here, but does not delay other writes.
-func (a *Verifier) NewList(ctx context.Context, d *state.Reading, p *registry.Province, doc *list.Document, verified []uint64) (*state.NewList, error) {
-	findings, err := a.evaluator.find(ctx, doc, p.Entry, d.View.National)
+func (a *Verifier) NewList(ctx context.Context, tx *state.ReadTx, p *registry.Province, doc *list.Document, verified []uint64) (*state.NewList, error) {
+	findings, err := a.evaluator.find(ctx, doc, p.Entry, tx.View.National)
 	if err != nil {
 		return nil, err
 	}
@@ -61,11 +61,11 @@ func (a *Verifier) NewList(ctx context.Context, d *state.Reading, p *registry.Pr
 		if n.Before == doc.Digest {
 			return n, nil
 		}
-		if err := compare(d, p, doc, n); err != nil {
+		if err := compare(tx, p, doc, n); err != nil {
 			return nil, err
 		}
 	}
-	if n.Counted, err = state.Count(d.Store(), p, &n.Facts, verified); err != nil {
+	if n.Counted, err = state.Count(tx.Store(), p, &n.Facts, verified); err != nil {
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
 	}
 	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // counting them in apply would block all writes
@@ -75,7 +75,7 @@ func (a *Verifier) NewList(ctx context.Context, d *state.Reading, p *registry.Pr
 }
 
 // compare records in n what doc omits from the list in force, and from the last list that omitted nothing.
-func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *state.NewList) error {
+func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *state.NewList) error {
 	held, err := list.Read(p.List.Raw())
 	if err != nil {
 		return fmt.Errorf("reading the trust list of %s: %v", p.Code, cmp.Or(p.List.Damage(), err))
@@ -85,7 +85,7 @@ func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *stat
 	}
 	kept := held
 	if p.Shrunk != "" {
-		raw, err := state.LastComplete(d.Store(), p.Code)
+		raw, err := state.LastComplete(tx.Store(), p.Code)
 		if err != nil {
 			return err
 		}
@@ -101,15 +101,15 @@ func compare(d *state.Reading, p *registry.Province, doc *list.Document, n *stat
 }
 
 // newFindings evaluates again the trust lists that the national list n affects or puts back in force.
-func (a *Verifier) newFindings(ctx context.Context, d *state.Reading, n *national.Document) (all []state.NewFindings, err error) {
-	for _, code := range d.View.Codes() {
-		held := d.View.Provinces[code].List
+func (a *Verifier) newFindings(ctx context.Context, tx *state.ReadTx, n *national.Document) (all []state.NewFindings, err error) {
+	for _, code := range tx.View.Codes() {
+		held := tx.View.Provinces[code].List
 		var doc *list.Document
 		entry, listed := n.Province(code)
 		switch {
 		case !listed:
 		case entry.InCompromisedEpoch():
-			if doc, err = state.PinnedList(d.Store(), entry); err != nil {
+			if doc, err = state.PinnedList(tx.Store(), entry); err != nil {
 				return nil, err
 			}
 		case held != nil && held.InputDigest != list.InputDigest(entry, n.Roots):

@@ -13,15 +13,15 @@ import (
 
 // AcceptProof verifies a proof of equivocation and proposes it, unless one is stored.
 func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state.Reply, error) {
-	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
-		entry, p, err := d.View.Member(proof.Province)
+	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
+		entry, p, err := tx.View.Member(proof.Province)
 		if err != nil {
 			return nil, err
 		}
-		if err := checkProof(d.View.National, entry, p, &proof); err != nil || p.Equivocation != nil {
+		if err := checkProof(tx.View.National, entry, p, &proof); err != nil || p.Equivocation != nil {
 			return nil, err
 		}
-		return state.NewRecordProof(a.cfg.Now(), state.BasisOf(d.View), &proof), nil
+		return state.NewRecordProof(a.cfg.Now(), state.BasisOf(tx.View), &proof), nil
 	})
 }
 

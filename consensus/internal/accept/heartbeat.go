@@ -20,8 +20,8 @@ func (a *Verifier) RecordSignedHeartbeat(ctx context.Context, q SignedHeartbeat)
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
-		own := d.View.Provinces[a.cfg.Own]
+	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
+		own := tx.View.Provinces[a.cfg.Own]
 		if own == nil || own.List == nil {
 			return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", a.cfg.Own)
 		}

@@ -25,11 +25,11 @@ type checkedLeaf struct {
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
 // stored, within the quota, but do not count. A malformed leaf is a refusal. h is nil for leaves that the national list pins, which
 // have no quota.
-func (a *Verifier) verifyLeaves(d *state.Reading, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
+func (a *Verifier) verifyLeaves(tx *state.ReadTx, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
 	if len(leaves) == 0 {
 		return nil, nil
 	}
-	checked, err := checkLeaves(l.signers(), leaves, d.View.National.Policy.FormatVersion)
+	checked, err := checkLeaves(l.signers(), leaves, tx.View.National.Policy.FormatVersion)
 	if err == nil && l.held != nil {
 		err = l.held.Damage() // an unreadable key must not make a revocation count for nothing
 	}
@@ -37,7 +37,7 @@ func (a *Verifier) verifyLeaves(d *state.Reading, p *registry.Province, h *head.
 		return nil, err
 	}
 	if h != nil {
-		if err := a.checkQuota(d, p, h, checked); err != nil {
+		if err := a.checkQuota(tx, p, h, checked); err != nil {
 			return nil, err
 		}
 	}

@@ -25,19 +25,19 @@ func (a *Verifier) AcceptNational(ctx context.Context, q National) (state.Reply,
 			return state.Reply{}, err
 		}
 	}
-	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.VerifyNational(ctx, d, docs) })
+	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.VerifyNational(ctx, tx, docs) })
 }
 
 // VerifyNational returns the command that accepts the new lists of a chain or records a fork, or nil if no list is new. It verifies the
 // key proofs of a list after its signatures, because anybody may send one.
-func (a *Verifier) VerifyNational(ctx context.Context, d *state.Reading, docs []*national.Document) (any, error) {
+func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []*national.Document) (any, error) {
 	c := &state.AcceptNational{Now: a.cfg.Now(), Pin: a.cfg.Pin}
-	last := d.View.National
+	last := tx.View.National
 	if last != nil {
 		c.Before = last.Digest
 	}
 	for _, doc := range docs {
-		held, err := d.Store().Load(store.NationalKey(doc.Sequence))
+		held, err := tx.Store().Load(store.NationalKey(doc.Sequence))
 		if err != nil {
 			return nil, fmt.Errorf("reading national list %d: %w", doc.Sequence, err)
 		}
@@ -45,7 +45,7 @@ func (a *Verifier) VerifyNational(ctx context.Context, d *state.Reading, docs []
 			continue
 		}
 		if len(c.Raws) == 0 {
-			if forks, err := provesFork(d, doc); err != nil {
+			if forks, err := provesFork(tx, doc); err != nil {
 				return nil, err
 			} else if forks {
 				c.Raws = [][]byte{doc.Raw}
@@ -61,7 +61,7 @@ func (a *Verifier) VerifyNational(ctx context.Context, d *state.Reading, docs []
 		return nil, nil
 	}
 	var err error
-	c.Findings, err = a.newFindings(ctx, d, last)
+	c.Findings, err = a.newFindings(ctx, tx, last)
 	return c, err
 }
 
@@ -83,14 +83,14 @@ func (a *Verifier) checkNext(last, doc *national.Document) (err error) {
 
 // provesFork reports whether doc proves a fork that the cluster must store. Retired keys can sign any number of rivals, so a further
 // one of the same sequence is only refused, unless it is the first that contests the list in force.
-func provesFork(d *state.Reading, doc *national.Document) (bool, error) {
-	fork, err := state.FindFork(d.Store(), d.View.National, doc)
+func provesFork(tx *state.ReadTx, doc *national.Document) (bool, error) {
+	fork, err := state.FindFork(tx.Store(), tx.View.National, doc)
 	if err != nil || fork == nil {
 		return false, err
 	}
-	before, err := state.StoredNational(d.Store(), doc.Sequence-1)
+	before, err := state.StoredNational(tx.Store(), doc.Sequence-1)
 	if err == nil && before == nil { // the fork is at the cluster's first list
-		before, err = state.StoredNational(d.Store(), doc.Sequence)
+		before, err = state.StoredNational(tx.Store(), doc.Sequence)
 	}
 	if err != nil {
 		return false, fmt.Errorf("reading national list %d: %w", doc.Sequence-1, err)
@@ -98,8 +98,8 @@ func provesFork(d *state.Reading, doc *national.Document) (bool, error) {
 	if err := doc.CheckSignedAfter(before); err != nil {
 		return false, err
 	}
-	known := slices.ContainsFunc(d.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
-	if known && (d.View.Contested || !fork.Contests(d.View.National)) {
+	known := slices.ContainsFunc(tx.View.Forks, func(f registry.Fork) bool { return f.Sequence == fork.Sequence })
+	if known && (tx.View.Contested || !fork.Contests(tx.View.National)) {
 		return false, state.ForkRefusal(fork)
 	}
 	return true, doc.CheckProofs()
@@ -116,26 +116,26 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 	if err != nil {
 		return state.Reply{}, err
 	}
-	return a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
-		entry, p, err := d.View.Member(doc.Province)
+	return a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
+		entry, p, err := tx.View.Member(doc.Province)
 		if err != nil {
 			return nil, err
 		}
 		if !p.Local {
 			return nil, trust.Refuse(trust.ForeignProvince, "the lists of %s come from its own cluster, this is the one of %s", doc.Province, a.cfg.Own)
 		}
-		if err := doc.CheckFormat(d.View.National.Policy.FormatVersion); err != nil {
+		if err := doc.CheckFormat(tx.View.National.Policy.FormatVersion); err != nil {
 			return nil, err
 		}
 		if err := doc.CheckSigned(entry); err != nil {
 			return nil, err
 		}
-		basis, verified, err := a.BasisOf(d, p, doc)
+		basis, verified, err := a.BasisOf(tx, p, doc)
 		if err != nil {
 			return nil, err
 		}
 		c := &state.PublishList{Now: a.cfg.Now(), Basis: basis, Raw: state.CompressList(q.Raw)}
-		if c.New, err = a.NewList(ctx, d, p, doc, verified); err != nil {
+		if c.New, err = a.NewList(ctx, tx, p, doc, verified); err != nil {
 			return nil, err
 		}
 		c.Verified, err = a.markExcess(ctx, p, verified)
@@ -144,12 +144,12 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 }
 
 // BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l makes verifiable.
-func (a *Verifier) BasisOf(d *state.Reading, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
-	basis := state.Basis{National: d.View.National.Digest, Size: p.Log.Size}
+func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
+	basis := state.Basis{National: tx.View.National.Digest, Size: p.Log.Size}
 	if l == nil || p.List != nil && p.List.Digest == l.Digest {
 		return basis, nil, nil
 	}
-	positions, err := state.NowVerifiable(d.Store(), p, &l.List, &a.badLeaves)
+	positions, err := state.NowVerifiable(tx.Store(), p, &l.List, &a.badLeaves)
 	return basis, positions, err
 }
 

@@ -34,16 +34,16 @@ func (a *Verifier) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 // dropStaged drops a province's staged leaves in several commands, so that other writes can interleave.
 func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	for {
-		reply, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyStage(d, u, u.From, nil) })
+		reply, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.verifyStage(tx, u, u.From, nil) })
 		if err == nil {
 			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
 		}
 		if err != nil {
 			return err
 		}
-		d := a.cfg.Source.Reading()
-		d.Close()
-		if p := d.View.Provinces[u.Province]; p == nil || p.Staged.Size == 0 {
+		tx := a.cfg.Source.ReadTx()
+		tx.Close()
+		if p := tx.View.Provinces[u.Province]; p == nil || p.Staged.Size == 0 {
 			return nil
 		}
 	}
@@ -68,10 +68,10 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 	retry, next := *u, from // the goroutine owns u and next
 	group.Go(func() {
 		for _, run := range runs {
-			d := a.cfg.Source.Reading()
-			command, err := a.verifyStage(d, u, next, run)
+			tx := a.cfg.Source.ReadTx()
+			command, err := a.verifyStage(tx, u, next, run)
 			next += uint64(len(run))
-			d.Close()
+			tx.Close()
 			select {
 			case ready <- verified{command, err}:
 			case <-ahead.Done():
@@ -83,7 +83,7 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 	defer cancel()
 	for _, run := range runs {
 		first := true
-		_, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) {
+		_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
 			if first {
 				first = false
 				select {
@@ -93,7 +93,7 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 					return nil, ctx.Err()
 				}
 			}
-			return a.verifyStage(d, &retry, from, run)
+			return a.verifyStage(tx, &retry, from, run)
 		})
 		if err != nil {
 			return err
@@ -103,12 +103,12 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 	return nil
 }
 
-func (a *Verifier) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
-	p, pinned, err := a.verifyPin(d, u, from+uint64(len(leaves)))
+func (a *Verifier) verifyStage(tx *state.ReadTx, u *parsedUpdate, from uint64, leaves [][]byte) (any, error) {
+	p, pinned, err := a.verifyPin(tx, u, from+uint64(len(leaves)))
 	if err != nil {
 		return nil, err
 	}
-	unverified, err := a.verifyLeaves(d, p, u.head, pinned, from, leaves)
+	unverified, err := a.verifyLeaves(tx, p, u.head, pinned, from, leaves)
 	if err != nil {
 		return nil, err
 	}
@@ -117,9 +117,9 @@ func (a *Verifier) verifyStage(d *state.Reading, u *parsedUpdate, from uint64, l
 
 // verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It returns the trust list under which to
 // verify them. Without a head that is the stored one, if any; the first list of the epoch then verifies the leaves that fail.
-func (a *Verifier) verifyPin(d *state.Reading, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
+func (a *Verifier) verifyPin(tx *state.ReadTx, u *parsedUpdate, size uint64) (*registry.Province, *pinnedList, error) {
 	if u.head == nil {
-		_, p, err := d.View.Member(u.Province)
+		_, p, err := tx.View.Member(u.Province)
 		switch {
 		case err != nil:
 			return nil, nil, err
@@ -130,14 +130,14 @@ func (a *Verifier) verifyPin(d *state.Reading, u *parsedUpdate, size uint64) (*r
 		}
 		return p, &pinnedList{Digest: p.List.Digest, held: p.List}, nil
 	}
-	p, contradiction, err := a.verifyHead(d, u)
+	p, contradiction, err := a.verifyHead(tx, u)
 	if err != nil {
 		return nil, nil, err
 	}
 	if contradiction != nil {
 		return nil, nil, trust.Refuse(trust.Equivocation, "the head contradicts the accepted one")
 	}
-	pinned, err := a.verifyList(d, p, u.head, u.list)
+	pinned, err := a.verifyList(tx, p, u.head, u.list)
 	return p, pinned, err
 }
 

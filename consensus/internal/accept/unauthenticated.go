@@ -56,11 +56,11 @@ func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trus
 
 // checkQuota charges the unauthenticated ones among the leaves that h pins. It applies only after a head of the same epoch: earlier epochs
 // may have had other keys, and a joining cluster must accept the log as the others have it.
-func (a *Verifier) checkQuota(d *state.Reading, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
+func (a *Verifier) checkQuota(tx *state.ReadTx, p *registry.Province, h *head.Document, leaves []checkedLeaf) error {
 	if p.Local || p.Head == nil || p.Head.Epoch != h.Epoch || len(leaves) == 0 {
 		return nil
 	}
-	bytes, err := unauthenticatedBytes(d.Store(), p.Code, leaves)
+	bytes, err := unauthenticatedBytes(tx.Store(), p.Code, leaves)
 	if err != nil {
 		return fmt.Errorf("looking for replayed batches in the log of %s: %w", p.Code, err)
 	}

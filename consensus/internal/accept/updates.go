@@ -52,7 +52,7 @@ func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
 	if err := a.stageExcess(ctx, u); err != nil {
 		return err
 	}
-	_, err := a.cfg.Proposer.Write(ctx, func(d *state.Reading) (any, error) { return a.verifyUpdate(ctx, d, u) })
+	_, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.verifyUpdate(ctx, tx, u) })
 	if err != nil {
 		return err
 	}
@@ -61,9 +61,9 @@ func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
 
 // stillRefused returns the refusal for a head whose contradiction has just been recorded.
 func (a *Verifier) stillRefused(h *head.Document) error {
-	d := a.cfg.Source.Reading()
-	defer d.Close()
-	p := d.View.Provinces[h.Province]
+	tx := a.cfg.Source.ReadTx()
+	defer tx.Close()
+	p := tx.View.Provinces[h.Province]
 	if p == nil || p.Equivocation == nil || p.Head != nil && p.Head.Digest == h.Digest {
 		return nil
 	}
@@ -71,14 +71,14 @@ func (a *Verifier) stillRefused(h *head.Document) error {
 }
 
 // VerifyUpdate returns the command that accepts u or records a contradiction, or nil if u is already accepted. h and l are parsed from u.
-func (a *Verifier) VerifyUpdate(ctx context.Context, d *state.Reading, u registry.Update, h *head.Document, l *list.Document) (any, error) {
-	return a.verifyUpdate(ctx, d, &parsedUpdate{u, h, l})
+func (a *Verifier) VerifyUpdate(ctx context.Context, tx *state.ReadTx, u registry.Update, h *head.Document, l *list.Document) (any, error) {
+	return a.verifyUpdate(ctx, tx, &parsedUpdate{u, h, l})
 }
 
 // verifyUpdate defines the order of checks: head signature, succession, trust list, log root, leaf signatures.
-func (a *Verifier) verifyUpdate(ctx context.Context, d *state.Reading, u *parsedUpdate) (any, error) {
+func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsedUpdate) (any, error) {
 	h, l := u.head, u.list
-	p, contradiction, err := a.verifyHead(d, u)
+	p, contradiction, err := a.verifyHead(tx, u)
 	if err != nil {
 		return nil, err
 	}
@@ -88,24 +88,24 @@ func (a *Verifier) verifyUpdate(ctx context.Context, d *state.Reading, u *parsed
 	if p.Head != nil && p.Head.Digest == h.Digest {
 		return nil, nil
 	}
-	pinned, err := a.verifyList(d, p, h, l)
+	pinned, err := a.verifyList(tx, p, h, l)
 	if err != nil {
 		return nil, err
 	}
-	t, err := tailOf(d, u.Update, h)
+	t, err := tailOf(tx, u.Update, h)
 	if err != nil {
 		return nil, err
 	}
-	unverified, err := a.verifyLeaves(d, p, h, pinned, t.from, t.leaves)
+	unverified, err := a.verifyLeaves(tx, p, h, pinned, t.from, t.leaves)
 	if err != nil {
 		return nil, err
 	}
-	basis, verified, err := a.BasisOf(d, p, l)
+	basis, verified, err := a.BasisOf(tx, p, l)
 	if err != nil {
 		return nil, err
 	}
 	basis.Size = t.from
-	staged, err := t.nowVerifiable(d, pinned, &a.badLeaves)
+	staged, err := t.nowVerifiable(tx, pinned, &a.badLeaves)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (a *Verifier) verifyUpdate(ctx context.Context, d *state.Reading, u *parsed
 	}
 	if l != nil {
 		c.List = state.CompressList(u.List)
-		if c.New, err = a.NewList(ctx, d, p, l, verified); err != nil {
+		if c.New, err = a.NewList(ctx, tx, p, l, verified); err != nil {
 			return nil, err
 		}
 	}
@@ -125,27 +125,27 @@ func (a *Verifier) verifyUpdate(ctx context.Context, d *state.Reading, u *parsed
 }
 
 // verifyHead checks signature and succession. If the head contradicts the accepted one, it returns the command that records both.
-func (a *Verifier) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
+func (a *Verifier) verifyHead(tx *state.ReadTx, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
 	h := u.head
-	entry, p, err := d.View.Member(u.Province)
+	entry, p, err := tx.View.Member(u.Province)
 	if err != nil {
 		return nil, nil, err
 	}
-	if p.Local && d.View.Recovering == nil {
+	if p.Local && tx.View.Recovering == nil {
 		return nil, nil, trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", u.Province)
 	}
 	if u.Verified, err = h.Verify(entry, u.Verified); err != nil {
 		return nil, nil, err
 	}
 	now := a.cfg.Now()
-	u.Verified, err = u.Verified.Follow(p.Head, entry, now, d.View.National.Policy)
+	u.Verified, err = u.Verified.Follow(p.Head, entry, now, tx.View.National.Policy)
 	if err == nil {
 		return p, nil, nil
 	}
 	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Epoch == entry.Epoch {
 		if _, yes := head.Contradicts(p.Head, h); yes {
 			return p, &state.RecordEquivocation{
-				Now: now, Basis: state.BasisOf(d.View), Province: u.Province, A: p.Head.Raw, B: u.Head,
+				Now: now, Basis: state.BasisOf(tx.View), Province: u.Province, A: p.Head.Raw, B: u.Head,
 			}, nil
 		}
 	}
@@ -153,7 +153,7 @@ func (a *Verifier) verifyHead(d *state.Reading, u *parsedUpdate) (*registry.Prov
 }
 
 // verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
-func (a *Verifier) verifyList(d *state.Reading, p *registry.Province, h *head.Document, l *list.Document) (*pinnedList, error) {
+func (a *Verifier) verifyList(tx *state.ReadTx, p *registry.Province, h *head.Document, l *list.Document) (*pinnedList, error) {
 	if l == nil {
 		if p.List == nil || p.List.Digest != h.TrustList.Digest {
 			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored", p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
@@ -163,7 +163,7 @@ func (a *Verifier) verifyList(d *state.Reading, p *registry.Province, h *head.Do
 	if l.Digest != h.TrustList.Digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
 	}
-	if err := l.CheckFormat(d.View.National.Policy.FormatVersion); err != nil {
+	if err := l.CheckFormat(tx.View.National.Policy.FormatVersion); err != nil {
 		return nil, err
 	}
 	if err := l.CheckSigned(p.Entry); err != nil {
@@ -174,7 +174,7 @@ func (a *Verifier) verifyList(d *state.Reading, p *registry.Province, h *head.Do
 			return nil, err
 		}
 	}
-	return &pinnedList{Digest: l.Digest, brought: l}, l.CheckTime(a.cfg.Now(), d.View.National.Policy.Skew)
+	return &pinnedList{Digest: l.Digest, brought: l}, l.CheckTime(a.cfg.Now(), tx.View.National.Policy.Skew)
 }
 
 // A tail is the part of an update that is not stored yet.
@@ -187,8 +187,8 @@ type tail struct {
 }
 
 // tailOf returns the new leaves of an update and checks that they lead to the pinned root.
-func tailOf(d *state.Reading, u registry.Update, h *head.Document) (*tail, error) {
-	stage, _, err := state.LogOf(d.Store(), u.Province)
+func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error) {
+	stage, _, err := state.LogOf(tx.Store(), u.Province)
 	if err != nil {
 		return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 	}
@@ -196,7 +196,7 @@ func tailOf(d *state.Reading, u registry.Update, h *head.Document) (*tail, error
 	if stage.Staged != nil {
 		base = stage.Staged
 		if size := h.Log.Size; size < base.Size() && size >= stage.Tree.Size() {
-			if base, err = stage.At(d.Store(), size); err != nil {
+			if base, err = stage.At(tx.Store(), size); err != nil {
 				return nil, fmt.Errorf("reading the log of %s: %w", u.Province, err)
 			}
 		}
@@ -213,7 +213,7 @@ func tailOf(d *state.Reading, u registry.Update, h *head.Document) (*tail, error
 }
 
 // nowVerifiable returns the indexes of staged leaves that verify only under the pinned list.
-func (t *tail) nowVerifiable(d *state.Reading, pinned *pinnedList, bad *state.BadLeaves) ([]uint64, error) {
+func (t *tail) nowVerifiable(tx *state.ReadTx, pinned *pinnedList, bad *state.BadLeaves) ([]uint64, error) {
 	if t.stage.Staged == nil || t.other || t.stage.StagedList == pinned.Digest {
 		return nil, nil
 	}
@@ -221,7 +221,7 @@ func (t *tail) nowVerifiable(d *state.Reading, pinned *pinnedList, bad *state.Ba
 	if err != nil {
 		return nil, err
 	}
-	return t.stage.StagedVerifiable(d.Store(), signers, t.from, bad)
+	return t.stage.StagedVerifiable(tx.Store(), signers, t.from, bad)
 }
 
 // after returns the leaves of u that t does not contain.
@@ -232,13 +232,13 @@ func after(u registry.Update, t *statuslog.Tree) [][]byte {
 // stageExcess reduces u to the size of one command. It drops staged leaves of a different log and stages all but the last run of
 // leaves.
 func (a *Verifier) stageExcess(ctx context.Context, u *parsedUpdate) error {
-	d := a.cfg.Source.Reading()
-	if p := d.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
-		d.Close()
+	tx := a.cfg.Source.ReadTx()
+	if p := tx.View.Provinces[u.Province]; p != nil && p.Staged.Size == 0 && len(split(u.Leaves, stageBytes)) <= 1 {
+		tx.Close()
 		return nil
 	}
-	t, err := tailOf(d, u.Update, u.head)
-	d.Close()
+	t, err := tailOf(tx, u.Update, u.head)
+	tx.Close()
 	if err != nil {
 		return nil // the following write reports the error, after making sure that this node is not just behind
 	}

@@ -20,7 +20,7 @@ import (
 type Proposer interface {
 	// Write calls verify with the latest reading and has the command that it returns applied; nil means that there is nothing to do.
 	// It calls verify again if the state changed in between. A refusal is an error.
-	Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error)
+	Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error)
 	// Commit has a command applied. It returns an error unless the command took effect.
 	Commit(ctx context.Context, command any) (state.Reply, error)
 }

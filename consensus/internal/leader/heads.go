@@ -55,7 +55,7 @@ func newSigner(l *Leader) *signer {
 // attemptEnded signals that an attempt has ended.
 func (s *signer) attemptEnded() <-chan struct{} { return s.finished }
 
-// collect takes the result of an attempt that has ended. The next signIfDue needs a reading from after this call. collect returns for how
+// collect takes the result of an attempt that has ended. The next signIfDue needs a read transaction from after this call. collect returns for how
 // long the key server has been unavailable, or 0.
 func (s *signer) collect() (unavailable time.Duration) {
 	select {
@@ -92,12 +92,12 @@ func (s *signer) finish(err error) {
 
 // signIfDue starts an attempt if a head is due, and returns how long to wait until the next one is, if nothing changes. It does not wait for
 // the attempt, so a slow key does not block the leader's loop.
-func (s *signer) signIfDue(ctx context.Context, d *state.Reading) time.Duration {
-	p := d.View.Provinces[s.cfg.Own]
+func (s *signer) signIfDue(ctx context.Context, tx *state.ReadTx) time.Duration {
+	p := tx.View.Provinces[s.cfg.Own]
 	if p == nil || s.result != nil {
 		return idle
 	}
-	key, in := s.due(d, p)
+	key, in := s.due(tx, p)
 	if key == nil || in > 0 {
 		return min(idle, in)
 	}
@@ -124,7 +124,7 @@ func (s *signer) next(now time.Time) {
 }
 
 // due returns the key for the province's next head and the time until it is due. The key is nil if no head may be signed.
-func (s *signer) due(d *state.Reading, p *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
+func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey, time.Duration) {
 	key := s.headKey(p.Entry)
 	why := obstacle(p, key)
 	if why != "" && why != s.obstacle {
@@ -135,13 +135,13 @@ func (s *signer) due(d *state.Reading, p *registry.Province) (*sm2sig.PrivateKey
 	}
 	// Heads are also half as far apart as the other provinces recently needed to confirm a write.
 	soonest := max(s.spacing, min(s.backlog.Delay()/2, overloadSpacing)) - time.Since(s.last)
-	if behind(d.View, p) { // before the read, which visits every earlier payload in the memtable
+	if behind(tx.View, p) { // before the read, which visits every earlier payload in the memtable
 		return key, soonest
 	}
-	if pending, err := s.pending(d); err != nil || pending != nil {
+	if pending, err := s.pending(tx); err != nil || pending != nil {
 		return key, soonest
 	}
-	interval := time.Duration(p.Entry.ClocksOf(d.View.National.Policy).HeadInterval) * time.Second
+	interval := time.Duration(p.Entry.ClocksOf(tx.View.National.Policy).HeadInterval) * time.Second
 	age := s.cfg.Clock().Sub(p.Head.Issued.Std())
 	return key, max(soonest, min(interval-age, untilOverdueChanges(p, s.cfg.Clock())))
 }
@@ -201,8 +201,8 @@ func (s *signer) headKey(entry *national.Province) *sm2sig.PrivateKey {
 	return nil
 }
 
-func (s *signer) pending(d *state.Reading) ([]byte, error) {
-	v, err := d.Database()
+func (s *signer) pending(tx *state.ReadTx) ([]byte, error) {
+	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
@@ -213,10 +213,10 @@ func (s *signer) pending(d *state.Reading) ([]byte, error) {
 func (s *signer) signHead(ctx context.Context, key *sm2sig.PrivateKey) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
-	d := s.core.Source().Reading()
-	payload, err := s.pending(d)
-	made := d.View.Applied
-	d.Close()
+	tx := s.core.Source().ReadTx()
+	payload, err := s.pending(tx)
+	made := tx.View.Applied
+	tx.Close()
 	if err != nil {
 		return err
 	}
@@ -246,9 +246,9 @@ func (s *signer) commitPayload(ctx context.Context) (payload []byte, made uint64
 	if err := s.core.Source().WaitApplied(ctx, reply.Index); err != nil {
 		return nil, 0, err
 	}
-	d := s.core.Source().Reading()
-	defer d.Close()
-	payload, err = s.pending(d)
+	tx := s.core.Source().ReadTx()
+	defer tx.Close()
+	payload, err = s.pending(tx)
 	return payload, reply.Index, err
 }
 

@@ -127,30 +127,30 @@ func (l *loop) lead(ctx context.Context) error {
 
 // step does the work that is due and returns the time until the next step, provided that the state does not change.
 func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
-	d := l.core.Source().Reading()
-	defer d.Close()
-	if d.View.Recovering != nil {
+	tx := l.core.Source().ReadTx()
+	defer tx.Close()
+	if tx.View.Recovering != nil {
 		signer.wait()
-		return l.Recoverer.step(ctx, d)
+		return l.Recoverer.step(ctx, tx)
 	}
-	if d.View.National == nil {
+	if tx.View.National == nil {
 		return time.Minute
 	}
-	why := l.Clocks.Doubt(d.View)
+	why := l.Clocks.Doubt(tx.View)
 	if why != "" && !l.clockDoubt {
 		l.cfg.Logger.Error("no heads are signed", "why", why)
 	}
 	if l.clockDoubt = why != ""; l.clockDoubt {
 		return RetryInterval
 	}
-	if future, mayReset := l.Clocks.stateInFuture(ctx, d.View); future {
+	if future, mayReset := l.Clocks.stateInFuture(ctx, tx.View); future {
 		if !mayReset {
 			return RetryInterval
 		}
 		signer.wait()
 		now := l.cfg.Now()
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
-		l.cfg.Logger.Warn("the registry's time was in the future and has been reset", "was", d.View.Newest, "is", now, "error", err)
+		l.cfg.Logger.Warn("the registry's time was in the future and has been reset", "was", tx.View.Newest, "is", now, "error", err)
 	}
-	return signer.signIfDue(ctx, d)
+	return signer.signIfDue(ctx, tx)
 }

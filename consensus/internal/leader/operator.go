@@ -184,11 +184,11 @@ func (o *Operator) finishRepeated(authority string, p *part) bool {
 	if p.Key == "" {
 		return false
 	}
-	d := o.proposer.core.Source().Reading()
-	defer d.Close()
+	tx := o.proposer.core.Source().ReadTx()
+	defer tx.Close()
 	var prior *state.PriorResult
-	v, err := d.Database()
-	if own := d.View.Provinces[o.cfg.Own]; err == nil && own != nil {
+	v, err := tx.Database()
+	if own := tx.View.Provinces[o.cfg.Own]; err == nil && own != nil {
 		prior, err = state.PriorResultOf(v, own, authority, p.Key)
 	}
 	switch {
@@ -199,8 +199,8 @@ func (o *Operator) finishRepeated(authority string, p *part) bool {
 	case prior.Content != p.Content:
 		finish(p.writes, keyReused, nil)
 	default:
-		prior.Receipt.Index = d.View.Applied
-		finish(p.writes, state.Reply{Index: d.View.Applied, Receipts: []state.Receipt{prior.Receipt}}, nil)
+		prior.Receipt.Index = tx.View.Applied
+		finish(p.writes, state.Reply{Index: tx.View.Applied, Receipts: []state.Receipt{prior.Receipt}}, nil)
 	}
 	return true
 }

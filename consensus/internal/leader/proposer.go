@@ -55,15 +55,15 @@ func (p *Proposer) Ready() bool { return p.ready.Load() }
 // Write calls verify with the latest reading and proposes the command that it returns; nil means that there is nothing to do. Write
 // calls verify again if the state changed in between. It also does so once if verify fails on a new leader, which may not have
 // applied all committed entries yet.
-func (p *Proposer) Write(ctx context.Context, verify func(*state.Reading) (any, error)) (state.Reply, error) {
+func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, error)) (state.Reply, error) {
 	caughtUp := p.Ready()
 	for range maxAttempts {
 		if err := p.core.Supervisor().Usable(); err != nil {
 			return state.Reply{}, err
 		}
-		d := p.core.Source().Reading()
-		body, err := verify(d)
-		d.Close()
+		tx := p.core.Source().ReadTx()
+		body, err := verify(tx)
+		tx.Close()
 		if err != nil && !caughtUp {
 			if e := p.core.Barrier(ctx); e != nil {
 				return state.Reply{}, fmt.Errorf("%w (this node, which may be behind, would have rejected the write: %v)", e, err)

@@ -62,14 +62,14 @@ func (s *Recoverer) checkPeers(ctx context.Context) {
 
 // NoticeLost starts a recovery if the cluster signed h and lacks it. It ignores other heads.
 func (s *Recoverer) NoticeLost(ctx context.Context, h *head.Document) error {
-	d := s.source.Reading()
-	defer d.Close()
-	if d.View.Recovering != nil || d.View.National == nil || !s.lost(d.View, h) {
+	tx := s.source.ReadTx()
+	defer tx.Close()
+	if tx.View.Recovering != nil || tx.View.National == nil || !s.lost(tx.View, h) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
-	_, err := s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Head: h.Raw})
+	_, err := s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Head: h.Raw})
 	if err != nil {
 		return fmt.Errorf("a peer has head %d of %s, which this cluster lacks: %w", h.Sequence, h.Province, err)
 	}
@@ -98,9 +98,9 @@ func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 }
 
 // step performs one round of recovery and returns the time until the next.
-func (s *Recoverer) step(ctx context.Context, d *state.Reading) time.Duration {
-	u := *d.View.Recovering
-	if d.View.National == nil {
+func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
+	u := *tx.View.Recovering
+	if tx.View.National == nil {
 		return roundInterval // an operator has to publish it
 	}
 	var responses []replica.Testimony
@@ -109,21 +109,21 @@ func (s *Recoverer) step(ctx context.Context, d *state.Reading) time.Duration {
 		responses = s.cfg.Witnesses.QueryHeads(asking, false)
 		cancel()
 	}
-	found := s.Evaluate(d.View, responses)
-	mirrors, waiting := s.awaitedMirrors(d.View)
+	found := s.Evaluate(tx.View, responses)
+	mirrors, waiting := s.awaitedMirrors(tx.View)
 	found.Problem = cmp.Or(found.Problem, waiting)
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout())
 	defer cancel()
 	var err error
 	switch {
 	case u.Stuck:
-	case found.Problem == "" && !hasUnpublishedLeaves(d.View):
-		finish := &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Floors: found.Floors, Mirrors: mirrors}
+	case found.Problem == "" && !hasUnpublishedLeaves(tx.View):
+		finish := &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Floors: found.Floors, Mirrors: mirrors}
 		if _, err = s.proposer.Commit(ctx, finish); err == nil {
 			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors), "without", u.Without)
 		}
-	case found.Problem != u.Problem || found.Stuck || hasUnpublishedLeaves(d.View):
-		_, err = s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(d.View), Problem: found.Problem, Stuck: found.Stuck})
+	case found.Problem != u.Problem || found.Stuck || hasUnpublishedLeaves(tx.View):
+		_, err = s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Problem: found.Problem, Stuck: found.Stuck})
 		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Problem, "stuck", found.Stuck)
 	}
 	if err != nil {

@@ -138,9 +138,9 @@ func (m *Manager) checkJoin(ctx context.Context, q Join) error {
 	if err != nil {
 		return err
 	}
-	d := m.core.Source().Reading()
-	defer d.Close()
-	v, err := d.Database()
+	tx := m.core.Source().ReadTx()
+	defer tx.Close()
+	v, err := tx.Database()
 	if err != nil {
 		return err
 	}

@@ -146,9 +146,9 @@ func (r Records) Registrations() map[string]state.Registration {
 }
 
 func byID[T any](r Records, load func(store.Reader) ([]T, error), id func(T) string) map[string]T {
-	d := r.source.Reading()
-	defer d.Close()
-	v, err := d.Database()
+	tx := r.source.ReadTx()
+	defer tx.Close()
+	v, err := tx.Database()
 	if err != nil {
 		return nil
 	}

@@ -56,9 +56,9 @@ func (m *Monitor) Versions(ctx context.Context) (v Versions, err error) {
 	for _, id := range ids {
 		v.Nodes = append(v.Nodes, NodeVersion{id, newest[id]})
 	}
-	d := m.core.Source().Reading()
-	defer d.Close()
-	db, err := d.Database()
+	tx := m.core.Source().ReadTx()
+	defer tx.Close()
+	db, err := tx.Database()
 	if err == nil {
 		v.InForce, err = state.ClusterVersion(db)
 	}

@@ -43,13 +43,13 @@ func (a *Agreement) serve(ctx context.Context, from string, q digestRequest) (st
 // DecidedAt returns this node's digest at an entry, or at its last applied entry if that is earlier. The result's Index is 0 if the digest
 // is no longer stored.
 func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
-	d := a.core.source.Reading()
-	defer d.Close()
-	v, err := d.Database()
+	tx := a.core.source.ReadTx()
+	defer tx.Close()
+	v, err := tx.Database()
 	if err != nil {
 		return state.Decided{}, err
 	}
-	own, _, err := state.DecidedAt(v, min(index, d.View.Applied))
+	own, _, err := state.DecidedAt(v, min(index, tx.View.Applied))
 	return own, err
 }
 

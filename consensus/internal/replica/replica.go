@@ -161,7 +161,7 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	return nil
 }
 
-// Close stops Raft, the readings and the files in this order, so that nothing is applied to a closed database. If hangUp is not nil, it
+// Close stops Raft, the read transactions and the files in this order, so that nothing is applied to a closed database. If hangUp is not nil, it
 // is called while Raft shuts down and must close the connections: Raft would otherwise wait for pending RPCs to time out.
 func (r *Replica) Close(hangUp func()) (err error) {
 	var down raft.Future
@@ -205,7 +205,7 @@ func (r *Replica) Supervisor() *Supervisor { return r.supervisor }
 // Calls returns the endpoint for calls to and from other members.
 func (r *Replica) Calls() *transport.Endpoint { return r.calls }
 
-// Source returns the readings of the applied state.
+// Source returns the read transactions of the applied state.
 func (r *Replica) Source() *state.Source { return r.source }
 
 // Agreement returns the comparison of this state with those of the other members. The caller runs it.

@@ -93,9 +93,9 @@ func TestClient(t *testing.T) {
 	if err != nil || doc.Digest != accepted.Digest {
 		t.Errorf("digest %s, %v, want %s", doc.Digest, err, accepted.Digest)
 	}
-	reading := p.Registry.Reading()
-	list := reading.View.Provinces[sample.Code].List
-	_ = reading.Close()
+	tx := p.Registry.ReadTx()
+	list := tx.View.Provinces[sample.Code].List
+	_ = tx.Close()
 	raw = p.TrustList(list.Number+1, list.Digest, nil)
 	if accepted, err = c.PublishList(ctx, raw); err != nil || accepted.Number != 2 {
 		t.Errorf("PublishList = %+v, %v, want number 2", accepted, err)

@@ -23,7 +23,7 @@ const (
 // An examination is one step of work on a member. It changes its own copy of the record.
 type examination struct {
 	*record
-	d      *state.Reading
+	tx     *state.ReadTx
 	member *registry.Province
 	now    trust.Time
 	news   bool // the record has a new entry or warning
@@ -54,7 +54,7 @@ func (x *examination) nextList(ctx context.Context) error {
 	if !x.lacksList(x.member) {
 		return nil
 	}
-	before, h, err := state.NextListHead(x.d.Store(), x.member.Code, x.Epoch, x.List)
+	before, h, err := state.NextListHead(x.tx.Store(), x.member.Code, x.Epoch, x.List)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (x *examination) predecessor(h *head.Document) trust.Digest {
 
 // read returns a stored list, or an empty one if the cluster does not have it. It bypasses the cache of anchors.
 func (x *examination) read(digest trust.Digest) (*list.List, error) {
-	raw, err := state.ListRaw(x.d.Store(), x.member.Code, digest)
+	raw, err := state.ListRaw(x.tx.Store(), x.member.Code, digest)
 	if err != nil || raw == nil {
 		return new(list.List), err
 	}
@@ -118,7 +118,7 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 	was, is := statuslog.NewCounter(old), statuslog.NewCounter(next)
 	var lost int
 	var first statuslog.LeafMeta
-	err := state.EachLeafMeta(x.d.Store(), x.member, 0, x.member.Log.Size, func(_ uint64, m statuslog.LeafMeta, verified bool) error {
+	err := state.EachLeafMeta(x.tx.Store(), x.member, 0, x.member.Log.Size, func(_ uint64, m statuslog.LeafMeta, verified bool) error {
 		_, before := was.Key(m)
 		if _, after := is.Key(m); verified && before == statuslog.Counts && after != statuslog.Counts {
 			if lost++; lost == 1 {
@@ -180,7 +180,7 @@ func (x *examination) describe(old, next *list.List) (sentences []api.Sentence) 
 	for i := range lines {
 		lines[i] = pruned(lines[i], maxDepth)
 	}
-	for _, line := range review.NameTypes(x.d.View.Types(), lines) {
+	for _, line := range review.NameTypes(x.tx.View.Types(), lines) {
 		sentences = append(sentences, oneLine(line))
 	}
 	return sentences

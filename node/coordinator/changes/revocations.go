@@ -74,7 +74,7 @@ func (x *examination) nextLeaves() error {
 	if c.follow(p); c.Began.IsZero() {
 		c.Began = x.now
 	}
-	leaves, err := state.Leaves(x.d.Store(), p.Code, c.Index, p.Log.Size, stepBytes)
+	leaves, err := state.Leaves(x.tx.Store(), p.Code, c.Index, p.Log.Size, stepBytes)
 	if err != nil {
 		return err
 	}

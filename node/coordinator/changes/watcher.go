@@ -139,17 +139,17 @@ func (w *Watcher) run(ctx context.Context) error {
 
 // step examines a member's next trust list and leaves, if it has any and its share of time allows. It reports whether it got further.
 func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bool {
-	d := w.source.Reading()
-	defer d.Close()
-	member, old, start := d.View.Provinces[code], w.record(code), time.Now()
-	if ctx.Err() != nil || d.View.CatchingUp || member == nil || member.Entry == nil || start.Before(p.due) {
+	tx := w.source.ReadTx()
+	defer tx.Close()
+	member, old, start := tx.View.Provinces[code], w.record(code), time.Now()
+	if ctx.Err() != nil || tx.View.CatchingUp || member == nil || member.Entry == nil || start.Before(p.due) {
 		return false
 	}
 	if !old.behind(member) {
 		p.behindSince = 0
 		return false
 	}
-	x := examination{d: d, member: member, record: old.clone(), now: w.now()}
+	x := examination{tx: tx, member: member, record: old.clone(), now: w.now()}
 	err := errors.Join(x.nextList(ctx), x.nextLeaves())
 	x.noteBacklog(p)
 	if err == nil && (x.news || start.Sub(p.saved) > saveEvery) {

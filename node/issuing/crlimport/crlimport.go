@@ -29,33 +29,33 @@ type Appender interface {
 	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
 }
 
-// A Log is the own province's log in one Reading. It serves one call of Import, because it does not see what that appends.
+// A Log is the own province's log in one ReadTx. It serves one call of Import, because it does not see what that appends.
 type Log struct {
 	Province *registry.Province
 
-	reading *consensus.Reading
-	log     registry.Log
-	now     trust.Time
-	skew    time.Duration
+	tx   *consensus.ReadTx
+	log  registry.Log
+	now  trust.Time
+	skew time.Duration
 }
 
 // Open opens the log of r, which must include every acknowledged write. Refusals are those of registry.View.Log.
-func Open(r *consensus.Reading, now trust.Time) (*Log, error) {
+func Open(r *consensus.ReadTx, now trust.Time) (*Log, error) {
 	log, err := r.View.Log(r, r.View.Own, now, nil) // the size of the CRL bounds the work
 	if err != nil {
 		return nil, err
 	}
-	return &Log{Province: log.Province, reading: r, log: log, now: now, skew: time.Duration(r.View.National.Policy.Skew) * time.Second}, nil
+	return &Log{Province: log.Province, tx: r, log: log, now: now, skew: time.Duration(r.View.National.Policy.Skew) * time.Second}, nil
 }
 
 // Delivered verifies a CRL from an authority: see revocation.CheckDelivered.
 func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.CheckedCRL, error) {
-	return revocation.CheckDelivered(crl, l.reading.View.National, l.Province, authority, l, l.now, l.skew)
+	return revocation.CheckDelivered(crl, l.tx.View.National, l.Province, authority, l, l.now, l.skew)
 }
 
 // Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched and Intake.ServedAt.
 func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition, address string) (*revocation.CheckedCRL, error) {
-	in, err := revocation.CheckFetched(crl, l.reading.View.National, l.Province, part, l, l.now, l.skew)
+	in, err := revocation.CheckFetched(crl, l.tx.View.National, l.Province, part, l, l.now, l.skew)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (l *Log) Events(authority string, kind statuslog.Kind, subject trust.Subjec
 
 // Certificates implements revocation.Log.
 func (l *Log) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	return l.reading.Subjects(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
+	return l.tx.Subjects(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
 		imported := slices.DeleteFunc(slices.Clone(all), func(e statuslog.Entry) bool { return e.Authority != statuslog.CRLAuthority })
 		if len(imported) == 0 {
 			return nil

@@ -124,9 +124,9 @@ func (k *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) err
 	if err := k.host.Registry.Linearize(ctx); err != nil {
 		return err
 	}
-	reading := k.host.Registry.Reading()
-	defer reading.Close()
-	log, err := crlimport.Open(reading, k.now())
+	tx := k.host.Registry.ReadTx()
+	defer tx.Close()
+	log, err := crlimport.Open(tx, k.now())
 	if err != nil {
 		return err
 	}

@@ -52,15 +52,15 @@ func (k *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 
 // partitions describes the own province's partitions, the worst first. results is nil if the leader is unknown.
 func (k *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
-	reading := k.host.Registry.Reading()
-	defer reading.Close()
-	all, view := []api.CRLPartition{}, reading.View
+	tx := k.host.Registry.ReadTx()
+	defer tx.Close()
+	all, view := []api.CRLPartition{}, tx.View
 	own := view.Provinces[view.Own]
 	if own == nil || len(own.Partitions()) == 0 {
 		return all, nil
 	}
 	now := k.now()
-	log, err := view.Log(reading, view.Own, now, nil)
+	log, err := view.Log(tx, view.Own, now, nil)
 	if err != nil {
 		return nil, err
 	}

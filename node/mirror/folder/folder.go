@@ -33,9 +33,9 @@ type Config struct {
 
 // A Registry is a snapshot of a mirror's data. It is safe for concurrent use.
 type Registry struct {
-	db      *standalone.Registry
-	reading *state.Reading
-	keys    registry.SubjectKeys
+	db   *standalone.Registry
+	tx   *state.ReadTx
+	keys registry.SubjectKeys
 }
 
 // Open takes a snapshot of the folder that a mirror has as --dir, also while that mirror runs. It fails if the mirror has no data yet.
@@ -52,7 +52,7 @@ func Open(dir string, cfg Config) (*Registry, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	r := &Registry{db: db, reading: db.Reading(), keys: cfg.SubjectKeys}
+	r := &Registry{db: db, tx: db.ReadTx(), keys: cfg.SubjectKeys}
 	if r.View().National == nil {
 		return nil, errors.Join(fmt.Errorf("the mirror in %s has no data yet; check its upstream and its national digest", dir), r.Close())
 	}
@@ -75,14 +75,14 @@ func (r *Registry) Judge(credential string, q verdict.Input) *verdict.Verdict {
 	if err != nil {
 		return verdict.Unreadable(r.View(), err, q)
 	}
-	return verdict.Judge(r.View(), r.reading, read, q)
+	return verdict.Judge(r.View(), r.tx, read, q)
 }
 
 // View returns the lists and heads of the snapshot. The caller must not modify them.
-func (r *Registry) View() *registry.View { return r.reading.View }
+func (r *Registry) View() *registry.View { return r.tx.View }
 
 // Status returns the status logs of the snapshot.
-func (r *Registry) Status() registry.StatusReader { return r.reading }
+func (r *Registry) Status() registry.StatusReader { return r.tx }
 
 // Signed returns when the oldest and the newest of the provinces' heads were signed. Both are zero if there is none.
 func (r *Registry) Signed() (oldest, newest trust.Time) {
@@ -95,4 +95,4 @@ func (r *Registry) Signed() (oldest, newest trust.Time) {
 }
 
 // Close releases the snapshot. It is idempotent.
-func (r *Registry) Close() error { return errors.Join(r.reading.Close(), r.db.Close()) }
+func (r *Registry) Close() error { return errors.Join(r.tx.Close(), r.db.Close()) }

@@ -31,7 +31,7 @@ type leaves interface {
 
 // Of returns a province's log, which is usable until r is closed or ctx is done. It refuses an incomplete log, which would make readers
 // discard their revocations. Refusals: UnknownProvince, NotReady.
-func Of(ctx context.Context, r *state.Reading, code trust.Province, now trust.Time) (*Log, error) {
+func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Time) (*Log, error) {
 	log, err := r.Log(ctx, code, now)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func Of(ctx context.Context, r *state.Reading, code trust.Province, now trust.Ti
 }
 
 type stored struct {
-	r   *state.Reading
+	r   *state.ReadTx
 	p   *registry.Province
 	log *registry.Log
 }

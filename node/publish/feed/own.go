@@ -46,17 +46,17 @@ func (h *handler) readOwn(c *route.Call) (*api.OwnBatches, error) {
 		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 	defer h.core.Release()
-	reading := h.Source.Reading()
-	defer reading.Close()
-	log, err := Of(c.R.Context(), reading, h.Province, h.Now())
+	tx := h.Source.ReadTx()
+	defer tx.Close()
+	log, err := Of(c.R.Context(), tx, h.Province, h.Now())
 	if err != nil {
 		return nil, err
 	}
-	return log.batchesOf(reading, c.Principal.Authority, at)
+	return log.batchesOf(tx, c.Principal.Authority, at)
 }
 
 // batchesOf returns the authority's batches after the cursor that count or are void.
-func (l *Log) batchesOf(r *state.Reading, authority string, at cursor) (*api.OwnBatches, error) {
+func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnBatches, error) {
 	next, reset, err := l.resume(at)
 	if err != nil {
 		return nil, err

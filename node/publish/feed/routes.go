@@ -113,9 +113,9 @@ func (h *handler) readAt(c *route.Call, consistency string, size int) (*api.Page
 		return nil, fmt.Errorf("%w: other pages are being read", consensus.ErrBusy)
 	}
 	defer h.core.Release()
-	reading := h.Source.Reading()
-	defer reading.Close()
-	log, err := Of(c.R.Context(), reading, code, h.Now())
+	tx := h.Source.ReadTx()
+	defer tx.Close()
+	log, err := Of(c.R.Context(), tx, code, h.Now())
 	if err != nil {
 		return nil, err
 	}

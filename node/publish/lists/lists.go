@@ -75,9 +75,9 @@ func (h *Handler) earlierList(c *route.Call, code trust.Province, text string) e
 		return trust.Refuse(trust.Malformed, "digest: want the digest of a trust list")
 	}
 	raw, done, err := h.sending.open(code, digest, func() ([]byte, error) {
-		reading := h.Source.Reading()
-		defer reading.Close()
-		return state.ListRaw(reading.Store(), code, digest)
+		tx := h.Source.ReadTx()
+		defer tx.Close()
+		return state.ListRaw(tx.Store(), code, digest)
 	})
 	defer done()
 	if err != nil {
@@ -101,13 +101,13 @@ func (h *Handler) history(c *route.Call) error {
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "skip: want a number")
 	}
-	reading := h.Source.Reading()
-	defer reading.Close()
-	entry, _, err := reading.View.Member(code)
+	tx := h.Source.ReadTx()
+	defer tx.Close()
+	entry, _, err := tx.View.Member(code)
 	if err != nil {
 		return err
 	}
-	heads, err := state.PastHeads(reading.Store(), code, entry.Epoch, int(skip), historyPage)
+	heads, err := state.PastHeads(tx.Store(), code, entry.Epoch, int(skip), historyPage)
 	if err != nil {
 		return err
 	}

@@ -13,13 +13,13 @@ func Store(source *state.Source) files.Store { return store{source} }
 type store struct{ *state.Source }
 
 func (s store) View() *registry.View {
-	reading := s.Reading()
-	defer reading.Close()
-	return reading.Published()
+	tx := s.ReadTx()
+	defer tx.Close()
+	return tx.Published()
 }
 
 func (s store) TruncatedVersion(p trust.Province) (any, error) {
-	reading := s.Reading()
-	defer reading.Close()
-	return reading.TruncatedVersion(p)
+	tx := s.ReadTx()
+	defer tx.Close()
+	return tx.TruncatedVersion(p)
 }

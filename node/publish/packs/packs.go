@@ -29,7 +29,7 @@ import (
 
 // Source is the node's registry; see state.Source.
 type Source interface {
-	Reading() *state.Reading
+	ReadTx() *state.ReadTx
 	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 	ListRaw(p trust.Province, digest trust.Digest) ([]byte, error)
 }
@@ -75,7 +75,7 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	}
 	m.budget, m.parcel = budget.New(budget.Second, nil), newParcel(in.Have)
 	defer func() { m.parcel = nil }()
-	r := m.cfg.Source.Reading()
+	r := m.cfg.Source.ReadTx()
 	defer r.Close()
 	key, err := m.signingKey(r.View)
 	if err != nil {
@@ -93,7 +93,7 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 }
 
 // manifest offers each of its parts to m.parcel.
-func (m *Maker) manifest(r *state.Reading, in *api.PackRequest) (*pack.Manifest, error) {
+func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, error) {
 	out := &pack.Manifest{Version: pack.FormatVersion, Signer: m.cfg.Own, Contested: r.View.Contested}
 	chain, err := m.chain(in.NationalList, r.View.National.Sequence)
 	if err != nil {
@@ -168,7 +168,7 @@ func (m *Maker) chain(from, last uint64) ([][]byte, error) {
 }
 
 // province returns nil if the node has no usable data of the province, or knows none of the chosen authorities.
-func (m *Maker) province(r *state.Reading, code trust.Province, authorities []string) (*pack.Province, error) {
+func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []string) (*pack.Province, error) {
 	entry, _, err := r.View.Member(code)
 	if err != nil {
 		return nil, err

@@ -50,7 +50,7 @@ type scan struct {
 }
 
 // scanned returns a current or recent scan. The applied log is never behind the published head.
-func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trust.Time) (*scan, error) {
+func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust.Time) (*scan, error) {
 	p := r.View.Provinces[published.Code]
 	lists := [3]trust.Digest{r.View.National.Digest, p.List.Digest, published.List.Digest}
 	last := m.scans[p.Code]
@@ -95,7 +95,7 @@ func (m *Maker) scanned(r *state.Reading, published *registry.Province, now trus
 }
 
 // read adds the remaining events of one kind, until b is spent. Each authority's events count separately.
-func (s *scan) read(r *state.Reading, code trust.Province, now trust.Time, b *budget.Budget) error {
+func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *budget.Budget) error {
 	kind := s.kinds[0]
 	pay := func(sequential, random int) error {
 		err := b.Err()

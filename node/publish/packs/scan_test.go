@@ -22,7 +22,7 @@ func TestLongScanSpansRequests(t *testing.T) {
 	for i := range 10 {
 		trusttest.Must(p.SetStatus(t.Context(), p.Issuers[0], statuslog.StatusRevoked, trusttest.Handle{byte(i + 1)}))
 	}
-	r := p.Registry.Reading()
+	r := p.Registry.ReadTx()
 	defer r.Close()
 	scanWith := func(work budget.Work) (*scan, int) {
 		m := New(Config{Clock: time.Now})
@@ -51,7 +51,7 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	end := trust.TimeOf(now.AddDate(1, 0, 0))
 	event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Expires: end}
 	trusttest.Must(p.Registry.AppendOnce(t.Context(), p.Issuers[0].Code, "", []statuslog.Event{event}))
-	r := p.Registry.Reading()
+	r := p.Registry.ReadTx()
 	defer r.Close()
 	m := New(Config{Clock: func() time.Time { return now }})
 	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {

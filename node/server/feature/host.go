@@ -94,11 +94,11 @@ func (h *Host) derive(secret *sm2sig.PrivateKey, purpose string) ([32]byte, erro
 // Published is the registry for the federation and the other readers of its published view.
 type Published struct{ *consensus.Registry }
 
-// View returns the newest applied view as other provinces may see it. Views are immutable and outlive their Reading.
+// View returns the newest applied view as other provinces may see it. Views are immutable and outlive their ReadTx.
 func (p Published) View() *registry.View {
-	reading := p.Reading()
-	defer reading.Close()
-	return reading.Published()
+	tx := p.ReadTx()
+	defer tx.Close()
+	return tx.Published()
 }
 
 // Leading reports whether this node leads its cluster.
@@ -109,14 +109,14 @@ func (p Published) Leading() bool {
 
 // Read calls f with one consistent state, as this node has applied it.
 func (p Published) Read(f func(*registry.View, registry.StatusReader)) {
-	reading := p.Reading()
-	defer reading.Close()
-	f(reading.View, reading)
+	tx := p.ReadTx()
+	defer tx.Close()
+	f(tx.View, tx)
 }
 
 // ReadNotes calls f with the local database and returns its error.
 func (p Published) ReadNotes(f func(store.Reader) error) error {
-	reading := p.Reading()
-	defer reading.Close()
-	return f(reading.Store())
+	tx := p.ReadTx()
+	defer tx.Close()
+	return f(tx.Store())
 }

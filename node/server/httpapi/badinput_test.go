@@ -224,15 +224,15 @@ func TestAllow(t *testing.T) {
 }
 
 func currentList(w *apitest.World) *list.Document {
-	reading := w.Registry.Reading()
-	defer reading.Close()
-	return reading.View.Provinces[sample.Code].List.Evaluated().Document
+	tx := w.Registry.ReadTx()
+	defer tx.Close()
+	return tx.View.Provinces[sample.Code].List.Evaluated().Document
 }
 
 func currentNational(w *apitest.World) uint64 {
-	reading := w.Registry.Reading()
-	defer reading.Close()
-	return reading.View.National.List.Sequence
+	tx := w.Registry.ReadTx()
+	defer tx.Close()
+	return tx.View.National.List.Sequence
 }
 
 // unproved returns a national list without signatures and with a false key proof.

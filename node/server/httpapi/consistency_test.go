@@ -126,12 +126,12 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 // recovering is a Reader whose cluster may have lost revocations.
 type recovering struct{ *consensus.Registry }
 
-func (r recovering) Reading() *consensus.Reading {
-	reading := r.Registry.Reading()
-	v := *reading.View
+func (r recovering) ReadTx() *consensus.ReadTx {
+	tx := r.Registry.ReadTx()
+	v := *tx.View
 	v.Recovering = &registry.Recovering{Since: v.Newest}
-	reading.View = &v
-	return reading
+	tx.View = &v
+	return tx
 }
 
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {

@@ -65,15 +65,15 @@ func (w *doubtWatch) run(ctx context.Context) error {
 }
 
 func (w *doubtWatch) count(ctx context.Context) error {
-	d := w.source.Reading()
-	defer d.Close()
-	db, err := d.Database()
+	tx := w.source.ReadTx()
+	defer tx.Close()
+	db, err := tx.Database()
 	if err != nil {
 		return err
 	}
 	var texts []string
-	for _, code := range d.View.Codes() {
-		p, last := d.View.Provinces[code], w.counts[code]
+	for _, code := range tx.View.Codes() {
+		p, last := tx.View.Provinces[code], w.counts[code]
 		if p.List == nil {
 			continue
 		}

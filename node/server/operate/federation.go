@@ -100,9 +100,9 @@ func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
 
 // evidence responds with the stored proofs of equivocation (docs/formats/evidence.md).
 func (h *Handler) evidence(c *route.Call) error {
-	reading := h.Source.Reading()
-	defer reading.Close()
-	f, err := reading.Evidence()
+	tx := h.Source.ReadTx()
+	defer tx.Close()
+	f, err := tx.Evidence()
 	if err != nil {
 		return err
 	}

@@ -227,11 +227,11 @@ func refusedOf(v *registry.View, p *registry.Province, now trust.Time) (refused 
 }
 
 func (h *Handler) heads(c *route.Call) error {
-	reading := h.Source.Reading()
-	defer reading.Close()
+	tx := h.Source.ReadTx()
+	defer tx.Close()
 	now := h.Now()
 	heads := []api.HeadState{}
-	view := reading.Published()
+	view := tx.Published()
 	for _, code := range view.Codes() {
 		p := view.Provinces[code]
 		if p.Head == nil {

@@ -14,18 +14,18 @@ import (
 
 // Reader provides read access to the registry.
 type Reader interface {
-	Reading() *consensus.Reading // a consistent pair of view and status events; the caller closes it
-	Changed() <-chan struct{}    // closed at the next change of state
+	ReadTx() *consensus.ReadTx // a consistent pair of view and status events; the caller closes it
+	Changed() <-chan struct{}  // closed at the next change of state
 	Leader() (id, address string, self bool)
 	CaughtUp() bool                                            // whether this node has caught up with the cluster since it started
 	NationalChain(from uint64, maxBytes int) ([][]byte, error) // signed envelopes in ascending order
 }
 
-// Consistency waits until Readings are as recent as a request demands.
+// Consistency waits until read transactions are as recent as a request demands.
 type Consistency interface {
-	// Linearize returns once Readings include every write that any node acknowledged before the call.
+	// Linearize returns once read transactions include every write that any node acknowledged before the call.
 	Linearize(ctx context.Context) error
-	// WaitApplied returns once Readings include the entry at index.
+	// WaitApplied returns once read transactions include the entry at index.
 	WaitApplied(ctx context.Context, index uint64) error
 }
 
@@ -58,7 +58,7 @@ func ParseIndex(text string) (uint64, error) {
 	return index, nil
 }
 
-// Await returns once Readings meet the consistency level and include the entry at index. Until the node has caught up after its start,
+// Await returns once read transactions meet the consistency level and include the entry at index. Until the node has caught up after its start,
 // every request consults the leader, because the local state may lack a revocation. Errors (no leader, too far behind) become 503.
 // Await may take seconds, so callers must not occupy a slot for files or a core.
 func (s Source) Await(ctx context.Context, level string, index uint64) error {
@@ -76,44 +76,44 @@ func (s Source) Await(ctx context.Context, level string, index uint64) error {
 	return s.consistency.WaitApplied(ctx, index)
 }
 
-// ReadingAt calls Await and returns a Reading, which the caller must close.
-func (s Source) ReadingAt(ctx context.Context, level string, index uint64) (*consensus.Reading, error) {
+// ReadTxAt calls Await and returns a ReadTx, which the caller must close.
+func (s Source) ReadTxAt(ctx context.Context, level string, index uint64) (*consensus.ReadTx, error) {
 	if err := s.Await(ctx, level, index); err != nil {
 		return nil, err
 	}
-	return s.Reading(), nil
+	return s.ReadTx(), nil
 }
 
-// An OwnLog is the status log of this node's province with the Reading that it belongs to.
+// An OwnLog is the status log of this node's province with the ReadTx that it belongs to.
 type OwnLog struct {
 	registry.Log
 	View *registry.View
 
-	Reading *consensus.Reading
+	ReadTx *consensus.ReadTx
 }
 
-// Close closes the Reading.
-func (l *OwnLog) Close() { _ = l.Reading.Close() }
+// Close closes the ReadTx.
+func (l *OwnLog) Close() { _ = l.ReadTx.Close() }
 
 // OwnLogAt calls Await and opens the own log for one request. The caller must close it.
 func (s Source) OwnLogAt(ctx context.Context, level string, index uint64, now trust.Time) (*OwnLog, error) {
-	reading, err := s.ReadingAt(ctx, level, index)
+	tx, err := s.ReadTxAt(ctx, level, index)
 	if err != nil {
 		return nil, err
 	}
-	log, err := reading.Log(ctx, reading.View.Own, now)
+	log, err := tx.Log(ctx, tx.View.Own, now)
 	if err != nil {
-		_ = reading.Close()
+		_ = tx.Close()
 		return nil, err
 	}
-	return &OwnLog{Log: log, View: reading.View, Reading: reading}, nil
+	return &OwnLog{Log: log, View: tx.View, ReadTx: tx}, nil
 }
 
-// View returns the current View. A View is immutable and outlives its Reading.
+// View returns the current View. A View is immutable and outlives its ReadTx.
 func (s Source) View() *registry.View {
-	reading := s.Reading()
-	defer reading.Close()
-	return reading.View
+	tx := s.ReadTx()
+	defer tx.Close()
+	return tx.View
 }
 
 // LogState describes the status log of a province in a response.

@@ -148,10 +148,10 @@ type Held struct {
 
 // Held returns the current state.
 func (w *World) Held() Held {
-	reading := w.Registry.Reading()
-	defer reading.Close()
-	own := reading.View.Provinces[sample.Code]
-	return Held{National: reading.View.National.Digest.String(), List: own.List.Digest.String(), log: own.Log.Size}
+	tx := w.Registry.ReadTx()
+	defer tx.Close()
+	own := tx.View.Provinces[sample.Code]
+	return Held{National: tx.View.National.Digest.String(), List: own.List.Digest.String(), log: own.Log.Size}
 }
 
 // Must returns a function that fails the test on an error.

@@ -30,12 +30,12 @@ type FixedView struct {
 	Panics   any
 }
 
-// Reading implements route.Reader.
-func (p FixedView) Reading() *consensus.Reading {
+// ReadTx implements route.Reader.
+func (p FixedView) ReadTx() *consensus.ReadTx {
 	if p.Panics != nil {
 		panic(p.Panics)
 	}
-	return &consensus.Reading{View: p.View}
+	return &consensus.ReadTx{View: p.View}
 }
 
 // Leader implements route.Reader.

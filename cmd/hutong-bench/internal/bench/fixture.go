@@ -81,9 +81,9 @@ func (s *fixture) fill(ctx context.Context) (err error) {
 
 // judge returns the verdict on c.
 func (s *fixture) judge(c *credential.Credential) *verdict.Verdict {
-	reading := s.Registry.Reading()
-	defer reading.Close()
-	return verdict.Judge(reading.View, reading, c, verdict.Input{Now: now()})
+	tx := s.Registry.ReadTx()
+	defer tx.Close()
+	return verdict.Judge(tx.View, tx, c, verdict.Input{Now: now()})
 }
 
 // verifyCode decodes and judges an HT1 code, which must be valid.

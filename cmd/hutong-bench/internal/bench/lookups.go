@@ -86,9 +86,9 @@ func openStopped(file string) (*consensus.Registry, error) {
 
 // expect looks up a subject as a verdict does, and checks the result.
 func expect(r *consensus.Registry, want expectation) error {
-	d := r.Reading()
-	defer d.Close()
-	entries, err := d.Events(sample.Code, "", statuslog.KindCredential, want.subject)
+	tx := r.ReadTx()
+	defer tx.Close()
+	entries, err := tx.Events(sample.Code, "", statuslog.KindCredential, want.subject)
 	if err != nil {
 		return err
 	}

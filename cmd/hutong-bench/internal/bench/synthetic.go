@@ -77,25 +77,25 @@ func (g *syntheticLog) ask() (took latencies, err error) {
 
 // verify judges a code and checks the verdict against the synthetic log.
 func (g *syntheticLog) verify(d *document) error {
-	reading := g.Registry.Reading()
-	defer reading.Close()
-	v := verdict.Judge(reading.View, syntheticReading{reading, g}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
+	tx := g.Registry.ReadTx()
+	defer tx.Close()
+	v := verdict.Judge(tx.View, syntheticTx{tx, g}, must(qrcode.Decode(d.text)), verdict.Input{Now: now()})
 	if revoked := g.revoked[d]; v.Has(verdict.CredentialRevoked) != revoked || (v.Result == verdict.Valid) == revoked {
 		return fmt.Errorf("%w: %s %v, want revoked = %v", errWrongResult, v.Result, v.Reasons, revoked)
 	}
 	return nil
 }
 
-// A syntheticReading is a Reading whose credential events come from a synthetic log.
-type syntheticReading struct {
-	*consensus.Reading
+// A syntheticTx is a ReadTx whose credential events come from a synthetic log.
+type syntheticTx struct {
+	*consensus.ReadTx
 	log *syntheticLog
 }
 
 // Events implements registry.StatusReader.
-func (r syntheticReading) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (r syntheticTx) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
 	if kind != statuslog.KindCredential && kind != statuslog.KindDispute {
-		return r.Reading.Events(p, authority, kind, s)
+		return r.ReadTx.Events(p, authority, kind, s)
 	}
 	return state.Events(r.log.view, &r.log.province, authority, kind, s)
 }

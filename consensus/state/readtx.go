@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A snapshot is the reference-counted state that readings share. The source keeps a reference to the newest one.
+// A snapshot is the reference-counted state that read transactions share. The source keeps a reference to the newest one.
 type snapshot struct {
 	applied   *registry.View
 	view      *registry.View // derived from applied; see NewSource. Guarded by Source.mu
@@ -49,9 +49,9 @@ func (m *snapshot) release() error {
 	return m.store.Close()
 }
 
-// A Reading is a snapshot of the registry. It is safe for concurrent use. Keep it for one request; after Close, methods return
+// A ReadTx is a snapshot of the registry. It is safe for concurrent use. Keep it for one request; after Close, methods return
 // ErrClosed.
-type Reading struct {
+type ReadTx struct {
 	View *registry.View
 
 	published *registry.View
@@ -59,62 +59,62 @@ type Reading struct {
 	closed    atomic.Bool
 }
 
-var _ registry.StatusReader = (*Reading)(nil)
+var _ registry.StatusReader = (*ReadTx)(nil)
 
-// ReadingOf returns a reading without a source, for tests. Close closes v.
-func ReadingOf(view *registry.View, v *store.View) *Reading {
-	return &Reading{View: view, published: view, snapshot: newSnapshot(view, v)}
+// ReadTxOf returns a read transaction without a source, for tests. Close closes v.
+func ReadTxOf(view *registry.View, v *store.View) *ReadTx {
+	return &ReadTx{View: view, published: view, snapshot: newSnapshot(view, v)}
 }
 
 // Published returns the View that other provinces may see. For the own province it has the last head whose payload a majority of the
 // voters has confirmed, so a split cluster never contradicts itself.
-func (d *Reading) Published() *registry.View {
-	if d.published == nil {
-		return d.View
+func (tx *ReadTx) Published() *registry.View {
+	if tx.published == nil {
+		return tx.View
 	}
-	return d.published
+	return tx.published
 }
 
 // Close releases the snapshot. It is idempotent.
-func (d *Reading) Close() error {
-	if d.snapshot == nil || d.closed.Swap(true) {
+func (tx *ReadTx) Close() error {
+	if tx.snapshot == nil || tx.closed.Swap(true) {
 		return nil
 	}
-	return d.snapshot.release()
+	return tx.snapshot.release()
 }
 
 // Log opens a province's status log; see registry.View.Log. Reading it fails once ctx is done.
-func (d *Reading) Log(ctx context.Context, p trust.Province, now trust.Time) (registry.Log, error) {
-	return d.View.Log(d, p, now, budget.New(maxWork, ctx.Done()))
+func (tx *ReadTx) Log(ctx context.Context, p trust.Province, now trust.Time) (registry.Log, error) {
+	return tx.View.Log(tx, p, now, budget.New(maxWork, ctx.Done()))
 }
 
 // maxWork lets a request read a full history for each event of a batch, several times.
 const maxWork = 10 * budget.Second
 
 // Events implements registry.StatusReader. The caller must not modify the entries.
-func (d *Reading) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
-	province := d.View.Provinces[p]
+func (tx *ReadTx) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+	province := tx.View.Provinces[p]
 	if province == nil {
 		return nil, nil
 	}
-	v, err := d.Database()
+	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
 	if kind == statuslog.KindCertificate || kind == statuslog.KindSeal || kind == statuslog.KindCRL {
-		return d.snapshot.certificateEvents(v, province, authority, kind, s)
+		return tx.snapshot.certificateEvents(v, province, authority, kind, s)
 	}
 	return Events(v, province, authority, kind, s)
 }
 
 // Subjects calls f for each subject of a kind in p's log, with its events in log order, until f returns an error. f must not retain
 // entries. Subjects ascend, starting at from.
-func (d *Reading) Subjects(p trust.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	province := d.View.Provinces[p]
+func (tx *ReadTx) Subjects(p trust.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+	province := tx.View.Provinces[p]
 	if province == nil {
 		return nil
 	}
-	return Subjects(d.Store(), province, kind, from, f)
+	return Subjects(tx.Store(), province, kind, from, f)
 }
 
 func (m *snapshot) certificateEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
@@ -137,17 +137,17 @@ func (m *snapshot) certificateEvents(v *store.View, p *registry.Province, author
 	return entries, nil
 }
 
-// Database returns the reading's view of the database.
-func (d *Reading) Database() (*store.View, error) {
-	if d.snapshot == nil || d.closed.Load() {
+// Database returns the read transaction's view of the database.
+func (tx *ReadTx) Database() (*store.View, error) {
+	if tx.snapshot == nil || tx.closed.Load() {
 		return nil, ErrClosed
 	}
-	return d.snapshot.store, nil
+	return tx.snapshot.store, nil
 }
 
 // Store is Database for callers that only load and scan. After Close, each read fails with ErrClosed.
-func (d *Reading) Store() store.Reader {
-	if v, err := d.Database(); err == nil {
+func (tx *ReadTx) Store() store.Reader {
+	if v, err := tx.Database(); err == nil {
 		return v
 	}
 	return closedStore{}
@@ -160,20 +160,20 @@ func (closedStore) Peek([]byte, func([]byte) error) error                   { re
 func (closedStore) Scan(_, _ []byte, _ func(key, value []byte) error) error { return ErrClosed }
 
 // Evidence returns all stored proofs of equivocation: the first one per province and epoch, and the forks of the national list.
-func (d *Reading) Evidence() (*evidence.File, error) {
+func (tx *ReadTx) Evidence() (*evidence.File, error) {
 	f := &evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{}}
-	v, err := d.Database()
+	v, err := tx.Database()
 	if err != nil {
 		return nil, err
 	}
-	for _, fork := range d.View.Forks {
+	for _, fork := range tx.View.Forks {
 		proof, err := forkProof(v, fork)
 		if err != nil {
 			return nil, err
 		}
 		f.Proofs = append(f.Proofs, proof)
 	}
-	for _, code := range d.View.Codes() {
+	for _, code := range tx.View.Codes() {
 		proofs, err := proofsOf(v, code)
 		if err != nil {
 			return nil, err
