@@ -66,8 +66,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	}
 
 	loginFile := filepath.Join(t.TempDir(), "li.pem")
-	certificate := trusttest.Must(login.Create(loginFile, "li", 1, nodetest.Guard))
-	signer, digest := trusttest.Must(login.Load(loginFile, home, nodetest.Guard)), certificate.Digest().String()
+	certificate := trusttest.Must(login.Create(loginFile, "li", 1, nodetest.Protector))
+	signer, digest := trusttest.Must(login.Load(loginFile, home, nodetest.Protector)), certificate.Digest().String()
 	var nonces api.Challenge
 	check(json.Unmarshal(trusttest.Must(n.Client.Raw(ctx, "/v1/session/challenge")), &nonces))
 	signed := func(path, signed, sent string) string {

@@ -23,21 +23,21 @@ type clusterCertificate struct {
 	own  trust.Province
 }
 
-func openClusterCertificate(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (c clusterCertificate, err error) {
+func openClusterCertificate(cfg *config.Config, protector keyfile.Protector, log *slog.Logger) (c clusterCertificate, err error) {
 	c.own = cfg.Code()
 	if t := cfg.Cluster.TLCP; t != nil {
-		c.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, t, guard, log), c.own, cfg.Node)
+		c.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, t, protector, log), c.own, cfg.Node)
 	} else if t := cfg.Cluster.TLS; t != nil {
 		c.tls, err = clustertls.Open(clustertls.Config{
 			Province: c.own, Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA, Signed: cfg.Source.Signed,
-			Guard: guard, Logger: log.With("part", "consensus"),
+			Protector: protector, Logger: log.With("part", "consensus"),
 		})
 	}
 	return c, err
 }
 
 func (n *Node) openClusterCertificate() (err error) {
-	n.certificate, err = openClusterCertificate(n.server.Config, n.server.Guard, n.server.Log)
+	n.certificate, err = openClusterCertificate(n.server.Config, n.server.Protector, n.server.Log)
 	return err
 }
 
@@ -82,17 +82,17 @@ func (n *Node) openFederationTLCP() (err error) {
 	s := n.server
 	if t := s.Config.Federation.TLCP; t != nil {
 		accepted := func() *national.Document { return s.Published.View().National }
-		n.federationTLCP, err = tlcpnodes.OpenFederation(server.Pair(s.Config, t, s.Guard, s.Log), s.Config.Code(), s.Config.Node, accepted)
+		n.federationTLCP, err = tlcpnodes.OpenFederation(server.Pair(s.Config, t, s.Protector, s.Log), s.Config.Code(), s.Config.Node, accepted)
 	}
 	return err
 }
 
 // checkFederationTLCP checks the keys, name, dates and issuer of the pair. Only a running node has the national list for the rest.
-func checkFederationTLCP(cfg *config.Config, guard keyfile.Guard) error {
+func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error {
 	if cfg.Federation.TLCP == nil {
 		return nil
 	}
-	channel, err := tlcpnodes.OpenFederation(server.Pair(cfg, cfg.Federation.TLCP, guard, nil), cfg.Code(), cfg.Node, nil)
+	channel, err := tlcpnodes.OpenFederation(server.Pair(cfg, cfg.Federation.TLCP, protector, nil), cfg.Code(), cfg.Node, nil)
 	if err != nil {
 		return err
 	}

@@ -31,15 +31,15 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if err := errors.Join(checkDataDir(cfg), server.CheckNational(cfg)); err != nil {
 		return false, err
 	}
-	guard, noGuard := server.Guard(cfg)
-	if noGuard == nil {
-		defer guard.Close()
+	protector, noProtector := server.Protector(cfg)
+	if noProtector == nil {
+		defer protector.Close()
 	}
-	if err := server.CheckHeld(guard, server.SecretFiles(cfg)); err != nil {
+	if err := server.CheckHeld(protector, server.SecretFiles(cfg)); err != nil {
 		return false, err
 	}
-	signIn := server.CheckSignIn(cfg, guard)
-	if noGuard != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) { // a bundle's secrets are encrypted like its keys
+	signIn := server.CheckSignIn(cfg, protector)
+	if noProtector != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) { // a bundle's secrets are encrypted like its keys
 		signIn = nil
 	}
 	if err := errors.Join(readable(cfg), signIn); err != nil {
@@ -50,24 +50,24 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 			return false, fmt.Errorf("records.postgres: %w", err)
 		}
 	}
-	if errors.Is(noGuard, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
+	if errors.Is(noProtector, keyfile.ErrNoPassphrase) && cfg.Keys.PassphraseFile == "" {
 		return false, nil
 	}
-	if noGuard != nil {
-		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, noGuard)
+	if noProtector != nil {
+		return false, fmt.Errorf("reading %s: %w", cfg.Keys.PassphraseFile, noProtector)
 	}
-	if held, _, err := openKeys(cfg, guard); err != nil {
+	if held, _, err := openKeys(cfg, protector); err != nil {
 		return false, err
 	} else if err := checkStorage(cfg, held.Storage); err != nil {
 		return false, err
 	}
-	if err := server.CheckPairs(cfg, guard); err != nil {
+	if err := server.CheckPairs(cfg, protector); err != nil {
 		return false, err
 	}
-	if err := checkFederationTLCP(cfg, guard); err != nil {
+	if err := checkFederationTLCP(cfg, protector); err != nil {
 		return false, err
 	}
-	certificate, err := openClusterCertificate(cfg, guard, slog.New(slog.DiscardHandler))
+	certificate, err := openClusterCertificate(cfg, protector, slog.New(slog.DiscardHandler))
 	if err == nil {
 		err = certificate.checkValidity()
 	}

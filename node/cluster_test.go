@@ -35,7 +35,7 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		cfg, err := config.Load(nodes[2].ConfigFile)
 		check(err)
 		cfg.Keys.Subject = []string{filepath.Join(t.TempDir(), "subject.pem")}
-		key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], nodetest.Guard)
+		key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], nodetest.Protector)
 		check(err)
 		holder, err := node.OpenIn(node.Environment{Network: nodes[2].Host, KeyRounds: 1}, cfg, slog.New(slog.DiscardHandler))
 		check(err)

@@ -60,7 +60,7 @@ func (n *Node) features() []feature.Feature {
 	return []feature.Feature{
 		feature.Step("checking dataDir", s.CheckDataDir),
 		feature.Step("checking the signed files", s.EnforceSignature),
-		s.GuardFeature(true),
+		s.ProtectorFeature(true),
 		feature.Step("opening the keys", n.openKeys),
 		signIn.Feature(),
 		feature.Step("listening for HTTP on api.listen", n.listen), // the most common failure; nothing has been written yet

@@ -17,33 +17,33 @@ import (
 
 func (n *Node) openKeys() (err error) {
 	s := n.server
-	s.Keys, n.identity, err = openKeys(s.Config, s.Guard)
+	s.Keys, n.identity, err = openKeys(s.Config, s.Protector)
 	s.HideNames()
 	return err
 }
 
 // openKeys opens the files in parallel, because each derivation from a passphrase is slow on purpose.
-func openKeys(cfg *config.Config, guard keyfile.Guard) (held feature.Keys, identity crypto.PrivKey, err error) {
+func openKeys(cfg *config.Config, protector keyfile.Protector) (held feature.Keys, identity crypto.PrivKey, err error) {
 	var tasks []func() error
-	held.Head = loadLater(&tasks, cfg.Keys.Head, guard, keyfile.LoadSM2)
-	held.EarlierSecrets = loadLater(&tasks, cfg.Keys.EarlierSecrets, guard, keyfile.LoadSM2)
-	held.Encryption = loadLater(&tasks, cfg.Keys.Encryption, guard, keyfile.LoadSM2)
-	held.Subject = loadLater(&tasks, cfg.Keys.Subject, guard, keyfile.LoadSubjectKey)
+	held.Head = loadLater(&tasks, cfg.Keys.Head, protector, keyfile.LoadSM2)
+	held.EarlierSecrets = loadLater(&tasks, cfg.Keys.EarlierSecrets, protector, keyfile.LoadSM2)
+	held.Encryption = loadLater(&tasks, cfg.Keys.Encryption, protector, keyfile.LoadSM2)
+	held.Subject = loadLater(&tasks, cfg.Keys.Subject, protector, keyfile.LoadSubjectKey)
 	tasks = append(tasks, func() (err error) {
-		held.Secret, err = keyfile.LoadSM2(cfg.Keys.Secret, guard)
+		held.Secret, err = keyfile.LoadSM2(cfg.Keys.Secret, protector)
 		return err
 	}, func() (err error) {
 		if cfg.Keys.Audit != "" {
-			held.Audit, err = keyfile.LoadSM2(cfg.Keys.Audit, guard)
+			held.Audit, err = keyfile.LoadSM2(cfg.Keys.Audit, protector)
 		}
 		return err
 	}, func() (err error) {
 		if cfg.Keys.Operator != "" {
-			held.Operator, err = keyfile.LoadSM2(cfg.Keys.Operator, guard)
+			held.Operator, err = keyfile.LoadSM2(cfg.Keys.Operator, protector)
 		}
 		return err
 	}, func() (err error) {
-		identity, err = keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard)
+		identity, err = keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
 		return err
 	})
 	errs := make([]error, len(tasks))
@@ -58,16 +58,16 @@ func openKeys(cfg *config.Config, guard keyfile.Guard) (held feature.Keys, ident
 	if slices.ContainsFunc(held.Head, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(held.Secret.Public()) }) {
 		return held, identity, errors.New("the newest secret-N.pem is also a head key; run `hutong province key rotate secret`")
 	}
-	held.Storage, err = server.OpenStorageKeys(cfg, guard)
+	held.Storage, err = server.OpenStorageKeys(cfg, protector)
 	return held, identity, err
 }
 
 // loadLater adds a task for each file, and returns the slice that the tasks fill.
-func loadLater[K any](tasks *[]func() error, files []string, guard keyfile.Guard, load func(string, keyfile.Guard) (K, error)) []K {
+func loadLater[K any](tasks *[]func() error, files []string, protector keyfile.Protector, load func(string, keyfile.Protector) (K, error)) []K {
 	all := make([]K, len(files))
 	for i, file := range files {
 		*tasks = append(*tasks, func() (err error) {
-			all[i], err = load(file, guard)
+			all[i], err = load(file, protector)
 			return err
 		})
 	}

@@ -80,10 +80,10 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 			t.Fatal(err)
 		}
 	}
-	p, server, guard := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp}), keyservertest.Start(t), nodetest.Guard
-	guard.KeyServer = server.Client
+	p, server, protector := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp}), keyservertest.Start(t), nodetest.Protector
+	protector.KeyServer = server.Client
 	must(p.Close())
-	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), guard))
+	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), protector))
 	keyServers := map[*nodetest.Node]*faultyKeyServer{}
 	for _, n := range p.Clusters[0].Nodes {
 		keyServers[n] = &faultyKeyServer{KeyServer: server.Sibling(t, keyclient.NodeRoles)}

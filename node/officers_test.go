@@ -122,11 +122,11 @@ func TestOfficers(t *testing.T) {
 			o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
 		}
 		file := filepath.Join(t.TempDir(), "wang.pem")
-		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Guard))
+		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Protector))
 		if err := nodes[0].Enrol(access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
 			t.Fatal(err)
 		}
-		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Guard))
+		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Protector))
 		machine := officer{t, nodes[0], trusttest.Must(nodes[0].AddToken(access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
 		machine.want("machine", "session", struct{}{}, nil)
 		machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)

@@ -66,11 +66,11 @@ func restoreRecords(cfg records.Config, file io.ReadSeeker) error {
 // CheckListed fails unless the lists of a backup, or the newer national list, name the peer key of this node. Other provinces would
 // refuse it, and its recovery would never end. newer may be nil. It is not accepted, and its chain is not verified.
 func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Document) error {
-	guard, err := server.Guard(cfg)
+	protector, err := server.Protector(cfg)
 	if err != nil {
 		return err
 	}
-	key, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, guard)
+	key, err := keyfile.LoadIdentity(cfg.Federation.Identity, cfg.Node, protector)
 	if err != nil {
 		return err
 	}
@@ -107,11 +107,11 @@ func Resync(ctx context.Context, cfg *config.Config, from string, log *slog.Logg
 	if err != nil {
 		return repair.Resynced{}, err
 	}
-	guard, err := server.Guard(cfg)
+	protector, err := server.Protector(cfg)
 	if err != nil {
 		return repair.Resynced{}, err
 	}
-	certificate, err := openClusterCertificate(cfg, guard, log)
+	certificate, err := openClusterCertificate(cfg, protector, log)
 	if err != nil {
 		return repair.Resynced{}, err
 	}

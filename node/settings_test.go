@@ -127,10 +127,10 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
 	manage(t, 1, func(m *managed) {
 		n, file, li := m.nodes[0], filepath.Join(m.TempDir(), "li.pem"), access.Principal{Name: "li", Role: access.RoleOperator}
-		certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Guard))
+		certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Protector))
 		m.must(n.Enrol(li, certificate))
 		m.settle()
-		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.Load(file, home, nodetest.Guard)))
+		m.ctx = client.WithSigner(m.ctx, trusttest.Must(login.Load(file, home, nodetest.Protector)))
 		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, certificate.Digest().String()))
 		m.wantToken("after its removal", client.ByCertificate, false, n)
 		m.must(n.Withdraw("li"), n.Enrol(li, certificate))

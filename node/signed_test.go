@@ -28,12 +28,12 @@ import (
 // The officer's key is in a key server, which has a real socket. So the test runs on the real clock.
 func TestSignedRequestsInACluster(t *testing.T) {
 	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
-	file, guard := filepath.Join(t.TempDir(), "li.pem"), keyfile.Guard{KeyServer: keyservertest.Start(t).Client}
-	certificate := trusttest.Must(login.Create(file, "li", 1, guard))
+	file, protector := filepath.Join(t.TempDir(), "li.pem"), keyfile.Protector{KeyServer: keyservertest.Start(t).Client}
+	certificate := trusttest.Must(login.Create(file, "li", 1, protector))
 	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
-	signer := trusttest.Must(login.Load(file, home, guard))
+	signer := trusttest.Must(login.Load(file, home, protector))
 	var first api.Challenge
 	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
 	const write, body = "/v1/cluster/join-tokens", `{"seconds":60}`

@@ -28,12 +28,12 @@ func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil, nil
 	}
-	guard, err := server.Guard(cfg)
+	protector, err := server.Protector(cfg)
 	if err != nil {
 		return nil, err
 	}
-	defer guard.Close()
-	return server.OpenStorageKeys(cfg, guard)
+	defer protector.Close()
+	return server.OpenStorageKeys(cfg, protector)
 }
 
 // A StorageReport says which storage keys encrypt a data directory.

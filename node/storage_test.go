@@ -60,7 +60,7 @@ func TestEncryptingACluster(t *testing.T) {
 		}})
 		nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
 		first := nodes[0]
-		trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, nodetest.Guard))
+		trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, nodetest.Protector))
 		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code}))}}
 		must(f.PublishAll(ctx))
 		o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
@@ -133,7 +133,7 @@ func TestEncryptingACluster(t *testing.T) {
 // runs on the real clock.
 func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	h, key := keyservertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
-	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Guard{KeyServer: h.Client}))
+	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
 	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
 		c.Keys.Server, c.Keys.Storage = h.Socket, []string{key}
 	}}}}).Nodes()[0]

@@ -68,7 +68,7 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		check(f.WaitLists(ctx, abroad))
 		id, _, err := s.Issue("示例甲", "990000199001010017")
 		check(err)
-		store := trusttest.Must(upstream.Open(behind, nodetest.Guard))
+		store := trusttest.Must(upstream.Open(behind, nodetest.Protector))
 		store.DialWith(network.Dial)
 		front.id, front.Adapter = id, store
 

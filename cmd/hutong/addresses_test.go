@@ -18,24 +18,24 @@ import (
 func expire(ts *testscript.TestScript, _ bool, args []string) {
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
-	guard := keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
-	ts.Check(p.Renew(guard, time.Now().AddDate(0, 0, -clustertls.DefaultDays).Add(-time.Minute)))
-	_, err = p.Pack(guard, time.Now(), nil)
+	protector := keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
+	ts.Check(p.Renew(protector, time.Now().AddDate(0, 0, -clustertls.DefaultDays).Add(-time.Minute)))
+	_, err = p.Pack(protector, time.Now(), nil)
 	ts.Check(err)
 }
 
 // renumber DIR FROM TO NODE… writes into all bundles that the cluster traffic of some nodes has moved from one base port to another.
 func renumber(ts *testscript.TestScript, _ bool, args []string) {
-	from, to, guard := number(ts, args[1]), number(ts, args[2]), keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
+	from, to, protector := number(ts, args[1]), number(ts, args[2]), keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
 	for i, n := range p.Nodes {
 		if slices.Contains(args[3:], strconv.Itoa(i+1)) && n.Raft == from+i+1 {
 			n.Raft = to + i + 1
-			_, _, err := p.MoveNode(n.ID, n.Addresses, guard)
+			_, _, err := p.MoveNode(n.ID, n.Addresses, protector)
 			ts.Check(err)
 		}
 	}
-	_, err = p.Pack(guard, time.Now(), nil)
+	_, err = p.Pack(protector, time.Now(), nil)
 	ts.Check(err)
 }

@@ -41,7 +41,7 @@ func TestKeyServerProcess(t *testing.T) {
 	}
 	h := localnet.NewKeyServer("hutong", dir, dir+"/socket", "all", passphrase)
 	for range 2 {
-		if err := errors.Join(h.Start(t.Context()), h.Guard.KeyServer.Ping(), h.Stop()); err != nil {
+		if err := errors.Join(h.Start(t.Context()), h.Protector.KeyServer.Ping(), h.Stop()); err != nil {
 			t.Fatal(err)
 		}
 	}

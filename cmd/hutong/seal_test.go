@@ -50,24 +50,24 @@ func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 
 // sealingOf reads the arguments of seal.
 func sealingOf(ts *testscript.TestScript, args []string, picture ofdbuild.Picture) (_ ofdtest.Signing, metadata []string) {
-	guard := guardOf(ts)
-	defer guard.Close()
-	signer, maker := holderOf(ts, guard, args[1], args[2]), holderOf(ts, guard, args[1], args[3])
+	protector := protectorOf(ts)
+	defer protector.Close()
+	signer, maker := holderOf(ts, protector, args[1], args[2]), holderOf(ts, protector, args[1], args[3])
 	now := trust.TimeOf(time.Now())
 	seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: now, From: now, Until: now.Add(time.Hour), Picture: picture}
 	value := ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(fatal{ts}), Time: now}
 	return ofdtest.Signing{Value: value}, append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)
 }
 
-func guardOf(ts *testscript.TestScript) keyfile.Guard {
-	guard := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
-	guard.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)}) // only held files need it
-	return guard
+func protectorOf(ts *testscript.TestScript) keyfile.Protector {
+	protector := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
+	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)}) // only held files need it
+	return protector
 }
 
 // holderOf returns the key in the key directory id, with its certificate from that of the province.
-func holderOf(ts *testscript.TestScript, guard keyfile.Guard, province, id string) ofdtest.Holder {
-	a, err := authority.Load(ts.MkAbs(id), guard)
+func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, id string) ofdtest.Holder {
+	a, err := authority.Load(ts.MkAbs(id), protector)
 	ts.Check(err)
 	key, err := a.SigningKey()
 	ts.Check(err)
@@ -78,9 +78,9 @@ func holderOf(ts *testscript.TestScript, guard keyfile.Guard, province, id strin
 
 // bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [NAME VALUE]…. It writes an OFD without an identifier that SIGNER signs.
 func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
-	guard, t := guardOf(ts), fatal{ts}
-	defer guard.Close()
-	value := ofdtest.Value{Form: ofdtest.Message, Signer: holderOf(ts, guard, args[1], args[2]), Time: trust.TimeOf(time.Now())}
+	protector, t := protectorOf(ts), fatal{ts}
+	defer protector.Close()
+	value := ofdtest.Value{Form: ofdtest.Message, Signer: holderOf(ts, protector, args[1], args[2]), Time: trust.TimeOf(time.Now())}
 	document := ofdtest.Document(append([]string{"producer", args[0]}, args[3:]...)...)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
 }
@@ -89,10 +89,10 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 // to the digest of its range and WHOLE to that of the file. TWICE gets the file with a second signature, and COPY the same range under
 // the signature of OTHER.
 func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
-	guard, t := guardOf(ts), fatal{ts}
-	defer guard.Close()
+	protector, t := protectorOf(ts), fatal{ts}
+	defer protector.Close()
 	by := func(id string) pdftest.Signing {
-		value := ofdtest.Value{Signer: holderOf(ts, guard, args[1], id), Time: trust.TimeOf(time.Now())}
+		value := ofdtest.Value{Signer: holderOf(ts, protector, args[1], id), Time: trust.TimeOf(time.Now())}
 		return pdftest.Signing{Value: value, Place: pdfbuild.Signature{Room: 2048}}
 	}
 	f := pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{args[0]}}), by(args[2]))

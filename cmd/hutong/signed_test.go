@@ -18,12 +18,12 @@ import (
 func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) }
-	trusttest.Must(0, licences.Create(dir, nodetest.Guard))
+	trusttest.Must(0, licences.Create(dir, nodetest.Protector))
 	files := trusttest.Must(signedfile.Describe(dir, []string{licences.NodeTokenFile, licences.AdminTokenFile}))
 	text := trusttest.Must(signedfile.Sign(nil, signedfile.Statement{Subject: "store", Serial: 1, Files: files}, trusttest.Must(sm2sig.Generate(nil))))
 	trusttest.Must(0, write("store.signed", string(text)))
 	v := trusttest.Must(signedfile.Open(signedfile.Config{Path: filepath.Join(dir, "store.signed"), Subject: "store", Text: text}))
-	store, log := trusttest.Must(licences.Open(dir, nodetest.Guard)), slog.New(slog.DiscardHandler)
+	store, log := trusttest.Must(licences.Open(dir, nodetest.Protector)), slog.New(slog.DiscardHandler)
 	defer store.Close()
 	store.UseVerifier(v)
 	trusttest.Must(store.Handler(log))

@@ -57,14 +57,14 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, file string) {
-	mirror, guard := "", keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
+	mirror, protector := "", keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
 	if b.Mirror {
-		mirror, guard = b.Name, guardOf(ts)
-		defer guard.Close()
+		mirror, protector = b.Name, protectorOf(ts)
+		defer protector.Close()
 	}
 	p, err := province.Load(dir)
 	ts.Check(err)
-	passphrase, err := p.Passphrase(mirror, guard)
+	passphrase, err := p.Passphrase(mirror, protector)
 	ts.Check(err)
 	ts.Check(os.MkdirAll(filepath.Dir(file), 0o700))
 	ts.Check(os.WriteFile(file, []byte(passphrase), 0o600))
@@ -79,6 +79,6 @@ func lastSettings(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	draft, err := p.DraftSettings()
 	ts.Check(err)
-	_, err = p.SignSettings(draft, strictjson.MaxInteger-1, guardOf(ts), trust.TimeOf(time.Now()))
+	_, err = p.SignSettings(draft, strictjson.MaxInteger-1, protectorOf(ts), trust.TimeOf(time.Now()))
 	ts.Check(err)
 }

@@ -138,11 +138,11 @@ func TestBehindNginx(t *testing.T) {
 	police := f.Provinces["310000"].Authorities[0]
 	code, _ := police.Issue()
 	keys := filepath.Join(t.TempDir(), "li.pem")
-	certificate := trusttest.Must(login.Create(keys, "li", 1, nodetest.Guard))
+	certificate := trusttest.Must(login.Create(keys, "li", 1, nodetest.Protector))
 	if err := f.Nodes()[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
-	signing := client.WithSigner(ctx, trusttest.Must(login.Load(keys, "310000", nodetest.Guard)))
+	signing := client.WithSigner(ctx, trusttest.Must(login.Load(keys, "310000", nodetest.Protector)))
 	for _, n := range f.Nodes() {
 		err := nodetest.Until(ctx, "the node knows the list and the officer", func() (bool, error) {
 			_, err := n.Client.Federation(signing, client.ByCertificate)

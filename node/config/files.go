@@ -119,8 +119,8 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 	return append(earlier, paths[:len(paths)-1]...), paths[len(paths)-1]
 }
 
-// findGuard uses the passphrase file and the key server of the machine, unless the configuration or the environment names either.
-func (k *Keys) findGuard(passphraseFile, socket string) {
+// findProtector uses the passphrase file and the key server of the machine, unless the configuration or the environment names either.
+func (k *Keys) findProtector(passphraseFile, socket string) {
 	if cmp.Or(k.PassphraseFile, k.Server, os.Getenv(keyfile.PassphraseVariable), os.Getenv(keyfile.KeyServerVariable)) != "" {
 		return
 	}

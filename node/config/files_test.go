@@ -81,13 +81,13 @@ func TestRenderOmitsDefaults(t *testing.T) {
 	}
 }
 
-func TestGuardOfTheMachine(t *testing.T) {
+func TestProtectorOfTheMachine(t *testing.T) {
 	present, absent := t.TempDir(), filepath.Join(t.TempDir(), "absent")
 	t.Setenv(keyfile.KeyServerVariable, "")
 	for variable, want := range map[string]string{"": present, "typed": ""} {
 		t.Setenv(keyfile.PassphraseVariable, variable)
 		var k Keys
-		if k.findGuard(present, absent); k.PassphraseFile != want || k.Server != "" {
+		if k.findProtector(present, absent); k.PassphraseFile != want || k.Server != "" {
 			t.Errorf("with the passphrase %q: keys = %+v, want the file %q and no key server", variable, k, want)
 		}
 	}

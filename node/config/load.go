@@ -63,7 +63,7 @@ func LoadFor(path, final string) (*Config, error) {
 	if err := cfg.Tune(os.Getenv(TuningVariable)); err != nil {
 		return nil, err
 	}
-	cfg.Keys.findGuard(PassphraseFile, KeyServerSocket)
+	cfg.Keys.findProtector(PassphraseFile, KeyServerSocket)
 	cfg.Source = Source{Path: path, Text: data, Pin: os.Getenv(signedfile.PinVariable)}
 	return cfg, nil
 }

@@ -27,7 +27,7 @@ func (m *Mirror) following() []feature.Feature {
 	return []feature.Feature{
 		feature.Step("checking dataDir", m.server.CheckDataDir),
 		feature.Step("checking the signed files", m.server.EnforceSignature),
-		m.server.GuardFeature(false),
+		m.server.ProtectorFeature(false),
 		feature.Step("opening the keys", m.openKeys),
 		m.registryFeature(),
 		m.followerFeature(),
@@ -63,12 +63,12 @@ func (m *Mirror) list() []feature.Feature {
 
 // openKeys opens the only keys that a mirror can have. They protect its own files, and no list names them.
 func (m *Mirror) openKeys() (err error) {
-	if m.server.Keys.Storage, err = server.OpenStorageKeys(m.cfg, m.server.Guard); err != nil {
+	if m.server.Keys.Storage, err = server.OpenStorageKeys(m.cfg, m.server.Protector); err != nil {
 		return err
 	}
 	m.server.HideNames()
 	if file := m.cfg.Keys.Audit; file != "" {
-		m.server.Keys.Audit, err = keyfile.LoadSM2(file, m.server.Guard)
+		m.server.Keys.Audit, err = keyfile.LoadSM2(file, m.server.Protector)
 	}
 	return err
 }

@@ -83,7 +83,7 @@ func (m *Mirror) token(file string) (string, error) {
 	if file == "" {
 		return "", nil
 	}
-	token, err := keyfile.LoadSecret(file, m.server.Guard)
+	token, err := keyfile.LoadSecret(file, m.server.Protector)
 	return strings.TrimSpace(string(token)), err
 }
 
@@ -91,7 +91,7 @@ func (m *Mirror) token(file string) (string, error) {
 func (m *Mirror) client(address string) (*http.Client, error) {
 	c := connect.Config{
 		CAFile: m.cfg.Mirror.CA, Certificate: m.cfg.Mirror.TLCPCertificate, Verifier: m.cfg.Source.Signed,
-		Guard: func() (keyfile.Guard, error) { return m.server.Guard, nil },
+		Protector: func() (keyfile.Protector, error) { return m.server.Protector, nil },
 	}
 	if network := m.server.Network; network != nil {
 		c.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }

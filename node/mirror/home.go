@@ -45,7 +45,7 @@ func (m *Mirror) homeFeature() feature.Feature {
 // homeConfig reads the files that the link needs. The result lacks Records.
 func (m *Mirror) homeConfig() (c home.Config, err error) {
 	c = home.Config{
-		Dir: m.cfg.DataDir, Guard: m.server.Guard, Registry: m.registry, Store: m.registry, Settings: m.server.Settings, Every: time.Duration(m.cfg.Mirror.ReportEvery),
+		Dir: m.cfg.DataDir, Protector: m.server.Protector, Registry: m.registry, Store: m.registry, Settings: m.server.Settings, Every: time.Duration(m.cfg.Mirror.ReportEvery),
 		Logger: m.server.Log.With("part", "home"),
 	}
 	for _, address := range m.cfg.Mirror.Home {

@@ -140,7 +140,7 @@ func Check(cfg *config.Config) error {
 		return err
 	}
 	m, err := open(Config{Settings: cfg, Logger: slog.New(slog.DiscardHandler)}, func(m *Mirror) []feature.Feature {
-		return []feature.Feature{m.server.GuardFeature(false), feature.Step("opening the keys", m.openKeys)}
+		return []feature.Feature{m.server.ProtectorFeature(false), feature.Step("opening the keys", m.openKeys)}
 	})
 	if err != nil {
 		return err
@@ -149,5 +149,5 @@ func Check(cfg *config.Config) error {
 	if err == nil { // both may read the same token
 		_, err = m.homeConfig()
 	}
-	return errors.Join(err, m.server.CheckDataDir(), server.CheckNational(cfg), server.CheckHTTPS(cfg, m.server.Guard), server.CheckPairs(cfg, m.server.Guard), m.Close())
+	return errors.Join(err, m.server.CheckDataDir(), server.CheckNational(cfg), server.CheckHTTPS(cfg, m.server.Protector), server.CheckPairs(cfg, m.server.Protector), m.Close())
 }

@@ -18,10 +18,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-func openPairs(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (map[string]*tlcpcert.Files, error) {
+func openPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger) (map[string]*tlcpcert.Files, error) {
 	pairs := map[string]*tlcpcert.Files{}
 	for _, s := range cfg.HTTPOverTLCP() {
-		c := Pair(cfg, s.TLCP, guard, log)
+		c := Pair(cfg, s.TLCP, protector, log)
 		c.Setting = s.Name
 		files, err := tlcpcert.Open(c)
 		if err != nil {
@@ -33,13 +33,13 @@ func openPairs(cfg *config.Config, guard keyfile.Guard, log *slog.Logger) (map[s
 }
 
 // Pair returns the settings with which the files of t are opened.
-func Pair(cfg *config.Config, t *config.TLCP, guard keyfile.Guard, log *slog.Logger) tlcpcert.Config {
-	return tlcpcert.Config{Paths: *t, Signed: cfg.Source.Signed, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) }}
+func Pair(cfg *config.Config, t *config.TLCP, protector keyfile.Protector, log *slog.Logger) tlcpcert.Config {
+	return tlcpcert.Config{Paths: *t, Signed: cfg.Source.Signed, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) }}
 }
 
 // CheckPairs reads the files of TLCP for HTTP.
-func CheckPairs(cfg *config.Config, guard keyfile.Guard) error {
-	pairs, err := openPairs(cfg, guard, slog.New(slog.DiscardHandler))
+func CheckPairs(cfg *config.Config, protector keyfile.Protector) error {
+	pairs, err := openPairs(cfg, protector, slog.New(slog.DiscardHandler))
 	for _, files := range pairs {
 		err = errors.Join(err, files.CheckValidity())
 	}
@@ -47,9 +47,9 @@ func CheckPairs(cfg *config.Config, guard keyfile.Guard) error {
 }
 
 // CheckHTTPS reads the HTTPS certificate and its key.
-func CheckHTTPS(cfg *config.Config, guard keyfile.Guard) (err error) {
+func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 	if t := cfg.API.TLS; t != nil {
-		_, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: guard, Logger: slog.New(slog.DiscardHandler)})
+		_, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Protector: protector, Logger: slog.New(slog.DiscardHandler)})
 	}
 	return err
 }
@@ -85,14 +85,14 @@ func (s *Server) Listen() (err error) {
 // OpenHTTPS reads the HTTPS certificate, if there is one.
 func (s *Server) OpenHTTPS() (err error) {
 	if t := s.Config.API.TLS; t != nil {
-		s.https, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Guard: s.Guard, Logger: s.Log})
+		s.https, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Protector: s.Protector, Logger: s.Log})
 	}
 	return err
 }
 
 // OpenListeners opens the TLCP files for HTTP, and listens on tlcp.console and api.monitor.
 func (s *Server) OpenListeners() (err error) {
-	if s.Pairs, err = openPairs(s.Config, s.Guard, s.Log); err != nil {
+	if s.Pairs, err = openPairs(s.Config, s.Protector, s.Log); err != nil {
 		return err
 	}
 	listen := func(address string, serve func(*httpapi.Server, net.Listener) error) error {

@@ -17,34 +17,34 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 )
 
-// GuardFeature opens Guard and watches the key server. Unless it is required, a missing passphrase only fails where a key needs it.
-func (s *Server) GuardFeature(required bool) feature.Feature {
+// ProtectorFeature opens Protector and watches the key server. Unless it is required, a missing passphrase only fails where a key needs it.
+func (s *Server) ProtectorFeature(required bool) feature.Feature {
 	f := feature.Step("opening the keys", func() (err error) {
 		s.keyServer = newKeyServerWatch(s.Log, s.Metrics)
-		s.Guard, err = observedGuard(s.Config, s.keyServer.observe)
+		s.Protector, err = observedProtector(s.Config, s.keyServer.observe)
 		if err != nil && (required || !errors.Is(err, keyfile.ErrNoPassphrase)) {
 			return err
 		}
-		s.Guard.Rounds = s.keyRounds
+		s.Protector.Rounds = s.keyRounds
 		files := SecretFiles(s.Config)
-		s.keyServer.probe = func() error { return CheckHeld(s.Guard, files) }
+		s.keyServer.probe = func() error { return CheckHeld(s.Protector, files) }
 		return nil
 	})
 	f.Run = func(ctx context.Context) error { return s.keyServer.run(ctx) }
 	return f
 }
 
-// Guard returns what opens the keys of a node. The caller closes it.
-func Guard(cfg *config.Config) (keyfile.Guard, error) { return observedGuard(cfg, nil) }
+// Protector returns what opens the keys of a node. The caller closes it.
+func Protector(cfg *config.Config) (keyfile.Protector, error) { return observedProtector(cfg, nil) }
 
-func observedGuard(cfg *config.Config, observe func(string, time.Duration, error)) (guard keyfile.Guard, err error) {
-	if guard.Passphrase = cfg.Keys.Passphrase; guard.Passphrase == nil {
-		guard.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
+func observedProtector(cfg *config.Config, observe func(string, time.Duration, error)) (protector keyfile.Protector, err error) {
+	if protector.Passphrase = cfg.Keys.Passphrase; protector.Passphrase == nil {
+		protector.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
 	}
 	if socket := KeyServerSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
-		guard.KeyServer, err = keyclient.New(keyclient.Config{Socket: socket, Observe: observe}), nil
+		protector.KeyServer, err = keyclient.New(keyclient.Config{Socket: socket, Observe: observe}), nil
 	}
-	return guard, err
+	return protector, err
 }
 
 // KeyServerSocket returns keys.server, or else the socket that the environment names. It is empty for a node without a key server.
@@ -88,11 +88,11 @@ func SecretWarnings(cfg *config.Config) (all []string) {
 	return all
 }
 
-// CheckHeld returns an error unless the guard's key server, if any, can use all held files now.
-func CheckHeld(guard keyfile.Guard, files []SecretFile) error {
+// CheckHeld returns an error unless the protector's key server, if any, can use all held files now.
+func CheckHeld(protector keyfile.Protector, files []SecretFile) error {
 	for _, f := range files {
-		if guard.KeyServer != nil && f.Protection == keyfile.ByKeyServer {
-			if err := guard.KeyServer.Check(f.content); err != nil {
+		if protector.KeyServer != nil && f.Protection == keyfile.ByKeyServer {
+			if err := protector.KeyServer.Check(f.content); err != nil {
 				return fmt.Errorf("opening key file %s: %w", f.Path, err)
 			}
 		}
@@ -101,10 +101,10 @@ func CheckHeld(guard keyfile.Guard, files []SecretFile) error {
 }
 
 // OpenStorageKeys opens the storage keys. It returns nil if there are none.
-func OpenStorageKeys(cfg *config.Config, guard keyfile.Guard) (_ *atrest.Keys, err error) {
+func OpenStorageKeys(cfg *config.Config, protector keyfile.Protector) (_ *atrest.Keys, err error) {
 	all := make([]*sm2sig.PrivateKey, len(cfg.Keys.Storage))
 	for i, file := range cfg.Keys.Storage {
-		if all[i], err = keyfile.LoadSM2(file, guard); err != nil {
+		if all[i], err = keyfile.LoadSM2(file, protector); err != nil {
 			return nil, err
 		}
 	}

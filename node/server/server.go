@@ -33,7 +33,7 @@ import (
 type Environment struct {
 	Clock     func() time.Time  // for signing and checking times; timers still use the system clock
 	Network   transport.Network // for HTTP, the cluster, the federation and the licence store
-	KeyRounds int               // see keyfile.Guard.Rounds
+	KeyRounds int               // see keyfile.Protector.Rounds
 }
 
 // A Server runs the features of a node or a mirror.

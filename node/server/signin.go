@@ -59,7 +59,7 @@ func (s *SignIn) open(h *feature.Host) error {
 	}
 	c := session.Config{Key: key, Tokens: h.Tokens, File: filepath.Join(h.Config.DataDir, "sign-outs.json"), Announce: s.exchangeSignOuts, Clock: h.Clock}
 	if o := h.Config.API.OIDC; o != nil {
-		provider, err := readOIDC(h.Config, h.Guard)
+		provider, err := readOIDC(h.Config, h.Protector)
 		if err != nil {
 			return err
 		}
@@ -117,11 +117,11 @@ func (s *SignIn) serveNonce(_ context.Context, nonce login.Nonce) (bool, error) 
 }
 
 // readOIDC reads the files that api.oidc names. The result lacks Key and Clock.
-func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err error) {
+func readOIDC(cfg *config.Config, protector keyfile.Protector) (c openid.Config, err error) {
 	o := cfg.API.OIDC
 	c = openid.Config{Issuer: o.Issuer, ClientID: o.ClientID, RedirectURL: o.RedirectURL, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim}
 	if o.ClientSecretFile != "" {
-		secret, err := keyfile.LoadSecret(o.ClientSecretFile, guard)
+		secret, err := keyfile.LoadSecret(o.ClientSecretFile, protector)
 		if err != nil {
 			return c, err
 		}
@@ -132,10 +132,10 @@ func readOIDC(cfg *config.Config, guard keyfile.Guard) (c openid.Config, err err
 }
 
 // CheckSignIn reads the files of api.oidc and HTTPS, and creates none.
-func CheckSignIn(cfg *config.Config, guard keyfile.Guard) error {
+func CheckSignIn(cfg *config.Config, protector keyfile.Protector) error {
 	var oidcErr error
 	if cfg.API.OIDC != nil {
-		_, oidcErr = readOIDC(cfg, guard)
+		_, oidcErr = readOIDC(cfg, protector)
 	}
-	return errors.Join(oidcErr, CheckHTTPS(cfg, guard))
+	return errors.Join(oidcErr, CheckHTTPS(cfg, protector))
 }

@@ -57,7 +57,7 @@ func (c *stopClock) await(what string, deadline time.Duration, step func() error
 // stops whatever else calls the features; the audit log; the features, the last one first; and registry, which they all use. If a feature
 // hangs, Close returns an error, and still closes the registry.
 func (s *Server) Close(sources, registry func() error) error {
-	defer s.Guard.Close()
+	defer s.Protector.Close()
 	err := s.stop.await("closing the features", featuresBy, func() error {
 		errs := []error{s.closeListeners(), sources()}
 		s.closeAudit()

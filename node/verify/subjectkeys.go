@@ -38,7 +38,7 @@ func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 func (k *SubjectKeys) open(h *feature.Host) (err error) {
 	k.host = h
 	k.cache, err = subjectkeys.Open(subjectkeys.Config{
-		Dir: filepath.Join(h.Config.DataDir, subjectkeys.Folder), Guard: h.Guard, Own: h.Keys.Subject,
+		Dir: filepath.Join(h.Config.DataDir, subjectkeys.Folder), Protector: h.Protector, Own: h.Keys.Subject,
 		Registry: h.Published, Logger: h.Log.With("part", "subjectkeys"),
 	})
 	if err != nil {

@@ -36,11 +36,11 @@ type Options struct {
 }
 
 type collector struct {
-	report   *Report
-	cfg      *config.Config
-	settings *inforce.Store
-	guard    keyfile.Guard
-	scratch  string // directory for copies
+	report    *Report
+	cfg       *config.Config
+	settings  *inforce.Store
+	protector keyfile.Protector
+	scratch   string // directory for copies
 }
 
 // Collect examines the node of cfg, which comes from config.LoadChecked. It needs the node's machine and user. Whatever it finds there is
@@ -56,9 +56,9 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 		return nil, err
 	}
 	defer os.RemoveAll(scratch)
-	guard, _ := server.Guard(cfg) // each check that needs a key reports its absence
-	defer guard.Close()
-	c := &collector{cfg: cfg, settings: settings, guard: guard, scratch: scratch, report: &Report{
+	protector, _ := server.Protector(cfg) // each check that needs a key reports its absence
+	defer protector.Close()
+	c := &collector{cfg: cfg, settings: settings, protector: protector, scratch: scratch, report: &Report{
 		Notice: notice, Province: cfg.Province, Node: cfg.Node, Time: trust.TimeOf(time.Now()), Version: release.Version,
 		Configuration: sm3.Sum(cfg.Source.Text), Algorithms: algorithms(cfg),
 	}}

@@ -92,7 +92,7 @@ func TestProbesDistrustSettings(t *testing.T) {
 		start(s)
 		defer s.Close()
 		expect(t, name, func(c *collector, p pending) {
-			c.guard.Passphrase = []byte(tlcpcerttest.Passphrase)
+			c.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
 			c.probeTLCP(t.Context(), l)
 			l.refuses(t.Context(), p, sendTLS)
 			l.refuses(t.Context(), p, sendPlain)
@@ -105,7 +105,7 @@ func TestProbesDistrustSettings(t *testing.T) {
 		}
 	}
 	var owner collector
-	owner.guard.Passphrase = []byte(tlcpcerttest.Passphrase)
+	owner.protector.Passphrase = []byte(tlcpcerttest.Passphrase)
 	probe("anonymous clients", with(trusttest.Must(owner.clientOf(l)).Identity), Observed, Gap, Observed, Observed)
 	l.mutual = false
 	probe("another pair", with(ca.Open(t, subject).Identity), Gap, Observed, Observed)

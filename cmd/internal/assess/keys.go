@@ -54,12 +54,12 @@ func (c *collector) keys() {
 
 func (c *collector) register() {
 	device := c.check("device/keys", "节点的 SM2 私钥在密码设备内", useDevice)
-	if c.guard.KeyServer == nil {
+	if c.protector.KeyServer == nil {
 		device.setting(false, "没有使用密钥服务器，私钥在节点进程内")
 		return
 	}
 	record := c.check("keys/record", "密钥使用日志的 HMAC-SM3 链完好", incident)
-	r, err := c.guard.KeyServer.Report()
+	r, err := c.protector.KeyServer.Report()
 	if err != nil {
 		device.skipped(say(err))
 		record.skipped(say(err))

@@ -90,7 +90,7 @@ func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
 		return pick(p.Sign.Digest() == own.Sign.Digest() && p.Encrypt.Digest() == own.Encrypt.Digest(), nil, errOtherCertificate)
 	}}
 	if l.mutual {
-		load := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.guard) }
+		load := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.protector) }
 		files, err := tlcpcert.Open(tlcpcert.Config{Paths: *l.tlcp, Setting: l.id, LoadKey: load})
 		if err != nil {
 			return nil, err

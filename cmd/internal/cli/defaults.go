@@ -132,7 +132,7 @@ func begin(c *cobra.Command) error {
 	running.Store(in)
 	nodeclient.Set(connect.Config{
 		CAFile: given(c, "cacert"), Certificate: given(c, "tlcp-cert"), Region: given(c, "region"), Discover: SplitList(given(c, "discover")),
-		Guard: sync.OnceValues(func() (keyfile.Guard, error) { return ReadGuard(c) }),
+		Protector: sync.OnceValues(func() (keyfile.Protector, error) { return ReadProtector(c) }),
 	}, in.usable)
 
 	node := c.Flags().Lookup("node")

@@ -81,30 +81,30 @@ func readCredential(r io.Reader) (string, error) {
 // PassphraseFile returns the value of --passphrase-file.
 func PassphraseFile(c *cobra.Command) string { return c.Flag("passphrase-file").Value.String() }
 
-// ReadGuard returns the key server, or else the passphrase of the keys from the file, the environment or the terminal, in that order.
-func ReadGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, false) }
+// ReadProtector returns the key server, or else the passphrase of the keys from the file, the environment or the terminal, in that order.
+func ReadProtector(c *cobra.Command) (keyfile.Protector, error) { return askProtector(c, false) }
 
-// NewGuard is ReadGuard for new keys. On a terminal it asks twice.
-func NewGuard(c *cobra.Command) (keyfile.Guard, error) { return askGuard(c, true) }
+// NewProtector is ReadProtector for new keys. On a terminal it asks twice.
+func NewProtector(c *cobra.Command) (keyfile.Protector, error) { return askProtector(c, true) }
 
-func askGuard(c *cobra.Command, twice bool) (guard keyfile.Guard, err error) {
-	if guard = KeyServerGuard(); guard.KeyServer == nil {
-		guard.Passphrase, err = AskPassphrase(c, twice)
-		return guard, err
+func askProtector(c *cobra.Command, twice bool) (protector keyfile.Protector, err error) {
+	if protector = KeyServerProtector(); protector.KeyServer == nil {
+		protector.Passphrase, err = AskPassphrase(c, twice)
+		return protector, err
 	}
 	// Some files may not be held yet.
-	if guard.Passphrase, err = keyfile.Passphrase(PassphraseFile(c)); errors.Is(err, keyfile.ErrNoPassphrase) {
+	if protector.Passphrase, err = keyfile.Passphrase(PassphraseFile(c)); errors.Is(err, keyfile.ErrNoPassphrase) {
 		err = nil
 	}
-	return guard, err
+	return protector, err
 }
 
-// KeyServerGuard returns the guard of --key-server, or the zero Guard.
-func KeyServerGuard() (guard keyfile.Guard) {
+// KeyServerProtector returns the protector of --key-server, or the zero Protector.
+func KeyServerProtector() (protector keyfile.Protector) {
 	if socket := os.Getenv(keyfile.KeyServerVariable); socket != "" {
-		guard.KeyServer = keyclient.New(keyclient.Config{Socket: socket})
+		protector.KeyServer = keyclient.New(keyclient.Config{Socket: socket})
 	}
-	return guard
+	return protector
 }
 
 // AskPassphrase returns the passphrase of the keys from the file, the environment or the terminal. It ignores a key server.
@@ -152,8 +152,8 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 	return typed, nil
 }
 
-// NodeGuard reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key server.
-func NodeGuard(c *cobra.Command, cfg *config.Config) (err error) {
+// NodeProtector reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key server.
+func NodeProtector(c *cobra.Command, cfg *config.Config) (err error) {
 	if cfg.Keys.PassphraseFile == "" && server.KeyServerSocket(cfg) == "" || PassphraseFile(c) != "" {
 		cfg.Keys.Passphrase, err = AskPassphrase(c, false)
 	}

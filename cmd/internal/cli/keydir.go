@@ -55,13 +55,13 @@ func (k KeyDir[T]) With(c *cobra.Command, action func(loaded T, args []string) e
 }
 
 // WithKeys is like With. It reads the passphrase before it takes the lock.
-func (k KeyDir[T]) WithKeys(c *cobra.Command, action func(loaded T, guard keyfile.Guard, args []string) error) *cobra.Command {
+func (k KeyDir[T]) WithKeys(c *cobra.Command, action func(loaded T, protector keyfile.Protector, args []string) error) *cobra.Command {
 	dir := DirFlag(c, k.Usage)
 	return Does(c, func(args []string) error {
-		guard, err := ReadGuard(c)
+		protector, err := ReadProtector(c)
 		if err != nil {
 			return err
 		}
-		return k.run(c, *dir, func(loaded T) error { return action(loaded, guard, args) })
+		return k.run(c, *dir, func(loaded T) error { return action(loaded, protector, args) })
 	})
 }

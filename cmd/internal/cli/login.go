@@ -62,7 +62,7 @@ func ReadToken(file string) (string, error) {
 		}
 	}
 	if file != "" {
-		data, err := keyfile.LoadSecret(file, KeyServerGuard())
+		data, err := keyfile.LoadSecret(file, KeyServerProtector())
 		if text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); err != nil || text != "" {
 			return text, err
 		}
@@ -70,7 +70,7 @@ func ReadToken(file string) (string, error) {
 	}
 	switch id := in.identity(); {
 	case strings.TrimSpace(id.token) != "":
-		data, err := keyfile.NewSecret(profile.File, KeyServerGuard()).Open([]byte(id.token))
+		data, err := keyfile.NewSecret(profile.File, KeyServerProtector()).Open([]byte(id.token))
 		return strings.TrimSpace(string(data)), err
 	case id.login != "" || id.tlcp:
 		return client.ByCertificate, nil
@@ -105,11 +105,11 @@ func LoginFlags(c *cobra.Command) {
 		if err != nil {
 			return errors.New("--login needs the code of the node's province in --login-province")
 		}
-		guard, err := ReadGuard(c)
+		protector, err := ReadProtector(c)
 		if err != nil {
 			return err
 		}
-		signer, err := login.Load(id.login, audience, guard)
+		signer, err := login.Load(id.login, audience, protector)
 		c.SetContext(client.WithSigner(c.Context(), signer))
 		return err
 	}

@@ -95,12 +95,12 @@ func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return func() (*atrest.Keys, error) {
 		if own, _ := config.StorageKey.Find(filepath.Join(*dir, "keys")); *file == "" && own != nil {
-			guard, err := ReadGuard(c)
+			protector, err := ReadProtector(c)
 			if err != nil {
 				return nil, err
 			}
 			slices.Reverse(own)
-			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{Storage: own}}, guard)
+			return server.OpenStorageKeys(&config.Config{Keys: config.Keys{Storage: own}}, protector)
 		}
 		if c.Flags().Changed("dir") {
 			*file = filepath.Join(*dir, config.File)
@@ -124,5 +124,5 @@ func unlockStorage(c *cobra.Command, cfg *config.Config) error {
 	if len(cfg.Keys.Storage) == 0 {
 		return nil
 	}
-	return NodeGuard(c, cfg)
+	return NodeProtector(c, cfg)
 }

@@ -25,13 +25,13 @@ import (
 // A province's first list, with 200 authorities under two CAs, fits on a screen.
 func TestFirstListFitsAScreen(t *testing.T) {
 	dir, now := t.TempDir(), Now()
-	guard := keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
-	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), guard, coordinator.Options{Operator: "国家政务服务平台"}, now))
+	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{Operator: "国家政务服务平台"}, now))
 	nodes := trusttest.Must(province.Layout([]string{"127.0.0.1"}, 7100, 3))
-	p := trusttest.Must(province.Create(filepath.Join(dir, "p"), guard, province.Options{Code: "310000", Nodes: nodes}))
-	trusttest.Must(c.Admit(trusttest.Must(keydir.Read(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, guard, now))
+	p := trusttest.Must(province.Create(filepath.Join(dir, "p"), protector, province.Options{Code: "310000", Nodes: nodes}))
+	trusttest.Must(c.Admit(trusttest.Must(keydir.Read(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, protector, now))
 	for i := range 2 {
-		trusttest.Must(c.Sign(c.KeyFile(i), guard, now, 30))
+		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, 30))
 	}
 	trusttest.Must(p.ImportNational(trusttest.Must(c.ToPublish()).Raw))
 

@@ -29,12 +29,12 @@ func AddSignFlags(c *cobra.Command, isList bool) *SignFlags {
 }
 
 // Approve asks the signer to confirm what has been shown, and returns the passphrase.
-func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Guard, error) {
-	guard, err := ReadGuard(c)
+func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Protector, error) {
+	protector, err := ReadProtector(c)
 	if err != nil {
-		return guard, err
+		return protector, err
 	}
-	return guard, f.Confirm(c)
+	return protector, f.Confirm(c)
 }
 
 // Show prints the previews of the lists that are to be signed.

@@ -15,15 +15,15 @@ import (
 
 // A vault protects the keys of one party, by a passphrase or in a key server.
 type vault struct {
-	guard keyfile.Guard
-	env   []string // gives a child process the same access
-	dir   string   // of the key server
+	protector keyfile.Protector
+	env       []string // gives a child process the same access
+	dir       string   // of the key server
 }
 
 func (w *world) newVault(ctx context.Context, root, name string) (vault, error) {
 	if w.gm == nil {
-		guard := keyfile.Guard{Passphrase: []byte(w.passphrase), Rounds: 2048} // the passphrase is random, so few rounds suffice
-		return vault{guard: guard, env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.KeyServerVariable + "="}}, nil
+		protector := keyfile.Protector{Passphrase: []byte(w.passphrase), Rounds: 2048} // the passphrase is random, so few rounds suffice
+		return vault{protector: protector, env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.KeyServerVariable + "="}}, nil
 	}
 	dir := filepath.Join(root, "keyservers", name)
 	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {
@@ -33,7 +33,7 @@ func (w *world) newVault(ctx context.Context, root, name string) (vault, error) 
 	if err != nil {
 		return vault{}, err
 	}
-	return vault{guard: h.Guard, env: []string{keyfile.KeyServerVariable + "=" + h.Socket}, dir: dir}, nil
+	return vault{protector: h.Protector, env: []string{keyfile.KeyServerVariable + "=" + h.Socket}, dir: dir}, nil
 }
 
 const loginDays = 365
@@ -57,11 +57,11 @@ func (w *world) newAccount(m *member, who access.Principal) (a account, err erro
 	}
 	who.Name = w.gm.nextStaffNumber()
 	file := m.path(who.Name + ".pem")
-	certificate, err := login.Create(file, who.Name, loginDays, m.users.guard)
+	certificate, err := login.Create(file, who.Name, loginDays, m.users.protector)
 	if err != nil {
 		return a, err
 	}
-	if a.signer, err = login.Load(file, m.Code, m.users.guard); err != nil {
+	if a.signer, err = login.Load(file, m.Code, m.users.protector); err != nil {
 		return a, err
 	}
 	a.token = client.ByCertificate

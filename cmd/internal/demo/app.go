@@ -57,7 +57,7 @@ func (a app) Decide(ctx context.Context, id string, granted bool) error {
 
 // liveCode asks the store for a code of the shape p.
 func (v *visit) liveCode(ctx context.Context, p pattern.Pattern, identifier string) (string, error) {
-	token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licences.AdminTokenFile), v.home.users.guard)
+	token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licences.AdminTokenFile), v.home.users.protector)
 	if err != nil {
 		return "", err
 	}

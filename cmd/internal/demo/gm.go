@@ -86,7 +86,7 @@ func (g *gm) run(ctx context.Context, env []string, args ...string) (string, err
 func (g *gm) addKeys(m *member) error {
 	_, tokenErr := access.Remove(m.TokensFile(), "operator")
 	err := errors.Join(
-		tokenErr, os.Remove(m.path(profile.File)), m.SetTLCP(province.Connections(), nil, m.own.guard, time.Now()), m.SetSignedConfiguration(true),
+		tokenErr, os.Remove(m.path(profile.File)), m.SetTLCP(province.Connections(), nil, m.own.protector, time.Now()), m.SetSignedConfiguration(true),
 	)
 	// A handshake shows the certificates in clear, so they name posts.
 	if err := errors.Join(err, m.issuePair(counterPair, "counter"), m.issuePair(operatorPair, "operator")); err != nil {
@@ -100,7 +100,7 @@ func (g *gm) addKeys(m *member) error {
 }
 
 func (m *member) issuePair(file, name string, hosts ...string) error {
-	_, err := m.TLCP().Issue(province.Pair{File: m.path(file), Name: name, Hosts: hosts, Guard: m.users.guard}, m.own.guard, time.Now())
+	_, err := m.TLCP().Issue(province.Pair{File: m.path(file), Name: name, Hosts: hosts, Protector: m.users.protector}, m.own.protector, time.Now())
 	return err
 }
 
@@ -119,7 +119,7 @@ func (m *member) receive(source, name string) error {
 	if err != nil {
 		return err
 	}
-	return keyfile.SaveSecret(m.path(name), secret, m.own.guard)
+	return keyfile.SaveSecret(m.path(name), secret, m.own.protector)
 }
 
 // protect adds to the shared settings of m, and to its nodes' own settings.
@@ -129,7 +129,7 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 	}
 	counter, err := tlcpcert.Open(tlcpcert.Config{
 		Paths:   tlcpcert.Beside(m.path(counterPair), m.path(province.TLCPCAFile)),
-		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.users.guard) },
+		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, m.users.protector) },
 	})
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func (g *gm) protectStore(ctx context.Context, v *visit) error {
 		{File: filepath.Join(v.storeDir, licences.NodeTokenFile), Role: keyclient.RoleSecret},
 		{File: filepath.Join(v.storeDir, licences.AdminTokenFile), Role: keyclient.RoleSecret},
 	}
-	if err := errors.Join(keydir.Import(tokens, m.users.guard), m.issuePair(storePair, "store", "127.0.0.1")); err != nil {
+	if err := errors.Join(keydir.Import(tokens, m.users.protector), m.issuePair(storePair, "store", "127.0.0.1")); err != nil {
 		return err
 	}
 	v.store.Args = append(v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile))

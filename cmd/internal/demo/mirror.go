@@ -57,7 +57,7 @@ func (w *world) startMirror(ctx context.Context, m *member) error {
 		return err
 	}
 	who := access.Principal{Name: mirrorName, Region: mirrorRegion, Address: fmt.Sprint("http://127.0.0.1:", ports[0])}
-	if _, err := m.PutMirror(who, m.own.guard); err != nil {
+	if _, err := m.PutMirror(who, m.own.protector); err != nil {
 		return err
 	}
 	like := m.cluster.Nodes[slices.IndexFunc(m.cluster.Nodes, (*localnet.Node).Running)]

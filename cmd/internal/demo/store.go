@@ -57,7 +57,7 @@ func (w *world) createVisit() (err error) {
 		id, r := a.ID+"-copies", a.Request
 		dir := filepath.Join(v.home.Dir(), id)
 		a.copyMaker, sealers = new(issuer), append(sealers, "--issuer", dir)
-		if a.copyMaker.Authority, err = authority.Create(dir, v.home.users.guard, v.home.Code, r.Authority, r.Name, id); err != nil {
+		if a.copyMaker.Authority, err = authority.Create(dir, v.home.users.protector, v.home.Code, r.Authority, r.Name, id); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (w *world) createVisit() (err error) {
 	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: v.home.users.env, Args: append([]string{
 		"store", "run", "--dir", v.storeDir, "--listen", v.storeAddress,
 	}, sealers...)}
-	return licences.Create(v.storeDir, v.home.users.guard)
+	return licences.Create(v.storeDir, v.home.users.protector)
 }
 
 // configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
@@ -105,7 +105,7 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 // fillStore adds the citizen's identity card, driving licence and two titles to the stopped store, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
-	store, err := licences.Open(v.storeDir, v.home.users.guard)
+	store, err := licences.Open(v.storeDir, v.home.users.protector)
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 		return err
 	}
 	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
-	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.guard, options, now); err != nil {
+	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.protector, options, now); err != nil {
 		return err
 	}
 	for _, c := range cast {
@@ -100,7 +100,7 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 		for range nodes {
 			cluster.Nodes = append(cluster.Nodes, &localnet.Node{Binary: binary, Env: m.own.env})
 		}
-		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.own.guard, c.code, nodes); err != nil {
+		if m.Province, err = w.coordinator.CreateProvince(cluster.Dir, m.own.protector, c.code, nodes); err != nil {
 			return err
 		}
 		if m.authority, err = w.createIssuer(m, 0, "issuer-1", c.name); err != nil {
@@ -121,7 +121,7 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 // createIssuer creates an authority's directory and account. number must be unique within the province.
 func (w *world) createIssuer(m *member, number int, id, name string) (a *issuer, err error) {
 	a = new(issuer)
-	if a.Authority, err = m.CreateAuthority(m.users.guard, number, id, name); err != nil {
+	if a.Authority, err = m.CreateAuthority(m.users.protector, number, id, name); err != nil {
 		return nil, err
 	}
 	a.account, err = w.newAccount(m, access.Principal{Name: id, Authority: a.Request.Authority})

@@ -31,7 +31,7 @@ func TestProfileSelectsTLCP(t *testing.T) {
 		"another node": {"https://127.0.0.1:1", ca.PEM(), false},
 		"another CA":   {address, tlcpcerttest.New(t).PEM(), false},
 	} {
-		Set(connect.Config{Guard: func() (keyfile.Guard, error) { return keyfile.Under(tlcpcerttest.Passphrase), nil }},
+		Set(connect.Config{Protector: func() (keyfile.Protector, error) { return keyfile.Under(tlcpcerttest.Passphrase), nil }},
 			func() *profile.Profile {
 				return &profile.Profile{Nodes: []string{test.node}, CA: string(test.ca), TLCPCertificate: pair}
 			})

@@ -23,7 +23,7 @@ func (g *keyGrant) set(ctx context.Context, granted bool) {
 	if g.cancel != nil {
 		return
 	}
-	if guard := g.link.cfg.Guard; len(guard.Passphrase) == 0 && guard.KeyServer == nil {
+	if protector := g.link.cfg.Protector; len(protector.Passphrase) == 0 && protector.KeyServer == nil {
 		g.link.cfg.Logger.Warn("without a passphrase the subject keys stay in memory, and a restart needs a home node")
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -41,16 +41,16 @@ import (
 
 // Config configures a Link.
 type Config struct {
-	Nodes    []Node // may be empty
-	Token    string // the mirror's own; without it the link only passes requests on
-	Dir      string // the mirror's folder
-	Guard    keyfile.Guard
-	Records  *records.Manager // with an empty Own; nil if the mirror keeps none
-	Registry subjectkeys.Registry
-	Store    Store
-	Settings *inforce.Store
-	Every    time.Duration // interval between reports
-	Logger   *slog.Logger
+	Nodes     []Node // may be empty
+	Token     string // the mirror's own; without it the link only passes requests on
+	Dir       string // the mirror's folder
+	Protector keyfile.Protector
+	Records   *records.Manager // with an empty Own; nil if the mirror keeps none
+	Registry  subjectkeys.Registry
+	Store     Store
+	Settings  *inforce.Store
+	Every     time.Duration // interval between reports
+	Logger    *slog.Logger
 }
 
 // A Link connects a mirror to its home nodes. It is safe for concurrent use.
@@ -68,7 +68,7 @@ func New(cfg Config) *Link {
 	l.nodes.all = cfg.Nodes
 	l.nodes.first.Store(rand.Int32N(int32(max(len(cfg.Nodes), 1))))
 	l.keys = sync.OnceValues(func() (*subjectkeys.Cache, error) {
-		return subjectkeys.Open(subjectkeys.Config{Dir: filepath.Join(cfg.Dir, subjectkeys.Folder), Guard: cfg.Guard, Registry: cfg.Registry, Logger: cfg.Logger})
+		return subjectkeys.Open(subjectkeys.Config{Dir: filepath.Join(cfg.Dir, subjectkeys.Folder), Protector: cfg.Protector, Registry: cfg.Registry, Logger: cfg.Logger})
 	})
 	return l
 }

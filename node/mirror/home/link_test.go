@@ -133,9 +133,9 @@ func (c *city) liveCode() verdict.Request {
 
 func (c *city) relay(t *testing.T) {
 	office, file := c.Requesters[province], filepath.Join(t.TempDir(), "hall.pem")
-	certificate := trusttest.Must(login.Create(file, "hall", 1, nodetest.Guard))
+	certificate := trusttest.Must(login.Create(file, "hall", 1, nodetest.Protector))
 	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}, certificate))
-	signing := client.WithSigner(c.ctx, trusttest.Must(login.Load(file, province, nodetest.Guard)))
+	signing := client.WithSigner(c.ctx, trusttest.Must(login.Load(file, province, nodetest.Protector)))
 	secrets := []string{holder, purpose, c.id, office.Token}
 	for _, token := range []string{office.Token, client.ByCertificate} {
 		if a, err := c.mirror.Client.Query(signing, token, c.query()); err != nil || a.Outcome != query.Answered {
@@ -225,8 +225,8 @@ func (c *city) subjectKeys(t *testing.T) {
 	}
 	dir := filepath.Join(c.mirror.DataDir(), subjectkeys.Folder)
 	digest := trusttest.Must(trust.ParseDigest(strings.TrimSuffix(trusttest.Must(os.ReadDir(dir))[0].Name(), ".pem")))
-	wrong := subjectkeys.Read(dir, func() (keyfile.Guard, error) { return keyfile.Under("wrong"), nil })
-	right := subjectkeys.Read(dir, func() (keyfile.Guard, error) { return nodetest.Guard, nil })
+	wrong := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return keyfile.Under("wrong"), nil })
+	right := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
 	if wrong.SubjectKey(digest) != nil || wrong.Err() == nil || right.SubjectKey(digest) == nil {
 		t.Errorf("reading the stored key: %v with a wrong passphrase and %v with the right one, want only the second to work", wrong.Err(), right.Err())
 	}

@@ -38,7 +38,7 @@ func (s *Stores) open(h *feature.Host) error {
 		if err != nil {
 			return err
 		}
-		u, err := Open(cfg, h.Guard)
+		u, err := Open(cfg, h.Protector)
 		if err != nil {
 			return fmt.Errorf("%s: %w", setting, err)
 		}

@@ -55,21 +55,21 @@ type Store struct {
 	throttle  reload.Throttle
 }
 
-// Open reads the files that cfg names. It does not contact the store. guard opens cfg.Key.
-func Open(cfg config.Store, guard keyfile.Guard) (_ *Store, err error) {
+// Open reads the files that cfg names. It does not contact the store. protector opens cfg.Key.
+func Open(cfg config.Store, protector keyfile.Protector) (_ *Store, err error) {
 	s := &Store{Log: slog.New(slog.DiscardHandler), cfg: cfg}
 	s.link = outbound.Config{MaxConns: cfg.Calls(), ConnectTimeout: answerWithin, IdleTimeout: 15 * time.Second}
 	s.transport = outbound.NewTransport(s.link)
 	if cfg.Dialect == "certshare" {
 		s.dialect = dialect.CertShare
 	}
-	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, guard)
+	s.tokenFile = keyfile.NewSecret(cfg.TokenFile, protector)
 	s.throttle.Start()
 	if err := s.loadToken(); err != nil {
 		return nil, fmt.Errorf("reading the store's token: %w", err)
 	}
 	if cfg.Key != "" {
-		if s.key, err = keyfile.LoadSM2(cfg.Key, guard); err != nil {
+		if s.key, err = keyfile.LoadSM2(cfg.Key, protector); err != nil {
 			return nil, fmt.Errorf("reading key: %w", err)
 		}
 	}

@@ -32,7 +32,7 @@ func open(t testing.TB, name string, h http.HandlerFunc) *Store {
 	if err := os.WriteFile(cfg.TokenFile, []byte("T0\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, err := Open(cfg, keyfile.Guard{})
+	s, err := Open(cfg, keyfile.Protector{})
 	if err != nil {
 		t.Fatal(err)
 	}

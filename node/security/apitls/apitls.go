@@ -22,7 +22,7 @@ import (
 type Config struct {
 	Certificate string // PEM: the leaf, then its intermediates
 	Key         string // PEM in a keyfile.Secret
-	Guard       keyfile.Guard
+	Protector   keyfile.Protector
 	Logger      *slog.Logger
 }
 
@@ -36,7 +36,7 @@ type Files struct {
 
 // Open reads the files. It accepts an expired certificate, so that the node still starts and votes in its cluster.
 func Open(cfg Config) (*Files, error) {
-	f := &Files{cfg: cfg, key: keyfile.NewSecret(cfg.Key, cfg.Guard)}
+	f := &Files{cfg: cfg, key: keyfile.NewSecret(cfg.Key, cfg.Protector)}
 	if err := f.load(); err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ type Config struct {
 	Certificate string // PEM file: the node's certificate and any intermediates
 	Key         string // encrypted PEM file, mode 0600
 	CA          string // PEM file: one certificate, or several while the CA is being replaced
-	Guard       keyfile.Guard
+	Protector   keyfile.Protector
 	Signed      *signedfile.Verifier // checks CA at each reading
 	Logger      *slog.Logger
 }
@@ -158,7 +158,7 @@ func (f *Files) read() error {
 	if err != nil {
 		return err
 	}
-	key, err := keyfile.LoadECDSA(f.cfg.Key, f.cfg.Guard)
+	key, err := keyfile.LoadECDSA(f.cfg.Key, f.cfg.Protector)
 	if err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ const (
 	id       = "310000-1"
 )
 
-var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 
 // files is a node's credentials in a directory.
 type files struct {
@@ -40,7 +40,7 @@ func newFiles(t *testing.T) *files {
 	f := &files{t: t, ca: ca}
 	f.cfg = Config{
 		Province: province, Node: id, Certificate: filepath.Join(dir, "cluster.pem"), Key: filepath.Join(dir, "cluster-key.pem"), CA: filepath.Join(dir, "cluster-ca.pem"),
-		Guard: guard, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
+		Protector: protector, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 	}
 	f.write(f.cfg.CA, ca.PEM())
 	f.certify(id, time.Now().Add(time.Hour))
@@ -55,7 +55,7 @@ func (f *files) certify(id string, until time.Time) {
 		f.t.Fatal(err)
 	}
 	_ = os.Remove(f.cfg.Key)
-	if err := keyfile.SaveECDSA(f.cfg.Key, keyclient.RoleSecret, key, guard); err != nil {
+	if err := keyfile.SaveECDSA(f.cfg.Key, keyclient.RoleSecret, key, protector); err != nil {
 		f.t.Fatal(err)
 	}
 	text, err := f.ca.Issue(province, id, &key.PublicKey, time.Now(), until)
@@ -103,7 +103,7 @@ func TestOpenRefuses(t *testing.T) {
 	}{
 		{"no key", func(f *files) { os.Remove(f.cfg.Key) }, "cluster-key.pem"},
 		{"a key that others can read", func(f *files) { os.Chmod(f.cfg.Key, 0o644) }, "chmod 600"},
-		{"a wrong passphrase", func(f *files) { f.cfg.Guard = keyfile.Under("no") }, "passphrase"},
+		{"a wrong passphrase", func(f *files) { f.cfg.Protector = keyfile.Under("no") }, "passphrase"},
 		{"another node's certificate", func(f *files) { f.certify("310000-2", time.Now().Add(time.Hour)) }, "310000-2"},
 		{"a certificate for another key", func(f *files) {
 			text, _ := os.ReadFile(f.cfg.Certificate)
@@ -218,7 +218,7 @@ func TestKeyFileWithoutPassphrase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := keyfile.SaveECDSA(filepath.Join(t.TempDir(), "key.pem"), keyclient.RoleSecret, key, keyfile.Guard{}); !errors.Is(err, keyfile.ErrNoPassphrase) {
+	if err := keyfile.SaveECDSA(filepath.Join(t.TempDir(), "key.pem"), keyclient.RoleSecret, key, keyfile.Protector{}); !errors.Is(err, keyfile.ErrNoPassphrase) {
 		t.Errorf("SaveECDSA(no passphrase) = %v, want ErrNoPassphrase", err)
 	}
 }

@@ -36,8 +36,8 @@ type Config struct {
 	CA []byte
 	// Certificate is the client's TLCP certificate pair. The keys lie beside it: see tlcpcert.Beside.
 	Certificate string
-	// Guard opens those keys. It is called for each key that is loaded, and never otherwise, so it may prompt.
-	Guard func() (keyfile.Guard, error)
+	// Protector opens those keys. It is called for each key that is loaded, and never otherwise, so it may prompt.
+	Protector func() (keyfile.Protector, error)
 	// Verifier checks CAFile at each reading.
 	Verifier *signedfile.Verifier
 	// Region and Discover are those of client.Config.
@@ -146,11 +146,11 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 }
 
 func (cfg Config) loadKey(path string) (_ *sm2sig.PrivateKey, err error) {
-	var guard keyfile.Guard
-	if cfg.Guard != nil {
-		if guard, err = cfg.Guard(); err != nil {
+	var protector keyfile.Protector
+	if cfg.Protector != nil {
+		if protector, err = cfg.Protector(); err != nil {
 			return nil, err
 		}
 	}
-	return keyfile.LoadSM2(path, guard)
+	return keyfile.LoadSM2(path, protector)
 }

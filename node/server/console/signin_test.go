@@ -150,12 +150,12 @@ func TestSignInWithOIDC(t *testing.T) {
 func TestSignInWithCode(t *testing.T) {
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
 	file := filepath.Join(t.TempDir(), "li.pem")
-	certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Guard))
+	certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Protector))
 	if err := n.Enrol(access.Principal{Name: "值班", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
 	}
 	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
-	code := trusttest.Must(client.ConsoleCode(client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Guard))), n.Client))
+	code := trusttest.Must(client.ConsoleCode(client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Protector))), n.Client))
 	p.SignIn(code)
 	p.WaitText("dd", "值班")
 	p.Press("退出登录")

@@ -34,12 +34,12 @@ type Host struct {
 	Log     *slog.Logger
 	Metrics *prometheus.Registry
 
-	Guard    keyfile.Guard
-	Keys     Keys
-	Settings *inforce.Store
-	Tokens   *access.Tokens
-	Pairs    map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
-	Audit    *auditlog.Log              // nil without an audit key
+	Protector keyfile.Protector
+	Keys      Keys
+	Settings  *inforce.Store
+	Tokens    *access.Tokens
+	Pairs     map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
+	Audit     *auditlog.Log              // nil without an audit key
 
 	Source    *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
 	Registry  *consensus.Registry // nil in a mirror, where the next two are unusable

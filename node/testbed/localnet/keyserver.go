@@ -11,8 +11,8 @@ import (
 
 // A KeyServer is a child process that runs `hutong keys serve`. It can be started and stopped repeatedly.
 type KeyServer struct {
-	Socket string        // for keys.server
-	Guard  keyfile.Guard // for the commands that use a key directory
+	Socket    string            // for keys.server
+	Protector keyfile.Protector // for the commands that use a key directory
 
 	process Node
 }
@@ -21,7 +21,7 @@ type KeyServer struct {
 // through a pipe. The log is dir + ".log". Both paths must be absolute, and socket at most 103 bytes long.
 func NewKeyServer(binary, dir, socket, roles string, passphrase []byte) *KeyServer {
 	return &KeyServer{
-		Socket: socket, Guard: keyfile.Guard{KeyServer: keyclient.New(keyclient.Config{Socket: socket, Timeout: time.Minute})},
+		Socket: socket, Protector: keyfile.Protector{KeyServer: keyclient.New(keyclient.Config{Socket: socket, Timeout: time.Minute})},
 		process: Node{
 			Name: dir, ConfigFile: dir, Binary: binary, input: string(passphrase) + "\n",
 			Args: []string{"keys", "serve", "--dir", dir, "--socket", socket, "--roles", roles},
@@ -34,7 +34,7 @@ func (h *KeyServer) Start(ctx context.Context) error {
 	if err := h.process.Start(); err != nil {
 		return err
 	}
-	if err := Retry(ctx, h.Socket, time.Minute, func(context.Context) error { return h.Guard.KeyServer.Ping() }, &h.process); err != nil {
+	if err := Retry(ctx, h.Socket, time.Minute, func(context.Context) error { return h.Protector.KeyServer.Ping() }, &h.process); err != nil {
 		return errors.Join(err, h.Stop())
 	}
 	return nil
@@ -42,6 +42,6 @@ func (h *KeyServer) Start(ctx context.Context) error {
 
 // Stop is like Node.Stop.
 func (h *KeyServer) Stop() error {
-	h.Guard.Close()
+	h.Protector.Close()
 	return h.process.Stop()
 }

@@ -50,7 +50,7 @@ type Node struct {
 	Clock     func() time.Time // nil means the system's
 	Reads     int              // newest format version that the node understands, to imitate another build; 0 means this build's
 	Host      *memnet.Host     // its place on a network in memory, which Client then uses too; nil means real sockets
-	KeyRounds int              // see keyfile.Guard.Rounds
+	KeyRounds int              // see keyfile.Protector.Rounds
 
 	input   string              // of the child
 	current atomic.Pointer[run] // nil while stopped

@@ -76,7 +76,7 @@ func (w *world) newHeadKey(p *province) []national.Key {
 	key := trusttest.NewKey()
 	p.inCeremony = true
 	file := filepath.Join(p.dir, key.Public().ID().String()+".pem")
-	check(keyfile.SaveSM2(file, keyclient.RoleHead, key, nodetest.Guard))
+	check(keyfile.SaveSM2(file, keyclient.RoleHead, key, nodetest.Protector))
 	for _, n := range p.nodes {
 		n.cfg.Keys.Head = append(n.cfg.Keys.Head, file)
 	}

@@ -194,7 +194,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 		p.NewAnchors = append(p.NewAnchors, w.entryOf(a.spare, a.spare.certificate.NotBefore))
 	}
 
-	check(licences.Create(p.storeDir(), nodetest.Guard))
+	check(licences.Create(p.storeDir(), nodetest.Protector))
 	for _, n := range c.Nodes {
 		configureShared(&n.Config, p)
 		check(n.Configure())
@@ -252,7 +252,7 @@ func (w *world) state(p *province, kind model.Kind, about, status string, since 
 // addSubjectKey creates a subject key. The nodes read it at their next start.
 func (p *province) addSubjectKey() trust.Digest {
 	file := filepath.Join(p.dir, fmt.Sprintf("subject-%d.pem", len(p.subjectKeys)))
-	key := must(keyfile.NewSubjectKey(file, nodetest.Guard))
+	key := must(keyfile.NewSubjectKey(file, nodetest.Protector))
 	p.subjectKeys = append(p.subjectKeys, key)
 	for _, n := range p.nodes {
 		n.cfg.Keys.Subject = append([]string{file}, n.cfg.Keys.Subject...)
@@ -272,7 +272,7 @@ func (w *world) openStore(p *province) {
 	for _, a := range p.authorities {
 		sealers = append(sealers, copies.Sealer{Key: a.Key})
 	}
-	store, l := must(licences.Open(p.storeDir(), nodetest.Guard, sealers...)), must(w.network.Listen(p.storeAddress()))
+	store, l := must(licences.Open(p.storeDir(), nodetest.Protector, sealers...)), must(w.network.Listen(p.storeAddress()))
 	stop := background(func(ctx context.Context) error { return store.Serve(ctx, l, w.log) })
 	p.store, p.stopStore = store, func() {
 		check(stop())

@@ -28,8 +28,8 @@ import (
 // Passphrase encrypts all key files.
 const Passphrase = "nodetest"
 
-// Guard opens all key files. Tests derive their keys in one round. Benchmarks keep the real cost, which is part of a node's start.
-var Guard = func() keyfile.Guard {
+// Protector opens all key files. Tests derive their keys in one round. Benchmarks keep the real cost, which is part of a node's start.
+var Protector = func() keyfile.Protector {
 	g := keyfile.Under(Passphrase)
 	if testing.Testing() {
 		g.Rounds = 1
@@ -77,7 +77,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	}
 	if cp.SubjectKey {
 		shared.Keys.Subject = []string{filepath.Join(c.Dir, "subject.pem")}
-		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.Subject[0], Guard); err != nil {
+		if f.SubjectKeys[p.Code], err = keyfile.NewSubjectKey(shared.Keys.Subject[0], Protector); err != nil {
 			return err
 		}
 	}
@@ -88,7 +88,7 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		}
 		f.Requesters[p.Code], shared.API.Sharing = requester, &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
-		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Guard); err != nil {
+		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Protector); err != nil {
 			return err
 		}
 	}
@@ -143,7 +143,7 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 	roles := map[string]keyclient.Role{cfg.Keys.Head[0]: keyclient.RoleHead, cfg.Keys.Operator: keyclient.RoleOperator, cfg.Keys.Secret: keyclient.RoleClusterSecret}
 	// Key derivation is slow, so use all cores.
 	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
-		return keyfile.SaveSM2(file, roles[file], keys[file], Guard)
+		return keyfile.SaveSM2(file, roles[file], keys[file], Protector)
 	})
 }
 
@@ -163,7 +163,7 @@ func addNodes(c *localnet.Cluster, cfg config.Config, ips []string, take func(in
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, err
 		}
-		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, Guard)
+		id, err := keyfile.NewIdentity(filepath.Join(dir, cfg.Federation.Identity), cfg.Node, Protector)
 		if err != nil {
 			return nil, err
 		}
@@ -183,6 +183,6 @@ func writeCertificates(c *localnet.Cluster) error {
 		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
 		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
 		n.Config.Cluster.TLS, n.Config.Cluster.ID = files, sm3.Sum(ca.PEM()).String()
-		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyclient.RoleSecret, key, Guard))
+		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyclient.RoleSecret, key, Protector))
 	})
 }

@@ -40,7 +40,7 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	c := raftport.Config{Bind: cfg.Self().Address, Own: cfg.Code(), Members: p.members.All}
 	if t := cfg.Cluster.TLS; t != nil {
 		c.Credentials, err = clustertls.Open(clustertls.Config{
-			Province: c.Own, Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA, Guard: Guard, Logger: n.Logger,
+			Province: c.Own, Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA, Protector: Protector, Logger: n.Logger,
 		})
 	} else {
 		c.Channel, err = tlcpnodes.OpenCluster(tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey}, c.Own, cfg.Node)
@@ -88,7 +88,7 @@ type FederationPort struct{ *transport.Transport }
 func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *FederationPort, err error) {
 	cfg := &n.Config
 	c := transport.Config{Listen: cfg.Federation.Listen, Logger: n.Logger, Registerer: prometheus.NewRegistry(), Rejected: func(string) {}}
-	c.Identity, err = keyfile.LoadIdentity(filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.Identity), cfg.Node, Guard)
+	c.Identity, err = keyfile.LoadIdentity(filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.Identity), cfg.Node, Protector)
 	if t := cfg.Federation.TLCP; t != nil && err == nil {
 		c.TLCP, err = tlcpnodes.OpenFederation(tlcpcert.Config{Paths: *t, LoadKey: tlcpcerttest.LoadKey}, cfg.Code(), cfg.Node, f.National)
 	}

@@ -27,7 +27,7 @@ func (f *Federation) outside() transport.Network {
 
 // place gives a node or a mirror its own host.
 func (f *Federation) place(n *Node) {
-	if n.KeyRounds = Guard.Rounds; f.Network != nil {
+	if n.KeyRounds = Protector.Rounds; f.Network != nil {
 		n.Host = f.Network.NewHost()
 	}
 }

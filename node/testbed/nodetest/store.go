@@ -60,7 +60,7 @@ func newStore(p *trusttest.Province) *Store {
 // start creates the store below a cluster's directory and adds it to the nodes' configuration.
 func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg *config.Config, log *slog.Logger) error {
 	cfg.Keys.Subject = []string{filepath.Join(clusterDir, "store-subject.pem")}
-	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], Guard)
+	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], Protector)
 	if err != nil {
 		return err
 	}
@@ -69,10 +69,10 @@ func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg
 		return err
 	}
 	dir := filepath.Join(clusterDir, "licences")
-	if err := licences.Create(dir, Guard); err != nil {
+	if err := licences.Create(dir, Protector); err != nil {
 		return err
 	}
-	if s.licences, err = licences.Open(dir, Guard, copies.Sealer{Key: s.Authority.Key}); err != nil {
+	if s.licences, err = licences.Open(dir, Protector, copies.Sealer{Key: s.Authority.Key}); err != nil {
 		return err
 	}
 	l, err := transport.OrTCP(network).Listen("127.0.0.1:0")

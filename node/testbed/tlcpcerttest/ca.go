@@ -52,12 +52,12 @@ func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Files {
 // Write writes a pair with new keys to the new files of p. It ignores p.CA.
 func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
 	sign, encrypt := trusttest.Must(sm2sig.Generate(nil)), trusttest.Must(sm2sig.Generate(nil))
-	guard := keyfile.Under(Passphrase)
-	guard.Rounds = 1 // the real number would take most of a test's time
+	protector := keyfile.Under(Passphrase)
+	protector.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(
 		keyfile.Write(p.Certificate, trusttest.Must(ca.Issue(s, sign.Public(), encrypt.Public(), time.Now()))),
-		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, sign, guard),
-		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encrypt, guard),
+		keyfile.SaveSM2(p.SignKey, keyclient.RoleTLCPSign, sign, protector),
+		keyfile.SaveSM2(p.EncryptKey, keyclient.RoleTLCPEncrypt, encrypt, protector),
 	)
 }
 

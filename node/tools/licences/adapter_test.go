@@ -45,7 +45,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	must(s.Add(original(3, "3", "长期")))
 	server := httptest.NewServer(must(s.Handler(discard)))
 	defer server.Close()
-	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], guard))
+	node := must(upstream.Open(NodeConfig(s.dir, server.URL, config.AdapterDialect)[0], protector))
 	admin := string(must(os.ReadFile(filepath.Join(s.dir, AdminTokenFile))))
 	use := adapter.Use{Requester: adapter.Requester{Province: "440000", Authority: issuer.Code}}
 	newCode := func(token string, ids ...string) (Code, error) {

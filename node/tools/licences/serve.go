@@ -83,7 +83,7 @@ func (s *Store) tokenCheck(file string) (func(string) bool, error) {
 		err = s.signed.CheckCovered(path, want)
 	}
 	if err == nil {
-		want, err = keyfile.NewSecret(path, s.guard).Open(want)
+		want, err = keyfile.NewSecret(path, s.protector).Open(want)
 	}
 	return func(token string) bool {
 		return token != "" && subtle.ConstantTimeCompare([]byte(token), bytes.TrimSpace(want)) == 1

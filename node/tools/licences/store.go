@@ -50,19 +50,19 @@ var ErrNotFound = errors.New("the store has no such licence")
 
 // A Store is safe for concurrent use. Only one process can open it.
 type Store struct {
-	dir      string
-	db       *pebble.DB
-	indexKey [32]byte
-	cipher   *sm4.Cipher
-	guard    keyfile.Guard
-	signed   *signedfile.Verifier
-	sealers  []copies.Sealer
-	writing  sync.Mutex // keeps the three tables consistent
-	codes    liveCodes
+	dir       string
+	db        *pebble.DB
+	indexKey  [32]byte
+	cipher    *sm4.Cipher
+	protector keyfile.Protector
+	signed    *signedfile.Verifier
+	sealers   []copies.Sealer
+	writing   sync.Mutex // keeps the three tables consistent
+	codes     liveCodes
 }
 
 // Create creates an empty store in a new directory.
-func Create(dir string, guard keyfile.Guard) error {
+func Create(dir string, protector keyfile.Protector) error {
 	if err := keydir.Create(dir); err != nil {
 		return err
 	}
@@ -72,10 +72,10 @@ func Create(dir string, guard keyfile.Guard) error {
 			return err
 		}
 	}
-	if _, err := keyfile.NewSubjectKey(filepath.Join(dir, keyFile), guard); err != nil {
+	if _, err := keyfile.NewSubjectKey(filepath.Join(dir, keyFile), protector); err != nil {
 		return err
 	}
-	s, err := open(dir, guard, &pebble.Options{})
+	s, err := open(dir, protector, &pebble.Options{})
 	if err != nil {
 		return err
 	}
@@ -83,8 +83,8 @@ func Create(dir string, guard keyfile.Guard) error {
 }
 
 // Open opens an existing store. It makes each copy with the first sealer that copies the original's signer.
-func Open(dir string, guard keyfile.Guard, sealers ...copies.Sealer) (*Store, error) {
-	s, err := open(dir, guard, &pebble.Options{ErrorIfNotExists: true})
+func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*Store, error) {
+	s, err := open(dir, protector, &pebble.Options{ErrorIfNotExists: true})
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func Open(dir string, guard keyfile.Guard, sealers ...copies.Sealer) (*Store, er
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err), s.Close())
 	}
-	s.guard, s.sealers = guard, sealers
+	s.protector, s.sealers = protector, sealers
 	return s, closer.Close()
 }
 
@@ -106,8 +106,8 @@ func (s *Store) UseFonts(set *fonts.Set) {
 // marker binds the database to its key. With another key, every answer would be "not found".
 func (s *Store) marker() []byte { return s.key(0, "version 1") }
 
-func open(dir string, guard keyfile.Guard, o *pebble.Options) (*Store, error) {
-	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), guard)
+func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, error) {
+	secret, err := keyfile.LoadSubjectKey(filepath.Join(dir, keyFile), protector)
 	if errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, keyfile.ErrNoKeyServer) {
 		return nil, err
 	} else if err != nil {

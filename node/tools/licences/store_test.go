@@ -27,9 +27,9 @@ import (
 const kind, name, number = "11100000000013127D001", "示例甲", "99000019900101001X"
 
 var (
-	guard   = keyfile.Under("test")
-	issuer  = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.Grant{ID: "police"})
-	discard = slog.New(slog.DiscardHandler)
+	protector = keyfile.Under("test")
+	issuer    = trusttest.NewWorld(trusttest.Config{}).Admit("440000").AddAuthority(trusttest.Grant{ID: "police"})
+	discard   = slog.New(slog.DiscardHandler)
 )
 
 func id(serial int) string {
@@ -48,10 +48,10 @@ func original(serial int, holder, until string) []byte {
 
 func create(t *testing.T) *Store {
 	dir := filepath.Join(t.TempDir(), "store")
-	if err := Create(dir, guard); err != nil {
+	if err := Create(dir, protector); err != nil {
 		t.Fatal(err)
 	}
-	return must(Open(dir, guard, copies.Sealer{Key: issuer.Key}))
+	return must(Open(dir, protector, copies.Sealer{Key: issuer.Key}))
 }
 
 func TestBothDialects(t *testing.T) {
@@ -71,7 +71,7 @@ func TestBothDialects(t *testing.T) {
 	defer server.Close()
 	type fields = map[string]string
 	for _, dialect := range []string{"gbt36906", "certshare"} {
-		node := must(upstream.Open(NodeConfig(s.dir, server.URL, dialect)[0], guard))
+		node := must(upstream.Open(NodeConfig(s.dir, server.URL, dialect)[0], protector))
 		for i, c := range []struct {
 			q    query.Query
 			want string
@@ -143,7 +143,7 @@ func TestChangesSurviveARestart(t *testing.T) {
 	if err := errors.Join(s.Remove(id(2)), s.Close()); err != nil {
 		t.Fatal(err)
 	}
-	s = must(Open(s.dir, guard))
+	s = must(Open(s.dir, protector))
 	for holder, want := range map[string]int{"before": 0, number: 2} {
 		if found := must(s.find(&query.Query{Type: kind, Holder: query.Holder{Number: holder}})); len(found) != want {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
@@ -155,8 +155,8 @@ func TestChangesSurviveARestart(t *testing.T) {
 	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFile))); err != nil {
 		t.Fatal(err)
 	}
-	must(keyfile.NewSubjectKey(filepath.Join(s.dir, keyFile), guard))
-	if _, err := Open(s.dir, guard); err == nil {
+	must(keyfile.NewSubjectKey(filepath.Join(s.dir, keyFile), protector))
+	if _, err := Open(s.dir, protector); err == nil {
 		t.Error("the store opens with another key")
 	}
 }

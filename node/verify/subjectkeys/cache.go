@@ -54,11 +54,11 @@ type Source interface {
 
 // Config configures a Cache.
 type Config struct {
-	Dir      string                  // for fetched keys; created if absent, mode 0700
-	Guard    keyfile.Guard           // encrypts the stored keys
-	Own      []*statuslog.SubjectKey // the configured keys
-	Registry Registry
-	Logger   *slog.Logger
+	Dir       string                  // for fetched keys; created if absent, mode 0700
+	Protector keyfile.Protector       // encrypts the stored keys
+	Own       []*statuslog.SubjectKey // the configured keys
+	Registry  Registry
+	Logger    *slog.Logger
 }
 
 // A Cache holds subject keys. Its methods are safe for concurrent use.
@@ -114,7 +114,7 @@ func Open(cfg Config) (*Cache, error) {
 
 // load reads a stored key, or notes that its file is unreadable.
 func (k *Cache) load(digest trust.Digest) error {
-	key, err := loadKey(k.path(digest), digest, k.cfg.Guard)
+	key, err := loadKey(k.path(digest), digest, k.cfg.Protector)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return err
 	} else if err != nil {
@@ -243,7 +243,7 @@ func (k *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 			return err
 		}
 	}
-	err := keyfile.SaveSubjectKey(k.path(digest), key, k.cfg.Guard)
+	err := keyfile.SaveSubjectKey(k.path(digest), key, k.cfg.Protector)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}

@@ -129,7 +129,7 @@ func TestCache(t *testing.T) {
 		b, s := &beliefs{}, &source{gives: map[trust.Digest]*statuslog.SubjectKey{}}
 		b.name(one)
 		dir := filepath.Join(t.TempDir(), "subject-keys")
-		cfg := Config{Dir: dir, Guard: keyfile.Under("p"), Own: []*statuslog.SubjectKey{own}, Registry: b,
+		cfg := Config{Dir: dir, Protector: keyfile.Under("p"), Own: []*statuslog.SubjectKey{own}, Registry: b,
 			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 		k, stop := running(t, cfg, s)
 		later(backoff - time.Second)
@@ -183,7 +183,7 @@ func TestCache(t *testing.T) {
 // A stored file that does not contain the key of its name is ignored.
 func TestInvalidStoredKeys(t *testing.T) {
 	one, two := key(2), key(3)
-	guard := keyfile.Under("p")
+	protector := keyfile.Under("p")
 	dir := t.TempDir()
 	b := &beliefs{}
 	b.name(one, two)
@@ -196,7 +196,7 @@ func TestInvalidStoredKeys(t *testing.T) {
 	save(one.Digest().String()+extension, two, "p")
 	save(two.Digest().String()+extension, two, "another")
 	save("notes"+extension, one, "p")
-	k, err := Open(Config{Dir: dir, Guard: guard, Registry: b, Logger: slog.New(slog.DiscardHandler)})
+	k, err := Open(Config{Dir: dir, Protector: protector, Registry: b, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func TestStallingProvince(t *testing.T) {
 		both := registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled, there: b.view.Provinces[there]}})
 		b.view = registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled}})
 		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{one.Digest(): one}}
-		k, stop := running(t, Config{Dir: t.TempDir(), Guard: keyfile.Under("p"), Registry: b, Logger: slog.New(slog.DiscardHandler)}, stalling{s})
+		k, stop := running(t, Config{Dir: t.TempDir(), Protector: keyfile.Under("p"), Registry: b, Logger: slog.New(slog.DiscardHandler)}, stalling{s})
 		later(time.Second)
 		b.mu.Lock()
 		b.view = both
@@ -251,7 +251,7 @@ func TestWrongPassphraseCostsNoKey(t *testing.T) {
 	one, dir := key(1), t.TempDir()
 	open := func(passphrase string) *Cache {
 		t.Helper()
-		k, err := Open(Config{Dir: dir, Guard: keyfile.Under(passphrase), Logger: slog.New(slog.DiscardHandler)})
+		k, err := Open(Config{Dir: dir, Protector: keyfile.Under(passphrase), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

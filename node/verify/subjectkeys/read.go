@@ -19,17 +19,17 @@ const Folder = "subject-keys"
 // A Reader reads the keys that a Cache has stored, also while that runs. It changes no file, and decrypts a key at its first use. It is
 // safe for concurrent use.
 type Reader struct {
-	dir   string
-	guard func() (keyfile.Guard, error)
+	dir       string
+	protector func() (keyfile.Protector, error)
 
 	mu   sync.Mutex
 	read map[trust.Digest]*statuslog.SubjectKey
 	err  error
 }
 
-// Read returns a Reader of dir, which need not exist. It calls guard at most once, and only for a key that is stored, so guard may prompt.
-func Read(dir string, guard func() (keyfile.Guard, error)) *Reader {
-	return &Reader{dir: dir, guard: sync.OnceValues(guard), read: map[trust.Digest]*statuslog.SubjectKey{}}
+// Read returns a Reader of dir, which need not exist. It calls protector at most once, and only for a key that is stored, so protector may prompt.
+func Read(dir string, protector func() (keyfile.Protector, error)) *Reader {
+	return &Reader{dir: dir, protector: sync.OnceValues(protector), read: map[trust.Digest]*statuslog.SubjectKey{}}
 }
 
 // SubjectKey returns the key with the given SM3, or nil if it is absent or unreadable.
@@ -52,11 +52,11 @@ func (r *Reader) load(digest trust.Digest) (*statuslog.SubjectKey, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, err
 	}
-	guard, err := r.guard()
+	protector, err := r.protector()
 	if err != nil {
 		return nil, err
 	}
-	return loadKey(path, digest, guard)
+	return loadKey(path, digest, protector)
 }
 
 // Err returns why a stored key that was asked for could not be read, or nil.
@@ -66,8 +66,8 @@ func (r *Reader) Err() error {
 	return r.err
 }
 
-func loadKey(path string, digest trust.Digest, guard keyfile.Guard) (*statuslog.SubjectKey, error) {
-	key, err := keyfile.LoadSubjectKey(path, guard)
+func loadKey(path string, digest trust.Digest, protector keyfile.Protector) (*statuslog.SubjectKey, error) {
+	key, err := keyfile.LoadSubjectKey(path, protector)
 	if err == nil && key.Digest() != digest {
 		return nil, errors.New("the key does not match the file name")
 	}

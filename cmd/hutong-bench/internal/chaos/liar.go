@@ -60,7 +60,7 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		id, paths := member.Config.Node, member.Config.Cluster.TLS
 		files, err := clustertls.Open(clustertls.Config{
 			Province: code, Node: id, Certificate: paths.Certificate, Key: paths.Key, CA: paths.CA,
-			Guard: nodetest.Guard, Logger: slog.New(slog.DiscardHandler),
+			Protector: nodetest.Protector, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			return nil, err

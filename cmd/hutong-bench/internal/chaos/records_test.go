@@ -156,7 +156,7 @@ func (r *recordsTrial) replace(i int) {
 	c.Cluster.Bootstrap, c.Cluster.Listen, c.Cluster.Members = false, "", []config.Member{self}
 	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
 	c.Federation.Identity = filepath.Join(dir, config.PeerKey)
-	_, err = keyfile.NewIdentity(c.Federation.Identity, c.Node, nodetest.Guard)
+	_, err = keyfile.NewIdentity(c.Federation.Identity, c.Node, nodetest.Protector)
 	r.must(err)
 	for _, member := range r.Nodes() {
 		c.Cluster.Members = append(c.Cluster.Members, member.Config.Self())

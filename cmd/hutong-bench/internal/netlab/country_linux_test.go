@@ -29,7 +29,7 @@ const (
 	mirrors     = 16
 )
 
-var labGuard = keyfile.Under(strings.TrimPrefix(passphrase, "HUTONG_PASSPHRASE="))
+var labProtector = keyfile.Under(strings.TrimPrefix(passphrase, "HUTONG_PASSPHRASE="))
 
 // A machine is a node or a mirror on its own host.
 type machine struct {
@@ -100,7 +100,7 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 		return err
 	})
 	c.run("province publish --yes --dir %s --node %s", code, addresses(nodes))
-	a := trusttest.Must(authority.Load(filepath.Join(c.dir, code+"-issuer"), labGuard))
+	a := trusttest.Must(authority.Load(filepath.Join(c.dir, code+"-issuer"), labProtector))
 	c.issuers = append(c.issuers, issuer{a, c.client(addresses(nodes), client.Config{}), token})
 	return nodes
 }

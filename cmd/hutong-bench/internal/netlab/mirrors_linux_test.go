@@ -236,7 +236,7 @@ func (d *drill) served(m *machine) int64 { return d.count(m.url).Load() }
 func findNoKeys(c *country) {
 	var keys search.Search
 	for _, file := range trusttest.Must(filepath.Glob(filepath.Join(c.dir, "*", "keys", "*.pem"))) {
-		key, err := keyfile.LoadSM2(file, labGuard)
+		key, err := keyfile.LoadSM2(file, labProtector)
 		if err != nil {
 			continue // not an SM2 key
 		}

@@ -41,7 +41,7 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 		return 0, err
 	}
 	key := filepath.Join(dir, "audit.pem")
-	if err := keyfile.SaveSM2(key, keyclient.RoleAudit, trusttest.NewKey(), nodetest.Guard); err != nil {
+	if err := keyfile.SaveSM2(key, keyclient.RoleAudit, trusttest.NewKey(), nodetest.Protector); err != nil {
 		return 0, err
 	}
 	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: dir, Clusters: []nodetest.ClusterPlan{{

@@ -38,12 +38,12 @@ func (w *world) found(ctx context.Context) (err error) {
 	if err := w.clock.setBack(w.Days); err != nil {
 		return err
 	}
-	w.guard = keyfile.Guard{Passphrase: []byte(rand.Text()), Rounds: 2048} // few rounds suffice for a random passphrase
+	w.protector = keyfile.Protector{Passphrase: []byte(rand.Text()), Rounds: 2048} // few rounds suffice for a random passphrase
 	// The authorities are old enough that their certificates expire after nine tenths of the run.
 	since := w.now().Add(time.Duration(w.Days*9/10-anchorDays) * day)
 	policy := national.Policy{Clocks: national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadDays * 86400, Grace: 86400}, Skew: 3600, FormatVersion: 1}
 	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, Since: since}
-	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.guard, options, w.now); err != nil {
+	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.protector, options, w.now); err != nil {
 		return err
 	}
 	for _, code := range codes[:w.Provinces] {
@@ -70,7 +70,7 @@ func (w *world) admit(code trust.Province, since trust.Time) (err error) {
 		n := &localnet.Node{Binary: w.Binary}
 		m.servers = append(m.servers, &server{Node: n, profiles: freeports.Address(), old: len(w.members) > 0})
 	}
-	if m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(code)), w.guard, code, nodes); err != nil {
+	if m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(code)), w.protector, code, nodes); err != nil {
 		return err
 	}
 	w.members = append(w.members, m)
@@ -82,14 +82,14 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 		return err
 	}
 	// TLS uses the system's clock. These certificates are valid by that clock, and due for renewal by the soak's.
-	if err := m.Renew(w.guard, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
+	if err := m.Renew(w.protector, time.Now().Add((2-clustertls.DefaultDays)*day)); err != nil {
 		return err
 	}
 	if err := w.addIssuer(m, since); err != nil {
 		return err
 	}
 	a := m.authority.Request
-	if m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.guard, m.Code, a.Authority, a.Name, a.ID); err != nil {
+	if m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.protector, m.Code, a.Authority, a.Name, a.ID); err != nil {
 		return err
 	}
 	if m.token, err = access.AddToken(m.TokensFile(), "issuer", a.Authority); err != nil {
@@ -128,7 +128,7 @@ func (m *member) install() error {
 func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 	m.issuers++
 	id := fmt.Sprint("issuer-", m.issuers)
-	if m.authority, err = m.CreateAuthority(w.guard, 1, id, "住房和城乡建设厅"); err != nil {
+	if m.authority, err = m.CreateAuthority(w.protector, 1, id, "住房和城乡建设厅"); err != nil {
 		return err
 	}
 	request, err := os.ReadFile(filepath.Join(m.Dir(), id, authority.RequestFile))
@@ -136,7 +136,7 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 		return err
 	}
 	// A certificate's lifetime counts from its issuance, so that is dated back too.
-	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: []string{qrcode.FormatHT1}}, w.guard, since)
+	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: []string{qrcode.FormatHT1}}, w.protector, since)
 	return err
 }
 

@@ -24,7 +24,7 @@ const waitTimeout = 2 * time.Minute
 type world struct {
 	Options
 	clock       clock
-	guard       keyfile.Guard
+	protector   keyfile.Protector
 	coordinator *founding.Coordinator
 	members     []*member // the nodes of the first never restart, so a leak accumulates there
 	report      *Report

@@ -55,11 +55,11 @@ func IsKeyDir(dir string) bool {
 	return keydir.Exists(filepath.Join(dir, RequestFile)) && keydir.Exists(filepath.Join(dir, credentialKey))
 }
 
-// Create makes dir a key directory with new keys, protected by guard. id is the anchor id that the authority requests.
+// Create makes dir a key directory with new keys, protected by protector. id is the anchor id that the authority requests.
 //
 // dir may have other files, but no request and no keys of another role: the error is then keydir.ErrNotEmpty. The request is written
 // last, and Create continues with the keys of an interrupted call.
-func Create(dir string, guard keyfile.Guard, province trust.Province, authority, name, id string) (*Authority, error) {
+func Create(dir string, protector keyfile.Protector, province trust.Province, authority, name, id string) (*Authority, error) {
 	r := Request{Version: 1, Province: province, Authority: authority, Name: name, ID: id}
 	if err := r.check(); err != nil {
 		return nil, err
@@ -74,26 +74,26 @@ func Create(dir string, guard keyfile.Guard, province trust.Province, authority,
 			return nil, fmt.Errorf("creating a directory: %w", err)
 		}
 	}
-	credential, err := openOrMakeKey(filepath.Join(dir, credentialKey), keyclient.RoleCredential, guard)
+	credential, err := openOrMakeKey(filepath.Join(dir, credentialKey), keyclient.RoleCredential, protector)
 	if err != nil {
 		return nil, err
 	}
-	status, err := openOrMakeKey(filepath.Join(dir, statusKey), keyclient.RoleStatus, guard)
+	status, err := openOrMakeKey(filepath.Join(dir, statusKey), keyclient.RoleStatus, protector)
 	if err != nil {
 		return nil, err
 	}
-	return r.save(dir, guard, credential, status)
+	return r.save(dir, protector, credential, status)
 }
 
-func openOrMakeKey(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func openOrMakeKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
-		return keyfile.LoadSM2(path, guard)
+		return keyfile.LoadSM2(path, protector)
 	}
-	return keydir.NewKey(path, role, guard)
+	return keydir.NewKey(path, role, protector)
 }
 
-// Load reads the key directory dir. Each key is opened with guard on first use.
-func Load(dir string, guard keyfile.Guard) (*Authority, error) {
+// Load reads the key directory dir. Each key is opened with protector on first use.
+func Load(dir string, protector keyfile.Protector) (*Authority, error) {
 	raw, err := keydir.Read(filepath.Join(dir, RequestFile))
 	if err != nil {
 		return nil, keydir.Remedy(err, "hutong issuer init")
@@ -103,15 +103,15 @@ func Load(dir string, guard keyfile.Guard) (*Authority, error) {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(fmt.Errorf("reading %s: %w", RequestFile, err), ""))
 	}
 	a := &Authority{Request: *r, Digest: digest, dir: dir}
-	a.credential = opener(filepath.Join(dir, credentialKey), guard, r.CredentialKey)
-	a.status = opener(statusKeyFile(dir, r.StatusKey), guard, r.StatusKey)
+	a.credential = opener(filepath.Join(dir, credentialKey), protector, r.CredentialKey)
+	a.status = opener(statusKeyFile(dir, r.StatusKey), protector, r.StatusKey)
 	return a, nil
 }
 
 // opener opens a key once and checks that it is the one that the request names.
-func opener(path string, guard keyfile.Guard, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
+func opener(path string, protector keyfile.Protector, want *sm2sig.PublicKey) func() (*sm2sig.PrivateKey, error) {
 	return sync.OnceValues(func() (*sm2sig.PrivateKey, error) {
-		key, err := keyfile.LoadSM2(path, guard)
+		key, err := keyfile.LoadSM2(path, protector)
 		if err != nil {
 			return nil, err
 		}

@@ -26,14 +26,14 @@ const (
 )
 
 var (
-	guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
-	now   = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
+	protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	now       = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 
 func create(t *testing.T) (*authority.Authority, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "police")
-	a, err := authority.Create(dir, guard, shanghai, police, "上海市公安局", "310000-police-1")
+	a, err := authority.Create(dir, protector, shanghai, police, "上海市公安局", "310000-police-1")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestCreateRefuses(t *testing.T) {
 		{"an id in capitals", fresh, police, "A", shanghai, "a-z"},
 		{"a city", fresh, police, "a", "310115", "six digits"},
 	} {
-		_, err := authority.Create(test.dir, guard, test.province, test.authority, "name", test.id)
+		_, err := authority.Create(test.dir, protector, test.province, test.authority, "name", test.id)
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("Create with %s = %v, want an error with %q", test.name, err, test.want)
 		}
@@ -125,7 +125,7 @@ func TestKeysAreGuarded(t *testing.T) {
 	if err := os.Chmod(filepath.Join(dir, "keys/credential.pem"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	a, err := authority.Load(dir, guard)
+	a, err := authority.Load(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func TestPush(t *testing.T) {
 			t.Fatalf("Push %d = %+v, %v, want number %d", want, done, err, want)
 		}
 	}
-	again, err := authority.Load(dir, guard)
+	again, err := authority.Load(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +238,7 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 		if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 			t.Fatal("Push over a broken connection = nil, want its error")
 		}
-		a, err := authority.Load(dir, guard) // the process was killed, too
+		a, err := authority.Load(dir, protector) // the process was killed, too
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -39,7 +39,7 @@ func TestPushEvents(t *testing.T) {
 	if _, err := ask(a, "revoked"); !errors.Is(err, lost) {
 		t.Fatalf("Ask() = %v, want the unknown outcome", err)
 	}
-	loaded, err := authority.Load(dir, guard)
+	loaded, err := authority.Load(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 // ReadRequest never panics, and the names in an accepted request are printable.
 func FuzzReadRequest(f *testing.F) {
 	dir := filepath.Join(f.TempDir(), "police")
-	if _, err := authority.Create(dir, guard, shanghai, police, "上海市公安局", "police"); err != nil {
+	if _, err := authority.Create(dir, protector, shanghai, police, "上海市公安局", "police"); err != nil {
 		f.Fatal(err)
 	}
 	raw, err := os.ReadFile(filepath.Join(dir, authority.RequestFile))

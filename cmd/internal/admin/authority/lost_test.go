@@ -88,7 +88,7 @@ func TestPushNamesMissingCopies(t *testing.T) {
 func TestLostBatchesOfAClosedKey(t *testing.T) {
 	_, dir, c := pushed(t)
 	c.taken = c.taken[:1:1]
-	a, err := authority.NewStatusKey(dir, guard)
+	a, err := authority.NewStatusKey(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}

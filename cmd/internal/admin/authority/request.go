@@ -67,7 +67,7 @@ func (r *Request) check() error {
 var validID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
 
 // save signs the request with both keys, writes it to dir and loads dir.
-func (r Request) save(dir string, guard keyfile.Guard, credential, status *sm2sig.PrivateKey) (*Authority, error) {
+func (r Request) save(dir string, protector keyfile.Protector, credential, status *sm2sig.PrivateKey) (*Authority, error) {
 	r.CredentialKey, r.StatusKey = credential.Public(), status.Public()
 	raw, err := keydir.SignRequest(RequestType, r, credential, status)
 	if err != nil {
@@ -76,7 +76,7 @@ func (r Request) save(dir string, guard keyfile.Guard, credential, status *sm2si
 	if err := keydir.Write(filepath.Join(dir, RequestFile), raw); err != nil {
 		return nil, err
 	}
-	return Load(dir, guard)
+	return Load(dir, protector)
 }
 
 // WriteCSR writes CSRFile, replacing an earlier one.

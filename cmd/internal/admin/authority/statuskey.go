@@ -11,13 +11,13 @@ import (
 
 // NewStatusKey generates a new status key and writes a request that names it. The cluster rejects batches signed with it until the
 // trust list names it. The old key file is kept.
-func NewStatusKey(dir string, guard keyfile.Guard) (*Authority, error) {
+func NewStatusKey(dir string, protector keyfile.Protector) (*Authority, error) {
 	unlock, err := keydir.Lock(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	a, err := Load(dir, guard)
+	a, err := Load(dir, protector)
 	if err != nil {
 		return nil, err
 	}
@@ -25,14 +25,14 @@ func NewStatusKey(dir string, guard keyfile.Guard) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, file, err := guard.Generate(keyclient.RoleStatus, statusKey)
+	key, file, err := protector.Generate(keyclient.RoleStatus, statusKey)
 	if err != nil {
 		return nil, err
 	}
 	if err := keyfile.Write(laterStatusKey(dir, key.Public()), file); err != nil {
 		return nil, err
 	}
-	return a.Request.save(dir, guard, credential, key)
+	return a.Request.save(dir, protector, credential, key)
 }
 
 func laterStatusKey(dir string, key *sm2sig.PublicKey) string {

@@ -26,7 +26,7 @@ func TestNewStatusKeySignsOutbox(t *testing.T) {
 	if _, err := old.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push into a timeout = nil, want its error")
 	}
-	a, err := authority.NewStatusKey(dir, guard)
+	a, err := authority.NewStatusKey(dir, protector)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -80,18 +80,18 @@ func TestReadRefuses(t *testing.T) {
 }
 
 func TestBinding(t *testing.T) {
-	key, forger, guard := newKey(), newKey(), keyfile.Under("genuine")
-	genuine := trusttest.Must(MirrorEncrypter(guard).Bind(key.Public()))
+	key, forger, protector := newKey(), newKey(), keyfile.Under("genuine")
+	genuine := trusttest.Must(MirrorEncrypter(protector).Bind(key.Public()))
 	b := signed(key)
-	if b.Binding = genuine; b.CheckBinding(guard) != nil {
-		t.Errorf("CheckBinding() = %v for the genuine bundle", b.CheckBinding(guard))
+	if b.Binding = genuine; b.CheckBinding(protector) != nil {
+		t.Errorf("CheckBinding() = %v for the genuine bundle", b.CheckBinding(protector))
 	}
 	b = signed(forger, key)
 	for name, binding := range map[string]string{
 		"no binding": "", "the genuine binding": genuine, "a binding in clear": bindingText(forger.Public()),
 		"another passphrase": trusttest.Must(MirrorEncrypter(keyfile.Under("guessed")).Bind(forger.Public())),
 	} {
-		if b.Binding = binding; b.CheckBinding(guard) == nil {
+		if b.Binding = binding; b.CheckBinding(protector) == nil {
 			t.Errorf("CheckBinding() accepts another signer with %s", name)
 		}
 	}

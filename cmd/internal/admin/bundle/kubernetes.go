@@ -141,14 +141,14 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 }
 
 func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
-	pod, guard := m.pod(b.Name), cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
+	pod, protector := m.pod(b.Name), cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
 	if keyfile.ProtectionOf(b.Files[config.PeerKey]) == keyfile.ByKeyServer {
-		guard = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
+		protector = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}
 	if !slices.ContainsFunc(m.set.Spec.Template.Spec.Volumes, func(v podVolume) bool { return v.Secret.Name == pod }) {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
 	}
-	for _, file := range []string{guard, cfg.Keys.PassphraseFile} {
+	for _, file := range []string{protector, cfg.Keys.PassphraseFile} {
 		if file != "" && !slices.ContainsFunc(m.set.Spec.Template.Spec.Containers, func(c container) bool { return c.mounts(file) }) {
 			return trust.Refuse(trust.Malformed, "the pods mount no volume for %s, which the nodes need to open their keys", file)
 		}

@@ -34,13 +34,13 @@ func IsSecret(name string, content []byte) bool {
 // An Encrypter puts the secrets of a key directory under its key server, or under the passphrase of some bundles. It converts each file once,
 // and is safe for concurrent use.
 type Encrypter struct {
-	from       keyfile.Guard
+	from       keyfile.Protector
 	Passphrase func() (string, error) // empty with a key server
 	done       sync.Map               // by path: func() ([]byte, error)
 }
 
 // NewEncrypter returns the Encrypter for all nodes. from opens the key directory.
-func NewEncrypter(from keyfile.Guard, cluster trust.Digest) *Encrypter {
+func NewEncrypter(from keyfile.Protector, cluster trust.Digest) *Encrypter {
 	return &Encrypter{from: from, Passphrase: sync.OnceValues(func() (string, error) {
 		if from.KeyServer != nil {
 			return "", nil
@@ -50,7 +50,7 @@ func NewEncrypter(from keyfile.Guard, cluster trust.Digest) *Encrypter {
 }
 
 // MirrorEncrypter returns the Encrypter for a mirror, whose files have its own passphrase in the key directory too.
-func MirrorEncrypter(own keyfile.Guard) *Encrypter {
+func MirrorEncrypter(own keyfile.Protector) *Encrypter {
 	return &Encrypter{from: own, Passphrase: func() (string, error) { return string(own.Passphrase), nil }}
 }
 
@@ -64,16 +64,18 @@ func (s *Encrypter) Encrypt(path string, content []byte) ([]byte, error) {
 	case p == keyfile.ByPassphrase && held:
 		return nil, fmt.Errorf("%s is not in the key server; run `hutong keys import`", path)
 	}
-	return s.once(path, func(to keyfile.Guard) ([]byte, error) { return keyfile.Convert(path, keyclient.RoleSecret, s.from, to) })
+	return s.once(path, func(to keyfile.Protector) ([]byte, error) {
+		return keyfile.Convert(path, keyclient.RoleSecret, s.from, to)
+	})
 }
 
-func (s *Encrypter) once(path string, encrypt func(to keyfile.Guard) ([]byte, error)) ([]byte, error) {
+func (s *Encrypter) once(path string, encrypt func(to keyfile.Protector) ([]byte, error)) ([]byte, error) {
 	result, _ := s.done.LoadOrStore(path, sync.OnceValues(func() ([]byte, error) {
 		passphrase, err := s.Passphrase()
 		if err != nil {
 			return nil, err
 		}
-		return encrypt(keyfile.Guard{Passphrase: []byte(passphrase), KeyServer: s.from.KeyServer, Rounds: Rounds})
+		return encrypt(keyfile.Protector{Passphrase: []byte(passphrase), KeyServer: s.from.KeyServer, Rounds: Rounds})
 	}))
 	return result.(func() ([]byte, error))()
 }
@@ -85,13 +87,13 @@ func bindingText(key *sm2sig.PublicKey) string {
 
 // Bind returns the Manifest.Binding for the config key, which must be the same in all calls.
 func (s *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
-	binding, err := s.once(ManifestFile, func(to keyfile.Guard) ([]byte, error) { return to.Encrypt(ManifestFile, []byte(bindingText(key))) })
+	binding, err := s.once(ManifestFile, func(to keyfile.Protector) ([]byte, error) { return to.Encrypt(ManifestFile, []byte(bindingText(key))) })
 	return string(binding), err
 }
 
-// CheckBinding proves that the manifest's signer was chosen by somebody who has what guard has. Anybody could put the encrypted keys into
+// CheckBinding proves that the manifest's signer was chosen by somebody who has what protector has. Anybody could put the encrypted keys into
 // a bundle of their own. It fails like keyfile.Secret.Open, or with a refusal.
-func (b *Bundle) CheckBinding(guard keyfile.Guard) error {
+func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	forged := trust.Refuse(trust.UnknownKey, "the bundle was not signed by the key directory that its keys come from; "+
 		"report that to the province's operator, and get a new one from `hutong province pack`")
 	by := keyfile.ProtectionOf([]byte(b.Binding))
@@ -104,7 +106,7 @@ func (b *Bundle) CheckBinding(guard keyfile.Guard) error {
 			return forged
 		}
 	}
-	text, err := keyfile.NewSecret(ManifestFile, guard).Open([]byte(b.Binding))
+	text, err := keyfile.NewSecret(ManifestFile, protector).Open([]byte(b.Binding))
 	if err == nil && string(text) != bindingText(b.Keys[0]) {
 		return forged
 	}

@@ -42,7 +42,7 @@ type Admission struct {
 //
 // Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no key remains and Replacing is not
 // set).
-func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now trust.Time) (*Admission, error) {
+func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector, now trust.Time) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -64,13 +64,13 @@ func (c *Coordinator) Admit(request []byte, t Terms, guard keyfile.Guard, now tr
 		return a, c.saveDraft(c.Draft.with(a.Entry), now)
 	}
 	a.Entry.CAKey = nil
-	if a.Entry.CACertificate, err = c.caCertificate(r, held, guard, t.Since, now); err != nil {
+	if a.Entry.CACertificate, err = c.caCertificate(r, held, protector, t.Since, now); err != nil {
 		return nil, err
 	}
 	if err := c.saveDraft(c.Draft.with(a.Entry), now); err != nil {
 		return nil, err
 	}
-	return a, c.renewRoot(guard, now)
+	return a, c.renewRoot(protector, now)
 }
 
 // admissible applies the checks that go beyond the rules of the list. old is the current entry, or nil.
@@ -119,11 +119,11 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 }
 
 // caCertificate returns the certificate of the province's CA key: held, unless the key or the root has changed or it is due.
-func (c *Coordinator) caCertificate(r *province.Request, held []byte, guard keyfile.Guard, since, now trust.Time) ([]byte, error) {
+func (c *Coordinator) caCertificate(r *province.Request, held []byte, protector keyfile.Protector, since, now trust.Time) ([]byte, error) {
 	if ca, err := certs.Parse(held); err == nil && bytes.Equal(ca.RawSPKI, r.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !due(ca, now) {
 		return held, nil
 	}
-	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), guard)
+	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), protector)
 	if err != nil {
 		return nil, err
 	}

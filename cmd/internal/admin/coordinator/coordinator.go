@@ -80,8 +80,8 @@ type Coordinator struct {
 	root *certs.Certificate // its own, or nil
 }
 
-// Create creates dir with new keys, protected by guard. Without o.Roots it also creates a root.
-func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordinator, error) {
+// Create creates dir with new keys, protected by protector. Without o.Roots it also creates a root.
+func Create(dir string, protector keyfile.Protector, o Options, now trust.Time) (*Coordinator, error) {
 	if o.Keys == 0 && len(o.Signers) == 0 && o.Threshold == 0 {
 		o.Keys, o.Threshold = 3, 2
 	}
@@ -99,7 +99,7 @@ func Create(dir string, guard keyfile.Guard, o Options, now trust.Time) (*Coordi
 	if err := makeDirectory(dir, len(o.Roots) == 0); err != nil {
 		return nil, err
 	}
-	if err := populate(dir, guard, o); err != nil {
+	if err := populate(dir, protector, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 	return Load(dir)
@@ -118,17 +118,17 @@ func makeDirectory(dir string, ownRoot bool) error {
 }
 
 // keyAt generates the key at path, unless an interrupted command has done so.
-func keyAt(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func keyAt(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
-		return keyfile.LoadSM2(path, guard)
+		return keyfile.LoadSM2(path, protector)
 	}
-	return keydir.NewKey(path, role, guard)
+	return keydir.NewKey(path, role, protector)
 }
 
-func populate(dir string, guard keyfile.Guard, o Options) error {
+func populate(dir string, protector keyfile.Protector, o Options) error {
 	draft := Draft{Operator: o.Operator, Threshold: o.Threshold, Policy: o.Policy, Provinces: []national.Province{}}
 	for i := range o.Keys {
-		if err := draft.addKey(filepath.Join(dir, fmt.Sprintf(keyFile, i+1)), guard); err != nil {
+		if err := draft.addKey(filepath.Join(dir, fmt.Sprintf(keyFile, i+1)), protector); err != nil {
 			return err
 		}
 	}
@@ -136,7 +136,7 @@ func populate(dir string, guard keyfile.Guard, o Options) error {
 	if len(o.Roots) > 0 {
 		return keydir.WriteJSON(filepath.Join(dir, draftFile), draft.withRoots(o.Roots))
 	}
-	root, err := keyAt(filepath.Join(dir, rootKey), keyclient.RoleRoot, guard)
+	root, err := keyAt(filepath.Join(dir, rootKey), keyclient.RoleRoot, protector)
 	if err != nil {
 		return err
 	}
@@ -194,8 +194,8 @@ func (c *Coordinator) load() (err error) {
 }
 
 // addKey generates a national key at path and adds it to the draft.
-func (d *Draft) addKey(path string, guard keyfile.Guard) error {
-	private, err := keyAt(path, keyclient.RoleNational, guard)
+func (d *Draft) addKey(path string, protector keyfile.Protector) error {
+	private, err := keyAt(path, keyclient.RoleNational, protector)
 	if err != nil {
 		return err
 	}

@@ -21,14 +21,14 @@ import (
 )
 
 var (
-	guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
-	now   = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
+	protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	now       = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 
 func create(t *testing.T) (*coordinator.Coordinator, string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "national")
-	c, err := coordinator.Create(dir, guard, coordinator.Options{Operator: "国家政务服务平台"}, now)
+	c, err := coordinator.Create(dir, protector, coordinator.Options{Operator: "国家政务服务平台"}, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func provinceFolder(t *testing.T, code trust.Province) (dir string, request []by
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := province.Create(dir, guard, province.Options{Code: code, Nodes: nodes}); err != nil {
+	if _, err := province.Create(dir, protector, province.Options{Code: code, Nodes: nodes}); err != nil {
 		t.Fatal(err)
 	}
 	request, err = os.ReadFile(filepath.Join(dir, province.RequestFile))
@@ -61,7 +61,7 @@ func provinceFolder(t *testing.T, code trust.Province) (dir string, request []by
 
 func admit(t *testing.T, c *coordinator.Coordinator, request []byte, types ...string) *coordinator.Admission {
 	t.Helper()
-	a, err := c.Admit(request, coordinator.Terms{Types: types}, guard, now)
+	a, err := c.Admit(request, coordinator.Terms{Types: types}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func sign(t *testing.T, c *coordinator.Coordinator, n int, at trust.Time) *signi
 	var s *signing.Progress
 	for i := range n {
 		var err error
-		if s, err = c.Sign(c.KeyFile(i), guard, at, signing.DefaultDays); err != nil {
+		if s, err = c.Sign(c.KeyFile(i), protector, at, signing.DefaultDays); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -110,7 +110,7 @@ func TestFirstList(t *testing.T) {
 	if _, err := c.ToPublish(); codeOf(err) != trust.ThresholdMissed {
 		t.Errorf("ToPublish with 1 of 2 signatures = %v, want %s", err, trust.ThresholdMissed)
 	}
-	again, err := c.Sign(c.KeyFile(0), guard, now+5, signing.DefaultDays)
+	again, err := c.Sign(c.KeyFile(0), protector, now+5, signing.DefaultDays)
 	if err != nil || again.Signatures != 1 || !again.Again || again.Digest != s.Digest {
 		t.Errorf("Sign(key 1) again = %+v, %v, want still 1 of 2", again, err)
 	}
@@ -119,7 +119,7 @@ func TestFirstList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err = c.Sign(c.KeyFile(2), guard, now+86400, signing.DefaultDays)
+	s, err = c.Sign(c.KeyFile(2), protector, now+86400, signing.DefaultDays)
 	if err != nil || !s.Complete {
 		t.Fatalf("Sign(key 3) = %+v, %v, want complete", s, err)
 	}
@@ -147,7 +147,7 @@ func TestSuccession(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))
 	sign(t, c, 2, now)
-	if _, err := c.Admit(request(t, "330000"), coordinator.Terms{}, guard, now); !errors.Is(err, signing.ErrPending) {
+	if _, err := c.Admit(request(t, "330000"), coordinator.Terms{}, protector, now); !errors.Is(err, signing.ErrPending) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
 	if err := c.Discard(false); !errors.Is(err, signing.ErrComplete) {
@@ -242,10 +242,10 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 		t.Errorf("Admit(same request) = %+v, want the certificate and the types that were there", sameKey)
 	}
 	replacement := request(t, "310000")
-	if _, err := c.Admit(replacement, coordinator.Terms{}, guard, now); codeOf(err) != trust.WrongSuccession {
+	if _, err := c.Admit(replacement, coordinator.Terms{}, protector, now); codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Admit(keys that share none) = %v, want %s", err, trust.WrongSuccession)
 	}
-	other, err := c.Admit(replacement, coordinator.Terms{Replacing: true}, guard, now)
+	other, err := c.Admit(replacement, coordinator.Terms{Replacing: true}, protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +267,7 @@ func TestAdmitRefuses(t *testing.T) {
 		{"no envelope", []byte(`{"code":"310000"}`), trust.Malformed},
 		{"too much", make([]byte, keydir.MaxRequestBytes+1), trust.TooLarge},
 	} {
-		if _, err := c.Admit(test.raw, coordinator.Terms{}, guard, now); codeOf(err) != test.want {
+		if _, err := c.Admit(test.raw, coordinator.Terms{}, protector, now); codeOf(err) != test.want {
 			t.Errorf("Admit(%s) = %v, want %s", test.name, err, test.want)
 		}
 	}
@@ -279,7 +279,7 @@ func TestAdmitRefuses(t *testing.T) {
 func TestSignRefuses(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))
-	if _, err := c.Sign(filepath.Join(dir, "keys/root.pem"), guard, now, 30); codeOf(err) != trust.UnknownKey {
+	if _, err := c.Sign(filepath.Join(dir, "keys/root.pem"), protector, now, 30); codeOf(err) != trust.UnknownKey {
 		t.Errorf("Sign(root key) = %v, want %s", err, trust.UnknownKey)
 	}
 	if _, err := c.Sign(c.KeyFile(0), keyfile.Under("wrong"), now, 30); !errors.Is(err, sm2sig.ErrPassphrase) {
@@ -288,19 +288,19 @@ func TestSignRefuses(t *testing.T) {
 	if err := os.Chmod(c.KeyFile(0), 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Sign(c.KeyFile(0), guard, now, 30); !errors.Is(err, keyfile.ErrExposed) {
+	if _, err := c.Sign(c.KeyFile(0), protector, now, 30); !errors.Is(err, keyfile.ErrExposed) {
 		t.Errorf("Sign(exposed key) = %v, want ErrExposed", err)
 	}
-	if _, err := c.Sign(c.KeyFile(1), guard, now, 0); err == nil {
+	if _, err := c.Sign(c.KeyFile(1), protector, now, 0); err == nil {
 		t.Error("Sign(good for 0 days) = nil, want an error")
 	}
 	if s, err := c.Pending(); s != nil || !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
 	}
-	if _, err := coordinator.Create(dir, guard, coordinator.Options{Operator: "x"}, now); !errors.Is(err, keydir.ErrNotEmpty) {
+	if _, err := coordinator.Create(dir, protector, coordinator.Options{Operator: "x"}, now); !errors.Is(err, keydir.ErrNotEmpty) {
 		t.Errorf("Create over a directory = %v, want ErrNotEmpty", err)
 	}
-	if _, err := coordinator.Create(dir+"2", guard, coordinator.Options{Operator: "x", Keys: 2, Threshold: 3}, now); err == nil {
+	if _, err := coordinator.Create(dir+"2", protector, coordinator.Options{Operator: "x", Keys: 2, Threshold: 3}, now); err == nil {
 		t.Error("Create(3 of 2) = nil, want an error")
 	}
 }

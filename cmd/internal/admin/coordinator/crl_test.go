@@ -25,7 +25,7 @@ func crlOf(root *trusttest.CA, made trust.Time, entries ...certs.RevokedEntry) *
 
 func TestImportCRL(t *testing.T) {
 	root, dir := newRoot(), filepath.Join(t.TempDir(), "national")
-	c := trusttest.Must(coordinator.Create(dir, guard, coordinator.Options{Operator: "协调方", Roots: []*certs.Certificate{root.Certificate}}, now))
+	c := trusttest.Must(coordinator.Create(dir, protector, coordinator.Options{Operator: "协调方", Roots: []*certs.Certificate{root.Certificate}}, now))
 	entry := func(serial byte, reason certs.Reason, hoursAgo trust.Time) certs.RevokedEntry {
 		return certs.RevokedEntry{SerialDER: []byte{2, 1, serial}, Reason: reason, Revoked: now - hoursAgo*hour}
 	}
@@ -97,8 +97,8 @@ func TestOwnRootIsRemoved(t *testing.T) {
 	take()
 	enable := func() error {
 		p := trusttest.Must(province.Load(dir))
-		trusttest.Must(0, p.SetTLCP([]province.Connection{province.FederationConnection}, nil, guard, now.Std()))
-		_, err := p.Pack(guard, now.Std(), nil)
+		trusttest.Must(0, p.SetTLCP([]province.Connection{province.FederationConnection}, nil, protector, now.Std()))
+		_, err := p.Pack(protector, now.Std(), nil)
 		return err
 	}
 	if err := enable(); err == nil || !strings.Contains(err.Error(), "admit request.json again") {

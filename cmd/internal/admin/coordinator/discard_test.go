@@ -121,7 +121,7 @@ func TestDiscardDraft(t *testing.T) {
 		t.Fatal(err)
 	}
 	mistakes()
-	if _, err := c.Rotate(coordinator.Rotation{Threshold: 3}, guard, now+2); err != nil {
+	if _, err := c.Rotate(coordinator.Rotation{Threshold: 3}, protector, now+2); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.DiscardDraft(now + 2); err != nil {

@@ -17,7 +17,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 	shanghai := request(t, "310000")
 	admit(t, c, shanghai)
 	for i := range 2 {
-		trusttest.Must(c.Sign(c.KeyFile(i), guard, now, signing.DefaultDays))
+		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, signing.DefaultDays))
 	}
 	if err := c.Published(); err != nil || c.Changed() {
 		t.Fatalf("Published() = %v, Changed() = %v, want nil and false", err, c.Changed())
@@ -34,7 +34,7 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		if _, err := c.Follow(d); err == nil {
 			t.Fatalf("Follow() accepts a list with %d signatures", i)
 		}
-		d = trusttest.Must(national.Read(trusttest.Must(signing.AddSignature(d.Raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), guard))))))
+		d = trusttest.Must(national.Read(trusttest.Must(signing.AddSignature(d.Raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector))))))
 	}
 	if dropped, err := c.Follow(d); err != nil || len(dropped) != 1 {
 		t.Fatalf("Follow() = %v, %v, want one dropped change", dropped, err)
@@ -52,7 +52,7 @@ func TestReplaceRoot(t *testing.T) {
 	c, _ := create(t)
 	shanghai := request(t, "310000")
 	admit(t, c, shanghai)
-	root := trusttest.Must(c.ReplaceRoot(guard, now))
+	root := trusttest.Must(c.ReplaceRoot(protector, now))
 	ca := trusttest.Must(certs.Parse(admit(t, c, shanghai).Entry.CACertificate))
 	if err := ca.CheckSignatureFrom(root); err != nil || len(c.Draft.Roots) != 2 {
 		t.Errorf("the new root has not issued the CA certificate (%v), or the draft has %d roots, want 2", err, len(c.Draft.Roots))

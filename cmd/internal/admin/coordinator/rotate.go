@@ -30,7 +30,7 @@ type Rotated struct {
 
 // Rotate changes the coordinator's keys in the draft. It keeps the files of dropped keys, because the old threshold still needs them.
 // It changes nothing if the threshold is unreachable (Contradiction) or an id is unknown (UnknownKey).
-func (c *Coordinator) Rotate(r Rotation, guard keyfile.Guard, now trust.Time) (*Rotated, error) {
+func (c *Coordinator) Rotate(r Rotation, protector keyfile.Protector, now trust.Time) (*Rotated, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (c *Coordinator) Rotate(r Rotation, guard keyfile.Guard, now trust.Time) (*
 	}
 	for range r.Add {
 		path := filepath.Join(c.dir, keydir.UnusedName(c.dir, keyFile, 1))
-		if err := draft.addKey(path, guard); err != nil {
+		if err := draft.addKey(path, protector); err != nil {
 			return nil, err
 		}
 		done.Added = append(done.Added, path)

@@ -25,7 +25,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 		t.Fatal(err)
 	}
 	drop := []string{first.Keys[0].Key.ID().String(), first.Keys[1].Key.ID().String()[:8]}
-	done, err := c.Rotate(coordinator.Rotation{Add: 1, Drop: drop}, guard, now)
+	done, err := c.Rotate(coordinator.Rotation{Add: 1, Drop: drop}, protector, now)
 	if err != nil || len(done.Keys) != 2 || done.Threshold != 2 || len(done.Dropped) != 2 {
 		t.Fatalf("Rotate() = %+v, %v, want 2 of 2 keys", done, err)
 	}
@@ -40,7 +40,7 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 		{filepath.Join(dir, "keys/national-1.pem"), 2, 2, true, ""},
 	}
 	for _, step := range steps {
-		s, err := c.Sign(step.file, guard, now+1, signing.DefaultDays)
+		s, err := c.Sign(step.file, protector, now+1, signing.DefaultDays)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 	c, _ := create(t)
 	signedBy := func(dir string) *head.Document {
 		t.Helper()
-		key, err := keyfile.LoadSM2(filepath.Join(dir, "keys/head-1.pem"), guard)
+		key, err := keyfile.LoadSM2(filepath.Join(dir, "keys/head-1.pem"), protector)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,7 +119,7 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	replacement, second := provinceFolder(t, "310000")
-	if _, err := c.Admit(second, coordinator.Terms{Replacing: true}, guard, now); err != nil {
+	if _, err := c.Admit(second, coordinator.Terms{Replacing: true}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 	outsider, _ := provinceFolder(t, "310000")

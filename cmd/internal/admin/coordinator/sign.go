@@ -140,12 +140,12 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 
 // SignCopy signs a copy of the pending list without the key directory. The key must be in that list or in last, which may be nil.
 // Refusals: UnknownKey, and those of signer.Note.
-func SignCopy(d, last *national.Document, keyFile string, guard keyfile.Guard, discarded signer.Discarded) ([]byte, error) {
+func SignCopy(d, last *national.Document, keyFile string, protector keyfile.Protector, discarded signer.Discarded) ([]byte, error) {
 	q := ownQuorum(d)
 	if last != nil {
 		q.Before = last.Keys
 	}
-	key, err := q.OpenKey(keyFile, guard)
+	key, err := q.OpenKey(keyFile, protector)
 	if err != nil {
 		return nil, err
 	}

@@ -26,8 +26,8 @@ type Signer struct {
 	ID      trust.KeyID `json:"id"`
 }
 
-// CreateSigner writes a new key into dir, protected by guard, and the request to list it.
-func CreateSigner(dir string, guard keyfile.Guard) (*Signer, error) {
+// CreateSigner writes a new key into dir, protected by protector, and the request to list it.
+func CreateSigner(dir string, protector keyfile.Protector) (*Signer, error) {
 	s := &Signer{Key: filepath.Join(dir, signerKey), Request: filepath.Join(dir, signerRequest)}
 	if keydir.Exists(s.Request) {
 		return nil, fmt.Errorf("%s exists already; for another key, choose a new directory with --dir", s.Request)
@@ -35,7 +35,7 @@ func CreateSigner(dir string, guard keyfile.Guard) (*Signer, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	private, err := keyAt(s.Key, keyclient.RoleNational, guard)
+	private, err := keyAt(s.Key, keyclient.RoleNational, protector)
 	if err != nil {
 		return nil, err
 	}

@@ -38,11 +38,11 @@ func rootFor(name, operator string, key *sm2sig.PrivateKey, from trust.Time) ([]
 }
 
 // renewRoot certifies the own root's key again if its certificate is due. The old certificate stays in the draft, for earlier credentials.
-func (c *Coordinator) renewRoot(guard keyfile.Guard, now trust.Time) error {
+func (c *Coordinator) renewRoot(protector keyfile.Protector, now trust.Time) error {
 	if !due(c.root, now) {
 		return nil
 	}
-	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), guard)
+	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), protector)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (c *Coordinator) renewRoot(guard keyfile.Guard, now trust.Time) error {
 
 // ReplaceRoot gives the coordinator's own root a new key and name, after a loss or a theft. The old root stays in the draft, for earlier
 // credentials, and its key file is renamed. Admit then issues new CA certificates.
-func (c *Coordinator) ReplaceRoot(guard keyfile.Guard, now trust.Time) (*certs.Certificate, error) {
+func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (*certs.Certificate, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (c *Coordinator) ReplaceRoot(guard keyfile.Guard, now trust.Time) (*certs.C
 			return nil, err
 		}
 	}
-	key, err := keydir.NewKey(path, keyclient.RoleRoot, guard)
+	key, err := keydir.NewKey(path, keyclient.RoleRoot, protector)
 	if err != nil {
 		return nil, err
 	}

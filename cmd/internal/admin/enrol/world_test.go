@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 
 func now() trust.Time { return trust.TimeOf(time.Now()) }
 
@@ -34,10 +34,10 @@ func must[T any](v T, err error) T {
 // admitted returns a province in a federation under root.
 func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	dir := t.TempDir()
-	c := must(coordinator.Create(filepath.Join(dir, "national"), guard, coordinator.Options{Operator: "协调方", Keys: 1, Threshold: 1, Roots: []*certs.Certificate{root}}, now()))
-	p := must(province.Create(filepath.Join(dir, "province"), guard, province.Options{Code: "310000", Nodes: must(province.Layout([]string{"127.0.0.1"}, 7100, 1))}))
-	must(c.Admit(must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, guard, now()))
-	must(c.Sign(c.KeyFile(0), guard, now(), 30))
+	c := must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{Operator: "协调方", Keys: 1, Threshold: 1, Roots: []*certs.Certificate{root}}, now()))
+	p := must(province.Create(filepath.Join(dir, "province"), protector, province.Options{Code: "310000", Nodes: must(province.Layout([]string{"127.0.0.1"}, 7100, 1))}))
+	must(c.Admit(must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, protector, now()))
+	must(c.Sign(c.KeyFile(0), protector, now(), 30))
 	must(p.ImportNational(must(c.ToPublish()).Raw))
 	return p
 }

@@ -26,21 +26,21 @@ import (
 // A Coordinator is a coordinator whose keys are all at hand.
 type Coordinator struct {
 	*coordinator.Coordinator
-	guard keyfile.Guard
-	now   func() trust.Time
+	protector keyfile.Protector
+	now       func() trust.Time
 }
 
 // CreateCoordinator creates a coordinator in dir. now is the clock with which it and its provinces sign.
-func CreateCoordinator(dir string, guard keyfile.Guard, o coordinator.Options, now func() trust.Time) (*Coordinator, error) {
-	c, err := coordinator.Create(dir, guard, o, now())
+func CreateCoordinator(dir string, protector keyfile.Protector, o coordinator.Options, now func() trust.Time) (*Coordinator, error) {
+	c, err := coordinator.Create(dir, protector, o, now())
 	if err != nil {
 		return nil, err
 	}
-	return &Coordinator{c, guard, now}, nil
+	return &Coordinator{c, protector, now}, nil
 }
 
 // CreateProvince creates a province in dir, whose nodes have free ports on loopback and serve plain HTTP. It does not admit it.
-func (c *Coordinator) CreateProvince(dir string, guard keyfile.Guard, code trust.Province, nodes int) (*Province, error) {
+func (c *Coordinator) CreateProvince(dir string, protector keyfile.Protector, code trust.Province, nodes int) (*Province, error) {
 	ports, err := freeports.Take(4 * nodes)
 	if err != nil {
 		return nil, err
@@ -49,11 +49,11 @@ func (c *Coordinator) CreateProvince(dir string, guard keyfile.Guard, code trust
 	for p := range slices.Chunk(ports, 4) {
 		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2], Console: p[3]})
 	}
-	p, err := province.Create(dir, guard, options)
+	p, err := province.Create(dir, protector, options)
 	if err != nil {
 		return nil, err
 	}
-	return &Province{p, guard, c.now}, nil
+	return &Province{p, protector, c.now}, nil
 }
 
 // AdmitProvince adds p to the draft of the national list.
@@ -62,14 +62,14 @@ func (c *Coordinator) AdmitProvince(p *Province, terms coordinator.Terms) error 
 	if err != nil {
 		return err
 	}
-	_, err = c.Admit(request, terms, c.guard, c.now())
+	_, err = c.Admit(request, terms, c.protector, c.now())
 	return err
 }
 
 // SignList signs the draft with a threshold of keys and records it as published. The caller sends the envelope to the clusters.
 func (c *Coordinator) SignList(days int) (envelope []byte, err error) {
 	for i := range c.Draft.Threshold {
-		if _, err := c.Sign(c.KeyFile(i), c.guard, c.now(), days); err != nil {
+		if _, err := c.Sign(c.KeyFile(i), c.protector, c.now(), days); err != nil {
 			return nil, err
 		}
 	}
@@ -89,17 +89,17 @@ func (c *Coordinator) Deliver(p *Province) error {
 // A Province is a province whose keys are all at hand.
 type Province struct {
 	*province.Province
-	guard keyfile.Guard
-	now   func() trust.Time
+	protector keyfile.Protector
+	now       func() trust.Time
 }
 
 // CreateAuthority creates an authority in the subdirectory id. number selects its fictitious code, which has a valid check character.
-func (p *Province) CreateAuthority(guard keyfile.Guard, number int, id, name string) (*authority.Authority, error) {
+func (p *Province) CreateAuthority(protector keyfile.Protector, number int, id, name string) (*authority.Authority, error) {
 	code, err := identifier.MakeUSCC("11", string(p.Code), fmt.Sprintf("%08d", number))
 	if err != nil {
 		return nil, err
 	}
-	return authority.Create(filepath.Join(p.Dir(), id), guard, p.Code, string(code), name, id)
+	return authority.Create(filepath.Join(p.Dir(), id), protector, p.Code, string(code), name, id)
 }
 
 // Grant adds an anchor to the draft of the trust list, for the authority in the subdirectory id.
@@ -108,12 +108,12 @@ func (p *Province) Grant(id string, g province.AnchorGrant) (*list.Anchor, error
 	if err != nil {
 		return nil, err
 	}
-	return p.List.AddAnchor(request, g, p.guard, p.now())
+	return p.List.AddAnchor(request, g, p.protector, p.now())
 }
 
 // PublishList signs the draft of the trust list with the first list key and sends it to the province's cluster.
 func (p *Province) PublishList(ctx context.Context, to *localnet.Cluster, days int) error {
-	if _, err := p.List.Sign(p.ListKeyFile(0), p.guard, p.now(), days); err != nil {
+	if _, err := p.List.Sign(p.ListKeyFile(0), p.protector, p.now(), days); err != nil {
 		return err
 	}
 	signed, err := p.List.ToPublish()

@@ -38,7 +38,7 @@ func (p *Province) WriteSettings(c *config.Config, nodes Section) error {
 // Install writes the bundles that are due and unpacks each one that nodes names, by the name of the bundle. A node that has no
 // configuration yet is prepared to start; a running one only gets the files.
 func (p *Province) Install(nodes map[string]*localnet.Node) error {
-	written, err := p.Pack(p.guard, time.Now(), func(name string) bool { return nodes[name] != nil })
+	written, err := p.Pack(p.protector, time.Now(), func(name string) bool { return nodes[name] != nil })
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (p *Province) PublishSettings(ctx context.Context, to *localnet.Node) error
 	if err != nil {
 		return err
 	}
-	signed, err := p.SignSettings(draft, 0, p.guard, p.now())
+	signed, err := p.SignSettings(draft, 0, p.protector, p.now())
 	if err != nil {
 		return err
 	}

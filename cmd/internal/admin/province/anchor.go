@@ -71,7 +71,7 @@ func limitCopyMaker(a *list.Anchor) {
 
 // AddAnchor certifies the credential key in an authority's request and adds an anchor for it to the draft. It also adds the province's
 // CA if that is missing. Unless Force is set, a type that the national list does not grant is rejected with OverClaim.
-func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard, now trust.Time) (*list.Anchor, error) {
+func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, protector keyfile.Protector, now trust.Time) (*list.Anchor, error) {
 	r, _, err := authority.ReadRequest(request)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, guard keyfile.Guard
 		return nil, err
 	}
 	since := cmp.Or(g.Since, now)
-	der, err := l.enrollment.issueCertificate(r, g.Roles, guard, min(now, since), now)
+	der, err := l.enrollment.issueCertificate(r, g.Roles, protector, min(now, since), now)
 	if err != nil {
 		return nil, err
 	}

@@ -42,11 +42,11 @@ func (e *Enrollment) loadCA() error {
 }
 
 // nodesCA opens the CA that certifies the province's nodes to other provinces. If the national list names its key, it needs no root.
-func (e *Enrollment) nodesCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority, error) {
+func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
 	if e.ca == nil && e.Entry().CAKey == nil {
 		return nil, errors.New("the root of the province's CA is no longer in the national list; have the coordinator admit request.json again")
 	}
-	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), guard)
+	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), protector)
 	if err != nil {
 		return nil, err
 	}

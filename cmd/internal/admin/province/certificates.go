@@ -30,21 +30,21 @@ const (
 
 // An issuer issues the certificates of nodes and mirrors. It opens a CA only when it needs it, because the CA's key may be offline.
 type issuer struct {
-	p     *Province
-	guard keyfile.Guard
-	now   time.Time
+	p         *Province
+	protector keyfile.Protector
+	now       time.Time
 
 	cluster, https      func() (*clustertls.Authority, error)
 	private, federation func() (*tlcpcert.Authority, error)
 }
 
-func (p *Province) issuer(guard keyfile.Guard, now time.Time) *issuer {
+func (p *Province) issuer(protector keyfile.Protector, now time.Time) *issuer {
 	return &issuer{
-		p: p, guard: guard, now: now,
-		cluster:    sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(clusterCA, guard) }),
-		https:      sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, guard) }),
-		private:    sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.TLCP().privateCA(guard, now) }),
-		federation: sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.nodesCA(guard, now) }),
+		p: p, protector: protector, now: now,
+		cluster:    sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(clusterCA, protector) }),
+		https:      sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, protector) }),
+		private:    sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.TLCP().privateCA(protector, now) }),
+		federation: sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.nodesCA(protector, now) }),
 	}
 }
 
@@ -59,7 +59,7 @@ func (c *issuer) createCAs() error {
 			return err
 		}
 		*open = func() (*clustertls.Authority, error) { return ca, nil }
-		if err := keyfile.SaveECDSA(c.p.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.guard); err != nil {
+		if err := keyfile.SaveECDSA(c.p.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector); err != nil {
 			return fmt.Errorf("%s is missing; bring it back, or remove keys/%[1]s too for a new CA: %w", file, err)
 		}
 		return keydir.Write(c.p.path(file), ca.PEM())
@@ -71,12 +71,12 @@ func (c *issuer) createCAs() error {
 	return err
 }
 
-func (p *Province) openCA(file string, guard keyfile.Guard) (*clustertls.Authority, error) {
+func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls.Authority, error) {
 	certificates, err := keydir.Parse(p.path(file), clustertls.Parse)
 	if err != nil {
 		return nil, fmt.Errorf("opening the CA of the cluster: %w", err)
 	}
-	key, err := keyfile.LoadECDSA(p.path("keys/"+file), guard)
+	key, err := keyfile.LoadECDSA(p.path("keys/"+file), protector)
 	if err != nil {
 		return nil, err
 	}
@@ -90,12 +90,12 @@ func (p *Province) openCA(file string, guard keyfile.Guard) (*clustertls.Authori
 
 // Renew issues new certificates for the keys of all nodes and mirrors. It leaves those of outside CAs alone. hosts are further names of
 // the nodes' HTTP interface from now on. A CA whose certificate and key were removed is created anew. Call Pack afterwards.
-func (p *Province) Renew(guard keyfile.Guard, now time.Time, hosts ...string) error {
+func (p *Province) Renew(protector keyfile.Protector, now time.Time, hosts ...string) error {
 	all, err := p.machines()
-	if err = cmp.Or(err, checkNames(hosts), p.checkGuard(guard)); err != nil {
+	if err = cmp.Or(err, checkNames(hosts), p.checkProtector(protector)); err != nil {
 		return err
 	}
-	c := p.issuer(guard, now)
+	c := p.issuer(protector, now)
 	if err := c.createCAs(); err != nil {
 		return err
 	}
@@ -139,9 +139,9 @@ func (c *issuer) certifyMember(m machine, renew bool) error {
 	}
 	var key *ecdsa.PrivateKey
 	if keydir.Exists(keyFile) {
-		key, err = keyfile.LoadECDSA(keyFile, c.guard)
+		key, err = keyfile.LoadECDSA(keyFile, c.protector)
 	} else if key, err = newKeyFor(file); err == nil {
-		err = keyfile.SaveECDSA(keyFile, keyclient.RoleSecret, key, c.guard)
+		err = keyfile.SaveECDSA(keyFile, keyclient.RoleSecret, key, c.protector)
 	}
 	if err != nil {
 		return err
@@ -189,7 +189,7 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 
 // newHTTPSKey stores a new key as a keyfile.Secret, the form that a key from a licensed CA has too.
 func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.PublicKey, error) {
-	guard, err := c.p.guardOf(m.owner(), c.guard)
+	protector, err := c.p.protectorOf(m.owner(), c.protector)
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +201,7 @@ func (c *issuer) newHTTPSKey(m machine, certificate, file string) (*ecdsa.Public
 	if err != nil {
 		return nil, err
 	}
-	encrypted, err := guard.Encrypt(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	encrypted, err := protector.Encrypt(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 	if err != nil {
 		return nil, err
 	}
@@ -247,9 +247,9 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 	if whole { // the keys may have a passphrase of their own
 		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{Sign: old.Sign.SM2Key(), Encrypt: old.Encrypt.SM2Key()}, c.now)
 	}
-	guard, err := c.p.guardOf(m.owner(), c.guard)
+	protector, err := c.p.protectorOf(m.owner(), c.protector)
 	if err = cmp.Or(err, keydir.Remove(paths.Certificate)); err != nil { // as in newKeyFor
 		return err
 	}
-	return writePair(c.p.dir, ca, paths.Certificate, subject, guard, c.now)
+	return writePair(c.p.dir, ca, paths.Certificate, subject, protector, c.now)
 }

@@ -55,7 +55,7 @@ func (p *Province) Added(where string, base int) (_ Node, ok bool, err error) {
 
 // AddNode records a node that will join the running cluster, and creates its peer key. The node gets an unused id and never bootstraps a
 // cluster. Call Pack afterwards, and Joined once the cluster has it.
-func (p *Province) AddNode(a Addresses, guard keyfile.Guard) (n Node, err error) {
+func (p *Province) AddNode(a Addresses, protector keyfile.Protector) (n Node, err error) {
 	if p.National == nil {
 		return n, ErrNoNational
 	}
@@ -64,10 +64,10 @@ func (p *Province) AddNode(a Addresses, guard keyfile.Guard) (n Node, err error)
 	if err := p.checkPlace(n); err != nil {
 		return n, err
 	}
-	if err := p.checkGuard(guard); err != nil {
+	if err := p.checkProtector(protector); err != nil {
 		return n, err
 	}
-	if n.Peer, err = p.newPeer(i, n, 0, guard); err != nil {
+	if n.Peer, err = p.newPeer(i, n, 0, protector); err != nil {
 		return n, err
 	}
 	return n, p.change(func(s *State) error {
@@ -105,7 +105,7 @@ func (p *Province) Joined(id string) error {
 
 // RemoveNode permanently removes a node from the bundles and from future lists. Its id is never reused. RemoveNode returns the digest of
 // the new request. If the request's keys are offline, the digest is zero; call it again when they are back. Call Pack afterwards.
-func (p *Province) RemoveNode(id string, guard keyfile.Guard) (request trust.Digest, err error) {
+func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request trust.Digest, err error) {
 	i, err := p.nodeIndex(id)
 	if err != nil {
 		return request, err
@@ -115,7 +115,7 @@ func (p *Province) RemoveNode(id string, guard keyfile.Guard) (request trust.Dig
 		return request, fmt.Errorf("removing %s: it is the only node that is left", id)
 	}
 	n.Gone, n.NextPeer, n.Joining = true, "", false
-	r, err := p.savePeer(i, n, "", guard)
+	r, err := p.savePeer(i, n, "", protector)
 	if err != nil {
 		return request, err
 	}
@@ -124,7 +124,7 @@ func (p *Province) RemoveNode(id string, guard keyfile.Guard) (request trust.Dig
 
 // MoveNode gives a node the Host, Listen and ClusterHost of to, and its ports unless those are zero. It returns the node and the digest of
 // the new request, which is zero if the request's keys are offline. Call Pack afterwards.
-func (p *Province) MoveNode(id string, to Addresses, guard keyfile.Guard) (n Node, request trust.Digest, err error) {
+func (p *Province) MoveNode(id string, to Addresses, protector keyfile.Protector) (n Node, request trust.Digest, err error) {
 	i, err := p.nodeIndex(id)
 	if err != nil {
 		return n, request, err
@@ -139,7 +139,7 @@ func (p *Province) MoveNode(id string, to Addresses, guard keyfile.Guard) (n Nod
 	if err := p.checkPlace(n); err != nil {
 		return n, request, err
 	}
-	r, err := p.savePeer(i, n, "", guard)
+	r, err := p.savePeer(i, n, "", protector)
 	return n, r.Request, err
 }
 

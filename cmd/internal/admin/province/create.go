@@ -45,9 +45,9 @@ var created = []string{
 	clusterCA, HTTPSCAFile, TLCPCAFile,
 }
 
-// Create makes dir a key directory with all keys, protected by guard, and with the operator's token and profile. dir may hold unrelated
+// Create makes dir a key directory with all keys, protected by protector, and with the operator's token and profile. dir may hold unrelated
 // files. Create rejects an unknown code with trust.UnknownProvince. After an interruption it starts afresh.
-func Create(dir string, guard keyfile.Guard, o Options) (*Province, error) {
+func Create(dir string, protector keyfile.Protector, o Options) (*Province, error) {
 	s, err := o.state()
 	if err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func Create(dir string, guard keyfile.Guard, o Options) (*Province, error) {
 	if err := p.claim(); err != nil {
 		return nil, err
 	}
-	if err := p.populate(guard, o); err != nil {
+	if err := p.populate(protector, o); err != nil {
 		return nil, fmt.Errorf("creating %s: %w", dir, err)
 	}
 	return Load(dir)
@@ -132,7 +132,7 @@ func newClusterID() (d trust.Digest) {
 }
 
 // populate generates the keys and writes the files that name them.
-func (p *Province) populate(guard keyfile.Guard, o Options) error {
+func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	kinds := slices.Concat(slices.Repeat([]Kind{ListKey}, o.ListKeys), []Kind{HeadKey, ConfigKey}, nodeKinds)
 	for _, kind := range kinds {
 		p.Keys = append(p.Keys, p.nextKey(p.dir, kind, ""))
@@ -140,25 +140,25 @@ func (p *Province) populate(guard keyfile.Guard, o Options) error {
 	// Each key costs a key derivation, so they are made in parallel.
 	var g errgroup.Group
 	var ca *sm2sig.PrivateKey
-	private, issuer := make([]*sm2sig.PrivateKey, len(kinds)), p.issuer(guard, time.Now())
+	private, issuer := make([]*sm2sig.PrivateKey, len(kinds)), p.issuer(protector, time.Now())
 	for i := range p.Keys {
 		g.Go(func() (err error) {
-			private[i], err = p.Keys[i].generate(p.dir, guard)
+			private[i], err = p.Keys[i].generate(p.dir, protector)
 			return err
 		})
 	}
 	g.Go(func() (err error) {
-		ca, err = keydir.NewKey(p.path(caKey), keyclient.RoleCA, guard)
+		ca, err = keydir.NewKey(p.path(caKey), keyclient.RoleCA, protector)
 		return err
 	})
-	g.Go(func() error { return p.newAuditor(guard) })
+	g.Go(func() error { return p.newAuditor(protector) })
 	g.Go(issuer.createCAs)
 	if err := g.Wait(); err != nil {
 		return err
 	}
 	for i := range p.Nodes {
 		g.Go(func() (err error) {
-			p.Nodes[i].Peer, err = p.newPeer(i, p.Nodes[i], 0, guard)
+			p.Nodes[i].Peer, err = p.newPeer(i, p.Nodes[i], 0, protector)
 			return err
 		})
 	}
@@ -168,7 +168,7 @@ func (p *Province) populate(guard keyfile.Guard, o Options) error {
 	err := errors.Join(
 		p.writeFirstRequest(o.ListThreshold, private[:o.ListKeys], private[o.ListKeys], ca),
 		p.writeAuditKeys(""),
-		p.writeFirstProfile(guard),
+		p.writeFirstProfile(protector),
 		keydir.Write(p.path(SettingsFile), firstSettings(p.Nodes[0].ID, o.Allow)),
 		keydir.WriteJSON(p.path(draftFile), p.firstDraft()),
 		keydir.WriteJSON(p.path(foundingFile), &p.State),

@@ -133,12 +133,12 @@ func (p *Province) Profile(name, token string) (*profile.Profile, error) {
 }
 
 // writeFirstProfile creates the operator's token. With a key server, the profile has it only in wrapped form.
-func (p *Province) writeFirstProfile(guard keyfile.Guard) error {
+func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 	const name = "operator"
 	token, err := access.Add(p.TokensFile(), access.Principal{Name: name, Role: access.RoleOperator})
-	if err == nil && guard.KeyServer != nil {
+	if err == nil && protector.KeyServer != nil {
 		var wrapped []byte
-		wrapped, err = guard.Encrypt(p.path(profile.File), []byte(token))
+		wrapped, err = protector.Encrypt(p.path(profile.File), []byte(token))
 		token = string(wrapped)
 	}
 	if err != nil {

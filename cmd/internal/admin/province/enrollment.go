@@ -140,7 +140,7 @@ var errKeyOffline = errors.New("bring it back for this command")
 
 // signRequest signs r with all its keys, and writes it. If a key is missing, it changes nothing and
 // returns errKeyOffline.
-func (e *Enrollment) signRequest(r Request, guard keyfile.Guard) error {
+func (e *Enrollment) signRequest(r Request, protector keyfile.Protector) error {
 	held := map[trust.KeyID]*sm2sig.PrivateKey{}
 	for _, pattern := range []string{"list-*.pem", "head*.pem", "ca.pem"} {
 		paths, err := filepath.Glob(filepath.Join(e.dir, "keys", pattern))
@@ -148,7 +148,7 @@ func (e *Enrollment) signRequest(r Request, guard keyfile.Guard) error {
 			return err
 		}
 		for _, path := range paths {
-			key, err := keyfile.LoadSM2(path, guard)
+			key, err := keyfile.LoadSM2(path, protector)
 			if err != nil {
 				return err
 			}
@@ -203,8 +203,8 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 
 // issueCertificate issues an authority's end-entity certificate under the province's CA. Its lifetime counts from now, even if
 // it starts earlier.
-func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, guard keyfile.Guard, from, now trust.Time) ([]byte, error) {
-	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), guard)
+func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, protector keyfile.Protector, from, now trust.Time) ([]byte, error) {
+	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), protector)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ func FuzzReadRequest(f *testing.F) {
 		f.Fatal(err)
 	}
 	dir := filepath.Join(f.TempDir(), "310000")
-	if _, err := province.Create(dir, guard, province.Options{Code: shanghai, Nodes: nodes}); err != nil {
+	if _, err := province.Create(dir, protector, province.Options{Code: shanghai, Nodes: nodes}); err != nil {
 		f.Fatal(err)
 	}
 	raw, err := os.ReadFile(filepath.Join(dir, province.RequestFile))

@@ -33,14 +33,14 @@ import (
 func TestCertificatesByGmSSLsRules(t *testing.T) {
 	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 1))}, licence)
 	w.join()
-	trusttest.Must(0, w.province.SetTLCP(province.Connections(), []string{"front.example"}, guard, now.Std()))
+	trusttest.Must(0, w.province.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
 	w.install()
-	trusttest.Must(login.Create(filepath.Join(w.dir, "wang.pem"), "王芳", 365, guard))
+	trusttest.Must(login.Create(filepath.Join(w.dir, "wang.pem"), "王芳", 365, protector))
 	const longName = "上海市浦东新区城市管理行政执法局陆家嘴金融贸易区执法大队"
-	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), guard, coordinator.Options{Operator: longName, Since: now - 20*365*86400}, now))
-	trusttest.Must(authority.Create(filepath.Join(w.dir, "a"), guard, shanghai, police, longName, "a"))
+	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), protector, coordinator.Options{Operator: longName, Since: now - 20*365*86400}, now))
+	trusttest.Must(authority.Create(filepath.Join(w.dir, "a"), protector, shanghai, police, longName, "a"))
 	request := trusttest.Must(os.ReadFile(filepath.Join(w.dir, "a", authority.RequestFile)))
-	trusttest.Must(w.province.List.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, guard, now))
+	trusttest.Must(w.province.List.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, protector, now))
 
 	files := map[string][]*certs.Certificate{}
 	for _, a := range list.Evaluate(w.sign(1, now), w.province.Entry(), w.province.National.Roots).Anchors {

@@ -34,7 +34,7 @@ type KeyChanged struct {
 
 // ChangeKeys writes a new request for the coordinator with the changed keys and the current peers. Every key in the request signs it.
 // An empty change updates only the peers. Key files are never removed.
-func (p *Province) ChangeKeys(c KeyChange, guard keyfile.Guard) (*KeyChanged, error) {
+func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyChanged, error) {
 	done := &KeyChanged{Request: filepath.Join(p.dir, RequestFile)}
 	r := p.Request
 	if err := p.describeNodes(&r, p.dir); err != nil {
@@ -67,7 +67,7 @@ func (p *Province) ChangeKeys(c KeyChange, guard keyfile.Guard) (*KeyChanged, er
 		return nil, err
 	}
 	if c.Add { // the State names the key before the request does
-		added, private, err := p.addKey(Kind(c.Role), "", guard)
+		added, private, err := p.addKey(Kind(c.Role), "", protector)
 		if err != nil {
 			return nil, err
 		}
@@ -78,7 +78,7 @@ func (p *Province) ChangeKeys(c KeyChange, guard keyfile.Guard) (*KeyChanged, er
 		*keys = append(*keys, key)
 		done.File, done.ID = p.path(added.File), added.ID
 	}
-	if err := p.signRequest(r, guard); err != nil {
+	if err := p.signRequest(r, protector); err != nil {
 		return nil, err
 	}
 	done.Digest = p.Digest

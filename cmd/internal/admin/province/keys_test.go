@@ -45,13 +45,13 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	if err := os.Chmod(key, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.province.RotatePeer("310000-1", guard); err == nil {
+	if _, err := w.province.RotatePeer("310000-1", protector); err == nil {
 		t.Fatal("RotatePeer with a list key that others can read = nil, want an error")
 	}
 	if err := os.Chmod(key, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r, err := w.province.RotatePeer("310000-1", guard)
+	r, err := w.province.RotatePeer("310000-1", protector)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,14 +64,14 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	if err := os.Rename(key, filepath.Join(t.TempDir(), "list-2.pem")); err != nil {
 		t.Fatal(err)
 	}
-	if r, err = w.province.RotatePeer("310000-2", guard); err != nil || !r.Request.IsZero() {
+	if r, err = w.province.RotatePeer("310000-2", protector); err != nil || !r.Request.IsZero() {
 		t.Errorf("RotatePeer without a list key = request %s, %v, want none and no error", r.Request, err)
 	}
 }
 
 func (w *world) change(c province.KeyChange) {
 	w.t.Helper()
-	if _, err := w.province.ChangeKeys(c, guard); err != nil {
+	if _, err := w.province.ChangeKeys(c, protector); err != nil {
 		w.t.Fatal(err)
 	}
 }

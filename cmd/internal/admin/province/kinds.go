@@ -95,16 +95,16 @@ func (s *State) nextKey(dir string, kind Kind, mirror string) Key {
 }
 
 // generate creates the file of k and completes k. It returns no private key for a subject key.
-func (k *Key) generate(dir string, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func (k *Key) generate(dir string, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	path := filepath.Join(dir, k.File)
 	if k.Kind == SubjectKey {
-		key, err := keyfile.NewSubjectKey(path, guard)
+		key, err := keyfile.NewSubjectKey(path, protector)
 		if err == nil {
 			k.ID = trust.KeyID(key.Digest())
 		}
 		return nil, err
 	}
-	key, err := keydir.NewKey(path, heldAs[k.Kind], guard)
+	key, err := keydir.NewKey(path, heldAs[k.Kind], protector)
 	if err == nil {
 		k.Public, k.ID = key.Public(), key.Public().ID()
 	}
@@ -112,29 +112,29 @@ func (k *Key) generate(dir string, guard keyfile.Guard) (*sm2sig.PrivateKey, err
 }
 
 // addKey generates and records the next key of a kind. It fails for a wrong passphrase.
-func (p *Province) addKey(kind Kind, mirror string, guard keyfile.Guard) (k Key, private *sm2sig.PrivateKey, err error) {
-	if err := p.checkGuard(guard); err != nil {
+func (p *Province) addKey(kind Kind, mirror string, protector keyfile.Protector) (k Key, private *sm2sig.PrivateKey, err error) {
+	if err := p.checkProtector(protector); err != nil {
 		return k, nil, err
 	}
-	if guard, err = p.guardOf(mirror, guard); err != nil {
+	if protector, err = p.protectorOf(mirror, protector); err != nil {
 		return k, nil, err
 	}
 	k = p.nextKey(p.dir, kind, mirror)
 	err = p.change(func(s *State) (err error) {
-		private, err = k.generate(p.dir, guard)
+		private, err = k.generate(p.dir, protector)
 		s.Keys = append(s.Keys, k)
 		return err
 	})
 	return k, private, err
 }
 
-// checkGuard detects a wrong passphrase before it protects a new key. It tries the province's newest key that is not offline.
-func (p *Province) checkGuard(guard keyfile.Guard) (err error) {
+// checkProtector detects a wrong passphrase before it protects a new key. It tries the province's newest key that is not offline.
+func (p *Province) checkProtector(protector keyfile.Protector) (err error) {
 	for _, k := range slices.Backward(p.Keys) {
 		if k.Public == nil || k.Mirror != "" {
 			continue
 		}
-		if _, err = keyfile.LoadSM2(p.path(k.File), guard); !errors.Is(err, fs.ErrNotExist) {
+		if _, err = keyfile.LoadSM2(p.path(k.File), protector); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 	}
@@ -143,7 +143,7 @@ func (p *Province) checkGuard(guard keyfile.Guard) (err error) {
 
 // Rotate generates the next key of a kind for the province, or for one of its mirrors. It enters an operator, subject or encryption key
 // in the draft of the trust list. List and head keys change with ChangeKeys. Call Pack afterwards.
-func (p *Province) Rotate(kind Kind, mirror string, guard keyfile.Guard, now trust.Time) (k Key, err error) {
+func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector, now trust.Time) (k Key, err error) {
 	draft := p.List.Draft.clone()
 	switch {
 	case mirror != "" && p.newest(kind, mirror).File == "":
@@ -151,7 +151,7 @@ func (p *Province) Rotate(kind Kind, mirror string, guard keyfile.Guard, now tru
 	case kind == SubjectKey && len(draft.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys:
 		return k, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys", list.MaxEarlierSubjectKeys)
 	}
-	if k, _, err = p.addKey(kind, mirror, guard); err != nil {
+	if k, _, err = p.addKey(kind, mirror, protector); err != nil {
 		return k, err
 	}
 	switch kind {
@@ -239,8 +239,8 @@ func readerTexts(readers ...*sm2sig.PublicKey) (texts []string) {
 	return texts
 }
 
-func (p *Province) newAuditor(guard keyfile.Guard) error {
-	key, err := keydir.NewKey(p.path(AuditorKey), keyclient.RoleAuditReader, guard)
+func (p *Province) newAuditor(protector keyfile.Protector) error {
+	key, err := keydir.NewKey(p.path(AuditorKey), keyclient.RoleAuditReader, protector)
 	if err == nil {
 		p.AuditReaders = readerTexts(key.Public())
 	}
@@ -264,8 +264,8 @@ func (p *Province) writeAuditKeys(mirror string) error {
 }
 
 // ConfigKey opens the key that signs the province settings and the bundles.
-func (p *Province) ConfigKey(guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
-	return keyfile.LoadSM2(p.path(p.newest(ConfigKey, "").File), guard)
+func (p *Province) ConfigKey(protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
+	return keyfile.LoadSM2(p.path(p.newest(ConfigKey, "").File), protector)
 }
 
 // ConfigPublic returns the public half of ConfigKey, which the nodes pin.

@@ -49,7 +49,7 @@ var reserved = regexp.MustCompile(`^(` + allNodes + `|(node|[0-9]{6})-[0-9]+)$`)
 
 // PutMirror admits a mirror in the draft, with its own token and keys, or gives an admitted one the Region, Address and SubjectKeys of who.
 // The default region is the province. Call Pack afterwards.
-func (p *Province) PutMirror(who access.Principal, guard keyfile.Guard) (access.Principal, error) {
+func (p *Province) PutMirror(who access.Principal, protector keyfile.Protector) (access.Principal, error) {
 	who.Role, who.Machine = access.RoleMirror, true
 	who.Region, who.Address = cmp.Or(who.Region, string(p.Code)), strings.TrimRight(who.Address, "/")
 	if err := p.checkMirror(who); err != nil {
@@ -63,12 +63,12 @@ func (p *Province) PutMirror(who access.Principal, guard keyfile.Guard) (access.
 			m.Region, m.Address, m.SubjectKeys = who.Region, who.Address, who.SubjectKeys
 		})
 	}
-	if err := p.checkGuard(guard); err != nil {
+	if err := p.checkProtector(protector); err != nil {
 		return who, err
 	}
 	// The entry in the draft is written last. Until then a repetition starts afresh.
 	return who, access.AddAll(p.TokensFile(), []access.Principal{who}, func(_ access.Principal, token string) error {
-		return p.createMirror(who.Name, token, guard)
+		return p.createMirror(who.Name, token, protector)
 	})
 }
 
@@ -89,14 +89,14 @@ func (p *Province) checkMirror(who access.Principal) error {
 }
 
 // createMirror creates the files of a mirror. Nothing that a removed mirror of that name knew is used again, but its public audit keys stay.
-func (p *Province) createMirror(name, token string, guard keyfile.Guard) error {
+func (p *Province) createMirror(name, token string, protector keyfile.Protector) error {
 	if err := os.MkdirAll(p.path(ownFile(name, "")), 0o700); err != nil {
 		return err
 	}
 	if err := p.removeMirrorFiles(name); err != nil {
 		return err
 	}
-	own, err := p.newMirrorGuard(name, guard)
+	own, err := p.newMirrorProtector(name, protector)
 	if err != nil {
 		return err
 	}
@@ -121,26 +121,26 @@ func (p *Province) createMirror(name, token string, guard keyfile.Guard) error {
 	return cmp.Or(p.writeAuditKeys(name), keydir.Write(file, encrypted))
 }
 
-// newMirrorGuard gives a mirror a random passphrase, which guard protects.
-func (p *Province) newMirrorGuard(name string, guard keyfile.Guard) (keyfile.Guard, error) {
+// newMirrorProtector gives a mirror a random passphrase, which protector protects.
+func (p *Province) newMirrorProtector(name string, protector keyfile.Protector) (keyfile.Protector, error) {
 	random, file := make([]byte, 16), p.path(ownFile(name, keydir.OwnPassphrase))
 	_, _ = rand.Read(random) // never fails
-	own := keyfile.Guard{Passphrase: hex.AppendEncode(nil, random), Rounds: bundle.Rounds}
-	encrypted, err := guard.EncryptOffline(file, own.Passphrase)
+	own := keyfile.Protector{Passphrase: hex.AppendEncode(nil, random), Rounds: bundle.Rounds}
+	encrypted, err := protector.EncryptOffline(file, own.Passphrase)
 	if err != nil {
 		return own, err
 	}
 	return own, keydir.Write(file, encrypted)
 }
 
-// guardOf returns what protects the files of a mirror, or else guard. A mirror stands outside the province's machine room, so it shares
+// protectorOf returns what protects the files of a mirror, or else protector. A mirror stands outside the province's machine room, so it shares
 // neither a passphrase nor a key server with the nodes.
-func (p *Province) guardOf(mirror string, guard keyfile.Guard) (keyfile.Guard, error) {
+func (p *Province) protectorOf(mirror string, protector keyfile.Protector) (keyfile.Protector, error) {
 	if mirror == "" {
-		return guard, nil
+		return protector, nil
 	}
-	passphrase, err := keyfile.LoadSecret(p.path(ownFile(mirror, keydir.OwnPassphrase)), guard)
-	return keyfile.Guard{Passphrase: passphrase, Rounds: bundle.Rounds}, err
+	passphrase, err := keyfile.LoadSecret(p.path(ownFile(mirror, keydir.OwnPassphrase)), protector)
+	return keyfile.Protector{Passphrase: passphrase, Rounds: bundle.Rounds}, err
 }
 
 // RemoveMirror takes a mirror out of the draft, and removes its bundle, token and keys.

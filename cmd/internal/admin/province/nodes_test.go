@@ -61,7 +61,7 @@ func TestRepin(t *testing.T) {
 }
 
 func (w *world) addNode(host string) province.Node {
-	return trusttest.Must(w.province.AddNode(trusttest.Must(w.province.NextAddresses(host, 0)), guard))
+	return trusttest.Must(w.province.AddNode(trusttest.Must(w.province.NextAddresses(host, 0)), protector))
 }
 
 // Repeating the command that adds a node finds that node. Only on loopback does it add another, once the first has joined.
@@ -95,7 +95,7 @@ func TestRemoveNode(t *testing.T) {
 	if _, err := p.RemoveNode(gone.ID, keyfile.Under("another")); err == nil || p.State.Nodes[1].Gone {
 		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change", err, p.State.Nodes[1].Gone)
 	}
-	request, err := p.RemoveNode(gone.ID, guard)
+	request, err := p.RemoveNode(gone.ID, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestRemoveNode(t *testing.T) {
 	if l := w.sign(1, now); names(l.Peers) || len(l.Peers) != 2 {
 		t.Errorf("the next trust list names %v, want the two that are left", l.Peers)
 	}
-	if _, err := p.RotatePeer(gone.ID, guard); err == nil {
+	if _, err := p.RotatePeer(gone.ID, protector); err == nil {
 		t.Error("RotatePeer() of the node that is gone = nil, want an error")
 	}
 	if written := w.install(); !slices.Equal(written, []string{configs[0], configs[2]}) || keydir.Exists(p.BundleFile("node-2")) {
@@ -123,14 +123,14 @@ func TestRemoveNode(t *testing.T) {
 	}
 
 	// Its addresses are free, its id is not.
-	if _, err := p.AddNode(gone.Addresses, guard); err != nil {
+	if _, err := p.AddNode(gone.Addresses, protector); err != nil {
 		t.Errorf("AddNode() at the addresses of the node that is gone = %v, want nil", err)
 	}
 	if added := p.State.Nodes[3]; added.ID == gone.ID {
 		t.Errorf("the node that was added has the id %s of the one that is gone", added.ID)
 	}
 	for i, test := range []struct{ id, want string }{{p.State.Nodes[0].ID, ""}, {p.State.Nodes[2].ID, ""}, {p.State.Nodes[3].ID, "only node"}, {"310000-9", "no node"}} {
-		_, err := p.RemoveNode(test.id, guard)
+		_, err := p.RemoveNode(test.id, protector)
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%d: RemoveNode(%s) = %v, want an error with %q", i, test.id, err, test.want)
 		}
@@ -164,12 +164,12 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	w.addNode("")
 	files = append(files, w.configFile("node-4"))
 	same("after one was added", one, two, three, four)
-	if _, err := p.RemoveNode("310000-2", guard); err != nil {
+	if _, err := p.RemoveNode("310000-2", protector); err != nil {
 		t.Fatal(err)
 	}
 	files = slices.Delete(files, 1, 2)
 	same("after one was removed", one, three, four)
-	if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.9.0.1", Listen: "192.168.0.1"}, guard); err != nil {
+	if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.9.0.1", Listen: "192.168.0.1"}, protector); err != nil {
 		t.Fatal(err)
 	}
 	same("after one moved", "310000-1 10.9.0.1:7101", three, four)
@@ -187,7 +187,7 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}
 	for _, host := range []string{"0.0.0.0", "[::1]", "10.0.0.1:7000"} {
-		if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: host}, guard); err == nil {
+		if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: host}, protector); err == nil {
 			t.Errorf("MoveNode(%s) = nil, want an error", host)
 		}
 		if _, err := province.Layout([]string{host}, 7100, 1); err == nil {
@@ -206,10 +206,10 @@ func TestAllowListFollowsNodes(t *testing.T) {
 	if n := w.addNode("10.44.0.5"); n.Member() != "10.44.0.5:7100" {
 		t.Errorf("the new node is at %s, want the same port as on the other machines", n.Member())
 	}
-	if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.55.0.1"}, guard); err != nil {
+	if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.55.0.1"}, protector); err != nil {
 		t.Fatal(err)
 	}
-	trusttest.Must(p.RemoveNode("310000-2", guard))
+	trusttest.Must(p.RemoveNode("310000-2", protector))
 	want := []string{"127.0.0.0/8", "::1/128", "10.55.0.1/32", "2001:db8::4/128", "10.44.0.5/32", "10.9.0.0/16"}
 	if got := trusttest.Must(config.ParseShared([]byte(trusttest.Must(p.SharedSettings())))).API.Allow; !slices.Equal(got, want) {
 		t.Errorf("api.allow = %q, want %q", got, want)

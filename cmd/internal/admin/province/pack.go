@@ -84,7 +84,7 @@ type Packed struct {
 
 // Pack issues the missing certificates, and writes the bundles that are missing or out of date. It also writes those that again selects by
 // name; again may be nil. It fails with ErrNoNational before ImportNational.
-func (p *Province) Pack(guard keyfile.Guard, now time.Time, again func(name string) bool) ([]Packed, error) {
+func (p *Province) Pack(protector keyfile.Protector, now time.Time, again func(name string) bool) ([]Packed, error) {
 	pinned, err := p.pinned()
 	if err != nil {
 		return nil, err
@@ -97,14 +97,14 @@ func (p *Province) Pack(guard keyfile.Guard, now time.Time, again func(name stri
 	if err != nil {
 		return nil, err
 	}
-	signers, err := p.openConfigKeys(guard) // first, because it detects a wrong passphrase
+	signers, err := p.openConfigKeys(protector) // first, because it detects a wrong passphrase
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(p.issuer(guard, now).certifyAll(machines, false), p.updateProfile(&p.State)); err != nil {
+	if err := cmp.Or(p.issuer(protector, now).certifyAll(machines, false), p.updateProfile(&p.State)); err != nil {
 		return nil, err
 	}
-	signed, err := p.SignedSettings(guard)
+	signed, err := p.SignedSettings(protector)
 	if err != nil {
 		return nil, err
 	}
@@ -118,12 +118,12 @@ func (p *Province) Pack(guard keyfile.Guard, now time.Time, again func(name stri
 			due = append(due, c)
 		}
 	}
-	return p.writeBundles(due, guard, signers, now)
+	return p.writeBundles(due, protector, signers, now)
 }
 
-func (p *Province) openConfigKeys(guard keyfile.Guard) (keys []*sm2sig.PrivateKey, _ error) {
+func (p *Province) openConfigKeys(protector keyfile.Protector) (keys []*sm2sig.PrivateKey, _ error) {
 	for _, file := range p.configKeys() {
-		key, err := keyfile.LoadSM2(file, guard)
+		key, err := keyfile.LoadSM2(file, protector)
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func (p *Province) openConfigKeys(guard keyfile.Guard) (keys []*sm2sig.PrivateKe
 	return keys, nil
 }
 
-func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []*sm2sig.PrivateKey, now time.Time) ([]Packed, error) {
+func (p *Province) writeBundles(due []*contents, protector keyfile.Protector, signers []*sm2sig.PrivateKey, now time.Time) ([]Packed, error) {
 	if len(due) == 0 {
 		return []Packed{}, nil
 	}
@@ -145,11 +145,11 @@ func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []
 		return nil, err
 	}
 	var g errgroup.Group
-	nodes, written := bundle.NewEncrypter(guard, p.ClusterID), make([]Packed, len(due))
+	nodes, written := bundle.NewEncrypter(protector, p.ClusterID), make([]Packed, len(due))
 	for i, c := range due {
 		g.Go(func() (err error) {
 			encrypter := nodes
-			own, err := p.guardOf(c.owner(), guard)
+			own, err := p.protectorOf(c.owner(), protector)
 			if c.mirror != nil {
 				encrypter = bundle.MirrorEncrypter(own)
 			}
@@ -172,16 +172,16 @@ func (p *Province) writeBundles(due []*contents, guard keyfile.Guard, signers []
 }
 
 // encrypt replaces the secrets of c. It takes from the old bundle what was converted from the same encrypted file, which saves a key derivation.
-func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, guard keyfile.Guard) (err error) {
+func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, protector keyfile.Protector) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.sources)) {
 		content := c.Files[name]
 		origin, encrypted := bundle.File{Name: name, Digest: sm3.Sum(content)}, keyfile.ProtectionOf(content) == keyfile.ByPassphrase
 		switch {
 		case !bundle.IsSecret(name, content):
 			continue
-		case encrypted && guard.KeyServer != nil && p.Placement.PassphraseFile != "" && strings.HasPrefix(name, "tlcp-api-"):
+		case encrypted && protector.KeyServer != nil && p.Placement.PassphraseFile != "" && strings.HasPrefix(name, "tlcp-api-"):
 			continue // the operator wants clients to connect while the key server is down
-		case encrypted && guard.KeyServer == nil && c.old != nil && slices.Contains(c.old.Origins, origin):
+		case encrypted && protector.KeyServer == nil && c.old != nil && slices.Contains(c.old.Origins, origin):
 			c.Files[name] = c.old.Files[name]
 		default:
 			if c.Files[name], err = encrypter.Encrypt(p.path(c.sources[name]), content); err != nil {
@@ -230,18 +230,18 @@ func (p *Province) BundleName(nameOrID string) (name string, mirror bool, err er
 }
 
 // Passphrase returns the passphrase of a mirror's bundle, or else of the nodes' bundles.
-func (p *Province) Passphrase(mirror string, guard keyfile.Guard) (string, error) {
+func (p *Province) Passphrase(mirror string, protector keyfile.Protector) (string, error) {
 	if mirror != "" {
-		own, err := p.guardOf(mirror, guard)
+		own, err := p.protectorOf(mirror, protector)
 		return string(own.Passphrase), err
 	}
-	if guard.KeyServer != nil {
+	if protector.KeyServer != nil {
 		return "", errors.New("nodes with a key server need no passphrase")
 	}
-	if err := p.checkGuard(guard); err != nil {
+	if err := p.checkProtector(protector); err != nil {
 		return "", err
 	}
-	return bundle.Passphrase(guard.Passphrase, p.ClusterID)
+	return bundle.Passphrase(protector.Passphrase, p.ClusterID)
 }
 
 // UnusedSettings returns the sections of SettingsFile that name no node and no mirror.

@@ -45,7 +45,7 @@ func TestContentOfABundle(t *testing.T) {
 	w.write(province.SettingsFile, "\ufeffnodes:\r\n  all: {log: {level: warn}}\r\n  310000-2:\r\n    log: {level: debug}\r\n  typo: {}\r\n"+
 		"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n")
 	trusttest.Must(w.province.ImportNational(w.signed()))
-	if _, err := w.province.Pack(guard, time.Now(), nil); err == nil || !strings.Contains(err.Error(), "store-1.token") {
+	if _, err := w.province.Pack(protector, time.Now(), nil); err == nil || !strings.Contains(err.Error(), "store-1.token") {
 		t.Errorf("Pack() without the store's token = %v, want its file named", err)
 	}
 	const token = "the-token-of-the-store"
@@ -56,7 +56,7 @@ func TestContentOfABundle(t *testing.T) {
 	cfg := w.installed("node-1")
 	w.wantFiles("node-1", "audit-1.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem head-1.pem https-key.pem https.pem manifest.json "+
 		"national.json node.yaml operator-1.pem peer.pem secret-1.pem settings.json storage-1.pem store-1.token subject-1.pem")
-	if got, err := keyfile.LoadSecret(cfg.Path("store-1.token"), keyfile.Guard{Passphrase: cfg.Keys.Passphrase}); string(got) != token {
+	if got, err := keyfile.LoadSecret(cfg.Path("store-1.token"), keyfile.Protector{Passphrase: cfg.Keys.Passphrase}); string(got) != token {
 		t.Errorf("the store's token = %q, %v, want %q", got, err, token)
 	}
 	if second := w.installed("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
@@ -65,7 +65,7 @@ func TestContentOfABundle(t *testing.T) {
 	if got := w.province.UnusedSettings(); !slices.Equal(got, []string{"typo"}) {
 		t.Errorf("UnusedSettings() = %q, want typo", got)
 	}
-	cfg.Keys.Passphrase = guard.Passphrase
+	cfg.Keys.Passphrase = protector.Passphrase
 	if _, err := node.Check(cfg); err == nil {
 		t.Error("the keys in a bundle have the passphrase of the key directory")
 	}
@@ -79,7 +79,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		if _, err := p.Rotate(kind, "", keyfile.Under("wrong"), now); err == nil {
 			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
 		}
-		trusttest.Must(p.Rotate(kind, "", guard, now))
+		trusttest.Must(p.Rotate(kind, "", protector, now))
 	}
 	secret := p.Keys[slices.IndexFunc(p.Keys, func(k province.Key) bool { return k.Kind == province.SecretKey })]
 	if _, err := p.DroppableKind(secret.ID.Short()); err == nil || !strings.Contains(err.Error(), "secret-1.pem out of the key directory") {
@@ -95,7 +95,7 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	if !after.Keys[0].Equal(p.ConfigPublic()) || !after.SignedBy(before.Keys[0].ID()) {
 		t.Errorf("the bundle is signed by %v, want the new config key and the old one", after.Keys)
 	}
-	written := trusttest.Must(p.Pack(guard, time.Now(), func(name string) bool { return name == "node-1" }))
+	written := trusttest.Must(p.Pack(protector, time.Now(), func(name string) bool { return name == "node-1" }))
 	if len(written) != 1 || written[0].Changed || written[0].First {
 		t.Fatalf("Pack(node-1) = %+v, want that bundle alone, unchanged", written)
 	}
@@ -112,11 +112,11 @@ func TestBundleOfAMirror(t *testing.T) {
 	w.join()
 	p, who := w.province, access.Principal{Name: "pudong", Address: "https://10.31.5.1:8100/"}
 	for _, name := range []string{"node-1", "310000-4", "all", "../x"} {
-		if _, err := p.PutMirror(access.Principal{Name: name}, guard); err == nil {
+		if _, err := p.PutMirror(access.Principal{Name: name}, protector); err == nil {
 			t.Errorf("PutMirror(%s) = nil, want an error", name)
 		}
 	}
-	trusttest.Must(p.PutMirror(who, guard))
+	trusttest.Must(p.PutMirror(who, protector))
 	cfg, member := w.installed("pudong"), w.installed("node-1")
 	w.wantFiles("pudong", "audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem")
 	if !slices.Equal(cfg.Mirror.Home, p.URLs()) || !strings.HasPrefix(cfg.Mirror.Home[0], "https://") || cfg.API.Region != "310000" {
@@ -125,7 +125,7 @@ func TestBundleOfAMirror(t *testing.T) {
 	if err := mirror.Check(cfg); err != nil {
 		t.Errorf("Check() = %v", err)
 	}
-	own := keyfile.Guard{Passphrase: cfg.Keys.Passphrase}
+	own := keyfile.Protector{Passphrase: cfg.Keys.Passphrase}
 	if _, err := keyfile.LoadSM2(member.Keys.Head[0], own); err == nil {
 		t.Error("the mirror's passphrase opens a key of the nodes")
 	}
@@ -143,18 +143,18 @@ func TestBundleOfAMirror(t *testing.T) {
 
 	token := func() string {
 		cfg := w.installed("pudong")
-		return string(trusttest.Must(keyfile.LoadSecret(cfg.Mirror.TokenFile, keyfile.Guard{Passphrase: cfg.Keys.Passphrase})))
+		return string(trusttest.Must(keyfile.LoadSecret(cfg.Mirror.TokenFile, keyfile.Protector{Passphrase: cfg.Keys.Passphrase})))
 	}
 	first := token()
 	who.SubjectKeys = true
-	if got := trusttest.Must(p.PutMirror(who, guard)); !got.SubjectKeys || token() != first {
+	if got := trusttest.Must(p.PutMirror(who, protector)); !got.SubjectKeys || token() != first {
 		t.Errorf("PutMirror() again = %+v, want the change and the same token", got)
 	}
 	trusttest.Must(0, p.RemoveMirror("pudong"))
 	if err := p.RemoveMirror("pudong"); err != nil || keydir.Exists(p.BundleFile("pudong")) || len(trusttest.Must(p.Mirrors())) > 0 {
 		t.Errorf("RemoveMirror() again = %v, want no error, no bundle and no entry", err)
 	}
-	trusttest.Must(p.PutMirror(who, guard))
+	trusttest.Must(p.PutMirror(who, protector))
 	if token() == first || w.bundle("pudong").Files["storage-1.pem"] != nil {
 		t.Error("a mirror that is admitted again has the token or the storage key of the removed one")
 	}
@@ -203,19 +203,19 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 	for _, name := range []string{config.NationalFile, province.RequestFile} {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
 	}
-	if _, err := province.Create(dir, guard, o); err == nil || !strings.Contains(err.Error(), "in the way") {
+	if _, err := province.Create(dir, protector, o); err == nil || !strings.Contains(err.Error(), "in the way") {
 		t.Errorf("Create() beside another request = %v, want a refusal", err)
 	}
 	trusttest.Must(0, os.Remove(filepath.Join(dir, province.RequestFile)))
-	if _, err := province.Create(dir, keyfile.Guard{}, o); err == nil || province.Exists(dir) { // it fails at the first key
+	if _, err := province.Create(dir, keyfile.Protector{}, o); err == nil || province.Exists(dir) { // it fails at the first key
 		t.Fatalf("Create() without a passphrase = %v, want an error and no key directory", err)
 	}
 	trusttest.Must(0, os.WriteFile(filepath.Join(dir, "keys", "list-1.pem"), []byte("half"), 0o600))
-	p, err := province.Create(dir, guard, o)
+	p, err := province.Create(dir, protector, o)
 	if err != nil {
 		t.Fatalf("Create() after an interruption = %v", err)
 	}
-	if _, err := province.Create(dir, guard, o); err == nil || trusttest.Must(province.Load(dir)).Digest != p.Digest {
+	if _, err := province.Create(dir, protector, o); err == nil || trusttest.Must(province.Load(dir)).Digest != p.Digest {
 		t.Errorf("Create() in a key directory = %v, want a refusal that changes nothing", err)
 	}
 	if text := trusttest.Must(os.ReadFile(filepath.Join(dir, config.NationalFile))); string(text) != "unrelated" {

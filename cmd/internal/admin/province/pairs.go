@@ -25,17 +25,17 @@ const (
 
 // A Pair describes the certificates of a client, or of a server other than a node.
 type Pair struct {
-	File  string
-	Name  string        // common name
-	Hosts []string      // of a server; empty for a client
-	Guard keyfile.Guard // protects the pair's keys
-	// Request, if set, has the keys of an owner who keeps the private ones. Guard is then unused.
+	File      string
+	Name      string            // common name
+	Hosts     []string          // of a server; empty for a client
+	Protector keyfile.Protector // protects the pair's keys
+	// Request, if set, has the keys of an owner who keeps the private ones. Protector is then unused.
 	Request *tlcpcert.Request
 }
 
 // Issue writes a pair under the private CA. Without a request, it creates the keys beside the file unless they exist, so a
 // repetition renews the pair.
-func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths, error) {
+func (t TLCP) Issue(p Pair, protector keyfile.Protector, now time.Time) (tlcpcert.Paths, error) {
 	paths := tlcpcert.Beside(p.File, filepath.Join(t.p.dir, TLCPCAFile))
 	if p.Name == "" || p.File == "" || strings.HasPrefix(p.Name, tlcpnodes.Prefix) {
 		return paths, errors.New("a pair needs a file and a name, and the name must not be that of a node")
@@ -45,16 +45,16 @@ func (t TLCP) Issue(p Pair, guard keyfile.Guard, now time.Time) (tlcpcert.Paths,
 			return paths, err
 		}
 	}
-	if err := cmp.Or(checkNames(p.Hosts), t.p.checkGuard(guard)); err != nil {
+	if err := cmp.Or(checkNames(p.Hosts), t.p.checkProtector(protector)); err != nil {
 		return paths, err
 	}
-	ca, err := t.privateCA(guard, now)
+	ca, err := t.privateCA(protector, now)
 	if err != nil {
 		return paths, err
 	}
 	subject := tlcpcert.Subject{Name: p.Name, Hosts: p.Hosts, Client: len(p.Hosts) == 0}
 	if p.Request == nil {
-		return paths, writePair(t.p.dir, ca, p.File, subject, p.Guard, now)
+		return paths, writePair(t.p.dir, ca, p.File, subject, p.Protector, now)
 	}
 	if err := t.checkOwner(p.Name, *p.Request); err != nil {
 		return paths, err
@@ -76,11 +76,11 @@ func (t TLCP) checkOwner(name string, r tlcpcert.Request) error {
 
 // RequestPair writes the request for the pair in x.pem to x-request.pem, and returns that path. It creates the keys beside the pair
 // unless they exist. It needs no key directory.
-func RequestPair(file, name string, guard keyfile.Guard) (path string, r tlcpcert.Request, err error) {
+func RequestPair(file, name string, protector keyfile.Protector) (path string, r tlcpcert.Request, err error) {
 	if name == "" || file == "" {
 		return "", r, errors.New("a request needs a file and a name")
 	}
-	sign, encrypt, err := pairKeys(file, guard)
+	sign, encrypt, err := pairKeys(file, protector)
 	if err != nil {
 		return "", r, err
 	}
@@ -93,10 +93,10 @@ func RequestPair(file, name string, guard keyfile.Guard) (path string, r tlcpcer
 }
 
 // privateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
-func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority, error) {
+func (t TLCP) privateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
 	file, keyFile := filepath.Join(t.p.dir, TLCPCAFile), filepath.Join(t.p.dir, tlcpCAKey)
 	if !keydir.Exists(file) {
-		key, err := loadOrCreateKey(keyFile, keyclient.RoleCA, guard)
+		key, err := loadOrCreateKey(keyFile, keyclient.RoleCA, protector)
 		if err != nil {
 			return nil, err
 		}
@@ -110,7 +110,7 @@ func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority
 	if err != nil {
 		return nil, err
 	}
-	key, err := keyfile.LoadSM2(keyFile, guard)
+	key, err := keyfile.LoadSM2(keyFile, protector)
 	if err != nil {
 		return nil, err
 	}
@@ -122,8 +122,8 @@ func (t TLCP) privateCA(guard keyfile.Guard, now time.Time) (*tlcpcert.Authority
 	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", TLCPCAFile, tlcpCAKey)
 }
 
-func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, guard keyfile.Guard, now time.Time) error {
-	sign, encrypt, err := pairKeys(file, guard)
+func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, protector keyfile.Protector, now time.Time) error {
+	sign, encrypt, err := pairKeys(file, protector)
 	if err != nil {
 		return err
 	}
@@ -131,10 +131,10 @@ func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subje
 }
 
 // pairKeys opens the keys beside the file of a pair, and creates the missing ones.
-func pairKeys(file string, guard keyfile.Guard) (sign, encrypt *sm2sig.PrivateKey, err error) {
+func pairKeys(file string, protector keyfile.Protector) (sign, encrypt *sm2sig.PrivateKey, err error) {
 	paths := tlcpcert.Beside(file, "")
-	if sign, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, guard); err == nil {
-		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, guard)
+	if sign, err = loadOrCreateKey(paths.SignKey, keyclient.RoleTLCPSign, protector); err == nil {
+		encrypt, err = loadOrCreateKey(paths.EncryptKey, keyclient.RoleTLCPEncrypt, protector)
 	}
 	return sign, encrypt, err
 }
@@ -153,9 +153,9 @@ func certifyPair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Sub
 	return keydir.Write(file, text)
 }
 
-func loadOrCreateKey(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
+func loadOrCreateKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
 	if keydir.Exists(path) {
-		return keyfile.LoadSM2(path, guard)
+		return keyfile.LoadSM2(path, protector)
 	}
-	return keydir.NewKey(path, role, guard)
+	return keydir.NewKey(path, role, protector)
 }

@@ -22,7 +22,7 @@ type Rotation struct {
 
 // RotatePeer generates a new peer key for a node. New lists then name both keys at the same address. Once the other provinces have such
 // a list, call FinishPeer.
-func (p *Province) RotatePeer(node string, guard keyfile.Guard) (*Rotation, error) {
+func (p *Province) RotatePeer(node string, protector keyfile.Protector) (*Rotation, error) {
 	i, err := p.nodeIndex(node)
 	if err != nil {
 		return nil, err
@@ -35,18 +35,18 @@ func (p *Province) RotatePeer(node string, guard keyfile.Guard) (*Rotation, erro
 	if n.NextPeer != "" {
 		return nil, fmt.Errorf("rotating the peer key of %s: %s is already replacing %s; once a published list names it, run `hutong province key drop %s`", node, file, n.Peer, node)
 	}
-	if err := p.checkGuard(guard); err != nil {
+	if err := p.checkProtector(protector); err != nil {
 		return nil, err
 	}
-	if n.NextPeer, err = p.newPeer(i, n, n.PeerKeys+1, guard); err != nil {
+	if n.NextPeer, err = p.newPeer(i, n, n.PeerKeys+1, protector); err != nil {
 		return nil, err
 	}
-	return p.savePeer(i, n, file, guard)
+	return p.savePeer(i, n, file, protector)
 }
 
 // FinishPeer replaces a node's old peer key with the new one, in its bundle and in the next lists. Install that bundle before publishing
 // them. FinishPeer fails unless the last published list names the new key, because other provinces would lose the node.
-func (p *Province) FinishPeer(node string, guard keyfile.Guard) (*Rotation, error) {
+func (p *Province) FinishPeer(node string, protector keyfile.Protector) (*Rotation, error) {
 	i, err := p.nodeIndex(node)
 	if err != nil {
 		return nil, err
@@ -59,11 +59,11 @@ func (p *Province) FinishPeer(node string, guard keyfile.Guard) (*Rotation, erro
 		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first", node)
 	}
 	n.Peer, n.NextPeer, n.PeerKeys = n.NextPeer, "", n.PeerKeys+1
-	return p.savePeer(i, n, peerFile(i, n.PeerKeys), guard)
+	return p.savePeer(i, n, peerFile(i, n.PeerKeys), protector)
 }
 
 // newPeer creates the peer key of n, the i-th node, for a number of rotations. It takes over a key that an interrupted call has left.
-func (p *Province) newPeer(i int, n Node, replaced int, guard keyfile.Guard) (id string, err error) {
+func (p *Province) newPeer(i int, n Node, replaced int, protector keyfile.Protector) (id string, err error) {
 	path, open := p.path(peerFile(i, replaced)), keyfile.NewIdentity
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
@@ -71,16 +71,16 @@ func (p *Province) newPeer(i int, n Node, replaced int, guard keyfile.Guard) (id
 	if keydir.Exists(path) {
 		open = keyfile.PeerID
 	}
-	peer, err := open(path, n.ID, guard)
+	peer, err := open(path, n.ID, protector)
 	return peer.String(), err
 }
 
 // savePeer signs a request with n as the i-th node and then stores n. If a key cannot be decrypted, nothing changes.
-func (p *Province) savePeer(i int, n Node, file string, guard keyfile.Guard) (*Rotation, error) {
+func (p *Province) savePeer(i int, n Node, file string, protector keyfile.Protector) (*Rotation, error) {
 	r := &Rotation{Node: n, KeyFile: p.path(file)}
 	return r, p.change(func(s *State) (err error) {
 		s.Nodes[i] = n
-		r.Request, err = p.describe(s, guard)
+		r.Request, err = p.describe(s, protector)
 		return err
 	})
 }

@@ -42,7 +42,7 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		if c.Code() != shanghai || c.Pin() != w.province.National.Digest || c.Self().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
-		c.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase("", guard)))
+		c.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase("", protector)))
 		if opened, err := node.Check(c); !opened || err != nil {
 			t.Errorf("Check(%s) = %v, %v, want opened keys", path, opened, err)
 		}
@@ -113,7 +113,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 3, ListThreshold: 2}, licence)
 	w.join()
 	raw, a := w.issuer("310000-police-1")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 	preview, err := w.province.List.Preview(now, 7)
@@ -123,10 +123,10 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	if len(preview.Warnings) != 0 || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
-	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), guard, now, 7); err != nil || s.Complete {
+	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
 		t.Fatalf("ListSign(key 3) = %+v, %v, want 1 of 2", s, err)
 	}
-	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), guard, now, 7); err != nil || s.Signatures != 1 || !s.Again {
+	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Signatures != 1 || !s.Again {
 		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
 	}
 	if _, err := w.province.List.ToPublish(); codeOf(err) != trust.ThresholdMissed {
@@ -158,7 +158,7 @@ func TestAnAnchorThatCounts(t *testing.T) {
 func TestAnchorAddWarnsEarly(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); !errors.Is(err, province.ErrNoNational) {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNational", err)
 	}
 	w.join()
@@ -173,21 +173,21 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, Coverage: "some"}, "coverage"},
 		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "want HT1"},
 	} {
-		if _, err := w.province.List.AddAnchor(raw, test.grant, guard, now); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := w.province.List.AddAnchor(raw, test.grant, protector, now); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
 	if len(w.province.List.Draft.Anchors) != 0 {
 		t.Errorf("refused anchors left %d in the draft", len(w.province.List.Draft.Anchors))
 	}
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, guard, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, protector, now); err != nil {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
 	preview, err := w.province.List.Preview(now, 7)
 	if err != nil || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
 		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
 	}
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err == nil || !strings.Contains(err.Error(), "another id") {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err == nil || !strings.Contains(err.Error(), "another id") {
 		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
 	}
 }
@@ -196,7 +196,7 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 	draft := &w.province.List.Draft.Anchors
@@ -221,7 +221,7 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, guard, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 	first := w.sign(1, now)
@@ -266,17 +266,17 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 
 func TestListLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now, 7); !errors.Is(err, province.ErrNoNational) {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7); !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
 	}
 	w.join()
 	if _, err := w.province.List.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
 	}
-	if _, err := w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), guard, now, 7); codeOf(err) != trust.UnknownKey {
+	if _, err := w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7); codeOf(err) != trust.UnknownKey {
 		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now, 7); err != nil {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7); err != nil {
 		t.Fatal(err)
 	}
 	p, err := province.Load(w.province.Dir())
@@ -287,7 +287,7 @@ func TestListLifecycle(t *testing.T) {
 		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
 	}
 	raw, _ := w.issuer("police")
-	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil || p.List.IsDraft(p.List.Newest()) {
+	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil || p.List.IsDraft(p.List.Newest()) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 	if err := p.List.Discard(false); !errors.Is(err, signing.ErrComplete) {
@@ -305,7 +305,7 @@ func TestOperatorSigns(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, a := w.issuer("police")
-	anchor, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone}, guard, now)
+	anchor, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone}, protector, now)
 	if err != nil || len(anchor.StatusKeys) != 0 || anchor.StatusCoverage.Kind != list.CoverageNone {
 		t.Fatalf("AnchorAdd(operator) = %+v, %v, want no status key and no coverage", anchor, err)
 	}
@@ -332,7 +332,7 @@ func TestCreateRefuses(t *testing.T) {
 		"a wrong authority":        {Code: shanghai, Nodes: nodes, Authority: "x"},
 	} {
 		dir := filepath.Join(t.TempDir(), "p")
-		if _, err := province.Create(dir, guard, o); err == nil {
+		if _, err := province.Create(dir, protector, o); err == nil {
 			t.Errorf("Create(%s) = nil, want an error", name)
 		}
 		if _, err := os.Stat(dir); err == nil {
@@ -378,7 +378,7 @@ func TestNodesHaveCertificates(t *testing.T) {
 			w.install()
 			return clustertls.Open(clustertls.Config{
 				Province: shanghai, Node: cfg.Node, Certificate: cfg.Cluster.TLS.Certificate, Key: cfg.Cluster.TLS.Key, CA: cfg.Cluster.TLS.CA,
-				Guard: keyfile.Guard{Passphrase: cfg.Keys.Passphrase}, Logger: slog.New(slog.DiscardHandler),
+				Protector: keyfile.Protector{Passphrase: cfg.Keys.Passphrase}, Logger: slog.New(slog.DiscardHandler),
 			})
 		}
 		opened, err := open()
@@ -386,13 +386,13 @@ func TestNodesHaveCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := opened.Expires()
-		if err := w.province.Renew(guard, time.Now().Add(24*time.Hour)); err != nil {
+		if err := w.province.Renew(protector, time.Now().Add(24*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 		if early, err := open(); err != nil || early.CheckValidity() == nil {
 			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so", err)
 		}
-		if err := w.province.Renew(guard, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
+		if err := w.province.Renew(protector, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		after, err := open()

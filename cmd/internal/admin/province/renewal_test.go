@@ -20,7 +20,7 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 
 	for range 2 { // the second time nothing is due
 		c := trusttest.Must(coordinator.Load(filepath.Join(w.dir, "national")))
-		renewed := trusttest.Must(certs.Parse(trusttest.Must(c.Admit(request, coordinator.Terms{}, guard, now+5*year)).Entry.CACertificate))
+		renewed := trusttest.Must(certs.Parse(trusttest.Must(c.Admit(request, coordinator.Terms{}, protector, now+5*year)).Entry.CACertificate))
 		if len(c.Draft.Roots) != 2 {
 			t.Fatalf("the draft has %d roots, want the old certificate and the new", len(c.Draft.Roots))
 		}

@@ -78,10 +78,10 @@ func (s *State) describeNodes(r *Request, dir string) error {
 }
 
 // describe signs a request that describes the nodes of s, and returns its digest. That is zero if the request's keys are offline.
-func (p *Province) describe(s *State, guard keyfile.Guard) (digest trust.Digest, err error) {
+func (p *Province) describe(s *State, protector keyfile.Protector) (digest trust.Digest, err error) {
 	r := p.Request
 	if err = s.describeNodes(&r, p.dir); err == nil {
-		err = p.signRequest(r, guard)
+		err = p.signRequest(r, protector)
 	}
 	if errors.Is(err, errKeyOffline) {
 		return digest, nil
@@ -91,12 +91,12 @@ func (p *Province) describe(s *State, guard keyfile.Guard) (digest trust.Digest,
 
 // RefreshRequest signs a new request if the present one names other addresses or CAs than the HTTP interface has. digest is zero if it
 // does not, or if the request's keys are offline.
-func (p *Province) RefreshRequest(guard keyfile.Guard) (digest trust.Digest, outdated bool, err error) {
+func (p *Province) RefreshRequest(protector keyfile.Protector) (digest trust.Digest, outdated bool, err error) {
 	var now Request
 	if err := p.describeNodes(&now, p.dir); err != nil || reflect.DeepEqual(now.API, p.Request.API) {
 		return digest, false, err
 	}
-	digest, err = p.describe(&p.State, guard)
+	digest, err = p.describe(&p.State, protector)
 	return digest, true, err
 }
 

@@ -58,7 +58,7 @@ func (p *Province) SignedByCurrentKey(s *settings.Signed) bool {
 }
 
 // SignSettings signs and stores the content of d, under a number above the directory's last one and above inForce.
-func (p *Province) SignSettings(d settings.Document, inForce uint64, guard keyfile.Guard, now trust.Time) (*settings.Signed, error) {
+func (p *Province) SignSettings(d settings.Document, inForce uint64, protector keyfile.Protector, now trust.Time) (*settings.Signed, error) {
 	last, err := p.LastSettings()
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (p *Province) SignSettings(d settings.Document, inForce uint64, guard keyfi
 	if inForce >= strictjson.MaxInteger {
 		return nil, trust.Refuse(trust.TooLarge, "the province settings have the highest number, so the config key was stolen; run `hutong province key rotate config`")
 	}
-	key, err := p.ConfigKey(guard)
+	key, err := p.ConfigKey(protector)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (p *Province) SignSettings(d settings.Document, inForce uint64, guard keyfi
 
 // SignedSettings returns the envelope of the newest province settings. It signs the draft only if there are none, so a bundle never
 // publishes a change. After the config key has changed, it signs the newest settings again, without the entries that the draft has lost.
-func (p *Province) SignedSettings(guard keyfile.Guard) ([]byte, error) {
+func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 	last, err := p.LastSettings()
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (p *Province) SignedSettings(guard keyfile.Guard) ([]byte, error) {
 		drafted := byEntry(d.Access)
 		d.Shared, d.Access = last.Shared, slices.DeleteFunc(last.Access, func(e access.Principal) bool { return drafted[e.Entry()].Name == "" })
 	}
-	signed, err := p.SignSettings(d, 0, guard, trust.TimeOf(time.Now()))
+	signed, err := p.SignSettings(d, 0, protector, trust.TimeOf(time.Now()))
 	if err != nil {
 		return nil, err
 	}

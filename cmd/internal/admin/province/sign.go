@@ -73,8 +73,8 @@ func (l *TrustList) KeyFiles() (files []string) {
 }
 
 // OpenKeys opens the list key in the file chosen. If that is empty, it opens those of the directory that the national list names and
-// guard can open, since each officer may have a passphrase of their own. It fails if there is none.
-func (l *TrustList) OpenKeys(chosen string, guard keyfile.Guard) (keys []*sm2sig.PrivateKey, err error) {
+// protector can open, since each officer may have a passphrase of their own. It fails if there is none.
+func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys []*sm2sig.PrivateKey, err error) {
 	q, err := l.enrollment.quorum()
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (l *TrustList) OpenKeys(chosen string, guard keyfile.Guard) (keys []*sm2sig
 	}
 	var first error
 	for _, file := range files {
-		key, err := q.OpenKey(file, guard)
+		key, err := q.OpenKey(file, protector)
 		if first = cmp.Or(first, err); err == nil {
 			keys = append(keys, key)
 		}

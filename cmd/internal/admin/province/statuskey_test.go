@@ -16,12 +16,12 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	listed, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+	if _, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 	unlisted, _ := w.issuer("police-2")
 	outsider := filepath.Join(w.dir, "outsider")
-	if _, err := authority.Create(outsider, guard, shanghai, police, "上海市公安局", "police"); err != nil {
+	if _, err := authority.Create(outsider, protector, shanghai, police, "上海市公安局", "police"); err != nil {
 		t.Fatal(err)
 	}
 	other, err := os.ReadFile(filepath.Join(outsider, authority.RequestFile))
@@ -53,7 +53,7 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	before := w.sign(1, now)
-	k, err := w.province.Rotate(province.OperatorKey, "", guard, now)
+	k, err := w.province.Rotate(province.OperatorKey, "", protector, now)
 	if err != nil {
 		t.Fatal(err)
 	}

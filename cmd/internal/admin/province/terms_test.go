@@ -18,7 +18,7 @@ func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, guard, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 	w.sign(1, now)
@@ -38,7 +38,7 @@ func TestAnchorTerms(t *testing.T) {
 	if err != nil || len(preview.Changes) != 0 {
 		t.Errorf("Preview after all was taken back: %v, %v, want no changes", preview, err)
 	}
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), guard, now+1, signing.DefaultDays); err != nil {
+	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1); err != nil || w.province.List.IsDraft(w.province.List.Newest()) {
@@ -51,7 +51,7 @@ func TestBorrowedNames(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, guard, now); err != nil {
+	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
 		t.Fatal(err)
 	}
 	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{Code: "330000", NameZH: "浙江省"})

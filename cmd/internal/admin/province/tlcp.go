@@ -36,15 +36,15 @@ func (p *Province) TLCP() TLCP { return TLCP{p} }
 
 // SetTLCP makes exactly the given connections use TLCP; the others use TLS, and the federation Noise alone. hosts are further names of the HTTP
 // interface, such as a load balancer's, and add to the earlier ones. Call Pack afterwards, which issues the pairs.
-func (p *Province) SetTLCP(connections []Connection, hosts []string, guard keyfile.Guard, now time.Time) error {
-	if err := cmp.Or(checkConnections(connections), checkNames(hosts), p.checkGuard(guard)); err != nil {
+func (p *Province) SetTLCP(connections []Connection, hosts []string, protector keyfile.Protector, now time.Time) error {
+	if err := cmp.Or(checkConnections(connections), checkNames(hosts), p.checkProtector(protector)); err != nil {
 		return err
 	}
 	if p.uses(APIConnection) && !slices.Contains(connections, APIConnection) && p.PlainHTTP {
 		return errors.New("without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`")
 	}
 	if len(connections) > 0 {
-		if _, err := p.TLCP().privateCA(guard, now); err != nil {
+		if _, err := p.TLCP().privateCA(protector, now); err != nil {
 			return err
 		}
 	}

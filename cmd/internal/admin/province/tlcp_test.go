@@ -23,13 +23,13 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	if err := c.SetTLCP([]province.Connection{province.APIConnection}, nil, keyfile.Under("wrong"), now.Std()); err == nil {
 		t.Fatal("SetTLCP() accepts a wrong passphrase")
 	}
-	trusttest.Must(0, c.SetTLCP(province.Connections(), []string{"front.example"}, guard, now.Std()))
+	trusttest.Must(0, c.SetTLCP(province.Connections(), []string{"front.example"}, protector, now.Std()))
 	w.write(province.FederationConnection.CA(), trusttest.Must(c.ServerCA()))
-	trusttest.Must(0, c.SetTLCP(province.Connections(), nil, guard, now.Std()))
+	trusttest.Must(0, c.SetTLCP(province.Connections(), nil, protector, now.Std()))
 
 	w.addNode("")
 	w.install()
-	if _, _, err := c.MoveNode("310000-2", province.Addresses{Host: "10.0.0.9"}, guard); err != nil {
+	if _, _, err := c.MoveNode("310000-2", province.Addresses{Host: "10.0.0.9"}, protector); err != nil {
 		t.Fatal(err)
 	}
 	cfg := w.installed("node-2")
@@ -49,13 +49,13 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	outside := trusttest.Must(os.ReadFile(tlcpcerttest.New(t).Issue(t, tlcpcert.Subject{Name: "outside"}).Certificate))
 	w.write("nodes/node-2/tlcp-api.pem", string(outside))
 	before := trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate))
-	trusttest.Must(0, c.Renew(guard, now.Std()))
+	trusttest.Must(0, c.Renew(protector, now.Std()))
 	w.install()
 	if !bytes.Equal(trusttest.Must(os.ReadFile(cfg.API.TLCP.Certificate)), outside) || bytes.Equal(trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate)), before) {
 		t.Error("Renew() must replace all but the pair of the outside CA")
 	}
 
-	trusttest.Must(0, c.SetTLCP([]province.Connection{province.APIConnection}, nil, guard, now.Std()))
+	trusttest.Must(0, c.SetTLCP([]province.Connection{province.APIConnection}, nil, protector, now.Std()))
 	if cfg = w.installed("node-2"); cfg.Cluster.TLS == nil || cfg.Federation.TLCP != nil || cfg.API.TLCP == nil {
 		t.Errorf("the configuration is %+v, want TLCP for HTTP alone", cfg)
 	}

@@ -26,8 +26,8 @@ const (
 )
 
 var (
-	guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
-	now   = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
+	protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	now       = trust.TimeOf(time.Date(2026, 11, 22, 8, 0, 0, 0, time.UTC))
 )
 
 // world is a province that the coordinator has admitted to some types.
@@ -41,7 +41,7 @@ type world struct {
 func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	t.Helper()
 	dir := t.TempDir()
-	c, err := coordinator.Create(filepath.Join(dir, "national"), guard, coordinator.Options{Operator: "国家政务服务平台"}, now)
+	c, err := coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{Operator: "国家政务服务平台"}, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func newWorld(t *testing.T, o province.Options, types ...string) *world {
 			t.Fatal(err)
 		}
 	}
-	p, err := province.Create(filepath.Join(dir, "310000"), guard, o)
+	p, err := province.Create(filepath.Join(dir, "310000"), protector, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func (w *world) admit(types ...string) *coordinator.Admission {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	a, err := w.coordinator.Admit(raw, coordinator.Terms{Types: types}, guard, now)
+	a, err := w.coordinator.Admit(raw, coordinator.Terms{Types: types}, protector, now)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func (w *world) take() []string {
 // install writes the bundles that are due, unpacks them, and returns their configuration files.
 func (w *world) install() (files []string) {
 	w.t.Helper()
-	written, err := w.province.Pack(guard, time.Now(), nil)
+	written, err := w.province.Pack(protector, time.Now(), nil)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -121,7 +121,7 @@ func (w *world) installed(name string) *config.Config {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	cfg.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase(map[bool]string{true: name}[cfg.Mirror != nil], guard)))
+	cfg.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase(map[bool]string{true: name}[cfg.Mirror != nil], protector)))
 	return cfg
 }
 
@@ -137,7 +137,7 @@ func (w *world) write(name, text string) {
 func (w *world) signed() []byte {
 	w.t.Helper()
 	for i := range 2 {
-		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), guard, now, 30); err != nil {
+		if _, err := w.coordinator.Sign(w.coordinator.KeyFile(i), protector, now, 30); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -151,7 +151,7 @@ func (w *world) signed() []byte {
 func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 	w.t.Helper()
 	dir := filepath.Join(w.dir, id)
-	a, err := authority.Create(dir, guard, shanghai, police, "上海市公安局", id)
+	a, err := authority.Create(dir, protector, shanghai, police, "上海市公安局", id)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func (w *world) issuer(id string) ([]byte, *authority.Authority) {
 func (w *world) sign(n int, at trust.Time) *list.Document {
 	w.t.Helper()
 	for i := range n {
-		if _, err := w.province.List.Sign(w.province.ListKeyFile(i), guard, at, signing.DefaultDays); err != nil {
+		if _, err := w.province.List.Sign(w.province.ListKeyFile(i), protector, at, signing.DefaultDays); err != nil {
 			w.t.Fatal(err)
 		}
 	}

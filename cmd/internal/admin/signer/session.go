@@ -80,9 +80,9 @@ type Session struct {
 
 // Open decrypts the key, locks its memory, and reads the state of n. The caller must call Close.
 // Refusals: those of Follow.
-func Open(keyFile string, guard keyfile.Guard, n Node, now trust.Time) (_ *Session, err error) {
+func Open(keyFile string, protector keyfile.Protector, n Node, now trust.Time) (_ *Session, err error) {
 	s := &Session{now: now}
-	if s.key, err = keyfile.LoadSM2(keyFile, guard); err != nil {
+	if s.key, err = keyfile.LoadSM2(keyFile, protector); err != nil {
 		return nil, err
 	}
 	if s.memory, err = openMemory(keyFile); err != nil {

@@ -24,7 +24,7 @@ const (
 	wang, li, zhao            = 0, 1, 2
 )
 
-var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 
 // A node shows whatever the test has put into it.
 type node struct {
@@ -58,7 +58,7 @@ func newCountry(t *testing.T) *country {
 	c.first = c.NextNational(nil)
 	for i, key := range c.NationalKeys {
 		c.files = append(c.files, filepath.Join(t.TempDir(), fmt.Sprint(i, ".pem")))
-		if err := keyfile.SaveSM2(c.files[i], keyclient.RoleNational, key, guard); err != nil {
+		if err := keyfile.SaveSM2(c.files[i], keyclient.RoleNational, key, protector); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -74,7 +74,7 @@ func (c *country) honest() node { return node{[]*national.Document{c.first}, c.s
 func (c *country) silent() node { return node{chain: []*national.Document{c.first}} }
 
 func (c *country) sign(who int, n node, d *national.Document) error {
-	s, err := signer.Open(c.files[who], guard, n, now)
+	s, err := signer.Open(c.files[who], protector, n, now)
 	if err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c.want("", os.Symlink(c.files[li], link))
 	c.want(trust.Equivocation, signer.Note(link, a.Raw, nil))
 
-	s := trusttest.Must(signer.Open(c.files[wang], guard, c.honest(), now))
+	s := trusttest.Must(signer.Open(c.files[wang], protector, c.honest(), now))
 	defer s.Close()
 	s.ForgetFiles(func(d trust.Digest) bool { return d == a.Digest })
 	_, err := s.Plan(b)
@@ -242,7 +242,7 @@ func TestLostMemory(t *testing.T) {
 func TestChoose(t *testing.T) {
 	c := newCountry(t)
 	choose := func(who int) (*national.Document, error) {
-		s := trusttest.Must(signer.Open(c.files[who], guard, c.honest(), now))
+		s := trusttest.Must(signer.Open(c.files[who], protector, c.honest(), now))
 		defer s.Close()
 		return s.Choose("")
 	}

@@ -187,12 +187,12 @@ func (l *Lifecycle[D]) Preview(now trust.Time, days int) (*Preview, error) {
 
 // Sign adds the signature of the key in keyFile. The first signature freezes the list, so later calls ignore now and days.
 // A key outside the quorum is rejected with UnknownKey.
-func (l *Lifecycle[D]) Sign(keyFile string, guard keyfile.Guard, now trust.Time, days int) (*Progress, error) {
+func (l *Lifecycle[D]) Sign(keyFile string, protector keyfile.Protector, now trust.Time, days int) (*Progress, error) {
 	d, q, err := l.toSign(now, days)
 	if err != nil {
 		return nil, err
 	}
-	key, err := q.OpenKey(keyFile, guard)
+	key, err := q.OpenKey(keyFile, protector)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var guard = keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -77,9 +77,9 @@ func TestLoad(t *testing.T) {
 // Only a valid signature of a listed key under its own id counts, and a bad copy does not block a good one.
 func TestMerge(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
-	first, second := must(keydir.NewKey(file, keyclient.RoleList, guard)), must(sm2sig.Generate(nil))
+	first, second := must(keydir.NewKey(file, keyclient.RoleList, protector)), must(sm2sig.Generate(nil))
 	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
-	must(l.Sign(file, guard, 0, signing.DefaultDays))
+	must(l.Sign(file, protector, 0, signing.DefaultDays))
 
 	copyBy := func(signer, label *sm2sig.PrivateKey) []byte {
 		e := must(dsse.Parse(must(signing.AddSignature(unsigned(1, 1), signer)), keydir.MaxBytes))

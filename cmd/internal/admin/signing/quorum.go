@@ -48,8 +48,8 @@ func (p *Progress) checkComplete(name, command string) error {
 }
 
 // OpenKey decrypts the key in file. A key outside the quorum is rejected with UnknownKey.
-func (q Quorum) OpenKey(file string, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
-	key, err := keyfile.LoadSM2(file, guard)
+func (q Quorum) OpenKey(file string, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
+	key, err := keyfile.LoadSM2(file, protector)
 	if err != nil {
 		return nil, err
 	}

@@ -134,9 +134,9 @@ func (f sealerFiles) open(c *cobra.Command) (s copies.Sealer, _ error) {
 		}
 		return a.Sealer()
 	}
-	guard, err := cli.ReadGuard(c)
+	protector, err := cli.ReadProtector(c)
 	if err == nil {
-		s.Key, err = keyfile.LoadSM2(f.key, guard)
+		s.Key, err = keyfile.LoadSM2(f.key, protector)
 	}
 	return s, err
 }

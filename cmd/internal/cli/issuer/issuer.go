@@ -105,11 +105,11 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 func differs[T ~string](given, known T) bool { return given != "" && given != known }
 
 func create(c *cobra.Command, dir string, r authority.Request) (*authority.Authority, error) {
-	guard, err := cli.NewGuard(c)
+	protector, err := cli.NewProtector(c)
 	if err != nil {
 		return nil, err
 	}
-	a, err := authority.Create(dir, guard, r.Province, r.Authority, r.Name, cmp.Or(r.ID, strings.ToLower(r.Authority)))
+	a, err := authority.Create(dir, protector, r.Province, r.Authority, r.Name, cmp.Or(r.ID, strings.ToLower(r.Authority)))
 	return a, cli.Usage(err, trust.Malformed)
 }
 
@@ -130,15 +130,15 @@ func issuerRotate() *cobra.Command {
 	c := cli.Command("rotate", cobra.NoArgs, "Generate a new status key and a request that names it")
 	dir := cli.DirFlag(c, "the authority's key directory")
 	return cli.Does(c, func([]string) error {
-		if _, err := authority.Load(*dir, keyfile.Guard{}); err != nil { // before a passphrase is asked for, or a lock file is left there
+		if _, err := authority.Load(*dir, keyfile.Protector{}); err != nil { // before a passphrase is asked for, or a lock file is left there
 			return err
 		}
 		cli.SayDir(c, *dir)
-		guard, err := cli.ReadGuard(c)
+		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err
 		}
-		made, err := authority.NewStatusKey(*dir, guard)
+		made, err := authority.NewStatusKey(*dir, protector)
 		if err != nil {
 			return err
 		}

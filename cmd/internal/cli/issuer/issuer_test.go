@@ -80,11 +80,11 @@ func TestInitBesideTheProfile(t *testing.T) {
 	d := newWorkstation(t)
 	d.run("init --authority "+seals, cli.ExitCouldNotRun, "the token belongs to authority "+police)
 	d.run("init", cli.ExitDone, "上海市公安局 ("+police+")")
-	first, _ := authority.Load(".", keyfile.Guard{})
+	first, _ := authority.Load(".", keyfile.Protector{})
 	for _, lost := range []string{authority.CSRFile, authority.RequestFile} { // the second is an interrupted init
 		_ = os.Remove(lost)
 		d.run("init", cli.ExitDone, "issuer.csr")
-		if a, err := authority.Load(".", keyfile.Guard{}); err != nil || !a.CredentialKey.Equal(first.CredentialKey) || !keydir.Exists(lost) {
+		if a, err := authority.Load(".", keyfile.Protector{}); err != nil || !a.CredentialKey.Equal(first.CredentialKey) || !keydir.Exists(lost) {
 			t.Fatalf("init without %s: %v; want that file again, and the same key", lost, err)
 		}
 	}

@@ -28,7 +28,7 @@ type sender struct {
 	dir       string               // the key directory, or empty
 	authority *authority.Authority // without a key directory, it has only the province, code and name
 	operator  bool                 // the cluster signs, and the authority's keys stay closed
-	opened    bool                 // authority has the guard of its keys
+	opened    bool                 // authority has the protector of its keys
 	notices   words.Printer
 
 	node       *client.Client
@@ -97,7 +97,7 @@ func operatorFlag(c *cobra.Command) {
 // request's authority against the token.
 func (s *sender) meet(ctx context.Context) (err error) {
 	if s.dir != "" && s.authority == nil {
-		if s.authority, err = authority.Load(s.dir, keyfile.Guard{}); err != nil {
+		if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
 			return err
 		}
 	}
@@ -141,16 +141,16 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 	return err
 }
 
-// loadKeys loads a key directory with the guard of its keys. It asks for no passphrase if dir is not one.
+// loadKeys loads a key directory with the protector of its keys. It asks for no passphrase if dir is not one.
 func loadKeys(c *cobra.Command, dir string) (*authority.Authority, error) {
-	if _, err := authority.Load(dir, keyfile.Guard{}); err != nil {
+	if _, err := authority.Load(dir, keyfile.Protector{}); err != nil {
 		return nil, err
 	}
-	guard, err := cli.ReadGuard(c)
+	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return nil, err
 	}
-	return authority.Load(dir, guard)
+	return authority.Load(dir, protector)
 }
 
 // trustList fetches the list in force of the authority's province.

@@ -47,7 +47,7 @@ genuine rows, change the others to valid, and send the file. After a new epoch, 
 	return cli.Does(c, func([]string) (err error) {
 		s, table := &sender{dir: dir(), notices: cli.Stderr(c)}, *doubts || *disown
 		if s.dir != "" {
-			if s.authority, err = authority.Load(s.dir, keyfile.Guard{}); err != nil {
+			if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
 				return err
 			}
 			if *address == "" && !table {

@@ -33,11 +33,11 @@ func nationalAdmit() *cobra.Command {
 	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that")
 	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss")
 	ws := workspaceFlags(c)
-	admit := func(f *coordinator.Coordinator, guard keyfile.Guard, request []byte) error {
+	admit := func(f *coordinator.Coordinator, protector keyfile.Protector, request []byte) error {
 		if c.Flags().Changed("rsa") {
 			terms.RSA = rsa
 		}
-		done, err := f.Admit(request, terms, guard, cli.Now())
+		done, err := f.Admit(request, terms, protector, cli.Now())
 		if err != nil {
 			return err
 		}
@@ -50,8 +50,8 @@ func nationalAdmit() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return ws.editWithKeys((*coordinator.Coordinator).HasOwnRoot, func(f *coordinator.Coordinator, guard keyfile.Guard) error {
-			return admit(f, guard, request)
+		return ws.editWithKeys((*coordinator.Coordinator).HasOwnRoot, func(f *coordinator.Coordinator, protector keyfile.Protector) error {
+			return admit(f, protector, request)
 		})
 	})
 }

@@ -30,9 +30,9 @@ func centreFlags(c *cobra.Command) *centre {
 }
 
 // found creates the coordinator in dir, and the centre.
-func (o *centre) found(dir string, guard keyfile.Guard, options coordinator.Options) (*coordinator.Coordinator, error) {
+func (o *centre) found(dir string, protector keyfile.Protector, options coordinator.Options) (*coordinator.Coordinator, error) {
 	if o.dir == "" {
-		return coordinator.Create(dir, guard, options, cli.Now())
+		return coordinator.Create(dir, protector, options, cli.Now())
 	}
 	nodes, err := province.Layout(o.hosts, o.base, o.nodes)
 	if err == nil {
@@ -41,16 +41,16 @@ func (o *centre) found(dir string, guard keyfile.Guard, options coordinator.Opti
 	if err != nil {
 		return nil, err
 	}
-	made, err := coordinator.Create(dir, guard, options, cli.Now())
+	made, err := coordinator.Create(dir, protector, options, cli.Now())
 	if err != nil {
 		return nil, err
 	}
-	if _, err := province.Create(o.dir, guard, province.Options{Code: identifier.CentralBodies, Nodes: nodes}); err != nil {
+	if _, err := province.Create(o.dir, protector, province.Options{Code: identifier.CentralBodies, Nodes: nodes}); err != nil {
 		return nil, err
 	}
 	request, err := keydir.Read(filepath.Join(o.dir, province.RequestFile))
 	if err == nil {
-		_, err = made.Admit(request, coordinator.Terms{}, guard, cli.Now())
+		_, err = made.Admit(request, coordinator.Terms{}, protector, cli.Now())
 	}
 	return made, err
 }

@@ -70,13 +70,13 @@ func nationalInit() *cobra.Command {
 		if o.Roots, err = readRoots(*roots, coordinator.ReadRoots); err != nil {
 			return err
 		}
-		var guard keyfile.Guard
+		var protector keyfile.Protector
 		if o.Keys > 0 || len(o.Roots) == 0 || centre.dir != "" {
-			if guard, err = cli.NewGuard(c); err != nil {
+			if protector, err = cli.NewProtector(c); err != nil {
 				return err
 			}
 		}
-		made, err := centre.found(*dir, guard, o)
+		made, err := centre.found(*dir, protector, o)
 		if err != nil {
 			return err
 		}
@@ -126,8 +126,8 @@ func nationalRotate() *cobra.Command {
 	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
 	signerFlag(c, &r.Signers)
 	ws := workspaceFlags(c)
-	rotate := func(f *coordinator.Coordinator, guard keyfile.Guard) error {
-		out, err := f.Rotate(r, guard, cli.Now())
+	rotate := func(f *coordinator.Coordinator, protector keyfile.Protector) error {
+		out, err := f.Rotate(r, protector, cli.Now())
 		if err != nil {
 			return err
 		}

@@ -63,11 +63,11 @@ func (r *relay) run(action func(*signer.Session) error) error {
 	if err = cmp.Or(err, r.needNode()); err != nil {
 		return err
 	}
-	guard, err := cli.ReadGuard(r.c)
+	protector, err := cli.ReadProtector(r.c)
 	if err != nil {
 		return err
 	}
-	s, err := signer.Open(key, guard, r.source(), cli.Now())
+	s, err := signer.Open(key, protector, r.source(), cli.Now())
 	if err != nil {
 		return err
 	}

@@ -105,8 +105,8 @@ func rootAdd(ws *workspace) action {
 
 func rootReplace(ws *workspace) action {
 	c := ws.c
-	replace := func(f *coordinator.Coordinator, guard keyfile.Guard) error {
-		root, err := f.ReplaceRoot(guard, cli.Now())
+	replace := func(f *coordinator.Coordinator, protector keyfile.Protector) error {
+		root, err := f.ReplaceRoot(protector, cli.Now())
 		if err != nil {
 			return err
 		}

@@ -96,11 +96,11 @@ func (r *relay) signFile(file, beforeFile string) error {
 	if err != nil {
 		return err
 	}
-	guard, err := r.approve(preview)
+	protector, err := r.approve(preview)
 	if err != nil {
 		return err
 	}
-	signed, err := coordinator.SignCopy(d, before, key, guard, r.isDiscarded)
+	signed, err := coordinator.SignCopy(d, before, key, protector, r.isDiscarded)
 	if err == nil {
 		err = keydir.Write(file, signed)
 	}
@@ -133,9 +133,9 @@ func (r *relay) predecessor(d *national.Document, file string) (*national.Docume
 	return nil, nil
 }
 
-func (r *relay) approve(preview *signing.Preview) (keyfile.Guard, error) {
+func (r *relay) approve(preview *signing.Preview) (keyfile.Protector, error) {
 	if err := r.flags.Show(r.c, preview); err != nil {
-		return keyfile.Guard{}, err
+		return keyfile.Protector{}, err
 	}
 	return r.flags.Approve(r.c)
 }
@@ -208,12 +208,12 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 			}})
 		})
 	}
-	guard, err := r.approve(preview)
+	protector, err := r.approve(preview)
 	if err != nil {
 		return err
 	}
 	f.AllDiscarded = r.discarded
-	p, err := f.Sign(key, guard, now, days)
+	p, err := f.Sign(key, protector, now, days)
 	if err := copyBack(err); err != nil {
 		return err
 	}

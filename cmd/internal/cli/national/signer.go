@@ -14,11 +14,11 @@ func nationalSigner() *cobra.Command {
 	c := cli.Command("signer", cobra.NoArgs, "Generate a signer's key on the signer's own machine")
 	dir := cli.DirFlag(c, "key directory to create")
 	return cli.Does(c, func([]string) error {
-		guard, err := cli.NewGuard(c)
+		protector, err := cli.NewProtector(c)
 		if err != nil {
 			return err
 		}
-		s, err := coordinator.CreateSigner(*dir, guard)
+		s, err := coordinator.CreateSigner(*dir, protector)
 		if err != nil {
 			return err
 		}

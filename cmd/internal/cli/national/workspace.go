@@ -136,15 +136,15 @@ func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 }
 
 // editWithKeys is like edit. It asks for the passphrase only if needed reports that the action uses a key.
-func (w *workspace) editWithKeys(needed func(*coordinator.Coordinator) bool, action func(*coordinator.Coordinator, keyfile.Guard) error) error {
+func (w *workspace) editWithKeys(needed func(*coordinator.Coordinator) bool, action func(*coordinator.Coordinator, keyfile.Protector) error) error {
 	return w.edit(func(f *coordinator.Coordinator) (err error) {
-		var guard keyfile.Guard
+		var protector keyfile.Protector
 		if needed(f) {
-			if guard, err = cli.ReadGuard(w.c); err != nil {
+			if protector, err = cli.ReadProtector(w.c); err != nil {
 				return err
 			}
 		}
-		return action(f, guard)
+		return action(f, protector)
 	})
 }
 

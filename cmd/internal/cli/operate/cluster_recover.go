@@ -82,7 +82,7 @@ disagree without a majority; see docs/operate/cluster.md. This node must be stop
 version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")
-	return cli.WithNodeData(cli.Changes(c), cli.NodeGuard, func(cfg *config.Config, _ []string) error {
+	return cli.WithNodeData(cli.Changes(c), cli.NodeProtector, func(cfg *config.Config, _ []string) error {
 		done, err := node.Resync(c.Context(), cfg, from, cli.CommandLog(c, slog.LevelError))
 		if err != nil {
 			return err

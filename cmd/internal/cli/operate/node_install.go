@@ -109,12 +109,12 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 		k.Server = ""
 	}
 	check := func() error {
-		guard := keyfile.Guard{Passphrase: k.Passphrase}
+		protector := keyfile.Protector{Passphrase: k.Passphrase}
 		if k.Server != "" {
-			guard.KeyServer = keyclient.New(keyclient.Config{Socket: k.Server})
+			protector.KeyServer = keyclient.New(keyclient.Config{Socket: k.Server})
 		}
-		defer guard.Close()
-		if err := b.CheckBinding(guard); err != nil { // first, because nothing else is authentic without it
+		defer protector.Close()
+		if err := b.CheckBinding(protector); err != nil { // first, because nothing else is authentic without it
 			return err
 		}
 		if cfg.Mirror != nil {

@@ -105,7 +105,7 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 	log := cli.ServiceLog(c, level)
 	if cfg.Mirror == nil {
 		log = log.With("node", cfg.Node)
-		if err := cli.NodeGuard(c, cfg); err != nil {
+		if err := cli.NodeProtector(c, cfg); err != nil {
 			return err
 		}
 	}

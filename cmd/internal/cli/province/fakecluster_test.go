@@ -61,17 +61,17 @@ type fakeCluster struct {
 // newCluster founds a province with two list keys, lists the authority police, and gives the environment an operator's token.
 func newCluster(t *testing.T, threshold int) *fakeCluster {
 	t.Chdir(t.TempDir())
-	guard := keyfile.Guard{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
-	t.Setenv(keyfile.PassphraseVariable, string(guard.Passphrase))
+	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
+	t.Setenv(keyfile.PassphraseVariable, string(protector.Passphrase))
 	t.Setenv("HUTONG_LANG", "en")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	f := &fakeCluster{t: t}
-	f.coordinator = trusttest.Must(founding.CreateCoordinator("national", guard, coordinator.Options{Operator: "国家政务服务平台"}, cli.Now))
+	f.coordinator = trusttest.Must(founding.CreateCoordinator("national", protector, coordinator.Options{Operator: "国家政务服务平台"}, cli.Now))
 	nodes := []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}}
-	p := trusttest.Must(province.Create("sh", guard, province.Options{Code: "310000", Nodes: nodes, ListKeys: 2, ListThreshold: threshold}))
-	trusttest.Must(f.coordinator.Admit(trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile))), coordinator.Terms{}, guard, cli.Now()))
+	p := trusttest.Must(province.Create("sh", protector, province.Options{Code: "310000", Nodes: nodes, ListKeys: 2, ListThreshold: threshold}))
+	trusttest.Must(f.coordinator.Admit(trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile))), coordinator.Terms{}, protector, cli.Now()))
 	trusttest.Must(p.ImportNational(f.nextNational()))
-	trusttest.Must(authority.Create("police", guard, p.Code, policeCode, "上海市公安局", "police"))
+	trusttest.Must(authority.Create("police", protector, p.Code, policeCode, "上海市公安局", "police"))
 	for i := range f.nodes {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.serve(i, w, r) }))
 		t.Cleanup(server.Close)

@@ -99,12 +99,12 @@ func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []by
 	if i.digest != "" {
 		return errDigest
 	}
-	guard, err := cli.ReadGuard(c)
+	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
 	p.List.SetDefaults(&i.AnchorGrant, r.Authority, true, i.interval)
-	x, err := p.List.AddAnchor(file, i.AnchorGrant, guard, cli.Now())
+	x, err := p.List.AddAnchor(file, i.AnchorGrant, protector, cli.Now())
 	if err != nil {
 		return err
 	}

@@ -61,12 +61,12 @@ Without --host, three nodes run on this machine.`
 		for _, connection := range connections {
 			o.TLCP = append(o.TLCP, province.Connection(connection))
 		}
-		guard, err := cli.NewGuard(c)
+		protector, err := cli.NewProtector(c)
 		if err != nil {
 			return err
 		}
 		cli.SayDir(c, *dir)
-		p, err := province.Create(*dir, guard, o)
+		p, err := province.Create(*dir, protector, o)
 		if err != nil {
 			return cli.Usage(err, trust.UnknownProvince)
 		}

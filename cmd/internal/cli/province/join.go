@@ -28,7 +28,7 @@ func provinceJoin() *cobra.Command {
 missing or out of date. With both FILE and --node, it also sends the list to that node.`
 	repin := c.Flags().Bool("repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
 	node := cli.OptionalNodeFlag(c)
-	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, guard keyfile.Guard, args []string) error {
+	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, protector keyfile.Protector, args []string) error {
 		list, err := nationalListFrom(c, p, args, *node)
 		if err != nil {
 			return err
@@ -41,7 +41,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 		if err != nil {
 			return err
 		}
-		written, err := pack(c, p, guard, nil)
+		written, err := pack(c, p, protector, nil)
 		if err == nil && len(args) > 0 && c.Flags().Changed("node") {
 			err = sendNational(c, *node, list)
 		}

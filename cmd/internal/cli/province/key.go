@@ -83,16 +83,16 @@ func keyRotate() *cobra.Command {
 	c.Flags().IntVar(&r.threshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
 	cli.ParsedFlag(c, &r.readers, auditlog.ReadKeys, "readers", "", "PEM file with the auditors' SM2 public keys, for audit (default: unchanged)")
 	c.Flags().StringSliceVar(&r.hosts, "host", nil, "further name or IP address of the HTTP interface, such as a load balancer's")
-	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, guard keyfile.Guard, args []string) error {
+	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, protector keyfile.Protector, args []string) error {
 		r.kind, r.owner = province.Kind(args[0]), strings.Join(args[1:], "")
 		if err := r.check(); err != nil {
 			return err
 		}
-		out, err := r.run(p, guard)
+		out, err := r.run(p, protector)
 		if err != nil {
 			return err
 		}
-		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
+		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
 		return cli.Emit(c, out, func(w words.Printer) {
@@ -154,28 +154,28 @@ func (r *rotation) check() error {
 	return nil
 }
 
-func (r *rotation) run(p *province.Province, guard keyfile.Guard) (keyOutput, error) {
+func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOutput, error) {
 	switch r.kind {
 	case certificateKind:
-		out, err := keyOutput{Kind: r.kind}, p.Renew(guard, time.Now(), r.hosts...)
+		out, err := keyOutput{Kind: r.kind}, p.Renew(protector, time.Now(), r.hosts...)
 		if err == nil {
-			out.Request, r.newCA, err = p.RefreshRequest(guard)
+			out.Request, r.newCA, err = p.RefreshRequest(protector)
 		}
 		return out, err
 	case peerKind:
-		done, err := p.RotatePeer(r.owner, guard)
+		done, err := p.RotatePeer(r.owner, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 		return keyOutput{Kind: r.kind, ID: done.Node.NextPeer, File: done.KeyFile, Request: done.Request}, nil
 	case province.ListKey, province.HeadKey:
-		done, err := p.ChangeKeys(province.KeyChange{Role: national.Role(r.kind), Add: true, ListThreshold: r.threshold}, guard)
+		done, err := p.ChangeKeys(province.KeyChange{Role: national.Role(r.kind), Add: true, ListThreshold: r.threshold}, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}
 		return keyOutput{Kind: r.kind, ID: done.ID.String(), File: done.File, Request: done.Digest}, nil
 	}
-	k, err := p.Rotate(r.kind, r.owner, guard, cli.Now())
+	k, err := p.Rotate(r.kind, r.owner, protector, cli.Now())
 	if err == nil && r.readers != nil {
 		err = p.SetAuditReaders(r.readers)
 	}

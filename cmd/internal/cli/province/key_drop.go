@@ -54,11 +54,11 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 }
 
 func dropFromRequest(c *cobra.Command, p *province.Province, change province.KeyChange) error {
-	guard, err := cli.ReadGuard(c)
+	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
-	done, err := p.ChangeKeys(change, guard)
+	done, err := p.ChangeKeys(change, protector)
 	if err != nil {
 		return err
 	}
@@ -70,15 +70,15 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 }
 
 func finishPeer(c *cobra.Command, p *province.Province, node string) error {
-	guard, err := cli.ReadGuard(c)
+	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
-	r, err := p.FinishPeer(node, guard)
+	r, err := p.FinishPeer(node, protector)
 	if err != nil {
 		return err
 	}
-	written, err := pack(c, p, guard, nil)
+	written, err := pack(c, p, protector, nil)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func finishPeer(c *cobra.Command, p *province.Province, node string) error {
 }
 
 func revokePairs(c *cobra.Command, p *province.Province, name, file string) error {
-	guard, err := cli.ReadGuard(c)
+	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 	if err != nil {
 		return err
 	}
-	written, err := pack(c, p, guard, nil)
+	written, err := pack(c, p, protector, nil)
 	if err != nil {
 		return err
 	}

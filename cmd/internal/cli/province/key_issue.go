@@ -22,19 +22,19 @@ func keyIssue() *cobra.Command {
 	request := c.Flags().String("request", "", "certify the keys in this request, and create none")
 	cli.Require(c, "name", "out")
 	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")
-	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, guard keyfile.Guard, _ []string) error {
-		want := province.Pair{File: *out, Name: *name, Hosts: *hosts, Guard: guard}
+	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, protector keyfile.Protector, _ []string) error {
+		want := province.Pair{File: *out, Name: *name, Hosts: *hosts, Protector: protector}
 		if *request != "" {
-			return issueOnRequest(c, p.TLCP(), want, *request, guard)
+			return issueOnRequest(c, p.TLCP(), want, *request, protector)
 		}
 		if *owner != "" {
 			passphrase, err := keyfile.Passphrase(*owner)
 			if err != nil {
 				return err
 			}
-			want.Guard = keyfile.Under(string(passphrase))
+			want.Protector = keyfile.Under(string(passphrase))
 		}
-		pair, err := p.TLCP().Issue(want, guard, time.Now())
+		pair, err := p.TLCP().Issue(want, protector, time.Now())
 		if err != nil {
 			return err
 		}
@@ -44,13 +44,13 @@ func keyIssue() *cobra.Command {
 	})
 }
 
-func issueOnRequest(c *cobra.Command, t province.TLCP, want province.Pair, file string, guard keyfile.Guard) error {
+func issueOnRequest(c *cobra.Command, t province.TLCP, want province.Pair, file string, protector keyfile.Protector) error {
 	request, err := keydir.Parse(file, tlcpcert.ParseRequest)
 	if err != nil {
 		return err
 	}
 	want.Request = &request
-	pair, err := t.Issue(want, guard, time.Now())
+	pair, err := t.Issue(want, protector, time.Now())
 	if err != nil {
 		return err
 	}

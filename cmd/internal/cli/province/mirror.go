@@ -35,7 +35,7 @@ func mirrorFlags(c *cobra.Command) *mirrorOptions {
 }
 
 // put admits or changes the mirror that args name. What the user does not give stays as it is.
-func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, guard keyfile.Guard, args []string) error {
+func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector keyfile.Protector, args []string) error {
 	who, err := p.Mirror(args[0])
 	if err != nil {
 		return err
@@ -55,10 +55,10 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, guard keyfil
 	if err := c.Context().Err(); err != nil {
 		return err
 	}
-	if who, err = p.PutMirror(who, guard); err != nil {
+	if who, err = p.PutMirror(who, protector); err != nil {
 		return err
 	}
-	written, err := pack(c, p, guard, nil)
+	written, err := pack(c, p, protector, nil)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ type nodeOutput struct {
 }
 
 // withOrWithoutKeys runs action like cli.ProvinceDir.WithKeys. If the current directory is no key directory, it runs clusterOnly.
-func withOrWithoutKeys(c *cobra.Command, action func(*province.Province, keyfile.Guard, []string) error, clusterOnly func([]string) (nodeOutput, error)) *cobra.Command {
+func withOrWithoutKeys(c *cobra.Command, action func(*province.Province, keyfile.Protector, []string) error, clusterOnly func([]string) (nodeOutput, error)) *cobra.Command {
 	withKeys := cli.ProvinceDir.WithKeys(cli.Changes(c), action).RunE
 	return cli.Does(c, func(args []string) error {
 		if c.Flags().Changed("dir") || province.Exists(".") {
@@ -87,16 +87,16 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		c.MarkFlagsMutuallyExclusive("mirror", name)
 	}
 	inCluster := clusterFlags(c)
-	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		if mirror.wanted {
-			return mirror.put(c, p, guard, args)
+			return mirror.put(c, p, protector, args)
 		}
-		n, err := addNode(c, p, guard, args, wish, *base)
+		n, err := addNode(c, p, protector, args, wish, *base)
 		if err != nil {
 			return err
 		}
 		out := nodeOutput{Node: n.ID, Address: n.Member()}
-		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
+		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
 		err = out.reached(inCluster(p.Code, func(m *members) error { return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly}) }))
@@ -122,7 +122,7 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 }
 
 // addNode returns the node that args name, and creates it unless an earlier command has.
-func addNode(c *cobra.Command, p *province.Province, guard keyfile.Guard, args []string, wish province.Addresses, base int) (province.Node, error) {
+func addNode(c *cobra.Command, p *province.Province, protector keyfile.Protector, args []string, wish province.Addresses, base int) (province.Node, error) {
 	n, added, err := p.Added(args[0], base)
 	if len(args) == 2 && (!added || args[1] != n.Member()) || c.Flags().Changed("region") || c.Flags().Changed("subject-keys") {
 		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
@@ -138,7 +138,7 @@ func addNode(c *cobra.Command, p *province.Province, guard keyfile.Guard, args [
 		return n, err
 	}
 	a.Listen, a.ClusterHost = wish.Listen, wish.ClusterHost
-	return p.AddNode(a, guard)
+	return p.AddNode(a, protector)
 }
 
 func nodeMove() *cobra.Command {
@@ -148,21 +148,21 @@ func nodeMove() *cobra.Command {
 no leader, run it for each and install all bundles; the cluster then records the addresses automatically.
 Away from the key directory it does the cluster's part, and HOST may have a port.`
 	base, inCluster := addressFlags(c, &to), clusterFlags(c)
-	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		n, err := p.Node(args[0])
 		if err != nil {
 			return err
 		}
 		var out nodeOutput
 		if args[1] != n.Member() { // else only the cluster's part remains
-			if n, out.Request, err = moveNode(c, p, guard, n, args[1], to, *base); err != nil {
+			if n, out.Request, err = moveNode(c, p, protector, n, args[1], to, *base); err != nil {
 				return err
 			}
 		} else {
 			out.Request = p.Digest
 		}
 		out.Node, out.Address = n.ID, n.Member()
-		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
+		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
 		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) })); err != nil {
@@ -192,7 +192,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 	})
 }
 
-func moveNode(c *cobra.Command, p *province.Province, guard keyfile.Guard, n province.Node, host string, to province.Addresses, base int) (province.Node, trust.Digest, error) {
+func moveNode(c *cobra.Command, p *province.Province, protector keyfile.Protector, n province.Node, host string, to province.Addresses, base int) (province.Node, trust.Digest, error) {
 	if to.Host = host; !c.Flags().Changed("cluster-host") {
 		to.ClusterHost = n.ClusterHost
 	}
@@ -203,7 +203,7 @@ func moveNode(c *cobra.Command, p *province.Province, guard keyfile.Guard, n pro
 		}
 		to.Raft, to.P2P, to.API = at[0].Raft, at[0].P2P, at[0].API
 	}
-	return p.MoveNode(n.ID, to, guard)
+	return p.MoveNode(n.ID, to, protector)
 }
 
 func nodeRemove() *cobra.Command {
@@ -214,7 +214,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 	c.Flags().BoolVar(&in.Force, "force", false, "even if no majority is reachable afterwards")
 	c.Flags().BoolVar(&in.LoseRecords, "lose-records", false, "even if the node has records of use that exist nowhere else, or does not respond")
 	inCluster := clusterFlags(c)
-	return withOrWithoutKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) error {
+	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		if who, _ := p.Mirror(args[0]); who.Name != "" || p.HadMirror(args[0]) {
 			return removeMirror(c, p, args[0], inCluster)
 		}
@@ -228,10 +228,10 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.remove(in, true) })); err != nil {
 			return err
 		}
-		if out.Request, err = p.RemoveNode(n.ID, guard); err != nil {
+		if out.Request, err = p.RemoveNode(n.ID, protector); err != nil {
 			return err
 		}
-		if out.Bundles, err = pack(c, p, guard, nil); err != nil {
+		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
 		return out.emit(c, func(w words.Printer) {

@@ -21,11 +21,11 @@ import (
 type bundles []province.Packed
 
 // pack writes the bundles that are due, and those that again selects. Before the province has joined there are none.
-func pack(c *cobra.Command, p *province.Province, guard keyfile.Guard, again func(name string) bool) (bundles, error) {
+func pack(c *cobra.Command, p *province.Province, protector keyfile.Protector, again func(name string) bool) (bundles, error) {
 	if p.National == nil && again == nil {
 		return bundles{}, nil
 	}
-	written, err := p.Pack(guard, time.Now(), again)
+	written, err := p.Pack(protector, time.Now(), again)
 	if err != nil && again == nil {
 		return nil, fmt.Errorf("the change is stored, but the bundles are not written; correct this, then run `hutong province pack`: %w", err)
 	}
@@ -39,8 +39,8 @@ func pack(c *cobra.Command, p *province.Province, guard keyfile.Guard, again fun
 }
 
 // repack writes the bundles after a change of the key directory, and prints what to do with them.
-func repack(c *cobra.Command, p *province.Province, guard keyfile.Guard) error {
-	written, err := pack(c, p, guard, nil)
+func repack(c *cobra.Command, p *province.Province, protector keyfile.Protector) error {
+	written, err := pack(c, p, protector, nil)
 	if err == nil && !cli.WantsJSON(c) {
 		written.print(cli.Stdout(c))
 	}
@@ -106,7 +106,7 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 	f.String("node-data-dir", "", "where a node stores its data")
 	c.Flag("node-passphrase-file").DefValue, c.Flag("node-key-server").DefValue = config.PassphraseFile, config.KeyServerSocket // for the help
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, guard keyfile.Guard, args []string) (err error) {
+	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) (err error) {
 		var name string
 		var mirror bool
 		if len(args) > 0 {
@@ -115,12 +115,12 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 			}
 		}
 		if *show {
-			return showPassphrase(c, p, map[bool]string{true: name}[mirror], guard)
+			return showPassphrase(c, p, map[bool]string{true: name}[mirror], protector)
 		}
 		cli.SayDir(c, p.Dir())
 		var out packOutput
 		if err = place(c, p); err == nil {
-			out.Bundles, err = pack(c, p, guard, func(n string) bool { return name == "" || n == name })
+			out.Bundles, err = pack(c, p, protector, func(n string) bool { return name == "" || n == name })
 		}
 		if err == nil && p.Placement.Kubernetes != "" {
 			out.Secrets, err = p.WriteSecrets()
@@ -162,8 +162,8 @@ func place(c *cobra.Command, p *province.Province) (err error) {
 	return p.Place(where, hosts)
 }
 
-func showPassphrase(c *cobra.Command, p *province.Province, mirror string, guard keyfile.Guard) error {
-	passphrase, err := p.Passphrase(mirror, guard)
+func showPassphrase(c *cobra.Command, p *province.Province, mirror string, protector keyfile.Protector) error {
+	passphrase, err := p.Passphrase(mirror, protector)
 	if err != nil {
 		return err
 	}

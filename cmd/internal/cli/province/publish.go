@@ -28,7 +28,7 @@ type publication struct {
 	out                     string
 	settingsOnly, overwrite bool
 	beforeInstall           bool
-	guard                   func() (keyfile.Guard, error)
+	protector               func() (keyfile.Protector, error)
 
 	p       *province.Province // nil if a file is published
 	nodes   *targets           // nil with --out
@@ -41,7 +41,7 @@ type publication struct {
 func provincePublish() *cobra.Command {
 	c := cli.Command("publish [FILE] [--out FILE]", cobra.MaximumNArgs(1),
 		"Show what the draft changes, sign it and send it, or renew the trust list; exit code 0 only if all is in force, 2 if a step remains")
-	b := &publication{c: c, sign: cli.AddSignFlags(c, true), guard: sync.OnceValues(func() (keyfile.Guard, error) { return cli.ReadGuard(c) })}
+	b := &publication{c: c, sign: cli.AddSignFlags(c, true), protector: sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) })}
 	c.Flag("key").Usage = "file of the list key to sign with (default: those in the key directory that the passphrase opens)"
 	c.Flags().BoolVar(&b.sign.All, "all", false, "show every change, with each new certificate, instead of a summary")
 	c.Flags().StringVar(&b.out, "out", "", "use no network, and write the signed documents to this file for hutong province publish FILE")
@@ -183,14 +183,14 @@ func (b *publication) publishSettings() error {
 		if !slices.ContainsFunc(draft.Access, access.Principal.Operator) {
 			cli.Hanging(w, 0, "! No operator has access. Run `hutong province access add NAME --operator --out hutong.profile`.")
 		}
-		guard, err := b.guard()
+		protector, err := b.protector()
 		if err != nil {
 			return err
 		}
 		if err := b.sign.Confirm(b.c); err != nil {
 			return declined{err}
 		}
-		if last, err = b.p.SignSettings(draft, inForce, guard, cli.Now()); err != nil {
+		if last, err = b.p.SignSettings(draft, inForce, protector, cli.Now()); err != nil {
 			return err
 		}
 		b.Changes = append(changes, phrase.New("signed province settings %d", last.Number))
@@ -288,7 +288,7 @@ func (b *publication) approve(preview *signing.Preview) error {
 		return declined{err}
 	}
 	if b.hasListKey() {
-		if _, err := b.guard(); err != nil {
+		if _, err := b.protector(); err != nil {
 			return err
 		}
 	}
@@ -315,11 +315,11 @@ func (b *publication) listKeys() ([]*sm2sig.PrivateKey, error) {
 		}
 		return nil, nil
 	}
-	guard, err := b.guard()
+	protector, err := b.protector()
 	if err != nil {
 		return nil, err
 	}
-	return b.p.List.OpenKeys(b.sign.Key, guard)
+	return b.p.List.OpenKeys(b.sign.Key, protector)
 }
 
 // deliverList sends the newest list that has all its signatures, unless the nodes have it, and records it as published. A list that

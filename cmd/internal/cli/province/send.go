@@ -171,11 +171,11 @@ func (b *publication) compareWithDraft(f *province.Publication, p *province.Prov
 // signFile shows the list in f that lacks signatures, and adds that of --key. This machine cannot tell whether the lists that f compares
 // it with are genuine, so the signer is told to check them, unless the same key has signed the earlier list.
 func (b *publication) signFile(f *province.Publication) error {
-	guard, err := b.guard()
+	protector, err := b.protector()
 	if err != nil {
 		return err
 	}
-	key, err := f.Quorum().OpenKey(b.sign.Key, guard)
+	key, err := f.Quorum().OpenKey(b.sign.Key, protector)
 	if err != nil {
 		return err
 	}

@@ -48,9 +48,11 @@ var topics = []topic{
 	{"code", []string{"name", "start", "no-start", "end", "length", "alphabet", "kind"}, []string{"name", "length", "alphabet", "kind"}, (*setter).code},
 	{"tlcp", []string{"connections", "host"}, nil, (*setter).tlcp},
 	{"signed-configuration", nil, nil, func(s *setter) error {
-		return s.nodes(func(keyfile.Guard) error { return s.p.SetSignedConfiguration(!s.off) })
+		return s.nodes(func(keyfile.Protector) error { return s.p.SetSignedConfiguration(!s.off) })
 	}},
-	{"plain-http", nil, nil, func(s *setter) error { return s.nodes(func(keyfile.Guard) error { return s.p.SetPlainHTTP(!s.off) }) }},
+	{"plain-http", nil, nil, func(s *setter) error {
+		return s.nodes(func(keyfile.Protector) error { return s.p.SetPlainHTTP(!s.off) })
+	}},
 }
 
 func provinceSet() *cobra.Command {
@@ -204,17 +206,17 @@ func (s *setter) code() error {
 }
 
 // nodes applies a change that the nodes get with their bundles, and rewrites the bundles.
-func (s *setter) nodes(change func(keyfile.Guard) error) error {
-	guard, err := cli.ReadGuard(s.c)
+func (s *setter) nodes(change func(keyfile.Protector) error) error {
+	protector, err := cli.ReadProtector(s.c)
 	if err == nil {
-		err = change(guard)
+		err = change(protector)
 	}
 	if err != nil {
 		return err
 	}
-	request, outdated, err := s.p.RefreshRequest(guard)
+	request, outdated, err := s.p.RefreshRequest(protector)
 	if err == nil {
-		err = repack(s.c, s.p, guard)
+		err = repack(s.c, s.p, protector)
 	}
 	if err != nil || !outdated || cli.WantsJSON(s.c) {
 		return err
@@ -231,5 +233,7 @@ func (s *setter) tlcp() error {
 	if len(connections) == 0 && !s.off {
 		connections = province.Connections()
 	}
-	return s.nodes(func(guard keyfile.Guard) error { return s.p.SetTLCP(connections, s.hosts, guard, time.Now()) })
+	return s.nodes(func(protector keyfile.Protector) error {
+		return s.p.SetTLCP(connections, s.hosts, protector, time.Now())
+	})
 }

@@ -36,7 +36,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 	return cli.Does(c, func([]string) error {
 		cfg, err := cli.LoadConfig(*file)
 		if err == nil && cli.PassphraseFile(c) != "" {
-			err = cli.NodeGuard(c, cfg)
+			err = cli.NodeProtector(c, cfg)
 		}
 		if err == nil {
 			err = readAssessorFiles(&o, *trusted, *checkpoint, *releaseKey)

@@ -134,7 +134,7 @@ type auditFilter struct {
 }
 
 // resolve adds each name of the credential to about.
-func (f *auditFilter) resolve(guard keyfile.Guard) error {
+func (f *auditFilter) resolve(protector keyfile.Protector) error {
 	for i, item := range f.about {
 		kind, value, _ := strings.Cut(item, ":")
 		f.about[i] = auditlog.Item(kind, value)
@@ -152,7 +152,7 @@ func (f *auditFilter) resolve(guard keyfile.Guard) error {
 	}
 	f.about = append(f.about, auditlog.Item("identifier", f.identifier))
 	for _, path := range f.subjectKeys {
-		key, err := keyfile.LoadSubjectKey(path, guard)
+		key, err := keyfile.LoadSubjectKey(path, protector)
 		if err != nil {
 			return err
 		}
@@ -181,17 +181,17 @@ func auditExport() *cobra.Command {
 		} else if len(*files) == 0 {
 			*files = []string{own}
 		}
-		guard, err := cli.ReadGuard(c)
+		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err
 		}
 		readers := make([]*sm2sig.PrivateKey, len(*files))
 		for i, path := range *files {
-			if readers[i], err = keyfile.LoadSM2(path, guard); err != nil {
+			if readers[i], err = keyfile.LoadSM2(path, protector); err != nil {
 				return err
 			}
 		}
-		if err := f.resolve(guard); err != nil {
+		if err := f.resolve(protector); err != nil {
 			return err
 		}
 		return exportAudit(c, check, readers, &f)

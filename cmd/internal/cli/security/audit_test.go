@@ -15,12 +15,12 @@ import (
 )
 
 func TestAuditFilter(t *testing.T) {
-	key, guard, path := trusttest.Must(statuslog.ReadSubjectKey([]byte(strings.Repeat("k", 32)))), keyfile.Under("a long passphrase"), filepath.Join(t.TempDir(), "key")
-	if err := keyfile.SaveSubjectKey(path, key, guard); err != nil {
+	key, protector, path := trusttest.Must(statuslog.ReadSubjectKey([]byte(strings.Repeat("k", 32)))), keyfile.Under("a long passphrase"), filepath.Join(t.TempDir(), "key")
+	if err := keyfile.SaveSubjectKey(path, key, protector); err != nil {
 		t.Fatal(err)
 	}
 	f := auditFilter{who: "a", identifier: "1.2", about: []string{"holder:9x"}, subjectKeys: []string{path}, handle: strings.Repeat("0", 32)}
-	if err := f.resolve(guard); err != nil {
+	if err := f.resolve(protector); err != nil {
 		t.Fatal(err)
 	}
 	subject := func(s [32]byte) string { return fmt.Sprintf("subject:%x", s) }

@@ -40,20 +40,20 @@ func keysRequest() *cobra.Command {
 	cli.ExactlyOne(c, "out", "pair")
 	c.MarkFlagsMutuallyExclusive("days", "pair")
 	return cli.Does(c, func([]string) error {
-		guard, err := cli.NewGuard(c)
+		protector, err := cli.NewProtector(c)
 		if err != nil {
 			return err
 		}
 		const send = "Send %s to the province's operator, and confirm its digest by another channel:\n  %s\n"
 		if *pair != "" {
-			path, request, err := province.RequestPair(*pair, *name, guard)
+			path, request, err := province.RequestPair(*pair, *name, protector)
 			if err != nil {
 				return err
 			}
 			digest := request.Digest().String()
 			return cli.Emitf(c, map[string]string{"request": path, "digest": digest}, send, path, digest)
 		}
-		certificate, err := login.Create(*out, *name, *days, guard)
+		certificate, err := login.Create(*out, *name, *days, protector)
 		if err != nil {
 			return err
 		}

@@ -24,8 +24,8 @@ the key server first. Older copies of the files still open with the passphrase: 
 	role := c.Flags().String("role", "", "the role of FILE, if its name does not tell; secret for a token or another file in clear")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return cli.Does(c, func(args []string) error {
-		guard := cli.KeyServerGuard()
-		if guard.KeyServer == nil {
+		protector := cli.KeyServerProtector()
+		if protector.KeyServer == nil {
 			return errors.New("no key server: pass --key-server")
 		}
 		moves, err := keydir.PlanImport(args[0], keyclient.Role(*role))
@@ -36,14 +36,14 @@ the key server first. Older copies of the files still open with the passphrase: 
 			fmt.Fprintln(c.ErrOrStderr(), m.File, m.Role)
 		}
 		if slices.ContainsFunc(moves, func(m keydir.Move) bool { return m.Encrypted }) {
-			if guard.Passphrase, err = cli.AskPassphrase(c, false); err != nil {
+			if protector.Passphrase, err = cli.AskPassphrase(c, false); err != nil {
 				return err
 			}
 		}
 		if err := cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key server for good?"); err != nil {
 			return err
 		}
-		if err := keydir.Import(moves, guard); err != nil {
+		if err := keydir.Import(moves, protector); err != nil {
 			return err
 		}
 		return cli.Emit(c, keysImportOutput{moves}, func(w words.Printer) { w.Printf("files moved into the key server: %d\n", len(moves)) })

@@ -74,7 +74,7 @@ func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
 	if config.BaseURL(url) == nil || config.InClear(url) {
 		return nil, errors.New("--url: want an https address, or an http address on this machine")
 	}
-	store, err := upstream.Open(config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile}, cli.KeyServerGuard())
+	store, err := upstream.Open(config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile}, cli.KeyServerProtector())
 	if err != nil || ca == "" {
 		return store, err
 	}
@@ -133,8 +133,8 @@ It has been tested only against a stand-in, never against a real library.`
 	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	return cli.Does(c, func([]string) error {
-		text, settingsErr := keyfile.LoadSecret(*settings, cli.KeyServerGuard())
-		token, err := keyfile.LoadSecret(*tokenFile, cli.KeyServerGuard())
+		text, settingsErr := keyfile.LoadSecret(*settings, cli.KeyServerProtector())
+		token, err := keyfile.LoadSecret(*tokenFile, cli.KeyServerProtector())
 		if err := errors.Join(settingsErr, err); err != nil {
 			return err
 		}

@@ -15,10 +15,10 @@ import (
 )
 
 // tlcpServerFlags adds the flags of a command that serves HTTP. The result listens with TLCP if they are set, and otherwise calls other.
-func tlcpServerFlags(c *cobra.Command, other func(address string) (net.Listener, error)) func(string, keyfile.Guard) (net.Listener, error) {
+func tlcpServerFlags(c *cobra.Command, other func(address string) (net.Listener, error)) func(string, keyfile.Protector) (net.Listener, error) {
 	pair := c.Flags().String("tlcp-server-cert", "", "serve only TLCP, with the certificate pair in this PEM file; its keys lie beside it")
 	ca := c.Flags().String("tlcp-client-ca", "", "require TLCP client certificates from the CAs in this PEM file")
-	return func(address string, guard keyfile.Guard) (net.Listener, error) {
+	return func(address string, protector keyfile.Protector) (net.Listener, error) {
 		if *pair == "" && *ca != "" {
 			return nil, errors.New("--tlcp-client-ca needs --tlcp-server-cert")
 		}
@@ -28,7 +28,7 @@ func tlcpServerFlags(c *cobra.Command, other func(address string) (net.Listener,
 		files, err := tlcpcert.Open(tlcpcert.Config{
 			Paths: tlcpcert.Beside(*pair, *ca), Setting: "--tlcp-server-cert", Logger: cli.ServiceLog(c, slog.LevelInfo),
 			Signed:  verifierOf(c),
-			LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, guard) },
+			LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 		})
 		if err != nil {
 			return nil, err

@@ -64,11 +64,11 @@ func signedService(c *cobra.Command) *cobra.Command {
 }
 
 func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
-	guard, err := cli.ReadGuard(c)
+	protector, err := cli.ReadProtector(c)
 	if err != nil {
 		return err
 	}
-	key, err := keyfile.LoadSM2(keyFile, guard)
+	key, err := keyfile.LoadSM2(keyFile, protector)
 	if err != nil {
 		return err
 	}

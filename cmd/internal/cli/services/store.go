@@ -43,7 +43,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
-	withStore(c, issuers, func(s *licences.Store, guard keyfile.Guard, _ []string) error {
+	withStore(c, issuers, func(s *licences.Store, protector keyfile.Protector, _ []string) error {
 		if len(*issuers) > 0 {
 			set, err := cli.LoadFonts(c, *fontPaths)
 			if err != nil {
@@ -51,7 +51,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 			}
 			s.UseFonts(set)
 		}
-		l, err := listenOn(*listen, guard)
+		l, err := listenOn(*listen, protector)
 		if err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 	chain, chainErr := keydir.Read(certificate)
 	private, err := keydir.Read(key)
 	if keyfile.ProtectionOf(private) == keyfile.ByKeyServer {
-		private, err = keyfile.LoadSecret(key, cli.KeyServerGuard())
+		private, err = keyfile.LoadSecret(key, cli.KeyServerProtector())
 	}
 	if err := errors.Join(chainErr, err); err != nil {
 		return tls.Certificate{}, err
@@ -94,16 +94,16 @@ func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 }
 
 // withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.
-func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, guard keyfile.Guard, args []string) error) *cobra.Command {
+func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, protector keyfile.Protector, args []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	return cli.Does(c, func(args []string) error {
-		guard, err := cli.ReadGuard(c)
+		protector, err := cli.ReadProtector(c)
 		if err != nil {
 			return err
 		}
 		sealers := make([]copies.Sealer, len(*issuers))
 		for i, path := range *issuers {
-			a, err := authority.Load(path, guard)
+			a, err := authority.Load(path, protector)
 			if err != nil {
 				return err
 			}
@@ -114,11 +114,11 @@ func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Stor
 		if err := keydir.CheckUser(*dir); err != nil {
 			return err
 		}
-		s, err := licences.Open(*dir, guard, sealers...)
+		s, err := licences.Open(*dir, protector, sealers...)
 		if err != nil {
 			return err
 		}
-		return errors.Join(action(s, guard, args), s.Close())
+		return errors.Join(action(s, protector, args), s.Close())
 	})
 }
 
@@ -126,11 +126,11 @@ func storeInit() *cobra.Command {
 	c := cli.Command("init", cobra.NoArgs, "Create an empty store with its key and tokens")
 	dir := c.Flags().String("dir", ".", "a new or empty directory")
 	return cli.Does(c, func([]string) error {
-		guard, err := cli.NewGuard(c)
+		protector, err := cli.NewProtector(c)
 		if err != nil {
 			return err
 		}
-		if err := licences.Create(*dir, guard); err != nil {
+		if err := licences.Create(*dir, protector); err != nil {
 			return err
 		}
 		token := filepath.Join(*dir, licences.NodeTokenFile)
@@ -140,7 +140,7 @@ func storeInit() *cobra.Command {
 
 func storeAdd() *cobra.Command {
 	c := cli.Command("add FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
-	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, files []string) error {
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Protector, files []string) error {
 		cli.SayDir(c, c.Flag("dir").Value.String())
 		var added []query.Found
 		for _, name := range files {
@@ -160,7 +160,7 @@ func storeAdd() *cobra.Command {
 
 func storeList() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Print the identifier and title of every licence")
-	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, _ []string) error {
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Protector, _ []string) error {
 		all := []query.Found{}
 		if err := s.Each(func(l *licences.Licence) { all = append(all, l.Summary()) }); err != nil {
 			return err
@@ -172,7 +172,7 @@ func storeList() *cobra.Command {
 
 func storeRemove() *cobra.Command {
 	c := cli.Command("remove IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
-	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Guard, args []string) error {
+	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Protector, args []string) error {
 		cli.SayDir(c, c.Flag("dir").Value.String())
 		if err := s.Remove(args[0]); err != nil {
 			return err
@@ -191,7 +191,7 @@ func storeCode() *cobra.Command {
 		if config.BaseURL(*url) == nil || config.InClear(*url) {
 			return errors.New("--url: want an https address, or an http address on this machine")
 		}
-		token, err := keyfile.LoadSecret(filepath.Join(*dir, licences.AdminTokenFile), cli.KeyServerGuard())
+		token, err := keyfile.LoadSecret(filepath.Join(*dir, licences.AdminTokenFile), cli.KeyServerProtector())
 		if err != nil {
 			return keydir.Remedy(err, "hutong store init")
 		}

@@ -120,12 +120,12 @@ func (k *keyring) explain(c *cobra.Command) {
 }
 
 func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*keyring, error) {
-	guard := sync.OnceValues(func() (keyfile.Guard, error) { return cli.ReadGuard(c) })
+	protector := sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) })
 	keys := &keyring{
-		given: map[trust.Digest]*statuslog.SubjectKey{}, stored: subjectkeys.Read(filepath.Join(flags.registry, subjectkeys.Folder), guard),
+		given: map[trust.Digest]*statuslog.SubjectKey{}, stored: subjectkeys.Read(filepath.Join(flags.registry, subjectkeys.Folder), protector),
 	}
 	for _, file := range flags.subjectKeys {
-		g, err := guard()
+		g, err := protector()
 		if err != nil {
 			return nil, err
 		}

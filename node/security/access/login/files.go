@@ -23,11 +23,11 @@ func KeyFile(certificate string) string {
 }
 
 // Create writes a new key and a self-signed certificate that is valid for a number of days. It replaces no file.
-func Create(path, name string, days int, guard keyfile.Guard) (*certs.Certificate, error) {
+func Create(path, name string, days int, protector keyfile.Protector) (*certs.Certificate, error) {
 	if days < 1 || days > 3660 {
 		return nil, fmt.Errorf("a validity of %d days, want 1 to 3660", days)
 	}
-	key, err := keydir.NewKey(KeyFile(path), keyclient.RoleLogin, guard)
+	key, err := keydir.NewKey(KeyFile(path), keyclient.RoleLogin, protector)
 	if err != nil {
 		return nil, err
 	}
@@ -53,12 +53,12 @@ func ReadCertificate(path string) (*certs.Certificate, error) {
 }
 
 // Load opens a certificate and its key in KeyFile, for requests to one province.
-func Load(path string, audience trust.Province, guard keyfile.Guard) (*api.Signer, error) {
+func Load(path string, audience trust.Province, protector keyfile.Protector) (*api.Signer, error) {
 	certificate, err := ReadCertificate(path)
 	if err != nil {
 		return nil, err
 	}
-	key, err := keyfile.LoadSM2(KeyFile(path), guard)
+	key, err := keyfile.LoadSM2(KeyFile(path), protector)
 	if err != nil {
 		return nil, err
 	}

@@ -109,15 +109,15 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 	return moves, err
 }
 
-// Import replaces the files by ones that guard.KeyServer protects. It changes nothing until the key server has accepted all of them. After an
+// Import replaces the files by ones that protector.KeyServer protects. It changes nothing until the key server has accepted all of them. After an
 // interruption, each file is in one form or the other and Import can be repeated.
-func Import(moves []Move, guard keyfile.Guard) (err error) {
+func Import(moves []Move, protector keyfile.Protector) (err error) {
 	held := make([][]byte, len(moves))
 	for i, m := range moves {
-		if held[i], err = keyfile.Convert(m.File, m.Role, guard, guard); err != nil {
+		if held[i], err = keyfile.Convert(m.File, m.Role, protector, protector); err != nil {
 			return err
 		}
-		if err := guard.KeyServer.Check(held[i]); err != nil {
+		if err := protector.KeyServer.Check(held[i]); err != nil {
 			return fmt.Errorf("opening key file %s: %w", m.File, err)
 		}
 	}

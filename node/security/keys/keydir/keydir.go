@@ -137,9 +137,9 @@ func WriteCertificate(path string, der []byte) error {
 	return Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// NewKey generates an SM2 key and saves it at path, protected by guard. It fails if the file exists.
-func NewKey(path string, role keyclient.Role, guard keyfile.Guard) (*sm2sig.PrivateKey, error) {
-	key, file, err := guard.Generate(role, path)
+// NewKey generates an SM2 key and saves it at path, protected by protector. It fails if the file exists.
+func NewKey(path string, role keyclient.Role, protector keyfile.Protector) (*sm2sig.PrivateKey, error) {
+	key, file, err := protector.Generate(role, path)
 	if err != nil {
 		return nil, err
 	}

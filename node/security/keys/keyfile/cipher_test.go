@@ -11,9 +11,9 @@ import (
 
 // A file names its own cipher. One without a tag would let a forger change a secret without the passphrase.
 func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
-	guard := Under("genuine")
+	protector := Under("genuine")
 	for cipher, want := range map[pkcs.Cipher]bool{pkcs.SM4GCM: true, pkcs.AES256CBC: false} {
-		algorithm, data, err := pkcs.NewPBESEncrypter(cipher, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)).Encrypt(rand.Reader, guard.Passphrase, []byte("text"))
+		algorithm, data, err := pkcs.NewPBESEncrypter(cipher, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)).Encrypt(rand.Reader, protector.Passphrase, []byte("text"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -21,7 +21,7 @@ func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = NewSecret("file", guard).Open(pem.EncodeToMemory(&pem.Block{Type: secretType, Bytes: der}))
+		_, err = NewSecret("file", protector).Open(pem.EncodeToMemory(&pem.Block{Type: secretType, Bytes: der}))
 		if (err == nil) != want {
 			t.Errorf("Open() with cipher %v = %v, want success: %v", cipher.OID(), err, want)
 		}

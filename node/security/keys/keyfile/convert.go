@@ -35,7 +35,7 @@ func ProtectionOf(file []byte) Protection {
 
 // Convert opens the key or Secret at path with from, and returns the content of a file that to protects. It writes nothing. A held file
 // is returned as it is. role matters only to a key server; anything but an SM2 key gets RoleSecret, unless role is RoleOfflineSecret.
-func Convert(path string, role keyclient.Role, from, to Guard) ([]byte, error) {
+func Convert(path string, role keyclient.Role, from, to Protector) ([]byte, error) {
 	wrapAs := keyclient.RoleSecret
 	if role == keyclient.RoleOfflineSecret {
 		wrapAs = role
@@ -83,7 +83,7 @@ func CopyForGmSSL(path, out string, passphrase []byte) error {
 	if file, err := Read(path); err == nil && keyclient.IsFile(file) {
 		return fmt.Errorf("%s is in a key server, which hands out no key", path)
 	}
-	key, err := LoadSM2(path, Guard{Passphrase: passphrase})
+	key, err := LoadSM2(path, Protector{Passphrase: passphrase})
 	if err != nil {
 		return err
 	}

@@ -16,12 +16,12 @@ const ownerPrefix = "Node: "
 
 // NewIdentity generates a node's libp2p key, stores it in a new file and returns its peer id. libp2p has no SM2 identities, so the
 // national list binds the peer id to the province.
-func NewIdentity(path, node string, guard Guard) (peer.ID, error) {
+func NewIdentity(path, node string, protector Protector) (peer.ID, error) {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return "", fmt.Errorf("generating a peer key: %w", err)
 	}
-	data, err := guard.protectPKCS8(path, keyclient.RoleSecret, private)
+	data, err := protector.protectPKCS8(path, keyclient.RoleSecret, private)
 	if err := save(path, append([]byte(ownerPrefix+node+"\n"), data...), err); err != nil {
 		return "", err
 	}
@@ -33,13 +33,13 @@ func NewIdentity(path, node string, guard Guard) (peer.ID, error) {
 }
 
 // LoadIdentity opens a node's libp2p key. It rejects a file that names another node; an empty node accepts any.
-func LoadIdentity(path, node string, guard Guard) (crypto.PrivKey, error) {
-	private, err := load(path, guard, func(data []byte) (ed25519.PrivateKey, error) {
+func LoadIdentity(path, node string, protector Protector) (crypto.PrivKey, error) {
+	private, err := load(path, protector, func(data []byte) (ed25519.PrivateKey, error) {
 		line, _, _ := strings.Cut(string(data), "\n")
 		if owner, named := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix); named && node != "" && owner != node {
 			return nil, fmt.Errorf("the key belongs to %.64s, but this node is %s", owner, node)
 		}
-		return openPKCS8[ed25519.PrivateKey](guard, "Ed25519", data)
+		return openPKCS8[ed25519.PrivateKey](protector, "Ed25519", data)
 	})
 	if err != nil {
 		return nil, err
@@ -48,8 +48,8 @@ func LoadIdentity(path, node string, guard Guard) (crypto.PrivKey, error) {
 }
 
 // PeerID returns the peer id of the libp2p key in a file.
-func PeerID(path, node string, guard Guard) (peer.ID, error) {
-	key, err := LoadIdentity(path, node, guard)
+func PeerID(path, node string, protector Protector) (peer.ID, error) {
+	key, err := LoadIdentity(path, node, protector)
 	if err != nil {
 		return "", err
 	}

@@ -80,7 +80,7 @@ func ReadUpTo(path string, limit int64) ([]byte, error) {
 }
 
 // load reads a PEM key file and decrypts it.
-func load[K any](path string, guard Guard, decrypt func(data []byte) (K, error)) (key K, err error) {
+func load[K any](path string, protector Protector, decrypt func(data []byte) (K, error)) (key K, err error) {
 	data, err := Read(path)
 	if err != nil {
 		return key, err
@@ -88,7 +88,7 @@ func load[K any](path string, guard Guard, decrypt func(data []byte) (K, error))
 	if !bytes.Contains(data, []byte("-----END ")) {
 		return key, fmt.Errorf("opening key file %s: it is truncated or not a key; restore it from a backup", path)
 	}
-	if err = guard.opens(data); err == nil {
+	if err = protector.opens(data); err == nil {
 		key, err = decrypt(data)
 	}
 	if err != nil {
@@ -111,13 +111,13 @@ func Write(path string, data []byte) error {
 }
 
 // LoadSM2 opens an SM2 key.
-func LoadSM2(path string, guard Guard) (*sm2sig.PrivateKey, error) {
-	return load(path, guard, guard.openSM2)
+func LoadSM2(path string, protector Protector) (*sm2sig.PrivateKey, error) {
+	return load(path, protector, protector.openSM2)
 }
 
 // SaveSM2 stores an SM2 key in a new file.
-func SaveSM2(path string, role keyclient.Role, key *sm2sig.PrivateKey, guard Guard) error {
-	data, err := guard.protectSM2(path, role, key)
+func SaveSM2(path string, role keyclient.Role, key *sm2sig.PrivateKey, protector Protector) error {
+	data, err := protector.protectSM2(path, role, key)
 	return save(path, data, err)
 }
 

@@ -15,19 +15,19 @@ import (
 const pemType = "ENCRYPTED PRIVATE KEY"
 
 // SaveECDSA stores an ECDSA key in a new file. TLS within a cluster does not support SM2. role is RoleSecret or RoleOfflineSecret.
-func SaveECDSA(path string, role keyclient.Role, key *ecdsa.PrivateKey, guard Guard) error {
-	data, err := guard.protectPKCS8(path, role, key)
+func SaveECDSA(path string, role keyclient.Role, key *ecdsa.PrivateKey, protector Protector) error {
+	data, err := protector.protectPKCS8(path, role, key)
 	return save(path, data, err)
 }
 
 // LoadECDSA opens an ECDSA key.
-func LoadECDSA(path string, guard Guard) (*ecdsa.PrivateKey, error) {
-	return load(path, guard, func(data []byte) (*ecdsa.PrivateKey, error) {
-		return openPKCS8[*ecdsa.PrivateKey](guard, "ECDSA", data)
+func LoadECDSA(path string, protector Protector) (*ecdsa.PrivateKey, error) {
+	return load(path, protector, func(data []byte) (*ecdsa.PrivateKey, error) {
+		return openPKCS8[*ecdsa.PrivateKey](protector, "ECDSA", data)
 	})
 }
 
-func (g Guard) protectPKCS8(path string, role keyclient.Role, key any) ([]byte, error) {
+func (g Protector) protectPKCS8(path string, role keyclient.Role, key any) ([]byte, error) {
 	if g.KeyServer != nil {
 		der, err := x509.MarshalPKCS8PrivateKey(key)
 		if err != nil {
@@ -44,7 +44,7 @@ func (g Guard) protectPKCS8(path string, role keyclient.Role, key any) ([]byte, 
 }
 
 // openPKCS8 decodes a key of type K. CBC has no integrity check, so a wrong passphrase looks like a damaged file.
-func openPKCS8[K any](g Guard, algorithm string, data []byte) (none K, err error) {
+func openPKCS8[K any](g Protector, algorithm string, data []byte) (none K, err error) {
 	var parsed any
 	if keyclient.IsFile(data) {
 		if data, err = g.KeyServer.Unwrap(data); err != nil {

@@ -18,18 +18,20 @@ import (
 // secretType is the PEM type of a Secret under a passphrase.
 const secretType = "ENCRYPTED HUTONG SECRET"
 
-// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in clear, or encrypted by Guard.Encrypt.
+// A Secret is a file in a format of other software, such as a token or an HTTPS key. It is in clear, or encrypted by Protector.Encrypt.
 // It is safe for concurrent use.
 type Secret struct {
-	path  string
-	guard Guard
-	last  atomic.Pointer[unwrapped]
+	path      string
+	protector Protector
+	last      atomic.Pointer[unwrapped]
 }
 
 type unwrapped struct{ file, content []byte }
 
 // NewSecret returns the secret at path. It reads nothing.
-func NewSecret(path string, guard Guard) *Secret { return &Secret{path: path, guard: guard} }
+func NewSecret(path string, protector Protector) *Secret {
+	return &Secret{path: path, protector: protector}
+}
 
 // Load returns the content, which is read-only. It decrypts only if the file has changed.
 func (s *Secret) Load() ([]byte, error) {
@@ -48,8 +50,8 @@ func (s *Secret) Open(file []byte) (content []byte, err error) {
 	if last := s.last.Load(); last != nil && bytes.Equal(last.file, file) {
 		return last.content, nil
 	}
-	if err = s.guard.opens(file); err == nil {
-		content, err = s.guard.decryptSecret(file)
+	if err = s.protector.opens(file); err == nil {
+		content, err = s.protector.decryptSecret(file)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening key file %s: %w", s.path, err)
@@ -59,28 +61,30 @@ func (s *Secret) Open(file []byte) (content []byte, err error) {
 }
 
 // LoadSecret reads a Secret once.
-func LoadSecret(path string, guard Guard) ([]byte, error) { return NewSecret(path, guard).Load() }
+func LoadSecret(path string, protector Protector) ([]byte, error) {
+	return NewSecret(path, protector).Load()
+}
 
 // SaveSecret stores a Secret in a new file. Without a key server it is in clear.
-func SaveSecret(path string, content []byte, guard Guard) error {
-	if guard.KeyServer == nil {
+func SaveSecret(path string, content []byte, protector Protector) error {
+	if protector.KeyServer == nil {
 		return Write(path, content)
 	}
-	data, err := guard.Encrypt(path, content)
+	data, err := protector.Encrypt(path, content)
 	return save(path, data, err)
 }
 
 // Encrypt returns the file of a Secret, which the key server or else the passphrase protects. path only names it in the key server's key inventory.
-func (g Guard) Encrypt(path string, content []byte) ([]byte, error) {
+func (g Protector) Encrypt(path string, content []byte) ([]byte, error) {
 	return g.protectSecret(path, keyclient.RoleSecret, content)
 }
 
 // EncryptOffline is Encrypt for a secret that a node's key server must not open.
-func (g Guard) EncryptOffline(path string, content []byte) ([]byte, error) {
+func (g Protector) EncryptOffline(path string, content []byte) ([]byte, error) {
 	return g.protectSecret(path, keyclient.RoleOfflineSecret, content)
 }
 
-func (g Guard) protectSecret(path string, role keyclient.Role, content []byte) ([]byte, error) {
+func (g Protector) protectSecret(path string, role keyclient.Role, content []byte) ([]byte, error) {
 	if g.KeyServer == nil {
 		return g.encrypt(secretType, content)
 	}
@@ -89,7 +93,7 @@ func (g Guard) protectSecret(path string, role keyclient.Role, content []byte) (
 
 func isEncrypted(file []byte) bool { return bytes.HasPrefix(file, []byte("-----BEGIN "+secretType)) }
 
-func (g Guard) decryptSecret(file []byte) ([]byte, error) {
+func (g Protector) decryptSecret(file []byte) ([]byte, error) {
 	if keyclient.IsFile(file) {
 		return g.KeyServer.Unwrap(file)
 	}
@@ -108,7 +112,7 @@ type encrypted struct {
 }
 
 // encrypt returns a PEM block with content under PBES2 with SM4-GCM, which detects a wrong passphrase.
-func (g Guard) encrypt(blockType string, content []byte) ([]byte, error) {
+func (g Protector) encrypt(blockType string, content []byte) ([]byte, error) {
 	if len(g.Passphrase) == 0 {
 		return nil, ErrNoPassphrase
 	}

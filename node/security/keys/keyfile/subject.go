@@ -16,37 +16,37 @@ const subjectType = "ENCRYPTED HUTONG SUBJECT KEY"
 var errSubject = errors.New("wrong passphrase, damaged file, or not a subject key")
 
 // NewSubjectKey generates a province's subject key and stores it encrypted in a new file.
-func NewSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
+func NewSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, error) {
 	key, err := statuslog.NewSubjectKey(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	return key, SaveSubjectKey(path, key, guard)
+	return key, SaveSubjectKey(path, key, protector)
 }
 
 // SaveSubjectKey stores a province's subject key in a new file.
-func SaveSubjectKey(path string, key *statuslog.SubjectKey, guard Guard) error {
-	data, err := guard.protectSubjectKey(path, key)
+func SaveSubjectKey(path string, key *statuslog.SubjectKey, protector Protector) error {
+	data, err := protector.protectSubjectKey(path, key)
 	return save(path, data, err)
 }
 
-func (g Guard) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
+func (g Protector) protectSubjectKey(path string, key *statuslog.SubjectKey) ([]byte, error) {
 	if g.KeyServer != nil {
 		return g.KeyServer.Wrap(keyclient.RoleSecret, label(path), key.Bytes())
 	}
 	return g.encryptSubjectKey(key)
 }
 
-func (g Guard) encryptSubjectKey(key *statuslog.SubjectKey) ([]byte, error) {
+func (g Protector) encryptSubjectKey(key *statuslog.SubjectKey) ([]byte, error) {
 	return g.encrypt(subjectType, key.Bytes())
 }
 
 // LoadSubjectKey opens a province's subject key.
-func LoadSubjectKey(path string, guard Guard) (*statuslog.SubjectKey, error) {
-	return load(path, guard, guard.openSubjectKey)
+func LoadSubjectKey(path string, protector Protector) (*statuslog.SubjectKey, error) {
+	return load(path, protector, protector.openSubjectKey)
 }
 
-func (g Guard) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
+func (g Protector) openSubjectKey(data []byte) (*statuslog.SubjectKey, error) {
 	if !keyclient.IsFile(data) {
 		return decryptSubjectKey(data, g.Passphrase)
 	}

@@ -9,25 +9,25 @@ import (
 )
 
 func TestSubjectKeyFile(t *testing.T) {
-	guard := Under("a passphrase")
+	protector := Under("a passphrase")
 	path := filepath.Join(t.TempDir(), "subject.pem")
-	key, err := NewSubjectKey(path, guard)
+	key, err := NewSubjectKey(path, protector)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := LoadSubjectKey(path, guard); err != nil || *again != *key {
+	if again, err := LoadSubjectKey(path, protector); err != nil || *again != *key {
 		t.Errorf("LoadSubjectKey() = %v, %v, want %v", again, err, key)
 	}
-	if err := SaveSubjectKey(path, key, guard); !errors.Is(err, os.ErrExist) {
+	if err := SaveSubjectKey(path, key, protector); !errors.Is(err, os.ErrExist) {
 		t.Errorf("SaveSubjectKey over a file = %v, want a refusal", err)
 	}
-	if _, err := NewSubjectKey(path+"2", Guard{}); !errors.Is(err, ErrNoPassphrase) {
+	if _, err := NewSubjectKey(path+"2", Protector{}); !errors.Is(err, ErrNoPassphrase) {
 		t.Errorf("NewSubjectKey without a passphrase = %v, want %v", err, ErrNoPassphrase)
 	}
 	if _, err := LoadSubjectKey(path, Under("another")); !errors.Is(err, errSubject) {
 		t.Errorf("LoadSubjectKey with another passphrase = %v, want %v", err, errSubject)
 	}
-	if _, err := LoadIdentity(path, "a", guard); err == nil {
+	if _, err := LoadIdentity(path, "a", protector); err == nil {
 		t.Error("LoadIdentity of a subject key = no error")
 	}
 	data, err := os.ReadFile(path)
@@ -42,14 +42,14 @@ func TestSubjectKeyFile(t *testing.T) {
 		if err := Write(other, bad); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := LoadSubjectKey(other, guard); err == nil {
+		if _, err := LoadSubjectKey(other, protector); err == nil {
 			t.Errorf("LoadSubjectKey of %d bytes = no error", len(bad))
 		}
 	}
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := LoadSubjectKey(path, guard); !errors.Is(err, ErrExposed) {
+	if _, err := LoadSubjectKey(path, protector); !errors.Is(err, ErrExposed) {
 		t.Errorf("LoadSubjectKey of a file that others can read = %v, want %v", err, ErrExposed)
 	}
 }
