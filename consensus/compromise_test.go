@@ -235,8 +235,8 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 	})
 }
 
-// A recovery has set a leaf aside when the coordinator pins a head with that leaf. The cluster has no other copy.
-func TestPinKeepsLeavesThatWereSetAside(t *testing.T) {
+// A recovery has saved a leaf as unpublished when the coordinator pins a head with that leaf. The cluster has no other copy.
+func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -245,7 +245,7 @@ func TestPinKeepsLeavesThatWereSetAside(t *testing.T) {
 		e := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, &others{silent: true} })
 		c.stop(c.nodes[0])
 		pin := *c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head
-		e.eventually("a leaf set aside", func() bool { return logOf(e.leader(), own).Size == 0 })
+		e.eventually("a leaf saved as unpublished", func() bool { return logOf(e.leader(), own).Size == 0 })
 		e.mustAccept(e.compromised(&pin))
 		if got := logOf(e.leader(), own); got != pin.Log || got.Size != 1 {
 			t.Errorf("log after the pin = %+v, want the pinned leaf: %+v", got, pin.Log)

@@ -99,8 +99,8 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	}
 }
 
-// A recovery has set a leaf aside when the coordinator starts an epoch with that leaf. The cluster needs no other copy.
-func TestEpochKeepsLeavesThatWereSetAside(t *testing.T) {
+// A recovery has saved a leaf as unpublished when the coordinator starts an epoch with that leaf. The cluster needs no other copy.
+func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -108,7 +108,7 @@ func TestEpochKeepsLeavesThatWereSetAside(t *testing.T) {
 		c.stop(c.nodes[0])
 		whole := c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head.Log
 		d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = &others{silent: true} })
-		d.eventually("a leaf set aside", func() bool { return logOf(d.leader(), own).Size == 0 })
+		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
 		d.newEpoch(own, whole)
 		if p := d.leader().View().Provinces[own]; logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.Diverged {
 			t.Errorf("state in the new epoch = %+v, want the pinned log %+v", p, whole)

@@ -236,7 +236,7 @@ func (d *driver) unsettle(t *rapid.T) {
 	agree(t, d.signed[own], lost)
 }
 
-// takeBack gives a recovering cluster its lost head. Unpublished leaves may have to be set aside first.
+// takeBack gives a recovering cluster its lost head. Unpublished leaves may have to leave the log first.
 func (d *driver) takeBack(t *rapid.T) {
 	v := d.view()
 	if v.Recovering == nil || d.lost == nil {

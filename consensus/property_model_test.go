@@ -63,7 +63,7 @@ func checkStep(t *rapid.T, before, after belief) {
 			continue // the coordinator chose the log
 		}
 		kept := p.Log.Size
-		if p.Local && b.Recovering != nil { // unpublished leaves may be set aside
+		if p.Local && b.Recovering != nil { // unpublished leaves may leave the log
 			kept = 0
 			if p.Head != nil && p.Head.Epoch == p.Entry.Epoch {
 				kept = p.Head.Log.Size

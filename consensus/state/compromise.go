@@ -120,12 +120,12 @@ func truncateToPin(b *store.Batch, p *province, want national.LogState, own bool
 		return err
 	}
 	size := l.tree.Size()
-	if size < want.Size { // a recovery may have set pinned leaves aside
-		if err := l.appendAside(b, 0, math.MaxInt64); err != nil {
+	if size < want.Size { // a recovery may have saved pinned leaves as unpublished
+		if err := l.appendUnpublished(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
 	}
-	b.DeleteRange(store.AsideKeys(l.code))
+	b.DeleteRange(store.UnpublishedKeys(l.code))
 	pinned, err := l.beginsWith(b, want)
 	if err == nil && !pinned && l.tree.Size() > size {
 		err = l.truncate(b, size)

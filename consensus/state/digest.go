@@ -66,7 +66,7 @@ var covered = [256]covering{
 	'O': byCommand,                 // objections
 	'S': byCommand,                 // province settings
 	'j': byCommand,                 // pieces of a command that has no effect yet
-	'u': byCommand,                 // leaves that are set aside
+	'u': byCommand,                 // leaves that are saved as unpublished
 	'C': byCommand,                 // events that a new epoch removed
 	'A': byCommand, 'E': byCommand, // proposals
 	'e': byDecision, 'k': byDecision, 'o': byDecision,

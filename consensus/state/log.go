@@ -122,7 +122,7 @@ func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error
 	return err == nil && tree.Root() == s.Root, err
 }
 
-// rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are set aside. If the log never
+// rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are saved as unpublished. If the log never
 // had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until a recovery has completed it or
 // the coordinator names another state. The adverse events that leave a foreign log are kept as void entries.
 func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) error {
@@ -139,7 +139,7 @@ func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) err
 	case err != nil:
 		return err
 	case longer && own:
-		return l.setAside(b, want.Size)
+		return l.saveUnpublished(b, want.Size)
 	case longer:
 		if err := keepTruncated(b, l, want.Size); err != nil {
 			return err

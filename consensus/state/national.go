@@ -205,7 +205,7 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 		}
 		if p.local && !m.recovery.active() && !p.log.diverged { // otherwise finishRecovery appends them
 			// A leaf that kept a future time from a wrong clock would date the new epoch's heads in the future too.
-			if err := p.log.appendAside(b, p.publishedUntil(), m.newest); err != nil {
+			if err := p.log.appendUnpublished(b, p.publishedUntil(), m.newest); err != nil {
 				return err
 			}
 		}

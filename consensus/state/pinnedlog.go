@@ -30,7 +30,7 @@ func (p *province) missingLog() *national.LogState {
 }
 
 // approach prepares the own log for an epoch that starts at want. Leaves after the last head may or may not be the pinned ones, whether
-// they are in the log or were set aside. They stay in the log only if they lead to want.
+// they are in the log or were saved as unpublished. They stay in the log only if they lead to want.
 func (p *province) approach(b *store.Batch, want national.LogState) error {
 	l, published := &p.log, p.log.tree.Size()
 	if p.head != nil {
@@ -40,14 +40,14 @@ func (p *province) approach(b *store.Batch, want national.LogState) error {
 		return nil
 	}
 	if l.tree.Size() < want.Size {
-		if err := l.appendAside(b, 0, math.MaxInt64); err != nil {
+		if err := l.appendUnpublished(b, 0, math.MaxInt64); err != nil {
 			return err
 		}
 	}
 	if reached, err := l.beginsWith(b, want); err != nil || reached {
 		return err
 	}
-	return l.setAside(b, published)
+	return l.saveUnpublished(b, published)
 }
 
 // recoverMissingLog starts a recovery if the own log is shorter than the pinned one. So a cluster with a missing log is always recovering.

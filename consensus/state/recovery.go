@@ -81,14 +81,14 @@ func (r *recovery) check() error {
 	return trust.Refuse(trust.NotReady, "the cluster is recovering: %s", r.status.Why)
 }
 
-// acceptableProvince is like foreign. During recovery it also accepts the own province once its unpublished leaves have been set aside.
+// acceptableProvince is like foreign. During recovery it also accepts the own province once its unpublished leaves have been moved out of the log.
 func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 	if !m.recovery.active() {
 		return m.foreign(code)
 	}
 	p, err := m.member(code)
 	if err == nil && p.local && p.log.tree.Size() != p.headSize() {
-		err = trust.Refuse(trust.NotReady, "the leaves of %s beyond its last head have not been set aside yet", code)
+		err = trust.Refuse(trust.NotReady, "the leaves of %s beyond its last head have not been moved out of the log yet", code)
 	}
 	return p, err
 }
@@ -123,7 +123,7 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 		m.recovery.set(b, u)
 	}
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
-		return p.log.setAside(b, p.headSize())
+		return p.log.saveUnpublished(b, p.headSize())
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
 	return nil
 }
 
-// finishRecovery raises the floors to the heads that peers have, and appends the leaves that were set aside.
+// finishRecovery raises the floors to the heads that peers have, and appends the leaves that were saved as unpublished.
 func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	if !m.recovery.active() {
 		return nil
@@ -203,7 +203,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 				return err
 			}
 		}
-		if err := p.log.appendAside(b, p.publishedUntil(), math.MaxInt64); err != nil {
+		if err := p.log.appendUnpublished(b, p.publishedUntil(), math.MaxInt64); err != nil {
 			return err
 		}
 	}

@@ -132,7 +132,7 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	return roundInterval
 }
 
-// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the epoch, must still be set aside.
+// hasUnpublishedLeaves reports whether leaves after the last own head, or after the start of the epoch, must still be saved as unpublished.
 func hasUnpublishedLeaves(v *registry.View) bool {
 	p := v.Provinces[v.Own]
 	switch {

@@ -24,7 +24,7 @@ const (
 	tableLeafMetadata = 'i' // province, index → position of a leaf, and metadata for counting it
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
 	tableFloor        = 'f' // province → lowest head that may be accepted
-	tableAside        = 'u' // province, position → leaf beyond the last head of a recovering cluster
+	tableUnpublished  = 'u' // province, position → leaf beyond the last head of a recovering cluster
 	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
 	tableTruncated    = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
 	tableMember       = 'c' // id → node that joined or was removed
@@ -157,14 +157,14 @@ func BatchKey(p trust.Province, d trust.Digest) []byte {
 // FloorKey returns the key of the lowest head of a province that may be accepted.
 func FloorKey(p trust.Province) []byte { return provinceKey(tableFloor, p) }
 
-// AsideKey returns the key of a leaf that was set aside from a position.
-func AsideKey(p trust.Province, position uint64) []byte {
-	return binary.BigEndian.AppendUint64(provinceKey(tableAside, p), position)
+// UnpublishedKey returns the key of a leaf that was saved as unpublished from a position.
+func UnpublishedKey(p trust.Province, position uint64) []byte {
+	return binary.BigEndian.AppendUint64(provinceKey(tableUnpublished, p), position)
 }
 
-// AsideKeys returns the key range of the leaves set aside from a province's log, ordered by position.
-func AsideKeys(p trust.Province) (lower, upper []byte) {
-	return AsideKey(p, 0), append(AsideKey(p, 1<<64-1), 0)
+// UnpublishedKeys returns the key range of the leaves saved as unpublished from a province's log, ordered by position.
+func UnpublishedKeys(p trust.Province) (lower, upper []byte) {
+	return UnpublishedKey(p, 0), append(UnpublishedKey(p, 1<<64-1), 0)
 }
 
 // TruncatedKeys returns the key range of an authority's events about a subject that new epochs removed. An empty authority selects all.

@@ -29,8 +29,8 @@ func Remove(disk vfs.FS, dir string, log *slog.Logger) {
 
 // ExpireDamaged deletes a damaged store if none of its files was modified after last.
 func (s *database) ExpireDamaged(last trust.Time) error {
-	aside := s.dir + DamagedSuffix
-	names, err := s.fs.List(aside)
+	damaged := s.dir + DamagedSuffix
+	names, err := s.fs.List(damaged)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (s *database) ExpireDamaged(last trust.Time) error {
 		return err
 	}
 	for _, name := range names {
-		info, err := s.fs.Stat(s.fs.PathJoin(aside, name))
+		info, err := s.fs.Stat(s.fs.PathJoin(damaged, name))
 		if err != nil {
 			return err
 		}
@@ -46,5 +46,5 @@ func (s *database) ExpireDamaged(last trust.Time) error {
 			return nil
 		}
 	}
-	return s.fs.RemoveAll(aside)
+	return s.fs.RemoveAll(damaged)
 }

@@ -61,10 +61,10 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 		if s.db != nil { // it met the damage right after opening
 			_ = s.db.Close()
 		}
-		aside := dir + DamagedSuffix
-		log.Error("the record store is damaged; moving it aside and starting a new one", "aside", fs.PathBase(aside), "error", err)
+		damaged := dir + DamagedSuffix
+		log.Error("the record store is damaged; moving it aside and starting a new one", "moved_to", fs.PathBase(damaged), "error", err)
 		s.broken.Store(nil)
-		err = errors.Join(fs.RemoveAll(aside), fs.Rename(dir, aside), fs.MkdirAll(dir, 0o700), s.open())
+		err = errors.Join(fs.RemoveAll(damaged), fs.Rename(dir, damaged), fs.MkdirAll(dir, 0o700), s.open())
 	}
 	if err != nil {
 		log.Error("cannot open the record store; no records of use are kept until a restart", "error", err)

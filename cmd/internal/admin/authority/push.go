@@ -203,7 +203,7 @@ func (a *Authority) resend(now trust.Time, send func([]byte) error) (number uint
 		return number, nil
 	}
 	if _, refused := trust.AsRefusal(err); refused && !isSenderError(err) {
-		err = a.setAside(number, err)
+		err = a.saveRejected(number, err)
 	}
 	return number, fmt.Errorf("resending batch %d, which has no receipt: %w", number, err)
 }
@@ -222,8 +222,8 @@ func (a *Authority) record(number uint64, signed []byte, outcome error) error {
 	return keydir.Remove(filepath.Join(a.dir, outboxFile))
 }
 
-// setAside moves a rejected batch from the outbox to its own file, because the cause may have been a wrong clock.
-func (a *Authority) setAside(number uint64, outcome error) error {
+// saveRejected moves a rejected batch from the outbox to its own file, because the cause may have been a wrong clock.
+func (a *Authority) saveRejected(number uint64, outcome error) error {
 	signed, err := keydir.Read(filepath.Join(a.dir, outboxFile))
 	if err != nil {
 		return errors.Join(outcome, err)

@@ -183,9 +183,9 @@ func (c *Coordinator) TakeBack() (notes []phrase.Text, _ error) {
 			return nil, nil
 		}
 	}
-	aside := filepath.Join(c.dir, keydir.UnusedName(c.dir, "refused-%d.json", 1))
-	return []phrase.Text{phrase.New("%s was not the list that this directory expects, and is renamed to %s", c.NewestFile(), aside)},
-		os.Rename(c.NewestFile(), aside)
+	renamed := filepath.Join(c.dir, keydir.UnusedName(c.dir, "refused-%d.json", 1))
+	return []phrase.Text{phrase.New("%s was not the list that this directory expects, and is renamed to %s", c.NewestFile(), renamed)},
+		os.Rename(c.NewestFile(), renamed)
 }
 
 func (c *Coordinator) discardedFile(digest trust.Digest) string {

@@ -115,8 +115,8 @@ func (c *canvas) frame() {
 		dx, dy, periods := (to.x-from.x)/length, (to.y-from.y)/length, math.Round(length/11)
 		for strand := range strands {
 			waves += curve(4*int(periods), func(t float64) point {
-				aside := 0.4 * band * math.Sin(2*math.Pi*(periods*t+float64(strand)/strands))
-				return point{from.x + dx*length*t - dy*aside, from.y + dy*length*t + dx*aside}
+				offset := 0.4 * band * math.Sin(2*math.Pi*(periods*t+float64(strand)/strands))
+				return point{from.x + dx*length*t - dy*offset, from.y + dy*length*t + dx*offset}
 			})
 		}
 		squares += rectangle(from.x-band/2, from.y-band/2, band, band)

@@ -6,15 +6,15 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// asideLeaf is a leaf that was temporarily removed from this cluster's own log, by recovery or a new epoch.
-type asideLeaf struct {
+// unpublishedLeaf is a leaf that was temporarily removed from this cluster's own log, by recovery or a new epoch.
+type unpublishedLeaf struct {
 	_        struct{} `cbor:",toarray"`
 	Raw      []byte
 	Verified bool
 }
 
-// setAside removes the leaves from an index on and saves them for appendAside. The cluster may have published other leaves there.
-func (l *statusLog) setAside(b *store.Batch, from uint64) error {
+// saveUnpublished removes the leaves from an index on and saves them for appendUnpublished. The cluster may have published other leaves there.
+func (l *statusLog) saveUnpublished(b *store.Batch, from uint64) error {
 	if from >= l.tree.Size() {
 		return nil
 	}
@@ -27,16 +27,16 @@ func (l *statusLog) setAside(b *store.Batch, from uint64) error {
 		if err := loadInto(b, l.db().metadataKey(index), &k); err != nil {
 			return err
 		}
-		b.Set(store.AsideKey(l.code, k.Position), encode(asideLeaf{Raw: raw, Verified: k.Verified}))
+		b.Set(store.UnpublishedKey(l.code, k.Position), encode(unpublishedLeaf{Raw: raw, Verified: k.Verified}))
 	}
 	return l.truncate(b, from)
 }
 
-// reservePositions prevents reuse of the positions in the log and of those that were set aside.
+// reservePositions prevents reuse of the positions in the log and of those that were saved as unpublished.
 func (l *statusLog) reservePositions(b *store.Batch) error {
 	l.given = max(l.given, l.end.Position)
-	lower, upper := store.AsideKeys(l.code)
-	return scan(b, lower, upper, func(_ []byte, a *asideLeaf) error {
+	lower, upper := store.UnpublishedKeys(l.code)
+	return scan(b, lower, upper, func(_ []byte, a *unpublishedLeaf) error {
 		leaf, _, err := readLeaf(a.Raw)
 		if err != nil {
 			return fault(err)
@@ -55,20 +55,20 @@ func (l *statusLog) skipUnknown(until trust.Time) {
 	l.given = max(l.given, min(uint64(max(until, 0))+1, statuslog.MaxNumber/positionsPerSecond)*positionsPerSecond)
 }
 
-// appendAside appends the leaves that were set aside, in their old order, unless the log contains their batches. A leaf keeps its
+// appendUnpublished appends the leaves that were saved as unpublished, in their old order, unless the log contains their batches. A leaf keeps its
 // position unless the log has passed it, because corrections and the spans of keys name positions. Times are capped at notAfter.
-func (l *statusLog) appendAside(b *store.Batch, notBefore, notAfter trust.Time) error {
-	lower, upper := store.AsideKeys(l.code)
-	aside, err := loadAll[asideLeaf](b, lower, upper)
+func (l *statusLog) appendUnpublished(b *store.Batch, notBefore, notAfter trust.Time) error {
+	lower, upper := store.UnpublishedKeys(l.code)
+	saved, err := loadAll[unpublishedLeaf](b, lower, upper)
 	if err != nil {
 		return err
 	}
-	for _, a := range aside {
+	for _, a := range saved {
 		old, s, err := readLeaf(a.Raw)
 		if err != nil {
 			return fault(err)
 		}
-		b.Delete(store.AsideKey(l.code, old.Position))
+		b.Delete(store.UnpublishedKey(l.code, old.Position))
 		_, found, err := l.db().receipt(b, s.Digest)
 		if err == nil && !found {
 			position := old.Position
