@@ -11,7 +11,7 @@ import (
 )
 
 // The numbers of imported CRLs never decrease, a reader gets only the newest, and the affected certificates can be listed.
-func TestCRLFloor(t *testing.T) {
+func TestCRLRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()

@@ -289,14 +289,14 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 		}
 		was, is := a.Provinces[foreign], b.Provinces[foreign]
 		if was.Head != nil && (is.Head == nil || is.Head.Epoch < was.Head.Epoch || is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence) {
-			fail("the floor of heads fell")
+			fail("the head was rolled back")
 		}
 		same := is.Entry.Epoch == was.Entry.Epoch
 		if same && (is.Log.Size < was.Log.Size || is.Log.End < was.Log.End) {
 			fail("the log shrank within an epoch")
 		}
 		if same && was.List != nil && is.List.Epoch == was.List.Epoch && is.List.Number < was.List.Number {
-			fail("the floor of lists fell")
+			fail("the trust list was rolled back")
 		}
 		if was.Equivocation != nil && same && (is.Equivocation == nil || is.Head.Digest != was.Head.Digest) {
 			fail("a contradiction was forgotten, or a head accepted after it")
@@ -323,7 +323,7 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 	}
 }
 
-// In every order, floors never decrease and only pinned entries take effect. From every state the honest documents lead to the same
+// In every order, nothing is rolled back and only pinned entries take effect. From every state the honest documents lead to the same
 // result, unless the coordinator equivocated.
 func TestModelOfAcceptance(t *testing.T) {
 	m := newModel(t)

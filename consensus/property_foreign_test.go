@@ -270,7 +270,7 @@ func (d *driver) settleCluster(t *rapid.T) {
 		q := v.Provinces[own]
 		entry, _ := v.National.Province(own)
 		if d.lost != nil {
-			c.Floors = append(c.Floors, d.lost.Raw)
+			c.HighestHeads = append(c.HighestHeads, d.lost.Raw)
 			if d.lost.Epoch == entry.Epoch && (q.Head == nil || q.Head.Epoch != d.lost.Epoch || q.Head.Sequence < d.lost.Sequence) {
 				want = refused
 			}

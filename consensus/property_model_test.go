@@ -39,7 +39,7 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 	return b
 }
 
-// checkStep checks that a command decreased no floor.
+// checkStep checks that a command rolled nothing back.
 func checkStep(t *rapid.T, before, after belief) {
 	a, b := before.view, after.view
 	if b.Newest < a.Newest || b.Applied <= a.Applied {
@@ -54,7 +54,7 @@ func checkStep(t *rapid.T, before, after belief) {
 		if q == nil {
 			t.Fatalf("%s vanished", code)
 		}
-		checkFloors(t, p, q)
+		checkNoRollback(t, p, q)
 		fresh := p.Entry.Epoch != q.Entry.Epoch
 		if !fresh && p.Equivocation != nil && q.Equivocation == nil {
 			t.Fatalf("the proof against %s vanished within epoch %d", code, q.Entry.Epoch)
@@ -83,7 +83,7 @@ func checkStep(t *rapid.T, before, after belief) {
 	}
 }
 
-func checkFloors(t *rapid.T, p, q *registry.Province) {
+func checkNoRollback(t *rapid.T, p, q *registry.Province) {
 	if l := p.List; l != nil {
 		m := q.List
 		if m == nil || m.Epoch < l.Epoch || m.Epoch == l.Epoch && (m.Number < l.Number || m.Number == l.Number && m.Digest != l.Digest) {

@@ -270,7 +270,7 @@ func (d *driver) disturb(t *rapid.T) {
 	}
 }
 
-// For any sequence of commands, floors never decrease, positions are unique, times increase and statuses follow from list and log. The
+// For any sequence of commands, nothing is rolled back, positions are unique, times increase and statuses follow from list and log. The
 // same log gives the same bytes despite batching and faults. For a longer run use -rapid.checks=5000. The seed is fixed, so that a run
 // of an unchanged build repeats its commands; -rapid.seed or the tag long explores others.
 func TestRandomCommands(t *testing.T) {

@@ -411,8 +411,8 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 	})
 }
 
-// TestFloorsAreRaised: a foreign head that a witness shows, and that could not be fetched, is a floor from then on.
-func TestFloorsAreRaised(t *testing.T) {
+// TestRecoverySetsMinimumHeads: a foreign head that a witness shows, and that could not be fetched, is a minimum head from then on.
+func TestRecoverySetsMinimumHeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
@@ -433,10 +433,10 @@ func TestFloorsAreRaised(t *testing.T) {
 		m := d.leader()
 		var refusal *trust.Refusal
 		if err := m.AcceptUpdate(t.Context(), low); !errors.As(err, &refusal) || refusal.Code != trust.Rollback {
-			t.Errorf("AcceptUpdate(below the floor) = %v, want rollback", err)
+			t.Errorf("AcceptUpdate(below the minimum head) = %v, want rollback", err)
 		}
 		if err := m.AcceptUpdate(t.Context(), high); err != nil {
-			t.Errorf("AcceptUpdate(the floor itself) = %v, want no error", err)
+			t.Errorf("AcceptUpdate(the minimum head itself) = %v, want no error", err)
 		}
 	})
 }

@@ -24,7 +24,7 @@ func rollbackRows() []hostileRow {
 				x.pushHead(x.held.Raw)
 			}
 		})("heads_total", "outcome=have"),
-		row("a number below the floor, validly signed [new_timestamp_version_rollback]", func(x *hostile) {
+		row("a number below the accepted one, validly signed [new_timestamp_version_rollback]", func(x *hostile) {
 			x.pushHead(x.forged(func(h *head.Head) { h.Sequence = 1 }))
 		})("heads_total", "outcome=have"),
 		row("the same number, other content [timestamp_content_changes]", func(x *hostile) {

@@ -168,11 +168,11 @@ type GiveUp struct {
 
 // FinishRecovery ends recovery.
 type FinishRecovery struct {
-	_       struct{} `cbor:",toarray"`
-	Now     trust.Time
-	Basis   Basis
-	Floors  [][]byte // the highest verified heads that peers have; the own one must be accepted, foreign ones become floors
-	Mirrors []string // see registry.Loss
+	_            struct{} `cbor:",toarray"`
+	Now          trust.Time
+	Basis        Basis
+	HighestHeads [][]byte // the highest verified heads that peers have; the own one must be accepted, foreign ones become minimum heads
+	Mirrors      []string // see registry.Loss
 }
 
 // ResetTime sets the registry's clock back to Now. A leader with a wrong clock may have left a future time, which makes all nodes

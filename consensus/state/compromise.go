@@ -94,8 +94,8 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	if err := truncateToPin(b, p, c.Log, own); err != nil {
 		return err
 	}
-	p.floor, p.heartbeats.lost = nil, true
-	b.Delete(store.FloorKey(p.code))
+	p.minHead, p.heartbeats.lost = nil, true
+	b.Delete(store.MinHeadKey(p.code))
 	if p.head != nil && p.head.Compromise() != *c {
 		p.head = nil
 		b.Delete(store.HeadKey(p.code))

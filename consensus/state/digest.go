@@ -167,8 +167,8 @@ func (p *province) summary(c canon) canon {
 	if p.head != nil {
 		documents[1] = p.head.Digest
 	}
-	if p.floor != nil {
-		documents[2] = p.floor.Digest
+	if p.minHead != nil {
+		documents[2] = p.minHead.Digest
 	}
 	if p.evidence != nil {
 		documents[3], documents[4] = p.evidence.A.Digest, p.evidence.B.Digest

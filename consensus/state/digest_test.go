@@ -39,7 +39,7 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"keyDropped":   func(p *province) { p.keyDropped = true },
 		"lastComplete": func(p *province) { p.lastComplete = digest },
 		"head":         func(p *province) { p.head = &head.Document{Digest: digest} },
-		"floor":        func(p *province) { p.floor = &head.Document{Digest: digest} },
+		"minHead":      func(p *province) { p.minHead = &head.Document{Digest: digest} },
 		"pending":      func(p *province) { p.pending = []byte{1} },
 		"evidence": func(p *province) {
 			p.evidence = &registry.Evidence{A: &head.Document{Digest: digest}, B: &head.Document{}}
@@ -177,8 +177,8 @@ func TestDigestCoversTables(t *testing.T) {
 	}
 }
 
-// TestFloorSurvivesRestart: a floor enters the digest with the entry that sets it. Otherwise a restarted node would disagree with the others.
-func TestFloorSurvivesRestart(t *testing.T) {
+// TestMinimumHeadSurvivesRestart: a minimum head enters the digest with the entry that sets it. Otherwise a restarted node would disagree with the others.
+func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	w, p := consensustest.New(), newPair(t)
 	for i, s := range p.stores {
 		b := s.NewBatch()
@@ -193,9 +193,9 @@ func TestFloorSurvivesRestart(t *testing.T) {
 	basis, foreign := Basis{National: w.Chain[0].Digest}, w.Provinces[consensustest.Foreign]
 	foreign.NextList(nil)
 	p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()})
-	p.apply(&FinishRecovery{Now: consensustest.Start, Basis: basis, Floors: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw}})
-	if p.nodes[0].provinces[foreign.Code].floor == nil {
-		t.Fatal("recovery has set no floor")
+	p.apply(&FinishRecovery{Now: consensustest.Start, Basis: basis, HighestHeads: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw}})
+	if p.nodes[0].provinces[foreign.Code].minHead == nil {
+		t.Fatal("recovery has set no minimum head")
 	}
 	p.load(1)
 	if !p.apply(&ResetTime{Now: consensustest.Start}) {

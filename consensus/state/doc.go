@@ -5,7 +5,7 @@
 //
 // The leader verifies signatures before it proposes a command, and records in the command which national list named the keys. If
 // another list is in force by then, the outcome is Moved and the leader verifies again. Apply checks everything that depends on the
-// state: floors, numbers, spans, digests, tree roots and times.
+// state: succession, numbers, spans, digests, tree roots and times.
 //
 // A Source publishes the applied state as read transactions: consistent snapshots of a View with its events, lists and leaves. A ReadTx never
 // changes. It keeps old database files on disk until it is closed.

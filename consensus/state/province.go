@@ -51,7 +51,7 @@ type province struct {
 	lastComplete trust.Digest // that earlier list
 
 	head     *head.Document
-	floor    *head.Document // lower heads are rejected; may be nil
+	minHead  *head.Document // lower heads are rejected; may be nil
 	pending  []byte         // payload of the agreed head that awaits its signature; may be nil
 	evidence *registry.Evidence
 	// The Raft entries that created the payloads of head and pending. After a restart, both are the last applied entry.
@@ -139,8 +139,8 @@ func (p *province) loadHeads(v *store.View) (err error) {
 	if p.head, err = loadDocument(v, store.HeadKey(p.code), head.Read); err != nil {
 		return fmt.Errorf("reading the head: %w", err)
 	}
-	if p.floor, err = loadDocument(v, store.FloorKey(p.code), head.Read); err != nil {
-		return fmt.Errorf("reading the floor: %w", err)
+	if p.minHead, err = loadDocument(v, store.MinHeadKey(p.code), head.Read); err != nil {
+		return fmt.Errorf("reading the minimum head: %w", err)
 	}
 	if p.pending, err = Pending(v, p.code); err != nil {
 		return fmt.Errorf("reading the pending head: %w", err)

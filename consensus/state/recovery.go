@@ -93,16 +93,16 @@ func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 	return p, err
 }
 
-// checkFloor rejects a head that contradicts, or is below, the highest head seen during recovery.
-func (p *province) checkFloor(h *head.Document) error {
-	if p.floor == nil || p.floor.Epoch != h.Epoch || p.floor.Digest == h.Digest {
+// checkMinHead rejects a head that contradicts, or is below, the highest head seen during recovery.
+func (p *province) checkMinHead(h *head.Document) error {
+	if p.minHead == nil || p.minHead.Epoch != h.Epoch || p.minHead.Digest == h.Digest {
 		return nil
 	}
-	if why, yes := head.Contradicts(p.floor, h); yes {
+	if why, yes := head.Contradicts(p.minHead, h); yes {
 		return trust.Refuse(trust.Equivocation, "%s: %s", p.code, why)
 	}
-	if h.Sequence < p.floor.Sequence {
-		return trust.Refuse(trust.Rollback, "head %d of %s, below %d, which was seen before", h.Sequence, p.code, p.floor.Sequence)
+	if h.Sequence < p.minHead.Sequence {
+		return trust.Refuse(trust.Rollback, "head %d of %s, below %d, which was seen before", h.Sequence, p.code, p.minHead.Sequence)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func giveUp(m *Machine, b *store.Batch, c *GiveUp) error {
 	return nil
 }
 
-// finishRecovery raises the floors to the heads that peers have, and appends the leaves that were saved as unpublished.
+// finishRecovery raises the minimum heads to the heads that peers have, and appends the leaves that were saved as unpublished.
 func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	if !m.recovery.active() {
 		return nil
@@ -182,7 +182,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	if p := m.provinces[m.own]; p != nil && p.missingLog() != nil {
 		return trust.Refuse(trust.NotReady, "the log of %s that the national list pins has not been recovered", p.code)
 	}
-	for _, raw := range c.Floors {
+	for _, raw := range c.HighestHeads {
 		h, err := head.Read(raw)
 		if err != nil {
 			return err
@@ -191,7 +191,7 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 		if err != nil {
 			return err
 		}
-		if err := p.raiseFloor(b, h); err != nil {
+		if err := p.raiseMinHead(b, h); err != nil {
 			return err
 		}
 	}
@@ -213,8 +213,8 @@ func (m *Machine) finishRecovery(b *store.Batch, c *FinishRecovery) error {
 	return nil
 }
 
-// raiseFloor makes a foreign head the floor. An own head must already be accepted, or recovery cannot finish.
-func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
+// raiseMinHead makes a foreign head the minimum head. An own head must already be accepted, or recovery cannot finish.
+func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 	if h.Epoch != p.entry.Epoch || p.entry.InCompromisedEpoch() {
 		return nil
 	}
@@ -225,10 +225,10 @@ func (p *province) raiseFloor(b *store.Batch, h *head.Document) error {
 		}
 		return nil
 	}
-	if held || p.floor != nil && p.floor.Epoch == h.Epoch && p.floor.Sequence >= h.Sequence {
+	if held || p.minHead != nil && p.minHead.Epoch == h.Epoch && p.minHead.Sequence >= h.Sequence {
 		return nil
 	}
-	p.floor, p.dirty = h, true
-	b.Set(store.FloorKey(p.code), h.Raw)
+	p.minHead, p.dirty = h, true
+	b.Set(store.MinHeadKey(p.code), h.Raw)
 	return nil
 }

@@ -34,7 +34,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 	if p.head != nil && p.head.Digest == h.Digest {
 		return nil
 	}
-	if err := p.checkFloor(h); err != nil {
+	if err := p.checkMinHead(h); err != nil {
 		return err
 	}
 	var attached *list.Summary

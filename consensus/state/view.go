@@ -55,6 +55,6 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	q.Equivocation, q.NotCounting, q.Truncated = p.evidence, p.log.leafCount.notCounting, p.log.truncated
 	q.MissingLog = p.missingLog()
 	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged && q.MissingLog == nil, p.shrunk, p.keyDropped, p.headEntry
-	q.BelowFloor = p.floor != nil && p.floor.Epoch == p.epoch && (p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.floor.Sequence)
+	q.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && (p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.minHead.Sequence)
 	return &q
 }

@@ -72,7 +72,7 @@ func (v *View) gap(p *Province) Part {
 		return PartRecovering
 	case p == nil:
 		return PartNone
-	case p.BelowFloor:
+	case p.BelowMinHead:
 		return PartRecovering
 	case p.Diverged:
 		return PartDiverged

@@ -37,7 +37,7 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 		"own, recovering":                {recovering(now-3600, true), "recovering", false},
 		"foreign, from the backup":       {recovering(now, false), "recovering", false},
 		"foreign, fetched since":         {recovering(now-3600, false), "", true},
-		"below the head that a peer has": {func(_ *V, p *P) { p.BelowFloor = true }, "recovering", false},
+		"below the head that a peer has": {func(_ *V, p *P) { p.BelowMinHead = true }, "recovering", false},
 	} {
 		v := view(c.change)
 		log, err := v.Log(nil, here, now, nil)

@@ -89,8 +89,8 @@ type Province struct {
 	// Diverged is true if the local log differs from the state that the national list names for this epoch. The cluster accepts no batches and
 	// signs no heads until a new epoch names a state that it has.
 	Diverged bool
-	// BelowFloor is true after a recovery until Head has reached the highest head that the peers presented.
-	BelowFloor bool
+	// BelowMinHead is true after a recovery until Head has reached the highest head that the peers presented.
+	BelowMinHead bool
 	// Shrunk describes entries of an earlier trust list that List omits, such as a removed anchor. An honest cluster publishes no such
 	// list.
 	Shrunk string

@@ -118,9 +118,9 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	switch {
 	case u.Stuck:
 	case found.Problem == "" && !hasUnpublishedLeaves(tx.View):
-		finish := &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Floors: found.Floors, Mirrors: mirrors}
+		finish := &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), HighestHeads: found.HighestHeads, Mirrors: mirrors}
 		if _, err = s.proposer.Commit(ctx, finish); err == nil {
-			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "floors", len(found.Floors), "without", u.Without)
+			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "highest_heads", len(found.HighestHeads), "without", u.Without)
 		}
 	case found.Problem != u.Problem || found.Stuck || hasUnpublishedLeaves(tx.View):
 		_, err = s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Problem: found.Problem, Stuck: found.Stuck})
@@ -147,9 +147,9 @@ func hasUnpublishedLeaves(v *registry.View) bool {
 
 // Findings summarize the responses of one round.
 type Findings struct {
-	Floors  [][]byte // the highest head presented for each province
-	Problem string   // what blocks the recovery, or ""
-	Stuck   bool
+	HighestHeads [][]byte // the highest head presented for each province
+	Problem      string   // what blocks the recovery, or ""
+	Stuck        bool
 }
 
 // Evaluate examines the peers' responses. A mere claim delays the cluster no more than its sender's silence would.
@@ -196,7 +196,7 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f
 		if h == nil {
 			continue
 		}
-		f.Floors = append(f.Floors, h.Raw)
+		f.HighestHeads = append(f.HighestHeads, h.Raw)
 		if code == v.Own {
 			f.Problem = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
 				h.Sequence, code, h.Log.Size)

@@ -23,7 +23,7 @@ const (
 	tableLeaf         = 'b' // province, position, part → part of a leaf
 	tableLeafMetadata = 'i' // province, index → position of a leaf, and metadata for counting it
 	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
-	tableFloor        = 'f' // province → lowest head that may be accepted
+	tableMinHead      = 'f' // province → lowest head that may be accepted
 	tableUnpublished  = 'u' // province, position → leaf beyond the last head of a recovering cluster
 	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
 	tableTruncated    = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
@@ -154,8 +154,8 @@ func BatchKey(p trust.Province, d trust.Digest) []byte {
 	return append(provinceKey(tableBatch, p), d[:]...)
 }
 
-// FloorKey returns the key of the lowest head of a province that may be accepted.
-func FloorKey(p trust.Province) []byte { return provinceKey(tableFloor, p) }
+// MinHeadKey returns the key of the lowest head of a province that may be accepted.
+func MinHeadKey(p trust.Province) []byte { return provinceKey(tableMinHead, p) }
 
 // UnpublishedKey returns the key of a leaf that was saved as unpublished from a position.
 func UnpublishedKey(p trust.Province, position uint64) []byte {

@@ -11,7 +11,7 @@ import (
 // RisePerSecond is the number of heads that a province may sign per second.
 const RisePerSecond = 10
 
-// CheckFollows checks that d may be accepted after prev at time now. prev is the accepted head or nil; it remains the floor even after it
+// CheckFollows checks that d may be accepted after prev at time now. prev is the accepted head or nil; it prevents a rollback even after it
 // has expired. A head follows itself. The caller must have verified the signature.
 //
 // The sequence may rise by RisePerSecond for each started second between the two issue times. If prev is nil or from an earlier

@@ -75,7 +75,7 @@ func TestCheckFollows(t *testing.T) {
 		{"an epoch below", two, change(one, func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }), trust.Rollback},
 		{"after the largest number", two, change(one, func(l *list.List) { l.Number = 1<<53 - 1 }), trust.Rollback},
 		{"another province's", change(two, func(l *list.List) { l.Province = "330000" }), two, trust.ForeignProvince},
-		{"after an expired list, which is still the floor", one, change(one, func(l *list.List) { l.NextUpdate = l.Issued + 1 }), trust.Rollback},
+		{"after an expired list, which still prevents a rollback", one, change(one, func(l *list.List) { l.NextUpdate = l.Issued + 1 }), trust.Rollback},
 	} {
 		if err := test.d.CheckFollows(test.prev); codeOf(err) != test.want {
 			t.Errorf("%s: CheckFollows() = %v, want %q", test.name, err, test.want)

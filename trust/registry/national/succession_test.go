@@ -189,7 +189,7 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 }
 
 // Succession does not depend on the current time.
-func TestExpiredListIsStillTheFloor(t *testing.T) {
+func TestExpiredListStillPreventsRollback(t *testing.T) {
 	l := list1()
 	l.NextUpdate = l.Issued + 1
 	first := signed(t, l, 0, 1)

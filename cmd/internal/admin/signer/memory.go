@@ -19,9 +19,9 @@ import (
 
 // stored is the content of memory.json.
 type stored struct {
-	InForce []byte        `json:"inForce,omitzero"` // envelope
-	Floor   uint64        `json:"floor,omitzero"`
-	Signed  []storedEntry `json:"signed"`
+	InForce       []byte        `json:"inForce,omitzero"` // envelope
+	HighestSigned uint64        `json:"highestSigned,omitzero"`
+	Signed        []storedEntry `json:"signed"`
 }
 
 type storedEntry struct {
@@ -37,11 +37,11 @@ type entry struct {
 
 // A memory is locked until close is called.
 type memory struct {
-	dir     string
-	close   func()
-	inForce *national.Document // the newest list that the key's owner has seen in force; nil before the first use of a node
-	floor   uint64             // the highest number that the key has signed as a file; the lists below it are in force
-	signed  []entry
+	dir           string
+	close         func()
+	inForce       *national.Document // the newest list that the key's owner has seen in force; nil before the first use of a node
+	highestSigned uint64             // the highest number that the key has signed as a file; the lists below it are in force
+	signed        []entry
 }
 
 func locate(keyFile string) (*memory, error) {
@@ -80,7 +80,7 @@ func (m *memory) load() (err error) {
 	if err := keydir.ReadJSON(m.file(), &s); err != nil {
 		return err
 	}
-	if m.floor = s.Floor; s.InForce != nil {
+	if m.highestSigned = s.HighestSigned; s.InForce != nil {
 		if m.inForce, err = national.ReadTrusted(s.InForce); err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (m *memory) load() (err error) {
 }
 
 func (m *memory) save() error {
-	s := stored{Floor: m.floor, Signed: []storedEntry{}}
+	s := stored{HighestSigned: m.highestSigned, Signed: []storedEntry{}}
 	if m.inForce != nil {
 		s.InForce = m.inForce.Raw
 	}
@@ -152,8 +152,8 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 	if known := m.inForce; known != nil && (d.Sequence <= known.Sequence || d.Contradicts(known)) {
 		return trust.Refuse(trust.Equivocation, "this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national show` with a node", known.Sequence)
 	}
-	if d.Sequence < m.floor {
-		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old", m.floor, d.Sequence)
+	if d.Sequence < m.highestSigned {
+		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old", m.highestSigned, d.Sequence)
 	}
 	for _, e := range m.signed {
 		switch {
@@ -167,7 +167,7 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 		}
 	}
 	m.signed = slices.DeleteFunc(m.signed, func(e entry) bool { return !e.sent || e.Sequence < d.Sequence })
-	m.floor = d.Sequence
+	m.highestSigned = d.Sequence
 	m.put(entry{Document: d})
 	return m.save()
 }

@@ -103,14 +103,14 @@ func (s *Session) read(n Node) (err error) {
 	if known := s.memory.inForce; known != nil {
 		s.InForce, err = Follow(n, known, func(d *national.Document) error { chain[d.Digest] = true; return nil })
 	} else if s.InForce, err = n.List(0); err == nil {
-		// An invented list does no harm, because a signature names its predecessor. The floor excludes an old one.
+		// An invented list does no harm, because a signature names its predecessor. The highest signed number excludes an old one.
 		err = s.InForce.CheckPinned(s.InForce.Digest)
 	}
 	if err != nil {
 		return err
 	}
-	if floor := s.memory.floor; s.InForce.Sequence+1 < floor {
-		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node", s.InForce.Sequence, floor-1)
+	if highest := s.memory.highestSigned; s.InForce.Sequence+1 < highest {
+		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node", s.InForce.Sequence, highest-1)
 	}
 	for _, e := range s.memory.signed {
 		if e.sent && s.past(e) && !chain[e.Digest] {
