@@ -141,7 +141,7 @@ func TestNewEpochDropsFutureTimes(t *testing.T) {
 	})
 }
 
-// A follower doubts its wrong clock within a second, also after a restart and during a partition. The other nodes never doubt theirs.
+// A follower doubts its wrong clock within a second, also after a restart and during a network partition. The other nodes never doubt theirs.
 func TestFollowerWithAWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := ownClocks{}
@@ -163,7 +163,7 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 		c.start(m)
 		check("after a restart", time.Second, m)
 		c.disconnect(m)
-		check("in a partition", time.Minute, m)
+		check("in a network partition", time.Minute, m)
 		c.join(m)
 		all[m.id].jump(-8 * time.Hour)
 		check("after the correction", 5*time.Second, nil)

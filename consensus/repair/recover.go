@@ -105,7 +105,7 @@ func (how RecoverOptions) check(self string, ids []string) error {
 }
 
 // checkSilent wraps refusal if anything listens at the address of another member. A majority that still runs would go on beside the recovered
-// node, and both would sign heads. A partition hides it, so this catches only a mistake.
+// node, and both would sign heads. A network partition hides it, so this catches only a mistake.
 func checkSilent(ctx context.Context, self string, servers []raft.Server, refusal error) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

@@ -26,7 +26,7 @@ type AppendEvents struct {
 	_      struct{} `cbor:",toarray"`
 	Now    trust.Time
 	Signed []byte
-	Parts  []Part // partition the batch's events, in order
+	Parts  []Part // divide the batch's events, in order
 }
 
 // A Part is one request's share of a batch.

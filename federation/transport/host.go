@@ -107,7 +107,7 @@ func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic ban
 		swarm.WithDialTimeout(DialTimeout),
 		swarm.WithMetrics(traffic),
 		swarm.WithMetricsTracer(swarm.NewMetricsTracer(swarm.WithRegisterer(cfg.Registerer))),
-		// Both detectors would stop dialling a whole family of addresses after a long partition.
+		// Both detectors would stop dialling a whole family of addresses after a long network partition.
 		swarm.WithUDPBlackHoleSuccessCounter(nil),
 		swarm.WithIPv6BlackHoleSuccessCounter(nil),
 	)

@@ -94,7 +94,7 @@ func (t *Transport) PeersOf(code trust.Province) []peer.ID {
 func (t *Transport) InTurn(code trust.Province, turn uint32) []peer.ID {
 	ids := t.Admitted().ByProvince[code]
 	first := turn % uint32(max(len(ids), 1))
-	failed, good := partition(slices.Concat(ids[first:], ids[:first]), func(id peer.ID) bool {
+	failed, good := splitPeers(slices.Concat(ids[first:], ids[:first]), func(id peer.ID) bool {
 		p := t.State(id)
 		return p.LastFailure.After(p.LastOK) && time.Since(p.LastFailure) < Probation
 	})
@@ -103,7 +103,7 @@ func (t *Transport) InTurn(code trust.Province, turn uint32) []peer.ID {
 
 // ConnectedOf is like PeersOf but returns only connected peers.
 func (t *Transport) ConnectedOf(code trust.Province) []peer.ID {
-	connected, _ := partition(t.PeersOf(code), t.Connected)
+	connected, _ := splitPeers(t.PeersOf(code), t.Connected)
 	return connected
 }
 
@@ -113,9 +113,9 @@ func (t *Transport) Sources(code trust.Province, sender peer.ID) []peer.ID {
 	a := t.Admitted()
 	all := slices.Collect(maps.Keys(a.Peers))
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	connected, others := partition(all, t.Connected)
+	connected, others := splitPeers(all, t.Connected)
 	ids := slices.Concat([]peer.ID{sender}, a.ByProvince[code], connected, others)
-	blamed, good := partition(ids, func(id peer.ID) bool { return time.Since(t.State(id).BlamedAt) < Probation })
+	blamed, good := splitPeers(ids, func(id peer.ID) bool { return time.Since(t.State(id).BlamedAt) < Probation })
 	return t.limitSources(append(good, blamed...))
 }
 
@@ -138,7 +138,7 @@ func (t *Transport) limitSources(ids []peer.ID) (first []peer.ID) {
 	return first
 }
 
-func partition(ids []peer.ID, match func(peer.ID) bool) (yes, no []peer.ID) {
+func splitPeers(ids []peer.ID, match func(peer.ID) bool) (yes, no []peer.ID) {
 	for _, id := range ids {
 		if match(id) {
 			yes = append(yes, id)

@@ -167,7 +167,7 @@ func (t *Transport) WithStream(ctx context.Context, id peer.ID, p wire.Protocol,
 }
 
 func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, fn func(network.Stream) error) error {
-	// libp2p backs off for up to five minutes after a long partition. Pushes and exchanges have their own pacing.
+	// libp2p backs off for up to five minutes after a long network partition. Pushes and exchanges have their own pacing.
 	if net, ok := t.host.Network().(*swarm.Swarm); ok && !t.Connected(id) {
 		net.Backoff().Clear(id)
 	}

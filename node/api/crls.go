@@ -62,7 +62,7 @@ type CRLAddress struct {
 // A CRLStanding says what a partition means for verdicts.
 type CRLStanding string
 
-// The standings of a partition.
+// The standings of a CRL partition.
 const (
 	CRLNotLoaded CRLStanding = "not-loaded" // no CRL has ever arrived; verdicts are indeterminate
 	CRLPastGrace CRLStanding = "past-grace" // verdicts are indeterminate

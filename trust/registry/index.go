@@ -14,7 +14,7 @@ import (
 type index struct {
 	of     *list.Indexed
 	checks certs.SignatureCache // signatures verified under this list
-	series sync.Map             // *Partition without anchors, by partitionID
+	series sync.Map             // *CRLPartition without anchors, by partitionID
 	keys   sync.Map             // ListedKey, by the KeyID of a certificate
 
 	cas        func() map[certs.Name]sameNameCAs

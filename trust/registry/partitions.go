@@ -10,14 +10,14 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A Partition is a CRL whose addresses a trust list names (docs/formats/crl.md). Nobody can tell whether such a CRL is complete, so it
+// A CRLPartition is a CRL whose addresses a trust list names (docs/formats/crl.md). Nobody can tell whether such a CRL is complete, so it
 // applies only to the certificates that name it. The certificates identify it, and the addresses only say where to look. It is read-only.
-type Partition struct {
+type CRLPartition struct {
 	CA        certs.Name
 	Point     crladdress.Point // all its points, joined
 	Anchors   []*list.Anchored // at least one
 	Addresses []string         // all that its anchors name, each once
-	Foreign   []string         // those of Addresses that look like another partition's
+	Foreign   []string         // those of Addresses that look like another CRL partition's
 	Series    []trust.Subject  // status subjects of its CRLs, one for each listed key of the CA
 
 	points []crladdress.Point
@@ -25,7 +25,7 @@ type Partition struct {
 
 // Covers reports whether the issuingDistributionPoint of a CRL allows it to be the CRL of every anchor of p (RFC 5280, 6.3.3).
 // A delta CRL may also name a point of a certificate's freshestCRL.
-func (p *Partition) Covers(crl *certs.CRL) bool {
+func (p *CRLPartition) Covers(crl *certs.CRL) bool {
 	points := slices.Clip(p.points)
 	if crl.Delta {
 		for _, address := range p.Certificate().CRLAddresses() {
@@ -36,37 +36,37 @@ func (p *Partition) Covers(crl *certs.CRL) bool {
 }
 
 // Certificate returns a certificate that stands for all anchors of p. They name the same points, but only some may name a delta CRL.
-func (p *Partition) Certificate() *certs.Certificate {
+func (p *CRLPartition) Certificate() *certs.Certificate {
 	return p.Anchors[max(0, slices.IndexFunc(p.Anchors, func(a *list.Anchored) bool { return a.Certificate.NamesDelta() }))].Certificate
 }
 
-// A partitionID names a partition by its CA and its Point.
+// A partitionID names a CRL partition by its CA and its Point.
 type partitionID struct {
 	ca    certs.Name
 	point crladdress.Point
 }
 
-// idOf returns the partition of an anchor with addresses.
+// idOf returns the CRL partition of an anchor with addresses.
 func idOf(a *list.Anchored) partitionID {
 	return partitionID{a.Certificate.Issuer(), list.JoinPoints(a.CRLPoints())}
 }
 
-// partition returns a partition without anchors and addresses.
-func (x *index) partition(id partitionID) *Partition {
+// partition returns a CRL partition without anchors and addresses.
+func (x *index) partition(id partitionID) *CRLPartition {
 	if p, known := x.series.Load(id); known {
-		return p.(*Partition)
+		return p.(*CRLPartition)
 	}
-	p := &Partition{CA: id.ca, Point: id.point}
+	p := &CRLPartition{CA: id.ca, Point: id.point}
 	for _, key := range x.named(id.ca).certificates {
-		p.Series = append(p.Series, statuslog.PartitionSubject(key, id.point))
+		p.Series = append(p.Series, statuslog.CRLPartitionSubject(key, id.point))
 	}
 	x.series.Store(id, p)
 	return p
 }
 
-// partitions are all partitions of one trust list.
+// partitions are all CRL partitions of one trust list.
 type partitions struct {
-	all   []*Partition
+	all   []*CRLPartition
 	whole *list.Evaluated // stays in memory with them, because every fetched CRL is checked against all anchors
 }
 
@@ -75,7 +75,7 @@ func (x *index) findPartitions() (found partitions) {
 		return found
 	}
 	found.whole = x.of.Evaluated()
-	byID, named := map[partitionID]*Partition{}, map[*Partition]map[string]bool{}
+	byID, named := map[partitionID]*CRLPartition{}, map[*CRLPartition]map[string]bool{}
 	for _, a := range found.whole.Anchors {
 		if len(a.CRLs) == 0 {
 			continue
@@ -83,7 +83,7 @@ func (x *index) findPartitions() (found partitions) {
 		id := idOf(a)
 		p := byID[id]
 		if p == nil {
-			p = &Partition{CA: id.ca, Point: id.point, Series: x.partition(id).Series, points: a.CRLPoints()}
+			p = &CRLPartition{CA: id.ca, Point: id.point, Series: x.partition(id).Series, points: a.CRLPoints()}
 			found.all, byID[id], named[p] = append(found.all, p), p, map[string]bool{}
 		}
 		p.Anchors = append(p.Anchors, a)
@@ -98,7 +98,7 @@ func (x *index) findPartitions() (found partitions) {
 }
 
 // findForeign fills Foreign.
-func findForeign(all []*Partition) {
+func findForeign(all []*CRLPartition) {
 	taken := map[partitionID]bool{} // the Point of each partition, and its points that have an address
 	for _, p := range all {
 		taken[partitionID{p.CA, p.Point}] = true
@@ -119,18 +119,18 @@ func findForeign(all []*Partition) {
 	}
 }
 
-// Partitions returns the partitions that p's trust list names, in anchor order. If there are any, the whole list stays in memory, so only
+// CRLPartitions returns the CRL partitions that p's trust list names, in anchor order. If there are any, the whole list stays in memory, so only
 // the province that fetches them should ask. The caller must not change them.
-func (p *Province) Partitions() []*Partition {
+func (p *Province) CRLPartitions() []*CRLPartition {
 	if p.index == nil {
 		return nil
 	}
 	return p.index.partitions().all
 }
 
-// PartitionOf returns the partition that covers c, with only CA, Point and Series, or nil. For an anchor's certificate, the anchor
-// decides. Any other certificate is covered if it names the same points as a partition, or one of them that has an address.
-func (p *Province) PartitionOf(c *certs.Certificate) *Partition {
+// CRLPartitionOf returns the CRL partition that covers c, with only CA, Point and Series, or nil. For an anchor's certificate, the anchor
+// decides. Any other certificate is covered if it names the same points as a CRL partition, or one of them that has an address.
+func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
 	if p.index == nil || !p.List.HasFlagged(list.WithCRLs) {
 		return nil
 	}
@@ -155,10 +155,10 @@ func (p *Province) PartitionOf(c *certs.Certificate) *Partition {
 	return nil
 }
 
-// atPoint returns the partition with exactly this point or else the first that has it among its points, with an address. All anchors may
+// atPoint returns the CRL partition with exactly this point or else the first that has it among its points, with an address. All anchors may
 // name one address, and a stranger chooses the point. So it parses one anchor, and leaves the rest to a table that is made once.
 func (x *index) atPoint(at partitionID) (id partitionID, found bool) {
-	exact := x.of.Select(list.ByPartition(at.ca, at.point))
+	exact := x.of.Select(list.ByCRLPartition(at.ca, at.point))
 	first := list.First(exact.Anchors(), func(*list.Anchored) bool { return true })
 	if first != nil && len(first.CRLs) > 0 && idOf(first) == at {
 		return at, true
@@ -197,7 +197,7 @@ func (x *index) findPoints() map[partitionID]partitionID {
 
 // CRLOf returns the event of the CRL by whose age a certificate of a CA is judged, or nil. That is the CRL of its partition p, which
 // may be nil. Until one has arrived, it is the CA's complete CRL.
-func (l *Log) CRLOf(p *Partition, ca certs.Name) (own *statuslog.Entry, err error) {
+func (l *Log) CRLOf(p *CRLPartition, ca certs.Name) (own *statuslog.Entry, err error) {
 	if p != nil {
 		if own, err = l.NewestCRL(p.Series); err != nil || own != nil {
 			return own, err

@@ -221,11 +221,11 @@ func mayBeStolen(s statuslog.Status) bool {
 // must arrive in time. A certificate needs none after its expiry, and the data of a withdrawn province does not age.
 func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 	c, p := use.path[i], use.province
-	var partition *registry.Partition
+	var partition *registry.CRLPartition
 	var newest *statuslog.Entry
 	if i+1 < len(use.path) { // the lists have no CA of a single signer
 		var err error
-		partition = p.PartitionOf(c)
+		partition = p.CRLPartitionOf(c)
 		if newest, err = use.log.CRLOf(partition, c.Issuer()); err != nil {
 			v.once(StatusUnavailable, "")
 			return

@@ -151,7 +151,7 @@ const crlAddress, crlPoint = "ldap://ca.example/cn=crl1", "cn=crl1"
 func (w *world) partition(a *list.Anchor, ca *certs.Certificate, nextUpdate trust.Time) {
 	a.CRLs = []string{crlAddress}
 	w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
-		Kind: statuslog.KindCRL, Subject: statuslog.PartitionSubject(ca, crlPoint), Status: statuslog.StatusValid, Effective: nextUpdate - day, Expires: nextUpdate,
+		Kind: statuslog.KindCRL, Subject: statuslog.CRLPartitionSubject(ca, crlPoint), Status: statuslog.StatusValid, Effective: nextUpdate - day, Expires: nextUpdate,
 	})
 }
 

@@ -33,7 +33,7 @@ func (c *Clocks) Contradiction() string {
 }
 
 // judge updates the contradiction and reports whether the clock is confirmed. Without enough samples the last result stays, so a
-// partition neither raises nor clears a doubt.
+// network partition neither raises nor clears a doubt.
 func (c *Clocks) judge() (confirmed bool) {
 	c.judging.Lock()
 	defer c.judging.Unlock()

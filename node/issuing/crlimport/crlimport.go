@@ -54,7 +54,7 @@ func (l *Log) Delivered(crl *certs.CRL, authority string) (*revocation.CheckedCR
 }
 
 // Fetched verifies a CRL from an address of a partition: see revocation.CheckFetched and Intake.ServedAt.
-func (l *Log) Fetched(crl *certs.CRL, part *registry.Partition, address string) (*revocation.CheckedCRL, error) {
+func (l *Log) Fetched(crl *certs.CRL, part *registry.CRLPartition, address string) (*revocation.CheckedCRL, error) {
 	in, err := revocation.CheckFetched(crl, l.tx.View.National, l.Province, part, l, l.now, l.skew)
 	if err != nil {
 		return nil, err

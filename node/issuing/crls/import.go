@@ -20,12 +20,12 @@ const maxEvents = 64 * statuslog.MaxEvents
 var (
 	errOnlyCAs   = errors.New("the entry has only a CRL of CAs (authorityRevocationList)")
 	errAmbiguous = errors.New("several entries below the address have a CRL of the CA; list the address of the right entry")
-	errForeign   = errors.New("the address is that of another partition than the certificate names, and the CRL has no name")
+	errForeign   = errors.New("the address is that of another CRL partition than the certificate names, and the CRL has no name")
 )
 
 // choose returns the CRLs of a partition among those that an address has. A CA with two keys may have two. If none fits, it returns
 // one whose import tells why.
-func choose(p *registry.Partition, all []found) ([]found, error) {
+func choose(p *registry.CRLPartition, all []found) ([]found, error) {
 	if slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !a.Certificate.CA }) {
 		if all = slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.ofCAs }); len(all) == 0 {
 			return nil, errOnlyCAs
@@ -77,7 +77,7 @@ func (k *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 }
 
 // importKind imports the partition's CRLs among all, and returns the newest that was accepted. It fails if none was. foreign means that
-// the address looks like another partition's.
+// the address looks like another CRL partition's.
 func (k *scheduler) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
 	chosen, first := choose(u.partition, all)
 	for _, f := range chosen {

@@ -50,13 +50,13 @@ func (k *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	return leaderResults{Applied: k.host.Registry.View().Applied, Results: results}, nil
 }
 
-// partitions describes the own province's partitions, the worst first. results is nil if the leader is unknown.
+// partitions describes the own province's CRL partitions, the worst first. results is nil if the leader is unknown.
 func (k *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
 	tx := k.host.Registry.ReadTx()
 	defer tx.Close()
 	all, view := []api.CRLPartition{}, tx.View
 	own := view.Provinces[view.Own]
-	if own == nil || len(own.Partitions()) == 0 {
+	if own == nil || len(own.CRLPartitions()) == 0 {
 		return all, nil
 	}
 	now := k.now()
@@ -65,7 +65,7 @@ func (k *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 		return nil, err
 	}
 	grace := time.Duration(own.Entry.ClocksOf(view.National.Policy).Grace) * time.Second
-	for _, p := range own.Partitions() {
+	for _, p := range own.CRLPartitions() {
 		newest, err := log.CRLOf(p, p.CA)
 		if err != nil {
 			return nil, err
@@ -86,7 +86,7 @@ func (k *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 	return all, nil
 }
 
-func describe(p *registry.Partition, results map[target]result) api.CRLPartition {
+func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartition {
 	state := api.CRLPartition{Issuer: p.Anchors[0].Certificate.IssuerText}
 	for _, a := range p.Anchors {
 		state.Anchors = append(state.Anchors, a.ID)
@@ -110,7 +110,7 @@ func describe(p *registry.Partition, results map[target]result) api.CRLPartition
 }
 
 // describeDelta sets state.DeltaNextUpdate, and reports whether verdicts note a missing delta CRL.
-func describeDelta(state *api.CRLPartition, p *registry.Partition, log *registry.Log, complete *statuslog.Entry) (misses bool, _ error) {
+func describeDelta(state *api.CRLPartition, p *registry.CRLPartition, log *registry.Log, complete *statuslog.Entry) (misses bool, _ error) {
 	delta, err := log.DeltaOf(complete)
 	if err != nil {
 		return false, err
@@ -122,7 +122,7 @@ func describeDelta(state *api.CRLPartition, p *registry.Partition, log *registry
 }
 
 // standing follows the rule of verdicts: a certificate needs a first CRL, but no further one after it has expired.
-func standing(p *registry.Partition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLStanding {
+func standing(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLStanding {
 	var needed trust.Time
 	for _, a := range p.Anchors {
 		needed = max(needed, min(now, a.Certificate.NotAfter))

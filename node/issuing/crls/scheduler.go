@@ -32,14 +32,14 @@ const (
 	maxFetches           = 16       // of all servers
 )
 
-// A target is one address of one partition. Its SM3 stays the same across trust lists.
+// A target is one address of one CRL partition. Its SM3 stays the same across trust lists.
 type target trust.Digest
 
-func targetOf(p *registry.Partition, address string) target {
+func targetOf(p *registry.CRLPartition, address string) target {
 	return target(sm3.Sum([]byte(p.CA), []byte(p.Point), []byte{0}, []byte(address)))
 }
 
-// A job is one download, which may serve several partitions.
+// A job is one download, which may serve several CRL partitions.
 type job struct {
 	address crladdress.Address
 	uses    []use
@@ -47,7 +47,7 @@ type job struct {
 
 type use struct {
 	target    target
-	partition *registry.Partition
+	partition *registry.CRLPartition
 	address   string // as listed
 }
 
@@ -135,7 +135,7 @@ func (k *scheduler) plan() {
 	}
 	k.list, k.jobs = held, nil
 	if held != nil {
-		k.jobs = jobsOf(own.Partitions())
+		k.jobs = jobsOf(own.CRLPartitions())
 	}
 	listed := map[target]bool{}
 	for _, j := range k.jobs {
@@ -148,7 +148,7 @@ func (k *scheduler) plan() {
 	maps.DeleteFunc(k.attempts, func(t target, _ attempt) bool { return !listed[t] })
 }
 
-func jobsOf(partitions []*registry.Partition) (jobs []*job) {
+func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
 	byAddress := map[crladdress.Address]*job{}
 	for _, p := range partitions {
 		for _, text := range p.Addresses {

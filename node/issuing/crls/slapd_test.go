@@ -115,7 +115,7 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 	}
 }
 
-// settled waits until n shows results for the given number of partitions, and returns the partitions by anchor.
+// settled waits until n shows results for the given number of partitions, and returns the CRL partitions by anchor.
 func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPartition {
 	w.Helper()
 	byAnchor := map[string]api.CRLPartition{}
@@ -193,7 +193,7 @@ func TestSlapd(t *testing.T) {
 	w.wantVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
 	w.wantStanding(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several entries")
 	for _, id := range []string{"wrong-address", "wrong-address-no-name"} {
-		w.wantStanding(all, id, api.CRLNotLoaded, "another partition")
+		w.wantStanding(all, id, api.CRLNotLoaded, "another CRL partition")
 		w.wantVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
 	}
 
@@ -219,7 +219,7 @@ func TestSlapd(t *testing.T) {
 	w.wantVerdict("tax", verdict.Invalid, verdict.CertificateSuspended)
 	before = size()
 	w.wantStanding(fetch(taxDN, old), "tax", api.CRLFailing, "rollback")
-	w.wantStanding(fetch(taxDN, w.ca.crl(otherDN, 901, nil)), "tax", api.CRLFailing, "another partition")
+	w.wantStanding(fetch(taxDN, w.ca.crl(otherDN, 901, nil)), "tax", api.CRLFailing, "another CRL partition")
 	w.wantStanding(fetch(taxDN, w.ca.crl("", 902, nil)), "tax", api.CRLFailing, "rollback")
 	forged := w.ca.crl(taxDN, 7, nil)
 	forged[len(forged)-1] ^= 1
@@ -234,7 +234,7 @@ func TestSlapd(t *testing.T) {
 	fetch(chineseDN, w.ca.crl("", 950, nil))
 	w.wantStanding(fetch(chineseDN, w.ca.crl("", 4, reasons{chinese: "keyCompromise"})), "chinese", api.CRLFresh, "")
 	w.wantVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)
-	w.wantStanding(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "another partition")
+	w.wantStanding(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "another CRL partition")
 
 	w.wantPack("other", 3*time.Hour, verdict.CRLStale)
 	w.wantMetrics(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))

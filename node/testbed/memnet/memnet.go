@@ -16,7 +16,7 @@ import (
 	"syscall"
 )
 
-// A Network connects hosts. Its own Listen and Dial are those of a host that no partition affects, such as the test's.
+// A Network connects hosts. Its own Listen and Dial are those of a host that no network partition affects, such as the test's.
 type Network struct {
 	mu        sync.Mutex
 	listeners map[netip.AddrPort]*listener
@@ -74,7 +74,7 @@ type Host struct {
 // NewHost returns a host on side 1.
 func (n *Network) NewHost() *Host { return &Host{Network: n, side: 1} }
 
-// Side returns the host's side of a partition. Hosts reach each other if they are on the same side, or if one is on side 0.
+// Side returns the host's side of a network partition. Hosts reach each other if they are on the same side, or if one is on side 0.
 func (h *Host) Side() int {
 	h.Network.mu.Lock()
 	defer h.Network.mu.Unlock()
@@ -122,7 +122,7 @@ func (h *Host) Listen(address string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dial connects to address. It is refused if nobody listens there, or if a partition lies between the hosts.
+// Dial connects to address. It is refused if nobody listens there, or if a network partition lies between the hosts.
 func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 	n := h.Network
 	n.mu.Lock()

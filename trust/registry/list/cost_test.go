@@ -77,9 +77,9 @@ func TestPartitionOfParsesTheAnchorsOnce(t *testing.T) {
 	both := sampleAddresses[:2]
 	c := newCrowd(t, func(i int, a *list.Anchor) { a.Certificate, a.CRLs = selfSigned(i, 15, false, both...).Raw, both })
 	stranger := selfSigned(20, 16, false, both[0])
-	c.PartitionOf(stranger)
+	c.CRLPartitionOf(stranger)
 	c.parsed = 0
-	if p := c.PartitionOf(stranger); p == nil || c.parsed > 1 {
-		t.Errorf("the second PartitionOf() = %v after parsing %d anchors, want a partition after at most one", p, c.parsed)
+	if p := c.CRLPartitionOf(stranger); p == nil || c.parsed > 1 {
+		t.Errorf("the second CRLPartitionOf() = %v after parsing %d anchors, want a partition after at most one", p, c.parsed)
 	}
 }

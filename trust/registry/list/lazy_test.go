@@ -154,16 +154,16 @@ func (c comparison) texts() {
 }
 
 func (c comparison) certificates() {
-	h, partitions := c.p.List, c.p.Partitions()
+	h, partitions := c.p.List, c.p.CRLPartitions()
 	for _, x := range c.sample.certificates {
 		c.finds("Covering", h.Select(list.Covering(x)...), func(a *list.Anchored) bool { return a.Covers(x) })
 		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Or(h.Below(x.SameSerial)), func(a *list.Anchored) bool {
 			return slices.ContainsFunc(a.Path, x.SameSerial)
 		})
 		c.same("CAs by name", len(c.p.CAs(x.Subject())) > 0, slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }))
-		got, want := c.p.PartitionOf(x), c.partitionOf(partitions, x)
+		got, want := c.p.CRLPartitionOf(x), c.partitionOf(partitions, x)
 		if (got == nil) != (want == nil) || got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series)) {
-			c.t.Errorf("%s: PartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
+			c.t.Errorf("%s: CRLPartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}
 		key := x.KeyID()
 		c.candidates(x, &[]credential.Credential{
@@ -190,25 +190,25 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 	c.same("more than one candidate", c.p.CountCandidates(search, 1) > 1, len(want) > 1)
 }
 
-// partitionOf is the rule of PartitionOf as a walk over all anchors and partitions.
-func (c comparison) partitionOf(all []*registry.Partition, x *certs.Certificate) *registry.Partition {
-	first := func(wanted func(*registry.Partition) bool) *registry.Partition {
-		return list.First(slices.Values(all), func(p *registry.Partition) bool { return p.CA == x.Issuer() && wanted(p) })
+// partitionOf is the rule of CRLPartitionOf as a walk over all anchors and partitions.
+func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certificate) *registry.CRLPartition {
+	first := func(wanted func(*registry.CRLPartition) bool) *registry.CRLPartition {
+		return list.First(slices.Values(all), func(p *registry.CRLPartition) bool { return p.CA == x.Issuer() && wanted(p) })
 	}
 	if listed := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.Certificate.SameSerial(x) }); len(listed) > 0 {
 		for _, id := range listed {
-			if p := first(func(p *registry.Partition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) }); p != nil {
+			if p := first(func(p *registry.CRLPartition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) }); p != nil {
 				return p
 			}
 		}
 		return nil
 	}
 	for _, point := range append([]crladdress.Point{list.JoinPoints(x.CRLPoints())}, x.CRLPoints()...) {
-		if p := first(func(p *registry.Partition) bool { return p.Point == point }); p != nil {
+		if p := first(func(p *registry.CRLPartition) bool { return p.Point == point }); p != nil {
 			return p
 		}
 		addressed := func(address string) bool { return crladdress.PointOf(address) == point }
-		if p := first(func(p *registry.Partition) bool {
+		if p := first(func(p *registry.CRLPartition) bool {
 			return slices.Contains(p.Anchors[0].CRLPoints(), point) && slices.ContainsFunc(p.Addresses, addressed)
 		}); p != nil {
 			return p

@@ -63,8 +63,8 @@ func ByType(credentialType string) Term { return termOf(7, credentialType) }
 // ByCodes finds the first anchor that IssuesCodes of a credential type.
 func ByCodes(credentialType string) Term { return termOf(8, credentialType) }
 
-// ByPartition finds the anchors under a CA whose CRLPoints, joined, are point.
-func ByPartition(ca certs.Name, point crladdress.Point) Term {
+// ByCRLPartition finds the anchors under a CA whose CRLPoints, joined, are point.
+func ByCRLPartition(ca certs.Name, point crladdress.Point) Term {
 	return termOf(9, string(ca), string(point))
 }
 
@@ -103,7 +103,7 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 		}
 	}
 	if len(a.CRLs) > 0 {
-		terms = append(terms, ByPartition(c.Issuer(), JoinPoints(a.crlPoints(c))))
+		terms = append(terms, ByCRLPartition(c.Issuer(), JoinPoints(a.crlPoints(c))))
 	}
 	for _, address := range a.CRLs {
 		terms = append(terms, ByCRLAddress(c.Issuer(), crladdress.PointOf(address)))

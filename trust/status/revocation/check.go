@@ -38,8 +38,8 @@ type CheckedCRL struct {
 	anchors  []*list.Anchored
 	at       trust.Time // time at which the log is evaluated; late enough for all its events
 
-	partition *registry.Partition   // nil if the trust list does not name the CRL
-	listed    []*registry.Partition // all of the trust list
+	partition *registry.CRLPartition   // nil if the trust list does not name the CRL
+	listed    []*registry.CRLPartition // all of the trust list
 }
 
 // Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it, and n must not revoke
@@ -76,7 +76,7 @@ func (in *CheckedCRL) check(n *national.Document, authority string, log Log, now
 	}
 	in.series = statuslog.CRLSubject(ca, crl.Part) // each key and each partition of a CA has its own numbers and holds
 	if in.partition != nil {
-		in.series = statuslog.PartitionSubject(ca, in.partition.Point)
+		in.series = statuslog.CRLPartitionSubject(ca, in.partition.Point)
 	}
 	in.CA, in.tag, in.at = ca, tagOf(in.series), now.Add(skew)
 	if err := in.findClosing(log); err != nil {
@@ -222,7 +222,7 @@ func (in *CheckedCRL) Event() statuslog.Event {
 		reason += beforeNumber + number
 	}
 	if in.partition != nil && !crl.Scope.Named {
-		number = "" // it may be another partition, whose higher number would exclude the right one forever
+		number = "" // it may be another CRL partition, whose higher number would exclude the right one forever
 	}
 	return statuslog.Event{
 		Kind: statuslog.KindCRL, Subject: subject, Status: statuslog.StatusValid,

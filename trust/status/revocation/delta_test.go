@@ -48,7 +48,7 @@ func TestDeltasOnlyAdd(t *testing.T) {
 			if s.reason != omitted {
 				template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
 			}
-			if in := trusttest.Must(revocation.CheckFetched(w.make(template), &national.Document{}, p, p.Partitions()[0], w.log, now, skew)); !in.Done() {
+			if in := trusttest.Must(revocation.CheckFetched(w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew)); !in.Done() {
 				w.apply(in, nil)
 			}
 			if got := statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(0))], now).Status; got != s.want {
@@ -76,7 +76,7 @@ func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	p := w.listing([]string{first}, nil)
 	fetch := func(number int64, base *big.Int, entries ...certs.RevokedEntry) int {
 		crl := w.make(certs.CRLTemplate{Number: big.NewInt(number), Base: base, ThisUpdate: now - trust.Time(5-number)*hour, NextUpdate: now + hour, Entries: entries})
-		return len(w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.Partitions()[0], w.log, now, skew)).Events)
+		return len(w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew)).Events)
 	}
 	fetch(1, nil)
 	if got := fetch(3, big.NewInt(2), entry(0, certs.KeyCompromise, now-3*hour)); got != 1 {

@@ -19,7 +19,7 @@ import (
 // the fetched ones. One that names nothing might be any partition, so an authority whose CRLs are fetched may not deliver it
 // (Contradiction).
 func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
-	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions()}
+	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions()}
 	for _, part := range in.listed {
 		own := slices.ContainsFunc(part.Anchors, func(a *list.Anchored) bool { return a.Authority == authority })
 		switch {
@@ -34,15 +34,15 @@ func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, 
 }
 
 // CheckFetched is Check for a CRL from an address of a partition of p. Any listed key of the CA may have signed it. A CRL that
-// evidently is not that of the partition is a Contradiction.
-func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, part *registry.Partition, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
+// evidently is not that of the CRL partition is a Contradiction.
+func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, part *registry.CRLPartition, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
 	switch {
 	case crl.Issuer() != part.CA:
 		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the CRL issuer did not issue the certificate of anchor %s", part.Anchors[0].ID)
 	case !part.Covers(crl):
-		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another partition than the certificate of anchor %s names", part.Anchors[0].ID)
+		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another CRL partition than the certificate of anchor %s names", part.Anchors[0].ID)
 	}
-	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.Partitions(), partition: part}
+	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions(), partition: part}
 	if _, err := in.check(n, statuslog.CRLAuthority, log, now, skew); err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (in *CheckedCRL) ServedAt(address string, log Log) error {
 	return nil
 }
 
-// checkKeepsRevoked recognizes another partition that has no name: it lacks an anchor that this series has revoked. A CA must keep the
+// checkKeepsRevoked recognizes another CRL partition that has no name: it lacks an anchor that this series has revoked. A CA must keep the
 // entry until the certificate expires (RFC 5280, 3.3).
 func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 	if in.Again || in.CRL.Scope.Named || in.CRL.Delta {
@@ -87,7 +87,7 @@ func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 			return err
 		}
 		if have := statuslog.Fold(entries, in.at); have.Final && in.supersedes(have.Entry) && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
-			return trust.Refuse(trust.Contradiction, "CRL: it lacks the revoked certificate of anchor %s, so it is that of another partition", a.ID)
+			return trust.Refuse(trust.Contradiction, "CRL: it lacks the revoked certificate of anchor %s, so it is that of another CRL partition", a.ID)
 		}
 	}
 	return nil
@@ -119,7 +119,7 @@ func (in *CheckedCRL) inherits(hold *statuslog.Entry) bool {
 	if in.partition == nil || hold.Recorded >= in.CRL.ThisUpdate || !in.covers(hold.Subject) {
 		return false
 	}
-	return !slices.ContainsFunc(in.listed, func(p *registry.Partition) bool {
+	return !slices.ContainsFunc(in.listed, func(p *registry.CRLPartition) bool {
 		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool { return strings.HasPrefix(hold.Reason, tagOf(s)) })
 	})
 }

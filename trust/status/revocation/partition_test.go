@@ -66,10 +66,10 @@ func TestFetchedCRLMustFit(t *testing.T) {
 		{"only users", apart, w.named(first, []byte{0x81, 1, 0xff}), true},
 		{"only CAs", apart, w.named(first, []byte{0x82, 1, 0xff}), false},
 		{"only some reasons", apart, w.named(first, []byte{0x83, 2, 6, 0x40}), false},
-		{"another partition", apart, w.named(second, nil), false},
-		{"another partition, whose address is listed", wrong, w.named(second, nil), false},
+		{"another CRL partition", apart, w.named(second, nil), false},
+		{"another CRL partition, whose address is listed", wrong, w.named(second, nil), false},
 	} {
-		if _, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, c.of.Partitions()[0], w.log, now, skew); (err == nil) != c.good {
+		if _, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, c.of.CRLPartitions()[0], w.log, now, skew); (err == nil) != c.good {
 			t.Errorf("%s: CheckFetched = %v, want accepted: %v", c.name, err, c.good)
 		}
 	}
@@ -77,9 +77,9 @@ func TestFetchedCRLMustFit(t *testing.T) {
 
 func TestCertificatesIdentifyPartitions(t *testing.T) {
 	w := newWorld(t)
-	want := w.listing([]string{first}, []string{second}).Partitions()
+	want := w.listing([]string{first}, []string{second}).CRLPartitions()
 	for address, foreign := range map[string]bool{mirror: false, second: true, "ldap://ca.example/cn=crl3,c=cn": true} {
-		got := w.listing([]string{address}, []string{second}).Partitions()
+		got := w.listing([]string{address}, []string{second}).CRLPartitions()
 		if len(got) != 2 || got[0].Series[0] != want[0].Series[0] || got[1].Series[0] != want[1].Series[0] || (got[0].Foreign != nil) != foreign {
 			t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v", address, got, foreign)
 		}
@@ -90,7 +90,7 @@ func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 	w := newWorld(t)
 	p := w.listing([]string{first}, nil)
 	plan := w.apply(revocation.CheckDelivered(w.named(first, nil), &national.Document{}, p, other, w.log, now, skew))
-	if got, want := plan.Events[0].Subject, p.Partitions()[0].Series[0]; got != want {
+	if got, want := plan.Events[0].Subject, p.CRLPartitions()[0].Series[0]; got != want {
 		t.Errorf("series = %s, want that of the partition, %s", got, want)
 	}
 	unnamed := w.make(w.template(now))
@@ -107,12 +107,12 @@ func TestHoldsOfPartitions(t *testing.T) {
 	fetch := func(p *registry.Province, part int, entries ...certs.RevokedEntry) (lifted int) {
 		t.Helper()
 		crl := w.make(w.template(now-hour+trust.Time(w.number), entries...))
-		return w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.Partitions()[part], w.log, now, skew)).Lifted
+		return w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.CRLPartitions()[part], w.log, now, skew)).Lifted
 	}
 	p := w.listing([]string{first}, []string{second})
 	fetch(p, 0, entry(0, certs.CertificateHold, now-2*hour))
 	if fetch(p, 1) != 0 {
-		t.Error("another partition has lifted the hold")
+		t.Error("another CRL partition has lifted the hold")
 	}
 	moved := w.listing([]string{mirror}, []string{second})
 	if fetch(moved, 1) != 0 || fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)) != 0 || fetch(moved, 0) != 1 {

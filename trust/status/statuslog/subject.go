@@ -59,8 +59,8 @@ func CRLSubject(ca *certs.Certificate, part []byte) trust.Subject {
 	return trust.Subject(sm3.Sum([]byte(crlPrefix), []byte(ca.Subject()), key[:], part))
 }
 
-// PartitionSubject returns the subject of the series of CRLs that are signed with the key of ca and that a trust list names by point.
-func PartitionSubject(ca *certs.Certificate, point crladdress.Point) trust.Subject {
+// CRLPartitionSubject returns the subject of the series of CRLs that are signed with the key of ca and that a trust list names by point.
+func CRLPartitionSubject(ca *certs.Certificate, point crladdress.Point) trust.Subject {
 	return CRLSubject(ca, append([]byte{0}, point...)) // no DER element starts with 00
 }
 

@@ -154,7 +154,7 @@ func (f *federation) eventEverywhere() {
 	}
 }
 
-// All provinces converge after a partial partition, after slow, lossy and one-way links, and after a province was isolated.
+// All provinces converge after a partial network partition, after slow, lossy and one-way links, and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
 	f := build(t)
 	a, b, d := f.sites[0], f.sites[1], f.sites[3]
