@@ -97,7 +97,9 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	return out, err
 }
 
-// limitStatedChanges returns the change that must wait for a person, or nil. Its code depends only on the rows, so it outlasts an interruption.
+// limitStatedChanges applies the mass-change limit to a list of changes. It returns the change that must wait for a person's confirmation,
+// or nil. Unlike a table, the list does not change while the person reads the report, so the confirmation code is a digest of its rows. It
+// stays the same if the command is interrupted and repeated.
 func (c *Connector) limitStatedChanges(in *reading, each func(func(*row, *statuslog.Event, Problem) error) error) (*Hold, error) {
 	var t pendingCounts
 	var encoded []byte
@@ -154,7 +156,12 @@ func statements(group []row) []row {
 	return slices.Insert(all, i, r)
 }
 
-// decideChange is decide for a row of a list of changes, which was written at some time. It adds the event to h.
+// decideChange is the counterpart of decide for a row in a list of changes. written is when the list was made. It appends the event to h,
+// so that later rows about the same licence take it into account.
+//
+// A list may be applied twice, or long after it was made. So a change that the log already has is skipped, and a row that is older than the
+// adverse status in force does not replace it. Unlike a table, a list is a person's statement: it may correct a final status, and may lift
+// a suspension that another person stated.
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
 	s := h.state()
 	reaches, links := reach(r, h, s)

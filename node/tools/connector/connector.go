@@ -200,8 +200,15 @@ func retryIfLogChanged(attempt func() error) (err error) {
 	return err
 }
 
-// pass decides only on rows that were read after the copy of the log. Otherwise an old row could undo what a faster connector has sent.
-// Every pass asks for the log, because a restore of the cluster may have lost events of a table that does not change.
+// pass updates the copy of the log, then the copy of the table, sends the difference, and sends an issuer heartbeat if one is due.
+//
+// The order of the two reads matters. If the table were read first, a second connector could meanwhile send a newer status, and this one
+// would take its own older row for a change and undo it. The log is read in every pass, even if the table is unchanged, because a restore
+// of the cluster may have lost events that then have to be sent again.
+//
+// The heartbeat promises that the log has everything that the table had at a certain time. It is withheld while a change is held or awaits
+// approval, and after a failed comparison. Its time is that of the last comparison of the whole table, because an incremental read cannot
+// make that promise.
 func (c *Connector) pass(ctx context.Context) error {
 	if _, err := c.catchUp(ctx); err != nil {
 		return err

@@ -105,7 +105,8 @@ func (h *history) adverseUnderOtherName(s statuslog.State) bool {
 		(s.Status == statuslog.StatusValid || fromConnector(s.Entry))
 }
 
-// expiryLead is how long before its end a licence gets that end in the log. Far ends would cost an event for every licence.
+// expiryLead is how long before a licence expires the connector writes its expiry to the log. Writing every expiry at once would cost an
+// event for every licence, although most licences otherwise need none.
 const expiryLead trust.Time = 24 * 3600
 
 func due(end, now trust.Time) bool { return !end.IsZero() && end <= now+expiryLead }

@@ -31,7 +31,8 @@ type Counts struct {
 
 func (c *Counts) all() [4]*int { return [...]*int{&c.Adverse, &c.Lifted, &c.Missing, &c.Flawed} }
 
-// A Hold waits for a person, and no issuer heartbeat is sent meanwhile. It is a mass change, unless Unnamed is set.
+// A Hold is something that waits for a person's confirmation: a mass change or, if Unnamed is set, adverse rows that name no licence. The
+// log may be incomplete meanwhile, so no issuer heartbeat is sent.
 type Hold struct {
 	Code string `json:"code"` // for Confirm
 	Rows int    `json:"rows"` // that the source has now
@@ -41,7 +42,8 @@ type Hold struct {
 	Unnamed int `json:"unnamed,omitzero"`
 }
 
-// A ChangeBudget is the state of the mass-change limit.
+// A ChangeBudget is the stored state of the mass-change limit: how much of each daily budget is used, and which pending rows may be sent.
+// Rows are identified by the pass that first saw their current status.
 type ChangeBudget struct {
 	Used    [4]float64 // like Counts.all: recent changes that nobody confirmed. Each falls by its limit in a day
 	At      int64      // of Used, in Unix seconds
@@ -69,7 +71,8 @@ func (c *Connector) limits(rows int) Counts {
 	return Counts{Adverse: limit(20), Lifted: limit(20), Missing: limit(2), Flawed: limit(20)}
 }
 
-// exceeds reports whether a change and the recent ones are above any limit. So a mass change cannot pass in slices.
+// exceeds reports whether change, added to the recent unconfirmed changes, is above the limit of any kind. The budgets are leaky buckets
+// that drain by their limit each day, so a mass change cannot pass as many small ones. It updates Used for the time that has elapsed.
 func (a *ChangeBudget) exceeds(change, limits Counts, now time.Time) (above bool) {
 	days := max(0, float64(now.Unix()-a.At)/(24*3600))
 	a.At = now.Unix()

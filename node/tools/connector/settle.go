@@ -74,7 +74,18 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 	}
 }
 
-// limitChanges clears the pending rows that may go ahead, durably. It returns the change that must wait for a person, or nil.
+// limitChanges applies the mass-change limit. It records durably which pending rows may be sent, and returns the change that must wait for
+// a person's confirmation, or nil.
+//
+// A faulty UPDATE or a half-loaded table could revoke or reinstate thousands of licences, and a revocation is hard to undo. So each kind of
+// change (see Counts) has a daily budget. Within it, all pending rows are cleared. Beyond it, or if the table has become empty, they are
+// held. They are also held if a row without a time lifts a status while other rows vanish or lose a final status, because that is how a
+// restored backup looks. The first load contains years of changes and is judged by proportions instead.
+//
+// Holding back a revocation is a risk too. So adverse statuses that fit their own budget are sent while the rest is held.
+//
+// A confirmation code covers the rows up to a pass, not a digest of the change. A table that changes all day would invalidate a digest
+// before anybody had read the report.
 func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*Hold, error) {
 	s, rows := c.store, c.compared.count
 	code, err := c.confirmed()
@@ -136,7 +147,11 @@ func (c *Connector) unnamedCode(pass uint64) string {
 	return fmt.Sprint(pass, "-", c.code(fmt.Sprint("unnamed ", pass)))
 }
 
-// settle sends the events of the pending rows that may go ahead, and writes the report. The copy of the log must be older than the rows.
+// settle sends the events for the pending rows that the mass-change limit has cleared, and rewrites the report. The copy of the log must
+// have been read before the rows; see pass.
+//
+// An adverse row that names no recognizable licence cannot be turned into an event, so the log may lack a revocation. It causes a Hold,
+// which withholds the issuer heartbeat until a person repairs or confirms the row.
 func (c *Connector) settle(ctx context.Context) (err error) {
 	o, err := c.newOutbox(ctx)
 	if err != nil {

@@ -32,7 +32,8 @@ type Key struct {
 	DestroyedBy string      `json:"destroyedBy,omitzero"`
 }
 
-// A HighWaterMark is the highest statement of a series that a key server has signed, with any key.
+// A HighWaterMark is the highest-numbered statement of a series that a key server has signed, with any key. The server refuses to sign a
+// lower number, or the same number with another payload, because two statements with one number would be equivocation.
 type HighWaterMark struct {
 	Series  string       `json:"series"` // national, list/PROVINCE, head/PROVINCE or audit/LOG
 	Epoch   uint64       `json:"epoch"`

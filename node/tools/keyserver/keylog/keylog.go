@@ -124,8 +124,12 @@ func startEntry(s *state, previous trust.Digest) Entry {
 	return Entry{Time: now(), Op: "start", Start: &start{previous, s.since, keys, marks}}
 }
 
-// Append writes e with the current time, or returns a Refusal if e contradicts the key inventory or a high-water mark. An entry that changes a high-water mark or
-// the set of keys is durable when Append returns. Another entry survives the process at once, and a power failure after Flush.
+// Append writes e with the current time. It returns a Refusal if e contradicts the key inventory or a high-water mark. The check and the
+// write happen under one lock, so two conflicting entries cannot both succeed.
+//
+// An entry that sets a high-water mark, or adds or destroys a key, is synced before Append returns. Otherwise a power failure could make
+// the key server forget a signature that it has released, and sign that number again. Other entries are only written: they survive a crash
+// of the process at once, and a power failure after the next Flush.
 func (l *Log) Append(e Entry) error {
 	l.mu.Lock()
 	err := l.admit(&e)
@@ -140,8 +144,9 @@ func (l *Log) Append(e Entry) error {
 	return err
 }
 
-// Count is like Append for uses that strangers can cause. Flush writes one line for all entries that differ only in Input, so a flood
-// cannot displace the usage log.
+// Count is like Append for uses that unauthenticated peers can cause, such as TLCP handshakes. It only counts them in memory, and Flush
+// writes one line for all entries that differ only in Input. The log is bounded, so with a line for each use a flood of handshakes could
+// push the older lines out.
 func (l *Log) Count(e Entry) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
