@@ -45,7 +45,7 @@ func registryConfig(cfg *config.Config, held feature.Keys, w *witnesses, log *sl
 	raftHeartbeat := time.Duration(cfg.Cluster.RaftHeartbeat)
 	c := consensus.Config{
 		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), Advertise: cfg.Self().Address, Bootstrap: cfg.Cluster.Bootstrap,
-		Reads: cfg.Reads, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.Founded(), HeadKeys: held.Head, OperatorKey: held.Operator,
+		Reads: cfg.Reads, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.ClusterID(), HeadKeys: held.Head, OperatorKey: held.Operator,
 		Storage:   held.Storage,
 		Witnesses: w, PeerClock: w.peerClock, PeerProgress: w.peerProgress, Logger: log.With("part", "consensus"),
 		HeartbeatTimeout: raftHeartbeat, ElectionTimeout: raftHeartbeat,

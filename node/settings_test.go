@@ -78,7 +78,7 @@ func (m *managed) settle() {
 	}
 	for _, n := range m.nodes {
 		m.await(n, "equal settings", func(s *api.SettingsState) bool {
-			unheard := func(p api.SettingsPeer) bool { return !p.Mirror && p.Heard.IsZero() }
+			unheard := func(p api.SettingsPeer) bool { return !p.Mirror && p.LastContact.IsZero() }
 			return s.Replicated && s.Differing() == nil && !slices.ContainsFunc(s.Peers, unheard)
 		})
 	}
@@ -292,7 +292,7 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 			m.Errorf("the mirror knows the added token: %t, and the removed one: %t", knows(added), knows(m.leaver))
 		}
 		m.settle()
-		m.await(n, "the mirror reports again", func(s *api.SettingsState) bool { return !s.Peers[0].Heard.IsZero() })
+		m.await(n, "the mirror reports again", func(s *api.SettingsState) bool { return !s.Peers[0].LastContact.IsZero() })
 		m.must(city.Stop(), n.Withdraw("added"))
 		m.await(n, "the stopped mirror differs", func(s *api.SettingsState) bool { return len(s.Differing()) == 1 })
 	})

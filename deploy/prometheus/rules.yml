@@ -142,7 +142,7 @@ groups:
           next_update: '{{ with printf "hutong_crl_next_update_timestamp_seconds{job=%q,address=%q}" $labels.job $labels.address | query }}{{ . | first | value | humanizeTimestamp }}{{ end }}'
 
       - alert: HutongCRLOverdue
-        expr: sum without (instance, standing) (hutong_crl_partitions{standing=~"stale|past-grace|not-loaded"}) > 0
+        expr: sum without (instance, health) (hutong_crl_partitions{health=~"stale|past-grace|not-loaded"}) > 0
         for: 30m
         labels: {severity: critical}
         annotations: {summary: "A CRL has never arrived or is overdue. Credentials are undecided, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
@@ -211,7 +211,7 @@ groups:
 
       # A mirror behind a one-way gate never reports, so "never" raises no alert.
       - alert: HutongMirrorSilent
-        expr: time() - max by (job, mirror) (hutong_mirrors_heard_timestamp_seconds > 0) > 300
+        expr: time() - max by (job, mirror) (hutong_mirrors_last_contact_timestamp_seconds > 0) > 300
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "A mirror has stopped reporting.", summary_zh: "有镜像节点停止报告。"}
@@ -233,7 +233,7 @@ groups:
       - alert: HutongRecordsLost
         expr: >
           sum without (reason) (increase(hutong_use_records_lost_total[1h])) > 0
-          or (hutong_use_records_room_days > 0) < hutong_use_records_keep_days
+          or (hutong_use_records_capacity_days > 0) < hutong_use_records_keep_days
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Records of use are lost, or will not fit.", summary_zh: "用证记录已有丢失，或空间将不足。"}

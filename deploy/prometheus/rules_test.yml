@@ -158,8 +158,8 @@ tests:
               next_update: "1970-01-02 00:00:00 +0000 UTC"
   - interval: 1m
     input_series:
-      - {series: 'hutong_crl_partitions{job="hutong",instance="a",standing="fresh"}', values: 3x59 2x60}
-      - {series: 'hutong_crl_partitions{job="hutong",instance="a",standing="not-loaded"}', values: 0x59 1x60}
+      - {series: 'hutong_crl_partitions{job="hutong",instance="a",health="fresh"}', values: 3x59 2x60}
+      - {series: 'hutong_crl_partitions{job="hutong",instance="a",health="not-loaded"}', values: 0x59 1x60}
     alert_rule_test:
       - {alertname: HutongCRLOverdue, eval_time: 59m}
       - alertname: HutongCRLOverdue
@@ -359,10 +359,10 @@ tests:
             exp_annotations: {summary: "The audit log only counts some requests.", summary_zh: "审计日志对部分请求只计数。"}
   - interval: 1m
     input_series:
-      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="a",mirror="silent"}', values: 1+60x59 3541x60}
-      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="a",mirror="gated"}', values: 0x120}
-      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="a",mirror="well"}', values: 1+60x120}
-      - {series: 'hutong_mirrors_heard_timestamp_seconds{job="hutong",instance="cut-off",mirror="well"}', values: 1x120}
+      - {series: 'hutong_mirrors_last_contact_timestamp_seconds{job="hutong",instance="a",mirror="silent"}', values: 1+60x59 3541x60}
+      - {series: 'hutong_mirrors_last_contact_timestamp_seconds{job="hutong",instance="a",mirror="gated"}', values: 0x120}
+      - {series: 'hutong_mirrors_last_contact_timestamp_seconds{job="hutong",instance="a",mirror="well"}', values: 1+60x120}
+      - {series: 'hutong_mirrors_last_contact_timestamp_seconds{job="hutong",instance="cut-off",mirror="well"}', values: 1x120}
       - {series: 'hutong_mirrors_lag_seconds{job="hutong",mirror="slow"}', values: 1x59 60+60x60}
       - {series: 'hutong_mirrors_lacking_provinces{job="hutong",mirror="partial"}', values: 0x59 1x60}
       - {series: 'hutong_mirrors_records_waiting_seconds{job="hutong",mirror="stuck"}', values: 0+60x120}
@@ -395,7 +395,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'hutong_use_records_lost_total{instance="a",reason="disk"}', values: 0x59 9x60}
-      - {series: 'hutong_use_records_room_days{instance="b"}', values: 0x59 25x60}
+      - {series: 'hutong_use_records_capacity_days{instance="b"}', values: 0x59 25x60}
       - {series: 'hutong_use_records_keep_days{instance="b"}', values: 180x120}
       - {series: 'hutong_use_records_database_failing_seconds{instance="a"}', values: 0x59 1+60x60}
     alert_rule_test:

@@ -19,7 +19,7 @@ type CRLs struct {
 type CRLPartition struct {
 	Issuer     string       `json:"issuer"`  // the CA's name, for display
 	Anchors    []string     `json:"anchors"` // ids of those that it covers
-	Standing   CRLStanding  `json:"standing"`
+	Health     CRLHealth    `json:"health"`
 	ThisUpdate trust.Time   `json:"thisUpdate,omitzero"` // of the CRL in the log; absent if none has arrived
 	NextUpdate trust.Time   `json:"nextUpdate,omitzero"`
 	GraceEnds  trust.Time   `json:"graceEnds,omitzero"` // verdicts are indeterminate afterwards
@@ -33,10 +33,10 @@ type CRLPartition struct {
 func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
 	onlyDeltas := !slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return !a.Delta || a.Complete || a.Error != "" })
 	switch {
-	case onlyDeltas && p.Standing.NeedsAttention():
+	case onlyDeltas && p.Health.NeedsAttention():
 		return phrase.New("the addresses of anchor %s serve only delta CRLs", p.Anchors[0]),
 			phrase.New("Add the address of the complete CRL with `hutong province anchor change --add-crl`."), true
-	case p.Standing != CRLPartial || slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Pending }):
+	case p.Health != CRLPartial || slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Pending }):
 		return symptom, remedy, false
 	case slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
 		remedy = phrase.New("Mend the address that fails, then run `hutong cluster fetch-crls`. Another address does not replace it (docs/operate/crls.md).")
@@ -59,25 +59,25 @@ type CRLAddress struct {
 	Delta       bool       `json:"delta,omitzero"`    // the last attempt brought a delta CRL
 }
 
-// A CRLStanding says what a partition means for verdicts.
-type CRLStanding string
+// A CRLHealth says what a partition means for verdicts.
+type CRLHealth string
 
 // The standings of a CRL partition.
 const (
-	CRLNotLoaded CRLStanding = "not-loaded" // no CRL has ever arrived; verdicts are indeterminate
-	CRLPastGrace CRLStanding = "past-grace" // verdicts are indeterminate
-	CRLStale     CRLStanding = "stale"      // overdue; verdicts pass with a warning
-	CRLPartial   CRLStanding = "partial"    // a delta CRL or a further distribution point is not read; verdicts pass with a warning
-	CRLFailing   CRLStanding = "failing"    // not overdue yet, but no address of the complete CRL works, or none of its delta CRL
-	CRLWaiting   CRLStanding = "waiting"    // for its first fetch; verdicts are indeterminate
-	CRLFresh     CRLStanding = "fresh"
-	CRLUnneeded  CRLStanding = "unneeded" // its certificates had expired when it was due
+	CRLNotLoaded CRLHealth = "not-loaded" // no CRL has ever arrived; verdicts are indeterminate
+	CRLPastGrace CRLHealth = "past-grace" // verdicts are indeterminate
+	CRLStale     CRLHealth = "stale"      // overdue; verdicts pass with a warning
+	CRLPartial   CRLHealth = "partial"    // a delta CRL or a further distribution point is not read; verdicts pass with a warning
+	CRLFailing   CRLHealth = "failing"    // not overdue yet, but no address of the complete CRL works, or none of its delta CRL
+	CRLWaiting   CRLHealth = "waiting"    // for its first fetch; verdicts are indeterminate
+	CRLFresh     CRLHealth = "fresh"
+	CRLUnneeded  CRLHealth = "unneeded" // its certificates had expired when it was due
 )
 
-// CRLStandings lists all standings, the worst first.
-var CRLStandings = []CRLStanding{CRLNotLoaded, CRLPastGrace, CRLStale, CRLPartial, CRLFailing, CRLWaiting, CRLFresh, CRLUnneeded}
+// CRLHealthValues lists all values, the worst first.
+var CRLHealthValues = []CRLHealth{CRLNotLoaded, CRLPastGrace, CRLStale, CRLPartial, CRLFailing, CRLWaiting, CRLFresh, CRLUnneeded}
 
 // NeedsAttention reports whether an operator must act.
-func (s CRLStanding) NeedsAttention() bool {
+func (s CRLHealth) NeedsAttention() bool {
 	return s == CRLNotLoaded || s == CRLPastGrace || s == CRLStale || s == CRLPartial || s == CRLFailing
 }

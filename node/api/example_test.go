@@ -29,8 +29,8 @@ func ExampleEvents() {
 	// Output: {"authority":"11310000002420084Y","events":[{"handle":"000102030405060708090a0b0c0d0e0f","status":"revoked"}]}
 }
 
-func ExampleVerifyQuery() {
-	fmt.Println(api.VerifyQuery(verdict.Request{Credential: "HT1:…", As: "pdf", AcceptStale: true}))
+func ExampleVerifyURLQuery() {
+	fmt.Println(api.VerifyURLQuery(verdict.Request{Credential: "HT1:…", As: "pdf", AcceptStale: true}))
 	// Output: acceptStale=true&as=pdf
 }
 

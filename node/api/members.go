@@ -57,8 +57,8 @@ type MemberChange struct {
 	Address     string `json:"address,omitzero"`     // for move: the new host:port of its Raft traffic
 }
 
-// A LossRead acknowledges the report of the recovery that ended at Finished.
-type LossRead struct {
+// A LossAcknowledgement acknowledges the report of the recovery that ended at Finished.
+type LossAcknowledgement struct {
 	Finished trust.Time `json:"finished"`
 }
 

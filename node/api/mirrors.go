@@ -20,15 +20,15 @@ func HasCredential(r *http.Request) bool {
 
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.
 type MirrorReport struct {
-	Heads          []HeldHead    `json:"heads"`
+	Heads          []MirrorHead  `json:"heads"`
 	NationalList   uint64        `json:"nationalList,omitzero"` // number of the list in force
 	WaitingSeconds int64         `json:"waitingSeconds"`        // age of the oldest undelivered record of use
 	RecordsLost    uint64        `json:"recordsLost"`           // since the mirror started
 	Settings       SettingsStamp `json:"settings,omitzero"`
 }
 
-// A HeldHead names the newest head that a mirror holds of a province.
-type HeldHead struct {
+// A MirrorHead names the newest head that a mirror holds of a province.
+type MirrorHead struct {
 	Province trust.Province `json:"province"`
 	Epoch    uint64         `json:"epoch"`
 	Sequence uint64         `json:"sequence"`
@@ -43,32 +43,32 @@ type MirrorGrant struct {
 	Settings    SettingsStamp `json:"settings,omitzero"`  // of the node; the mirror fetches them if it has others
 }
 
-// KeptUses answers a mirror's records of use.
-type KeptUses struct {
+// StoredUses answers a mirror's records of use.
+type StoredUses struct {
 	Kept int `json:"kept"` // stored durably; the others must not be sent again
 }
 
-// A MirrorStanding says whether a mirror keeps up.
-type MirrorStanding string
+// A MirrorHealth says whether a mirror keeps up.
+type MirrorHealth string
 
-// The standings.
+// The values of MirrorHealth.
 const (
-	MirrorCurrent    MirrorStanding = "current"
-	MirrorBehind     MirrorStanding = "behind" // it lags by over a minute, or lacks a province
-	MirrorSilent     MirrorStanding = "silent" // it has not reported for over a minute
-	MirrorNeverHeard MirrorStanding = "never-heard"
+	MirrorCurrent       MirrorHealth = "current"
+	MirrorBehind        MirrorHealth = "behind" // it lags by over a minute, or lacks a province
+	MirrorSilent        MirrorHealth = "silent" // it has not reported for over a minute
+	MirrorNeverReported MirrorHealth = "never-reported"
 )
 
 // An AdmittedMirror is what a cluster knows about one of its mirrors. All figures are those of the last report.
 type AdmittedMirror struct {
-	Name           string         `json:"name"`
-	Region         string         `json:"region"`
-	Standing       MirrorStanding `json:"standing"`
-	Heard          trust.Time     `json:"heard,omitzero"` // absent if no node has had a report
-	LagSeconds     int64          `json:"lagSeconds"`     // behind the node, in the province where it lags most
-	Lacking        int            `json:"lacking"`        // number of provinces of which it has no head
-	WaitingSeconds int64          `json:"waitingSeconds"` // see MirrorReport
-	RecordsLost    uint64         `json:"recordsLost"`
+	Name           string       `json:"name"`
+	Region         string       `json:"region"`
+	Health         MirrorHealth `json:"health"`
+	LastContact    trust.Time   `json:"lastContact,omitzero"` // absent if no node has had a report
+	LagSeconds     int64        `json:"lagSeconds"`           // behind the node, in the province where it lags most
+	Lacking        int          `json:"lacking"`              // number of provinces of which it has no head
+	WaitingSeconds int64        `json:"waitingSeconds"`       // see MirrorReport
+	RecordsLost    uint64       `json:"recordsLost"`
 }
 
 // maxWaiting is how long records of use may wait at a mirror that reports, in seconds.
@@ -77,13 +77,13 @@ const maxWaiting = 3600
 // Problem describes what is wrong with the mirror, for operators. It returns "" if nothing is.
 func (m AdmittedMirror) Problem() string {
 	switch {
-	case m.Standing == MirrorNeverHeard:
+	case m.Health == MirrorNeverReported:
 		return fmt.Sprintf("mirror %s has never reported", m.Name)
-	case m.Standing == MirrorSilent:
-		return fmt.Sprintf("mirror %s has been silent since %s", m.Name, m.Heard)
+	case m.Health == MirrorSilent:
+		return fmt.Sprintf("mirror %s has been silent since %s", m.Name, m.LastContact)
 	case m.Lacking > 0:
 		return fmt.Sprintf("mirror %s has no data of %d provinces", m.Name, m.Lacking)
-	case m.Standing == MirrorBehind:
+	case m.Health == MirrorBehind:
 		return fmt.Sprintf("mirror %s lags by %d seconds", m.Name, m.LagSeconds)
 	case m.WaitingSeconds > maxWaiting:
 		return fmt.Sprintf("records of use have waited at mirror %s for %d seconds", m.Name, m.WaitingSeconds)

@@ -14,7 +14,7 @@ type Recovered struct {
 }
 
 // Lacks reports whether the cluster would take a head of its province.
-func (r *Recovered) Lacks(h HeldHead) bool {
+func (r *Recovered) Lacks(h MirrorHead) bool {
 	return h.Province == r.Province && h.Epoch == r.Epoch && h.Sequence > r.Head
 }
 

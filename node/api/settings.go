@@ -23,10 +23,10 @@ func (s SettingsStamp) Same(other SettingsStamp) bool {
 
 // A SettingsPeer is what a node last heard from another member or a joined mirror.
 type SettingsPeer struct {
-	Name   string        `json:"name"`
-	Mirror bool          `json:"mirror,omitzero"`
-	Heard  trust.Time    `json:"heard,omitzero"` // absent if it has not answered or reported; Has is then zero
-	Has    SettingsStamp `json:"has"`
+	Name        string        `json:"name"`
+	Mirror      bool          `json:"mirror,omitzero"`
+	LastContact trust.Time    `json:"lastContact,omitzero"` // absent if it has not answered or reported; Has is then zero
+	Has         SettingsStamp `json:"has"`
 	// Following marks a mirror that has not had the time to fetch the latest change.
 	Following bool `json:"following,omitzero"`
 }
@@ -51,7 +51,7 @@ func RestoredAccess(backup trust.Time) string {
 func (s *SettingsState) Differing() (all []string) {
 	for _, p := range s.Peers {
 		switch {
-		case p.Heard.IsZero() || p.Following || p.Has.Same(s.InForce):
+		case p.LastContact.IsZero() || p.Following || p.Has.Same(s.InForce):
 		case p.Has.Number != s.InForce.Number:
 			all = append(all, fmt.Sprintf("%s has province settings %d, and this node has %d", p.Name, p.Has.Number, s.InForce.Number))
 		default:

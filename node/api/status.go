@@ -124,7 +124,7 @@ type RecordsState struct {
 	MaxBytes        int64 `json:"maxBytes"` // for the records of verdicts, and again for those of queries
 	KeepDays        int64 `json:"keepDays"`
 	KeepQueriesDays int64 `json:"keepQueriesDays"`
-	RoomDays        int64 `json:"roomDays,omitzero"` // that fit at the present rate; absent without records, and with a database
+	CapacityDays    int64 `json:"capacityDays,omitzero"` // that fit at the present rate; absent without records, and with a database
 
 	Database       bool   `json:"database"`   // records.postgres is set
 	DaysToMove     int    `json:"daysToMove"` // of which this node has records that wait for the database; once it is reached, only those older than a minute
@@ -143,13 +143,13 @@ type Use struct {
 	Reasons   []UseReason    `json:"reasons"`
 	Disclosed bool           `json:"disclosed,omitzero"` // the verifier asked for the fields or a page, and got them
 
-	Query     string `json:"query,omitzero"` // the query's number, as on a copy
-	Operation string `json:"operation,omitzero"`
-	Outcome   string `json:"outcome,omitzero"` // of the query; for a comparison its match
-	Ground    string `json:"ground,omitzero"`  // holder-code, law or none
-	Purpose   string `json:"purpose,omitzero"` // as the requester stated it
-	Matter    string `json:"matter,omitzero"`  // its code, or else its name
-	Case      string `json:"case,omitzero"`
+	Query      string `json:"query,omitzero"` // the query's number, as on a copy
+	Operation  string `json:"operation,omitzero"`
+	Outcome    string `json:"outcome,omitzero"`    // of the query; for a comparison its match
+	LegalBasis string `json:"legalBasis,omitzero"` // holder-code, law or none
+	Purpose    string `json:"purpose,omitzero"`    // as the requester stated it
+	Matter     string `json:"matter,omitzero"`     // its code, or else its name
+	Case       string `json:"case,omitzero"`
 }
 
 // A UseReason is a reason of the recorded verdict. The messages are absent if this node does not know the code.

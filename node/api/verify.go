@@ -43,8 +43,8 @@ type SignedVerdict struct {
 	PNG      []byte           `json:"png,omitzero"`      // the envelope as a QR code
 }
 
-// VerifyQuery encodes the parameters of in, without the credential, as a URL query. Fields with their zero value are left out.
-func VerifyQuery(in verdict.Request) string {
+// VerifyURLQuery encodes the parameters of in, without the credential, as a URL query. Fields with their zero value are left out.
+func VerifyURLQuery(in verdict.Request) string {
 	query := url.Values{}
 	for f, value := range reflect.ValueOf(in).Fields() {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "credential" && name != "-" && !value.IsZero() {

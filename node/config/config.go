@@ -265,8 +265,8 @@ func (c *Config) Pin() trust.Digest {
 	return d
 }
 
-// Founded returns Cluster.ID in parsed form, or zero if it is empty.
-func (c *Config) Founded() trust.Digest {
+// ClusterID returns Cluster.ID in parsed form, or zero if it is empty.
+func (c *Config) ClusterID() trust.Digest {
 	d, _ := trust.ParseDigest(c.Cluster.ID)
 	return d
 }

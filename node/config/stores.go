@@ -59,8 +59,8 @@ var storeName = regexp.MustCompile(`^[\w-]{0,64}$`)
 // Calls returns MaxCalls or its default.
 func (s *Store) Calls() int { return cmp.Or(s.MaxCalls, defaultMaxCalls) }
 
-// Keeps reports whether the store's types and authorities include a licence.
-func (s *Store) Keeps(credentialType, issuer string) bool {
+// Covers reports whether the store's types and authorities include a licence.
+func (s *Store) Covers(credentialType, issuer string) bool {
 	return (len(s.Types) == 0 || slices.Contains(s.Types, credentialType)) && (len(s.Authorities) == 0 || slices.Contains(s.Authorities, issuer))
 }
 

@@ -130,7 +130,7 @@ func (h *Handler) appendBatch(c *route.Call) (none consensus.Receipt, _ *change,
 	if err != nil {
 		return none, nil, err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	key, err := route.IdempotencyKey(c.R)
 	if err != nil {

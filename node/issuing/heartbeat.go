@@ -32,7 +32,7 @@ func (h *Handler) recordHeartbeat(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	switch c.MediaType() {
 	case api.EnvelopeType:

@@ -51,7 +51,7 @@ func (h *Handler) propose(c *route.Call) error {
 	if !h.profileOf(view, q.Authority).Operated {
 		return trust.Refuse(trust.UnknownKey, "the cluster does not sign for this authority")
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	if err := h.checkRoom(ctx, q.Authority, q.Events, trust.Digest{}, ""); err != nil {
 		return err
@@ -100,7 +100,7 @@ func (h *Handler) decide(stage state.Stage) func(*route.Call) error {
 		if _, _, err := h.loadProposal(c, id); err != nil {
 			return err
 		}
-		ctx, cancel := c.Proposing()
+		ctx, cancel := c.ProposalContext()
 		defer cancel()
 		q := state.DecideProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal), ID: id, Stage: stage}
 		if err := h.cfg.Proposals.DecideProposal(ctx, &q); err != nil {

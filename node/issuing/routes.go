@@ -48,10 +48,10 @@ func New(s *route.Shared, cfg Config) *Handler {
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
-	return route.Noting(noteBody, []route.Route{
+	return route.WithNote(noteBody, []route.Route{
 		{
 			Pattern: "GET /v1/credentials/status", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.statusByQuery,
-			ZH: "查询证照状态", EN: "Look up a credential's status", Query: "province handle consistency index",
+			ZH: "查询证照状态", EN: "Look up a credential's status", URLQuery: "province handle consistency index",
 			Out: api.CredentialStatus{},
 		},
 		{ // a lookup by identifier needs a token
@@ -66,7 +66,7 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "POST /v1/status-batches", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.push,
-			ZH: "提交状态变更", EN: "Push changes of status", Token: "authority", Query: "wait", Header: "Idempotency-Key",
+			ZH: "提交状态变更", EN: "Push changes of status", Token: "authority", URLQuery: "wait", Header: "Idempotency-Key",
 			In: api.Events{}, Media: api.BatchType, Out: api.Receipt{},
 		},
 		{

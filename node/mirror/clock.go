@@ -147,18 +147,18 @@ func (w *clockWatch) observe(u registry.Update, write func() error) error {
 	return err
 }
 
-// A witnessed registry shows its updates to a clockWatch.
-type witnessed struct {
+// An observedRegistry shows its updates to a clockWatch.
+type observedRegistry struct {
 	*standalone.Registry
 	clock *clockWatch
 }
 
 // AcceptUpdate implements files.Registry.
-func (r witnessed) AcceptUpdate(ctx context.Context, u registry.Update) error {
+func (r observedRegistry) AcceptUpdate(ctx context.Context, u registry.Update) error {
 	return r.clock.observe(u, func() error { return r.Registry.AcceptUpdate(ctx, u) })
 }
 
 // StageLeaves implements files.Registry.
-func (r witnessed) StageLeaves(ctx context.Context, u registry.Update) error {
+func (r observedRegistry) StageLeaves(ctx context.Context, u registry.Update) error {
 	return r.clock.observe(u, func() error { return r.Registry.StageLeaves(ctx, u) })
 }

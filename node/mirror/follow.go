@@ -53,7 +53,7 @@ func (m *Mirror) openFollower() error {
 	}
 	m.clock = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
 	m.follower, err = files.NewFollower(files.FollowerConfig{
-		Sources: sources, Registry: witnessed{m.registry, m.clock}, Pin: m.cfg.Pin(), Clock: m.server.Clock, Logger: m.server.Log.With("part", "follower"),
+		Sources: sources, Registry: observedRegistry{m.registry, m.clock}, Pin: m.cfg.Pin(), Clock: m.server.Clock, Logger: m.server.Log.With("part", "follower"),
 	})
 	return err
 }

@@ -25,31 +25,31 @@ type page struct {
 	Next []byte // the cursor of the next page; empty after the last
 }
 
-func (k *Manager) serveQueries(_ context.Context, cursor []byte) (p page, err error) {
-	p.Uses, p.Next, err = k.store.Page(row.Queries, cursor, wire.MaxUses)
+func (m *Manager) serveQueries(_ context.Context, cursor []byte) (p page, err error) {
+	p.Uses, p.Next, err = m.store.Page(row.Queries, cursor, wire.MaxUses)
 	return p, err
 }
 
 // Backup returns the part of a backup that has the records of queries of all members that respond now. It returns nil with PostgreSQL,
 // which has a backup of its own. A member that is down must not prevent the backup of the registry, so it is only named.
 // One that fails halfway fails the backup, whose label has already called it complete.
-func (k *Manager) Backup(ctx context.Context) *backup.Records {
-	if k.cfg.Database != nil {
+func (m *Manager) Backup(ctx context.Context) *backup.Records {
+	if m.cfg.Database != nil {
 		return nil
 	}
-	responses, missing := k.exchange(ctx, nil)
+	responses, missing := m.exchange(ctx, nil)
 	ids := slices.Sorted(maps.Keys(responses))
-	if k.store.Err() == nil {
-		ids = append(ids, k.cfg.Node)
+	if m.store.Err() == nil {
+		ids = append(ids, m.cfg.Node)
 	} else {
-		missing = append(missing, k.cfg.Node)
+		missing = append(missing, m.cfg.Node)
 	}
 	if len(missing) > 0 {
-		k.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missing)
+		m.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missing)
 	}
 	return &backup.Records{Missing: strings.Join(missing, ", "), Write: func(w io.Writer) error {
 		for _, id := range ids {
-			if err := k.writeQueries(ctx, id, cbor.NewEncoder(w)); err != nil {
+			if err := m.writeQueries(ctx, id, cbor.NewEncoder(w)); err != nil {
 				return fmt.Errorf("copying the records of queries of %s: %w", id, err)
 			}
 		}
@@ -57,9 +57,9 @@ func (k *Manager) Backup(ctx context.Context) *backup.Records {
 	}}
 }
 
-func (k *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder) error {
+func (m *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder) error {
 	for cursor := []byte{}; ; {
-		p, err := call(ctx, k, id, callQueries, (*Manager).serveQueries, cursor)
+		p, err := call(ctx, m, id, callQueries, (*Manager).serveQueries, cursor)
 		if err == nil && len(p.Uses) > 0 {
 			err = to.Encode(p.Uses)
 		}

@@ -18,15 +18,15 @@ import (
 const expiredName = "expired"
 
 // maintain does all work that deletes rows, until ctx ends.
-func (k *Manager) maintain(ctx context.Context) {
+func (m *Manager) maintain(ctx context.Context) {
 	var cleaned time.Time
-	every(ctx, moveInterval, k.moveNow, func() {
-		if k.cfg.Database != nil {
-			k.moveAndReport(ctx)
+	every(ctx, moveInterval, m.moveNow, func() {
+		if m.cfg.Database != nil {
+			m.moveAndReport(ctx)
 		}
 		if time.Since(cleaned) >= cleanupInterval {
-			if err := k.Cleanup(ctx); err != nil && ctx.Err() == nil {
-				k.cfg.Logger.Warn("cannot remove old records of use", "error", err)
+			if err := m.Cleanup(ctx); err != nil && ctx.Err() == nil {
+				m.cfg.Logger.Warn("cannot remove old records of use", "error", err)
 			}
 			cleaned = time.Now()
 		}
@@ -34,19 +34,19 @@ func (k *Manager) maintain(ctx context.Context) {
 }
 
 // Cleanup deletes the records that have expired, and enforces MaxBytes. Run calls it every ten minutes; nobody else may meanwhile.
-func (k *Manager) Cleanup(ctx context.Context) error {
-	k.verdicts.reset()
-	k.queries.reset()
-	if k.cfg.ClockInDoubt() {
+func (m *Manager) Cleanup(ctx context.Context) error {
+	m.verdicts.reset()
+	m.queries.reset()
+	if m.cfg.ClockInDoubt() {
 		return nil
 	}
-	k.mu.Lock()
-	maps.DeleteFunc(k.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < k.start(row.Gaps) })
-	k.mu.Unlock()
-	err := errors.Join(k.store.ExpireDamaged(k.start(row.Verdicts)), k.expire(ctx), k.shrink(ctx, row.Verdicts), k.shrink(ctx, row.Queries))
-	err = errors.Join(err, k.store.Purge(ctx), k.limitOutgoing())
-	if k.cfg.Database != nil {
-		err = errors.Join(err, k.expireDatabase(ctx))
+	m.mu.Lock()
+	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < m.start(row.Gaps) })
+	m.mu.Unlock()
+	err := errors.Join(m.store.ExpireDamaged(m.start(row.Verdicts)), m.expire(ctx), m.shrink(ctx, row.Verdicts), m.shrink(ctx, row.Queries))
+	err = errors.Join(err, m.store.Purge(ctx), m.limitOutgoing())
+	if m.cfg.Database != nil {
+		err = errors.Join(err, m.expireDatabase(ctx))
 	}
 	return err
 }
@@ -60,20 +60,20 @@ func partitionsOf(usage map[local.Share]local.Usage) []row.Partition {
 	return slices.SortedFunc(maps.Keys(all), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
 }
 
-func (k *Manager) remove(ctx context.Context, p row.Partition, selects func(local.Share) bool, take func([]wire.Use) error) error {
-	defer k.noteChange()
-	return k.store.Remove(ctx, local.Removal{Partition: p, Sender: k.cfg.senderOf, Selects: selects, Take: take})
+func (m *Manager) remove(ctx context.Context, p row.Partition, selects func(local.Share) bool, take func([]wire.Use) error) error {
+	defer m.noteChange()
+	return m.store.Remove(ctx, local.Removal{Partition: p, Sender: m.cfg.senderOf, Selects: selects, Take: take})
 }
 
-func (k *Manager) expire(ctx context.Context) (err error) {
-	usage, last := k.store.Usage(), map[row.Kind]row.Day{}
-	maps.DeleteFunc(usage, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= k.start(s.Kind) })
+func (m *Manager) expire(ctx context.Context) (err error) {
+	usage, last := m.store.Usage(), map[row.Kind]row.Day{}
+	maps.DeleteFunc(usage, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= m.start(s.Kind) })
 	for s := range usage {
 		last[s.Kind] = max(last[s.Kind], s.Day)
 	}
 	for _, p := range partitionsOf(usage) {
-		if err = k.noteExpiry(p.Kind, last[p.Kind]); err == nil {
-			err = k.remove(ctx, p, func(s local.Share) bool { return s.Day <= last[p.Kind] }, nil)
+		if err = m.noteExpiry(p.Kind, last[p.Kind]); err == nil {
+			err = m.remove(ctx, p, func(s local.Share) bool { return s.Day <= last[p.Kind] }, nil)
 		}
 		if err != nil {
 			return err
@@ -83,33 +83,33 @@ func (k *Manager) expire(ctx context.Context) (err error) {
 }
 
 // noteExpiry remembers the last day that has expired. If the clock was ahead or the retention grows, answers name those days as a gap.
-func (k *Manager) noteExpiry(kind row.Kind, day row.Day) error {
-	k.mu.Lock()
-	k.expired[kind] = max(k.expired[kind], day.Last())
-	expired := maps.Clone(k.expired)
-	k.mu.Unlock()
-	return k.store.Save(expiredName, expired)
+func (m *Manager) noteExpiry(kind row.Kind, day row.Day) error {
+	m.mu.Lock()
+	m.expired[kind] = max(m.expired[kind], day.Last())
+	expired := maps.Clone(m.expired)
+	m.mu.Unlock()
+	return m.store.Save(expiredName, expired)
 }
 
 // shrink evicts rows of one kind until they fit into MaxBytes. Evicting the oldest rows overall would let one sender erase
 // everybody's history with a flood. So it always evicts the oldest day of the sender that uses the most space. It writes the gap
 // for that day first, so that a crash cannot leave the loss unreported.
-func (k *Manager) shrink(ctx context.Context, kind row.Kind) error {
+func (m *Manager) shrink(ctx context.Context, kind row.Kind) error {
 	for {
-		usage := k.store.Usage()
+		usage := m.store.Usage()
 		victim, total := oldestOfLargest(usage, kind)
-		if total <= k.cfg.MaxBytes {
+		if total <= m.cfg.MaxBytes {
 			return nil
 		}
 		verifier, _, _ := strings.Cut(victim.Sender, "/")
-		if err := k.addNow(k.gap(trust.Province(verifier), k.cfg.Own, wholeDay(victim.Day), gapEvicted)); err != nil {
+		if err := m.addNow(m.gap(trust.Province(verifier), m.cfg.Own, wholeDay(victim.Day), gapEvicted)); err != nil {
 			return err
 		}
-		if err := k.remove(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil); err != nil {
+		if err := m.remove(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil); err != nil {
 			return err
 		}
-		k.metrics.lose(lostSize, int(usage[victim].Rows))
-		k.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", victim.Sender)
+		m.metrics.lose(lostSize, int(usage[victim].Rows))
+		m.cfg.Logger.Warn("removed records of use early because they exceed records.maxMiB", "sender", victim.Sender)
 	}
 }
 

@@ -246,7 +246,7 @@ func TestCutOffAfterTheHandover(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, refusal := startCluster(t, sh, nil, asIs), errors.New("no quorum")
 		err := c.at("a").HandOver(t.Context(), "c", false, func() error { c.isolate("c", true); return refusal })
-		ask := func() error { _, err := c.at("c").Asked([]wire.Use{told(zj, one, 1, present())}); return err }
+		ask := func() error { _, err := c.at("c").StoreQuery([]wire.Use{told(zj, one, 1, present())}); return err }
 		if !errors.Is(err, refusal) || !c.at("c").Leaving() || !errors.Is(ask(), wire.ErrBusy) {
 			t.Errorf("HandOver = %v, want the refusal, and a node that takes no records", err)
 		}
@@ -264,9 +264,9 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		for i := range many {
 			many[i] = told(zj, two, 0, present()-trust.Time(i))
 		}
-		trusttest.Must(c.at("b").Asked(many))
+		trusttest.Must(c.at("b").StoreQuery(many))
 		for i, id := range c.members {
-			trusttest.Must(c.at(id).Asked([]wire.Use{told(zj, one, byte(i), present())}))
+			trusttest.Must(c.at(id).StoreQuery([]wire.Use{told(zj, one, byte(i), present())}))
 			c.at(id).receive(told(gd, one, 9, present()))
 		}
 		c.stop("c")

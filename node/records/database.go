@@ -37,30 +37,30 @@ type databaseState struct {
 }
 
 // moveAndReport calls move, and keeps its error for State.
-func (k *Manager) moveAndReport(ctx context.Context) {
-	err := k.move(ctx)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if err != nil && k.database.err == nil && ctx.Err() == nil {
-		k.database.failing = time.Now()
-		k.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
+func (m *Manager) moveAndReport(ctx context.Context) {
+	err := m.move(ctx)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err != nil && m.database.err == nil && ctx.Err() == nil {
+		m.database.failing = time.Now()
+		m.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
 	}
-	k.changed = k.changed || err == nil && !k.database.reached // the flush updates State
-	k.database.err, k.database.reached = err, k.database.reached || err == nil
+	m.changed = m.changed || err == nil && !m.database.reached // the flush updates State
+	m.database.err, m.database.reached = err, m.database.reached || err == nil
 }
 
 // move writes this node's rows to the database and deletes them here, the newest partition first. It starts no further partition after
 // moveInterval, so that a backlog delays neither new records nor the cleanup for long.
-func (k *Manager) move(ctx context.Context) error {
-	if err := k.checkDatabase(ctx); err != nil {
+func (m *Manager) move(ctx context.Context) error {
+	if err := m.checkDatabase(ctx); err != nil {
 		return err
 	}
 	start := time.Now()
-	for _, p := range slices.Backward(partitionsOf(k.store.Usage())) {
+	for _, p := range slices.Backward(partitionsOf(m.store.Usage())) {
 		if time.Since(start) >= moveInterval {
 			break
 		}
-		err := k.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.Use) error { return k.moveGroup(ctx, p, uses) })
+		err := m.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.Use) error { return m.moveGroup(ctx, p, uses) })
 		if err != nil {
 			return err
 		}
@@ -72,67 +72,67 @@ func (k *Manager) move(ctx context.Context) error {
 // writes, and the node remembers the last count that was confirmed. A lower count now means that confirmed writes are gone. The
 // node deleted those rows when they were confirmed, so it cannot send them again. It writes a gap for each day that had records
 // in one of the lost writes, and only then lowers its own count, so that a crash in between repeats the check.
-func (k *Manager) checkDatabase(ctx context.Context) error {
+func (m *Manager) checkDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
-	if err := cmp.Or(k.store.Err(), k.cfg.Database.Prepare(ctx)); err != nil {
+	if err := cmp.Or(m.store.Err(), m.cfg.Database.Prepare(ctx)); err != nil {
 		return err
 	}
-	writes, err := k.cfg.Database.Writes(ctx, k.summary().Store)
-	if err != nil || writes >= k.moved.Writes {
+	writes, err := m.cfg.Database.Writes(ctx, m.summary().Store)
+	if err != nil || writes >= m.moved.Writes {
 		return err
 	}
-	k.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps", "writes", k.moved.Writes-writes)
+	m.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps", "writes", m.moved.Writes-writes)
 	var gaps []wire.Use
-	for day, last := range k.moved.Days {
+	for day, last := range m.moved.Days {
 		if last > writes {
-			gaps = append(gaps, k.gap(k.cfg.Own, k.cfg.Own, wholeDay(day), gapLost)...)
+			gaps = append(gaps, m.gap(m.cfg.Own, m.cfg.Own, wholeDay(day), gapLost)...)
 		}
 	}
-	if err := k.addNow(gaps); err != nil {
+	if err := m.addNow(gaps); err != nil {
 		return err
 	}
-	return k.saveMoved(func(m *moved) {
-		m.Writes = writes
-		for day, last := range m.Days {
-			m.Days[day] = min(last, writes)
+	return m.saveMoved(func(next *moved) {
+		next.Writes = writes
+		for day, last := range next.Days {
+			next.Days[day] = min(last, writes)
 		}
 	})
 }
 
-func (k *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use) error {
+func (m *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.Use) error {
 	ctx, cancel := context.WithTimeout(ctx, writeWithin)
 	defer cancel()
-	writes, err := k.cfg.Database.Write(ctx, postgres.Writer{ID: k.summary().Store, Writes: k.moved.Writes}, p, uses)
+	writes, err := m.cfg.Database.Write(ctx, postgres.Writer{ID: m.summary().Store, Writes: m.moved.Writes}, p, uses)
 	if err != nil {
 		return err
 	}
-	return k.saveMoved(func(m *moved) {
-		m.Writes = writes
+	return m.saveMoved(func(next *moved) {
+		next.Writes = writes
 		for i := range uses {
-			m.Days[row.DayOf(uses[i].Time)] = writes
+			next.Days[row.DayOf(uses[i].Time)] = writes
 		}
 	})
 }
 
-// saveMoved changes k.moved. The store makes that durable no later than the deletion of the rows, which follows.
-func (k *Manager) saveMoved(change func(*moved)) error {
-	m, since := moved{Writes: k.moved.Writes, Days: map[row.Day]int64{}}, k.start(row.Gaps)
-	maps.Copy(m.Days, k.moved.Days)
-	change(&m)
-	maps.DeleteFunc(m.Days, func(day row.Day, _ int64) bool { return day.Last() < since })
-	k.mu.Lock()
-	k.moved = m
-	k.mu.Unlock()
-	return k.store.Save(movedName, m)
+// saveMoved changes m.moved. The store makes that durable no later than the deletion of the rows, which follows.
+func (m *Manager) saveMoved(change func(*moved)) error {
+	next, since := moved{Writes: m.moved.Writes, Days: map[row.Day]int64{}}, m.start(row.Gaps)
+	maps.Copy(next.Days, m.moved.Days)
+	change(&next)
+	maps.DeleteFunc(next.Days, func(day row.Day, _ int64) bool { return day.Last() < since })
+	m.mu.Lock()
+	m.moved = next
+	m.mu.Unlock()
+	return m.store.Save(movedName, next)
 }
 
-func (k *Manager) expireDatabase(ctx context.Context) error {
+func (m *Manager) expireDatabase(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
-	dropped, err := k.cfg.Database.Expire(ctx, k.now(), k.retention)
+	dropped, err := m.cfg.Database.Expire(ctx, m.now(), m.retention)
 	for _, p := range dropped {
-		err = cmp.Or(err, k.noteExpiry(p.Kind, p.Last()))
+		err = cmp.Or(err, m.noteExpiry(p.Kind, p.Last()))
 	}
 	return err
 }

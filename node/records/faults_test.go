@@ -117,11 +117,11 @@ func TestRoomyDiskIsExaminedOnceASecond(t *testing.T) {
 		d := open(t, sh, func(cfg *Config) { cfg.FS = smallDisk{vfs.NewMem(), &free} })
 		uses := []wire.Use{told(zj, one, 1, trust.TimeOf(time.Now()))}
 		free = 0
-		if _, err := d.Asked(uses); err != nil {
+		if _, err := d.StoreQuery(uses); err != nil {
 			t.Errorf("Asked within the second = %v, want no new examination", err)
 		}
 		later(time.Second)
-		if _, err := d.Asked(uses); !errors.Is(err, local.ErrNoSpace) {
+		if _, err := d.StoreQuery(uses); !errors.Is(err, local.ErrNoSpace) {
 			t.Errorf("Asked a second later = %v, want %v", err, local.ErrNoSpace)
 		}
 	})
@@ -248,8 +248,8 @@ func TestFlood(t *testing.T) {
 		if after := bytes(); after > d.cfg.MaxBytes || after == 0 {
 			t.Errorf("%d bytes are left, want some and at most %d", after, d.cfg.MaxBytes)
 		}
-		if room := d.State().RoomDays; room < 3 || room > 6 {
-			t.Errorf("RoomDays = %d, want about half of ten", room)
+		if room := d.State().CapacityDays; room < 3 || room > 6 {
+			t.Errorf("CapacityDays = %d, want about half of ten", room)
 		}
 		if got := d.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records of another province are left, want its one", len(got))
@@ -276,16 +276,16 @@ func TestQueriesHaveTheirOwnQuota(t *testing.T) {
 		if _, err := d.Receive(t.Context(), flood); !errors.Is(err, wire.ErrBusy) {
 			t.Fatalf("Receive beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
-		if kept, err := d.Asked(flood); kept != len(flood) || err != nil {
+		if kept, err := d.StoreQuery(flood); kept != len(flood) || err != nil {
 			t.Errorf("Asked after a flood of verdicts = %d, %v, want %d", kept, err, len(flood))
 		}
-		if _, err := d.Asked(flood); !errors.Is(err, wire.ErrBusy) {
+		if _, err := d.StoreQuery(flood); !errors.Is(err, wire.ErrBusy) {
 			t.Errorf("Asked beyond the quota = %v, want %v", err, wire.ErrBusy)
 		}
 		if err := d.Cleanup(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := d.Asked(flood); err != nil {
+		if _, err := d.StoreQuery(flood); err != nil {
 			t.Errorf("Asked after a cleanup = %v", err)
 		}
 	})
@@ -374,7 +374,7 @@ func TestFloodErasesNoQuery(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, func(cfg *Config) { cfg.MaxBytes = 256 << 10 })
 		now := trust.TimeOf(time.Now())
-		if kept, err := d.Asked([]wire.Use{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
+		if kept, err := d.StoreQuery([]wire.Use{told(zj, one, 1, now-aDay)}); kept != 1 || err != nil {
 			t.Fatal(kept, err)
 		}
 		for round := 0; d.counted("hutong_use_records_lost_total", lostSize) == 0; round++ {

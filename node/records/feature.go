@@ -23,19 +23,19 @@ type FeatureConfig struct {
 	Federation Provinces
 }
 
-// Feature opens the zero Manager k, runs it and closes it. With records.off it deletes the old records instead, and k must not be used.
-func (k *Manager) Feature(cfg FeatureConfig) feature.Feature {
+// Feature opens the zero Manager m, runs it and closes it. With records.off it deletes the old records instead, and m must not be used.
+func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
-		Step: "opening the records of use", Open: k.openAtNode,
-		Routes: func(s *route.Shared) []route.Route { return Routes(s, k) },
+		Step: "opening the records of use", Open: m.openAtNode,
+		Routes: func(s *route.Shared) []route.Route { return Routes(s, m) },
 		Calls: Calls(func() *Manager {
-			if k.store == nil {
+			if m.store == nil {
 				return nil
 			}
-			return k
+			return m
 		}),
-		Run:   func(ctx context.Context) error { return k.Run(ctx, cfg.Federation) },
-		Close: k.Close,
+		Run:   func(ctx context.Context) error { return m.Run(ctx, cfg.Federation) },
+		Close: m.Close,
 	}
 }
 
@@ -54,7 +54,7 @@ func ConfigOf(h *feature.Host) (Config, error) {
 	return c, nil
 }
 
-func (k *Manager) openAtNode(h *feature.Host) error {
+func (m *Manager) openAtNode(h *feature.Host) error {
 	c, err := ConfigOf(h)
 	if err != nil {
 		return err
@@ -64,9 +64,9 @@ func (k *Manager) openAtNode(h *feature.Host) error {
 	}
 	c.Own, c.Node, c.Joined, c.SendEvery = h.Config.Code(), h.Config.Node, h.Config.Self().Joined, time.Duration(h.Config.Federation.Exchange)
 	c.Registry, c.Members, c.ClockInDoubt = h.Published, h.Members, h.Registry.ClockInDoubt
-	k.open(c)
-	if err := h.Metrics.Register(k); err != nil {
-		return errors.Join(err, k.Close())
+	m.open(c)
+	if err := h.Metrics.Register(m); err != nil {
+		return errors.Join(err, m.Close())
 	}
 	return nil
 }

@@ -28,29 +28,29 @@ type Answer struct {
 }
 
 // search limits a query to the times that records can have.
-func (k *Manager) search(q wire.UseQuery) *row.Search {
-	q.From = max(q.From, k.start(row.Queries))
-	if latest := wire.UsesUntil(k.now().Add(maxSkew)); q.Before.Compare(latest) > 0 {
+func (m *Manager) search(q wire.UseQuery) *row.Search {
+	q.From = max(q.From, m.start(row.Queries))
+	if latest := wire.UsesUntil(m.now().Add(maxSkew)); q.Before.Compare(latest) > 0 {
 		q.Before = latest
 	}
-	return &row.Search{Query: q, Since: k.start(row.Verdicts)}
+	return &row.Search{Query: q, Since: m.start(row.Verdicts)}
 }
 
 // held searches this node's store. The gaps include those that it has not written.
-func (k *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) {
+func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) {
 	if err := q.Check(); err != nil {
 		return row.Found{}, err
 	}
-	k.noteRemovals()
-	k.mu.Lock()
-	losses, expired := maps.Clone(k.losses), maps.Clone(k.expired)
-	k.mu.Unlock()
+	m.noteRemovals()
+	m.mu.Lock()
+	losses, expired := maps.Clone(m.losses), maps.Clone(m.expired)
+	m.mu.Unlock()
 	maps.DeleteFunc(losses, func(l loss, _ period) bool { return l.home != q.Home })
-	search := k.search(q)
-	err := k.store.Find(ctx, search)
-	search.Gaps = append(search.Gaps, k.gapsOf(losses)...)
+	search := m.search(q)
+	err := m.store.Find(ctx, search)
+	search.Gaps = append(search.Gaps, m.gapsOf(losses)...)
 	for kind, until := range expired {
-		search.Gaps = append(search.Gaps, k.gap(k.cfg.Own, k.cfg.Own, period{k.start(kind), until}, gapLost)...)
+		search.Gaps = append(search.Gaps, m.gap(m.cfg.Own, m.cfg.Own, period{m.start(kind), until}, gapLost)...)
 	}
 	return search.Found, err
 }
@@ -61,30 +61,30 @@ func (k *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 // The order matters twice. The other members come before the own store, because their summaries may reveal a loss, which the own
 // store then reports. The database comes last, because a row is written there before it is deleted from its node. A row that
 // moves during the search is thus found at least once, and duplicates are removed.
-func (k *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
-	ctx, done, err := k.begin(ctx)
+func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error) {
+	ctx, done, err := m.begin(ctx)
 	if err != nil {
 		return a, err
 	}
 	defer done()
-	search := k.search(q)
-	q, a.Since, a.QueriesSince = search.Query, search.Since, k.start(row.Queries)
+	search := m.search(q)
+	q, a.Since, a.QueriesSince = search.Query, search.Since, m.start(row.Queries)
 
 	bounded, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
-	responses, missing := k.exchange(bounded, &q)
-	if own, err := k.held(ctx, q); err == nil {
-		responses[k.cfg.Node] = usesResponse{Summary: k.summary(), Found: own}
+	responses, missing := m.exchange(bounded, &q)
+	if own, err := m.held(ctx, q); err == nil {
+		responses[m.cfg.Node] = usesResponse{Summary: m.summary(), Found: own}
 	} else {
-		missing = append(missing, k.cfg.Node)
+		missing = append(missing, m.cfg.Node)
 	}
-	database := k.cfg.Database != nil
+	database := m.cfg.Database != nil
 	for _, r := range responses {
-		k.take(&a, r.Found)
+		m.take(&a, r.Found)
 		database = database || r.Summary.Database
 	}
-	if database && k.findInDatabase(ctx, search) {
-		k.take(&a, search.Found)
+	if database && m.findInDatabase(ctx, search) {
+		m.take(&a, search.Found)
 	} else if database {
 		missing = append(missing, DatabaseName)
 	}
@@ -95,30 +95,30 @@ func (k *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 	if q.Before == wire.UsesUntil(within.until-1) {
 		within.until--
 	}
-	a.Gaps = joinGaps(append(a.Gaps, k.unaccounted(missing)...), within)
+	a.Gaps = joinGaps(append(a.Gaps, m.unaccounted(missing)...), within)
 	return a, ctx.Err()
 }
 
 // findInDatabase reports whether the database has answered. This node may lack the setting that other members have.
-func (k *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
-	if k.cfg.Database == nil {
+func (m *Manager) findInDatabase(ctx context.Context, search *row.Search) bool {
+	if m.cfg.Database == nil {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
-	err := k.cfg.Database.Find(ctx, search)
+	err := m.cfg.Database.Find(ctx, search)
 	if err != nil {
-		k.cfg.Logger.Debug("querying records of use", "store", DatabaseName, "error", err)
+		m.cfg.Logger.Debug("querying records of use", "store", DatabaseName, "error", err)
 	}
 	return err == nil
 }
 
 // take adds what one store has found.
-func (k *Manager) take(a *Answer, f row.Found) {
+func (m *Manager) take(a *Answer, f row.Found) {
 	a.Uses = append(a.Uses, f.Uses...)
 	for _, u := range f.Gaps {
 		p, cause := gapIn(&u)
-		if u.Verifier == k.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
+		if u.Verifier == m.cfg.Own && cause == gapLost { // a store of the home has the records of all provinces
 			u.Verifier = ""
 		} else if cause != gapEvicted { // it concerns only verdicts, and expires with them
 			p.from = max(p.from, a.Since)
@@ -132,16 +132,16 @@ func (k *Manager) take(a *Answer, f row.Found) {
 
 // unaccounted returns the gaps that no gap record describes: the periods of the stores that did not respond, according to their
 // last summaries, and the time before the oldest store that any member has known.
-func (k *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (m *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	cause := gapLost
 	for _, id := range missing {
-		last := k.others[id] // zero for the database and for a node that was never heard, which may have anything
-		gaps, cause = append(gaps, api.UseGap{From: last.from(k.cfg.Own), Until: k.now(), Cause: gapUnavailable}), gapUnavailable
+		last := m.others[id] // zero for the database and for a node that was never heard, which may have anything
+		gaps, cause = append(gaps, api.UseGap{From: last.from(m.cfg.Own), Until: m.now(), Cause: gapUnavailable}), gapUnavailable
 	}
-	if k.since > 0 {
-		gaps = append(gaps, api.UseGap{Until: k.since, Cause: cause})
+	if m.since > 0 {
+		gaps = append(gaps, api.UseGap{Until: m.since, Cause: cause})
 	}
 	return gaps
 }

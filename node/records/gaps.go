@@ -33,7 +33,7 @@ const (
 	// maxGaps bounds the gaps in an answer. Beyond it, those of one province and cause are joined.
 	maxGaps = 100
 	// judging is how much older than its arrival in the queue a record can be.
-	judging = 10 * time.Second
+	verdictTime = 10 * time.Second
 )
 
 // A period includes both ends. The zero value is empty.
@@ -54,8 +54,8 @@ type loss struct {
 func isGap(u wire.Use) bool { return u.Subject == row.GapSubject }
 
 // gap returns a record for each day of p. verifier is empty at a mirror.
-func (k *Manager) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
-	for from, until := max(p.from, k.start(row.Gaps), 1), min(p.until, k.now().Add(maxSkew)); from <= until; from = row.DayOf(from).Last() + 1 {
+func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
+	for from, until := max(p.from, m.start(row.Gaps), 1), min(p.until, m.now().Add(maxSkew)); from <= until; from = row.DayOf(from).Last() + 1 {
 		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, row.DayOf(from).Last())}, cause)
 		_, _ = rand.Read(u.ID[:])
 		uses = append(uses, u)
@@ -84,22 +84,22 @@ func gapIn(u *wire.Use) (p period, cause string) {
 	return p, cause
 }
 
-func (k *Manager) gapsOf(losses map[loss]period) (uses []wire.Use) {
+func (m *Manager) gapsOf(losses map[loss]period) (uses []wire.Use) {
 	for l, p := range losses {
-		uses = append(uses, k.gap(k.cfg.Own, l.home, p, l.cause)...)
+		uses = append(uses, m.gap(m.cfg.Own, l.home, p, l.cause)...)
 	}
 	return uses
 }
 
 // homes returns the provinces whose credentials this node may have verified.
-func (k *Manager) homes() (all []trust.Province) {
-	if national := k.cfg.Registry.View().National; national != nil {
+func (m *Manager) homes() (all []trust.Province) {
+	if national := m.cfg.Registry.View().National; national != nil {
 		for i := range national.Provinces {
 			all = append(all, national.Provinces[i].Code)
 		}
 	}
-	if k.cfg.Own != "" && !slices.Contains(all, k.cfg.Own) {
-		all = append(all, k.cfg.Own)
+	if m.cfg.Own != "" && !slices.Contains(all, m.cfg.Own) {
+		all = append(all, m.cfg.Own)
 	}
 	return all
 }
@@ -113,14 +113,14 @@ type gapSource struct {
 // could fill the disk with them. After exactGaps from one province for one day, each further gap is therefore widened to the
 // whole day. The ID is derived from the content, so those with the same cause become one row, and a sender cannot overwrite an
 // earlier gap by reusing its ID.
-func (k *Manager) bounded(u wire.Use) wire.Use {
+func (m *Manager) bounded(u wire.Use) wire.Use {
 	source := gapSource{u.Verifier, row.DayOf(u.Time)}
 	p, cause := gapIn(&u)
-	k.mu.Lock()
-	if k.gapCounts[source]++; k.gapCounts[source] > exactGaps {
+	m.mu.Lock()
+	if m.gapCounts[source]++; m.gapCounts[source] > exactGaps {
 		p = wholeDay(source.day)
 	}
-	k.mu.Unlock()
+	m.mu.Unlock()
 	if name, _ := mirrorIn(&u); name != "" && cause != gapCrash && cause != gapNotDelivered { // a mirror speaks only of its own verdicts
 		cause = gapNotWritten
 	}

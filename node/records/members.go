@@ -54,28 +54,28 @@ func Calls(manager func() *Manager) []feature.Call {
 
 func serve[Q, A any](manager func() *Manager, kind string, handle func(*Manager, context.Context, Q) (A, error)) feature.Call {
 	return feature.Serve(kind, func(ctx context.Context, q Q) (none A, _ error) {
-		if k := manager(); k != nil {
-			return handleOpen(ctx, k, handle, q)
+		if m := manager(); m != nil {
+			return handleOpen(ctx, m, handle, q)
 		}
 		return none, errClosed
 	})
 }
 
-func handleOpen[Q, A any](ctx context.Context, k *Manager, handle func(*Manager, context.Context, Q) (A, error), q Q) (none A, _ error) {
-	ctx, done, err := k.begin(ctx)
+func handleOpen[Q, A any](ctx context.Context, m *Manager, handle func(*Manager, context.Context, Q) (A, error), q Q) (none A, _ error) {
+	ctx, done, err := m.begin(ctx)
 	if err != nil {
 		return none, err
 	}
 	defer done()
-	return handle(k, ctx, q)
+	return handle(m, ctx, q)
 }
 
 // call sends a call to a member, which may be this node.
-func call[Q, A any](ctx context.Context, k *Manager, id, kind string, handle func(*Manager, context.Context, Q) (A, error), q Q) (A, error) {
-	if id == k.cfg.Node {
-		return handleOpen(ctx, k, handle, q)
+func call[Q, A any](ctx context.Context, m *Manager, id, kind string, handle func(*Manager, context.Context, Q) (A, error), q Q) (A, error) {
+	if id == m.cfg.Node {
+		return handleOpen(ctx, m, handle, q)
 	}
-	return transport.Ask[A](ctx, k.cfg.Members, id, kind, q)
+	return transport.Ask[A](ctx, m.cfg.Members, id, kind, q)
 }
 
 // A summary says from what time on a node's store has records that exist nowhere else. It has times only, no records.
@@ -114,68 +114,68 @@ type saved struct {
 
 const savedName = "summaries"
 
-func (k *Manager) summary() summary {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.own
+func (m *Manager) summary() summary {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.own
 }
 
 // note saves a member's summary, unless it already has a newer one from the same process. A new Run means that the member has
 // restarted, and its store may have been lost meanwhile. Either Store differs, so the disk was replaced, or the process resumed
 // from a lower Number than we have seen, so the disk was restored from an older copy. In both cases the period of the previous
 // summary becomes a gap.
-func (k *Manager) note(s summary) {
-	if s.Number == 0 || s.Node == k.cfg.Node || k.cfg.Members.Gone(s.Node) {
+func (m *Manager) note(s summary) {
+	if s.Number == 0 || s.Node == m.cfg.Node || m.cfg.Members.Gone(s.Node) {
 		return
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	was, known := k.others[s.Node]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	was, known := m.others[s.Node]
 	if was.Run == s.Run && was.Number >= s.Number {
 		return
 	}
 	if known && was.Run != s.Run && (was.Store != s.Store || was.Number > s.Resumed) {
-		k.loseStore(&was)
+		m.loseStore(&was)
 	}
-	k.changed = k.changed || was.Run != s.Run || s.Since < k.since || s.from(k.cfg.Own) < was.from(k.cfg.Own)
-	k.others[s.Node], k.since = s, min(k.since, s.Since)
+	m.changed = m.changed || was.Run != s.Run || s.Since < m.since || s.from(m.cfg.Own) < was.from(m.cfg.Own)
+	m.others[s.Node], m.since = s, min(m.since, s.Since)
 }
 
 // heard returns the ids of the nodes whose summaries this node has.
-func (k *Manager) heard() []string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return slices.Collect(maps.Keys(k.others))
+func (m *Manager) heard() []string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Keys(m.others))
 }
 
 // otherIDs returns the other members that may have records. Members.Others omits some until they have started again after a restore.
-func (k *Manager) otherIDs() []string {
-	ids := slices.Concat(k.cfg.Members.Others(), slices.DeleteFunc(k.heard(), k.cfg.Members.Gone))
+func (m *Manager) otherIDs() []string {
+	ids := slices.Concat(m.cfg.Members.Others(), slices.DeleteFunc(m.heard(), m.cfg.Members.Gone))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
 // noteRemovals notes the loss of the stores whose nodes have left the cluster.
-func (k *Manager) noteRemovals() {
-	ids := slices.DeleteFunc(k.heard(), func(id string) bool { return !k.cfg.Members.Gone(id) })
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (m *Manager) noteRemovals() {
+	ids := slices.DeleteFunc(m.heard(), func(id string) bool { return !m.cfg.Members.Gone(id) })
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for _, id := range ids {
-		if was, known := k.others[id]; known {
-			k.loseStore(&was)
-			delete(k.others, id)
-			k.changed = true
+		if was, known := m.others[id]; known {
+			m.loseStore(&was)
+			delete(m.others, id)
+			m.changed = true
 		}
 	}
 }
 
 // loseStore notes gaps for all that a store may have had alone. After a handover that is nothing. The caller holds mu.
-func (k *Manager) loseStore(s *summary) {
-	for _, home := range k.homes() {
-		if p := (period{s.from(home), k.now()}); p.from <= p.until {
-			k.losses[loss{home, gapLost}] = k.losses[loss{home, gapLost}].with(p)
-			if home == k.cfg.Own {
-				k.cfg.Logger.Warn("a node's records of use are gone; answers name their period as a gap", "node", s.Node, "from", p.from)
+func (m *Manager) loseStore(s *summary) {
+	for _, home := range m.homes() {
+		if p := (period{s.from(home), m.now()}); p.from <= p.until {
+			m.losses[loss{home, gapLost}] = m.losses[loss{home, gapLost}].with(p)
+			if home == m.cfg.Own {
+				m.cfg.Logger.Warn("a node's records of use are gone; answers name their period as a gap", "node", s.Node, "from", p.from)
 			}
 		}
 	}
@@ -194,41 +194,41 @@ type usesResponse struct {
 	Found   row.Found
 }
 
-func (k *Manager) serveUses(ctx context.Context, r usesRequest) (response usesResponse, err error) {
-	if k.note(r.Summary); r.Query != nil {
-		response.Found, err = k.held(ctx, *r.Query)
+func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesResponse, err error) {
+	if m.note(r.Summary); r.Query != nil {
+		response.Found, err = m.held(ctx, *r.Query)
 	}
-	response.Summary = k.summary()
-	return response, cmp.Or(err, k.store.Err())
+	response.Summary = m.summary()
+	return response, cmp.Or(err, m.store.Err())
 }
 
 // exchange sends this node's summary and a query, which may be nil, to all other members at once. It notes their summaries, and returns
 // their responses and the ids of those that gave none.
-func (k *Manager) exchange(ctx context.Context, q *wire.UseQuery) (responses map[string]usesResponse, missing []string) {
-	request, ids := usesRequest{Summary: k.summary(), Query: q}, k.otherIDs()
+func (m *Manager) exchange(ctx context.Context, q *wire.UseQuery) (responses map[string]usesResponse, missing []string) {
+	request, ids := usesRequest{Summary: m.summary(), Query: q}, m.otherIDs()
 	all, errs := make([]usesResponse, len(ids)), make([]error, len(ids))
 	var group sync.WaitGroup
 	for i, id := range ids {
-		group.Go(func() { all[i], errs[i] = transport.Ask[usesResponse](ctx, k.cfg.Members, id, callUses, request) })
+		group.Go(func() { all[i], errs[i] = transport.Ask[usesResponse](ctx, m.cfg.Members, id, callUses, request) })
 	}
 	group.Wait()
 	responses = map[string]usesResponse{}
 	for i, id := range ids {
 		if err := cmp.Or(errs[i], wire.CheckUses(all[i].Found.Uses)); err != nil {
-			k.cfg.Logger.Debug("querying records of use", "store", id, "error", err)
+			m.cfg.Logger.Debug("querying records of use", "store", id, "error", err)
 			missing = append(missing, id)
 			continue
 		}
-		k.note(all[i].Summary)
+		m.note(all[i].Summary)
 		responses[id] = all[i]
 	}
 	return responses, missing
 }
 
 // announce writes a new summary and sends it to the members that respond within a second.
-func (k *Manager) announce(ctx context.Context) {
-	k.flush(true)
+func (m *Manager) announce(ctx context.Context) {
+	m.flush(true)
 	ctx, cancel := context.WithTimeout(ctx, announceWithin)
 	defer cancel()
-	k.exchange(ctx, nil)
+	m.exchange(ctx, nil)
 }

@@ -63,58 +63,58 @@ func gauge(name, help string) *prometheus.Desc { return prometheus.NewDesc(name,
 var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
 	gauge("hutong_use_records_bytes", "Size of the records of use before compression."):     func(s *api.RecordsState) int64 { return s.Bytes },
 	gauge("hutong_use_records_keep_days", "The setting records.keep."):                      func(s *api.RecordsState) int64 { return s.KeepDays },
-	gauge("hutong_use_records_room_days", "Days that fit at the present rate, or 0."):       func(s *api.RecordsState) int64 { return s.RoomDays },
+	gauge("hutong_use_records_capacity_days", "Days that fit at the present rate, or 0."):   func(s *api.RecordsState) int64 { return s.CapacityDays },
 	gauge("hutong_use_records_database_failing_seconds", "How long PostgreSQL has failed."): func(s *api.RecordsState) int64 { return s.FailingSeconds },
 }
 
 // State describes this node's records, as they were a few seconds ago.
-func (k *Manager) State() api.RecordsState {
-	s := *k.metrics.stock.Load()
-	s.MaxBytes, s.Database = k.cfg.MaxBytes, k.cfg.Database != nil
-	s.KeepDays, s.KeepQueriesDays = int64(k.retention(row.Verdicts)/(24*time.Hour)), int64(k.retention(row.Queries)/(24*time.Hour))
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if d := k.database; d.err != nil {
+func (m *Manager) State() api.RecordsState {
+	s := *m.metrics.stock.Load()
+	s.MaxBytes, s.Database = m.cfg.MaxBytes, m.cfg.Database != nil
+	s.KeepDays, s.KeepQueriesDays = int64(m.retention(row.Verdicts)/(24*time.Hour)), int64(m.retention(row.Queries)/(24*time.Hour))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if d := m.database; d.err != nil {
 		s.DatabaseError, s.FailingSeconds = d.err.Error(), int64(time.Since(d.failing).Seconds())+1
 	}
 	return s
 }
 
 // measure updates the figures of State, and returns summary.Oldest. The rate for the days that fit is that of the last week's busiest day.
-func (k *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
+func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 	oldest = map[trust.Province]trust.Time{}
 	note := func(home trust.Province, t trust.Time) { oldest[home] = min(cmp.Or(oldest[home], t), t) }
-	queues, err := k.store.Queues()
+	queues, err := m.store.Queues()
 	for q, t := range queues {
 		note(q.Home, t)
 	}
-	k.mu.Lock()
-	reached := k.database.reached
-	k.mu.Unlock()
+	m.mu.Lock()
+	reached := m.database.reached
+	m.mu.Unlock()
 	var s api.RecordsState
-	now, busiest, daily, toMove := k.now(), int64(0), map[row.Day]int64{}, map[row.Day]bool{}
-	for share, usage := range k.store.Usage() {
-		note(k.cfg.Own, usage.Oldest)
+	now, busiest, daily, toMove := m.now(), int64(0), map[row.Day]int64{}, map[row.Day]bool{}
+	for share, usage := range m.store.Usage() {
+		note(m.cfg.Own, usage.Oldest)
 		s.Bytes += usage.Bytes
 		if share.Kind == row.Verdicts && share.Day+7 >= row.DayOf(now) {
 			daily[share.Day] += usage.Bytes
 			busiest = max(busiest, daily[share.Day])
 		}
-		if k.cfg.Database != nil && (!reached || usage.Oldest < now.Add(-lateness)) { // under load, the database is always some seconds behind
+		if m.cfg.Database != nil && (!reached || usage.Oldest < now.Add(-lateness)) { // under load, the database is always some seconds behind
 			toMove[share.Day] = true
 		}
 	}
-	if s.DaysToMove = len(toMove); busiest > 0 && k.cfg.Database == nil {
-		s.RoomDays = min(max(1, k.cfg.MaxBytes/busiest), 9999)
+	if s.DaysToMove = len(toMove); busiest > 0 && m.cfg.Database == nil {
+		s.CapacityDays = min(max(1, m.cfg.MaxBytes/busiest), 9999)
 	}
-	k.metrics.stock.Store(&s)
+	m.metrics.stock.Store(&s)
 	return oldest, err
 }
 
 // Describe implements prometheus.Collector.
-func (k *Manager) Describe(to chan<- *prometheus.Desc) {
-	k.metrics.events.Describe(to)
-	k.metrics.lost.Describe(to)
+func (m *Manager) Describe(to chan<- *prometheus.Desc) {
+	m.metrics.events.Describe(to)
+	m.metrics.lost.Describe(to)
 	for desc := range gauges {
 		to <- desc
 	}
@@ -123,26 +123,26 @@ func (k *Manager) Describe(to chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector.
-func (k *Manager) Collect(to chan<- prometheus.Metric) {
-	k.metrics.events.Collect(to)
-	k.metrics.lost.Collect(to)
-	state := k.State()
+func (m *Manager) Collect(to chan<- prometheus.Metric) {
+	m.metrics.events.Collect(to)
+	m.metrics.lost.Collect(to)
+	state := m.State()
 	for desc, value := range gauges {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value(&state)))
 	}
-	if k.cfg.Own != "" {
+	if m.cfg.Own != "" {
 		to <- prometheus.MustNewConstMetric(databaseDesc, prometheus.GaugeValue, map[bool]float64{true: 1}[state.Database])
 	}
-	for home, seconds := range k.waiting() {
+	for home, seconds := range m.waiting() {
 		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))
 	}
 }
 
 // waiting returns the age in seconds of the oldest undelivered record of each province.
-func (k *Manager) waiting() map[trust.Province]int64 {
-	now, ages := k.now(), map[trust.Province]int64{}
-	for home, oldest := range k.summary().Oldest {
-		if home != k.cfg.Own {
+func (m *Manager) waiting() map[trust.Province]int64 {
+	now, ages := m.now(), map[trust.Province]int64{}
+	for home, oldest := range m.summary().Oldest {
+		if home != m.cfg.Own {
 			ages[home] = int64(now - oldest)
 		}
 	}
@@ -150,9 +150,9 @@ func (k *Manager) waiting() map[trust.Province]int64 {
 }
 
 // Backlog returns the age in seconds of the oldest undelivered record, and the number of records lost since Open.
-func (k *Manager) Backlog() (seconds int64, lost uint64) {
-	for _, age := range k.waiting() {
+func (m *Manager) Backlog() (seconds int64, lost uint64) {
+	for _, age := range m.waiting() {
 		seconds = max(seconds, age)
 	}
-	return seconds, k.metrics.allLost.Load()
+	return seconds, m.metrics.allLost.Load()
 }

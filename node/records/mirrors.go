@@ -26,21 +26,21 @@ func mirrorIn(u *wire.Use) (name string, reasons []string) {
 // wire.ErrBusy if the mirror has used up its quota.
 //
 // A mirror is believed only about its own verdicts. It cannot tell who asked, so a record that names an office or a query is dropped.
-func (k *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
-	national := k.cfg.Registry.View().National
+func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
+	national := m.cfg.Registry.View().National
 	if national == nil {
 		return 0, wire.ErrBusy
 	}
 	good := make([]wire.Use, 0, len(uses))
 	for _, u := range uses {
 		_, listed := national.Province(u.Home)
-		if _, query := queries.AskedIn(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
+		if _, query := queries.RecordedIn(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
 			continue
 		}
 		id := sm3.Sum(append(u.ID[:], name...)) // with an id of its choice, a mirror could replace the record of another
-		u.ID, u.Verifier = [16]byte(id[:]), k.cfg.Own
+		u.ID, u.Verifier = [16]byte(id[:]), m.cfg.Own
 		u.Reasons = slices.Concat([]string{mirrorTag, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
 		good = append(good, u)
 	}
-	return k.keep(context.Background(), good, row.Verdicts, &k.verdicts, mirrorShare)
+	return m.keep(context.Background(), good, row.Verdicts, &m.verdicts, mirrorShare)
 }

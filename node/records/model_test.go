@@ -110,7 +110,7 @@ func (h *history) traffic(calm bool) {
 			u.Verifier = c.own
 			d.Judged(judged(sh, one, verdict.Valid), u.Requester)
 		case kind == 1:
-			_, err = d.Asked([]wire.Use{u})
+			_, err = d.StoreQuery([]wire.Use{u})
 		default:
 			if len(c.running) == 3 && !slices.Contains(slices.Collect(maps.Values(c.cut)), true) { // the members hear of it
 				u.Time -= trust.Time(h.IntN(5)) * 7 * aDay

@@ -125,12 +125,12 @@ type Manager struct {
 
 // Open opens the store in cfg.Dir. If that fails, it logs the error and returns a Manager that stores nothing, so the node can run.
 func Open(cfg Config) *Manager {
-	k := new(Manager)
-	k.open(cfg)
-	return k
+	m := new(Manager)
+	m.open(cfg)
+	return m
 }
 
-func (k *Manager) open(cfg Config) {
+func (m *Manager) open(cfg Config) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.Default
 	}
@@ -143,17 +143,17 @@ func (k *Manager) open(cfg Config) {
 	if cfg.Members == nil {
 		cfg.Members = alone{}
 	}
-	*k = Manager{
+	*m = Manager{
 		cfg: cfg, store: local.Open(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics(), sendNow: make(chan struct{}, 1), moveNow: make(chan struct{}, 1),
 		losses: map[loss]period{}, gapCounts: map[gapSource]int{}, expired: map[row.Kind]trust.Time{},
 	}
-	k.closing, k.cancel = context.WithCancel(context.Background())
+	m.closing, m.cancel = context.WithCancel(context.Background())
 	if cfg.MaxBytes == 0 {
 		usage, _ := cfg.FS.GetDiskUsage(cfg.Dir) // zero if unknown
-		k.cfg.MaxBytes = cmp.Or(int64(usage.TotalBytes/4), 4<<30)
+		m.cfg.MaxBytes = cmp.Or(int64(usage.TotalBytes/4), 4<<30)
 	}
-	k.resume()
-	k.flush(true)
+	m.resume()
+	m.flush(true)
 }
 
 // resume loads the summaries that the previous process saved, or gives a new store its random identity. It also accounts for two
@@ -164,66 +164,66 @@ func (k *Manager) open(cfg Config) {
 //
 // A store that was not closed cleanly has lost the records that were still queued in memory. Nobody knows whose they were, so
 // every province gets a gap from the last saved summary until now.
-func (k *Manager) resume() {
+func (m *Manager) resume() {
 	last := saved{Others: map[string]summary{}}
-	err := cmp.Or(k.store.Load(savedName, &last), k.store.Load(movedName, &k.moved), k.store.Load(expiredName, &k.expired))
-	if err != nil && k.store.Err() == nil { // it then counts as a new store, whose past is a gap
-		k.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)
+	err := cmp.Or(m.store.Load(savedName, &last), m.store.Load(movedName, &m.moved), m.store.Load(expiredName, &m.expired))
+	if err != nil && m.store.Err() == nil { // it then counts as a new store, whose past is a gap
+		m.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)
 		last = saved{Others: map[string]summary{}}
 	}
-	k.own, k.others = last.Own, last.Others
-	if k.own.Number == 0 {
-		k.own.Store = rand.Int64()
-		if k.cfg.Joined || k.cfg.Registry.View().National != nil { // the cluster may have given verdicts before
-			k.own.Since = k.now()
+	m.own, m.others = last.Own, last.Others
+	if m.own.Number == 0 {
+		m.own.Store = rand.Int64()
+		if m.cfg.Joined || m.cfg.Registry.View().National != nil { // the cluster may have given verdicts before
+			m.own.Since = m.now()
 		}
-	} else if !k.store.Clean() {
-		for _, home := range k.homes() {
-			k.losses[loss{home, gapCrash}] = period{min(k.own.Made, k.now()).Add(-judging), k.now()}
+	} else if !m.store.Clean() {
+		for _, home := range m.homes() {
+			m.losses[loss{home, gapCrash}] = period{min(m.own.Made, m.now()).Add(-verdictTime), m.now()}
 		}
 	}
-	k.own.Node, k.own.Run, k.own.Resumed, k.since = k.cfg.Node, rand.Int64(), k.own.Number, k.own.Since
+	m.own.Node, m.own.Run, m.own.Resumed, m.since = m.cfg.Node, rand.Int64(), m.own.Number, m.own.Since
 }
 
-func (k *Manager) now() trust.Time { return trust.TimeOf(k.cfg.Clock()) }
+func (m *Manager) now() trust.Time { return trust.TimeOf(m.cfg.Clock()) }
 
 // retention returns how long records of a kind are kept. A gap may stand for records of either other kind.
-func (k *Manager) retention(kind row.Kind) time.Duration {
+func (m *Manager) retention(kind row.Kind) time.Duration {
 	if kind == row.Verdicts {
-		return k.cfg.Keep
+		return m.cfg.Keep
 	}
-	return max(k.cfg.Keep, k.cfg.KeepQueries)
+	return max(m.cfg.Keep, m.cfg.KeepQueries)
 }
 
 // start returns the start of a kind's retention period.
-func (k *Manager) start(kind row.Kind) trust.Time { return k.now().Add(-k.retention(kind)) }
+func (m *Manager) start(kind row.Kind) trust.Time { return m.now().Add(-m.retention(kind)) }
 
 // begin registers a use of the store, for which Close waits until done is called. Close ends the returned context, so that it need not
 // wait for a node or a database that hangs.
-func (k *Manager) begin(ctx context.Context) (_ context.Context, done func(), _ error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.closing.Err() != nil {
+func (m *Manager) begin(ctx context.Context) (_ context.Context, done func(), _ error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closing.Err() != nil {
 		return nil, nil, errClosed
 	}
-	k.running.Add(1)
+	m.running.Add(1)
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(k.closing, cancel)
-	return ctx, func() { stop(); cancel(); k.running.Done() }, nil
+	stop := context.AfterFunc(m.closing, cancel)
+	return ctx, func() { stop(); cancel(); m.running.Done() }, nil
 }
 
 // Run writes queued records, delivers those of other provinces, moves the rest to the database and enforces the limits, until ctx ends or
 // the Manager is closed.
-func (k *Manager) Run(ctx context.Context, to Provinces) error {
-	ctx, done, closed := k.begin(ctx)
+func (m *Manager) Run(ctx context.Context, to Provinces) error {
+	ctx, done, closed := m.begin(ctx)
 	if closed == nil {
 		defer done()
 		var group sync.WaitGroup
-		group.Go(func() { k.sendAll(ctx, to) })
-		group.Go(func() { k.maintain(ctx) })
-		group.Go(func() { every(ctx, flushInterval, nil, func() { k.noteRemovals(); k.flush(false) }) })
+		group.Go(func() { m.sendAll(ctx, to) })
+		group.Go(func() { m.maintain(ctx) })
+		group.Go(func() { every(ctx, flushInterval, nil, func() { m.noteRemovals(); m.flush(false) }) })
 		_ = feature.Poll(ctx, exchangeInterval, func(ctx context.Context) bool { // it returns nil
-			responses, missing := k.exchange(ctx, nil)
+			responses, missing := m.exchange(ctx, nil)
 			return len(responses) > 0 && len(missing) == 0
 		})
 		group.Wait()
@@ -255,24 +255,24 @@ func wake(early chan<- struct{}) {
 
 // Close cancels the running operations, writes the queue and closes the store. Rows that wait for the database stay on the disk for the next
 // run. It waits at most three seconds for the disk, and one for the database's connections. It is idempotent.
-func (k *Manager) Close() error {
-	k.mu.Lock()
-	was := k.closing.Err()
-	k.cancel()
-	k.mu.Unlock()
+func (m *Manager) Close() error {
+	m.mu.Lock()
+	was := m.closing.Err()
+	m.cancel()
+	m.mu.Unlock()
 	if was != nil {
 		return nil
 	}
-	if k.cfg.Database != nil {
-		defer k.cfg.Database.Close()
+	if m.cfg.Database != nil {
+		defer m.cfg.Database.Close()
 	}
 	idle := make(chan bool, 1)
-	go func() { k.running.Wait(); idle <- k.flush(true) }()
+	go func() { m.running.Wait(); idle <- m.flush(true) }()
 	late := time.NewTimer(closeWithin)
 	defer late.Stop()
 	select {
 	case clean := <-idle:
-		return k.store.Close(clean)
+		return m.store.Close(clean)
 	case <-late.C:
 		return errors.New("closing the records of use: they are still being written")
 	}

@@ -22,7 +22,7 @@ type Finder interface {
 // Routes returns the routes that look up records of use and describe their store.
 func Routes(s *route.Shared, records Finder) []route.Route {
 	h := &handler{s, records}
-	return route.Noting(noteBody, []route.Route{
+	return route.WithNote(noteBody, []route.Route{
 		{
 			Pattern: "POST /v1/credentials/uses", Policy: route.AuthorityOrHolders, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.find,
@@ -85,8 +85,8 @@ func (h *handler) find(c *route.Call) error {
 
 func showUse(u *wire.Use) api.Use {
 	shown := api.Use{Time: u.Time, Province: u.Verifier, Requester: u.Requester, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
-	if asked, ok := queries.AskedIn(u); ok {
-		shown.Result, shown.Query, shown.Operation, shown.Outcome, shown.Ground = "", asked.Query, asked.Operation, asked.Outcome, asked.Ground
+	if asked, ok := queries.RecordedIn(u); ok {
+		shown.Result, shown.Query, shown.Operation, shown.Outcome, shown.LegalBasis = "", asked.Query, asked.Operation, asked.Outcome, asked.LegalBasis
 		shown.Purpose, shown.Matter, shown.Case = u.Purpose, u.Matter, u.Case
 		return shown
 	}

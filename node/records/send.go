@@ -20,20 +20,20 @@ type Provinces interface {
 
 // sendAll periodically sends the outgoing records until ctx ends. Each queue has its own goroutine, so an unresponsive province delays no
 // other.
-func (k *Manager) sendAll(ctx context.Context, to Provinces) {
+func (m *Manager) sendAll(ctx context.Context, to Provinces) {
 	var group sync.WaitGroup
 	var sending sync.Map
 	defer group.Wait()
-	every(ctx, k.cfg.SendEvery, k.sendNow, func() {
-		queues, _ := k.store.Queues() // a store that fails has logged why
+	every(ctx, m.cfg.SendEvery, m.sendNow, func() {
+		queues, _ := m.store.Queues() // a store that fails has logged why
 		for q := range queues {
 			if _, busy := sending.LoadOrStore(q, true); busy {
 				continue
 			}
 			group.Go(func() {
 				defer sending.Delete(q)
-				if err := k.send(ctx, q, to); err != nil {
-					k.cfg.Logger.Debug("sending records of use", "province", q.Home, "error", err)
+				if err := m.send(ctx, q, to); err != nil {
+					m.cfg.Logger.Debug("sending records of use", "province", q.Home, "error", err)
 				}
 			})
 		}
@@ -41,12 +41,12 @@ func (k *Manager) sendAll(ctx context.Context, to Provinces) {
 }
 
 // send delivers a queue, the oldest records first, until a message is not full.
-func (k *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
+func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 	for more := true; more; {
 		var batches []local.Batch
 		var uses []wire.Use
 		more = false
-		err := k.store.Batches(q, func(b local.Batch) bool {
+		err := m.store.Batches(q, func(b local.Batch) bool {
 			if more = len(uses)+len(b.Uses) > wire.MaxUses; !more {
 				batches, uses = append(batches, b), append(uses, b.Uses...)
 			}
@@ -57,54 +57,54 @@ func (k *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 		}
 		kept, err := to.SendUses(ctx, q.Home, uses)
 		if err == nil {
-			err = k.store.Dequeue(batches)
+			err = m.store.Dequeue(batches)
 		}
 		if err != nil {
 			return err
 		}
-		k.noteChange()
-		k.metrics.events.WithLabelValues(eventHandedOver).Add(float64(kept))
-		k.metrics.lose(lostRefused, len(uses)-kept)
+		m.noteChange()
+		m.metrics.events.WithLabelValues(eventHandedOver).Add(float64(kept))
+		m.metrics.lose(lostRefused, len(uses)-kept)
 	}
 	return nil
 }
 
 // limitOutgoing gives up the outgoing records that have expired. If the rest exceed a quarter of MaxBytes, it gives up the older half of
 // the largest queue.
-func (k *Manager) limitOutgoing() error {
+func (m *Manager) limitOutgoing() error {
 	var total, most int64
 	var largest local.Queue
-	queues, err := k.store.Queues()
+	queues, err := m.store.Queues()
 	for q, oldest := range queues {
-		if oldest < k.start(row.Verdicts) {
-			err = errors.Join(err, k.giveUp(q, lostAge, k.hasExpired))
+		if oldest < m.start(row.Verdicts) {
+			err = errors.Join(err, m.giveUp(q, lostAge, m.hasExpired))
 		}
-		size := k.store.QueueBytes(q)
+		size := m.store.QueueBytes(q)
 		if total += size; size > most {
 			most, largest = size, q
 		}
 	}
-	if total <= k.cfg.MaxBytes/4 {
+	if total <= m.cfg.MaxBytes/4 {
 		return err
 	}
 	left := 0
-	err = errors.Join(err, k.store.Batches(largest, func(local.Batch) bool { left++; return true }))
-	return errors.Join(err, k.giveUp(largest, lostSize, func([]wire.Use) bool { left -= 2; return left >= -1 }))
+	err = errors.Join(err, m.store.Batches(largest, func(local.Batch) bool { left++; return true }))
+	return errors.Join(err, m.giveUp(largest, lostSize, func([]wire.Use) bool { left -= 2; return left >= -1 }))
 }
 
 // hasExpired reports whether a batch is too old to wait. Gaps wait longer, because the home may keep records for longer than this node.
-func (k *Manager) hasExpired(uses []wire.Use) bool {
-	return !slices.ContainsFunc(uses, func(u wire.Use) bool { return u.Time >= k.start(row.Verdicts) }) &&
-		slices.ContainsFunc(uses, func(u wire.Use) bool { return !isGap(u) || u.Time < k.start(row.Gaps) })
+func (m *Manager) hasExpired(uses []wire.Use) bool {
+	return !slices.ContainsFunc(uses, func(u wire.Use) bool { return u.Time >= m.start(row.Verdicts) }) &&
+		slices.ContainsFunc(uses, func(u wire.Use) bool { return !isGap(u) || u.Time < m.start(row.Gaps) })
 }
 
 // giveUp drops the unwanted batches of a delivery queue, and queues a gap in their place, so that the home province learns what
 // it will never receive. The gap is durable before the batches are deleted.
-func (k *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use) bool) error {
+func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use) bool) error {
 	var batches []local.Batch
 	var lost period
 	count := 0
-	err := k.store.Batches(q, func(b local.Batch) bool {
+	err := m.store.Batches(q, func(b local.Batch) bool {
 		if unwanted(b.Uses) {
 			lost = lost.with(period{b.Uses[0].Time, b.Uses[len(b.Uses)-1].Time})
 			count, b.Uses = count+len(slices.DeleteFunc(b.Uses, isGap)), nil
@@ -116,10 +116,10 @@ func (k *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use)
 		return err
 	}
 	lost.until = row.DayOf(lost.until).Last() // the batches may include gaps, which end with their day
-	if err := k.addNow(k.gap(k.cfg.Own, q.Home, lost, gapNotDelivered)); err != nil {
+	if err := m.addNow(m.gap(m.cfg.Own, q.Home, lost, gapNotDelivered)); err != nil {
 		return err
 	}
-	k.noteChange()
-	k.metrics.lose(reason, count)
-	return k.store.Dequeue(batches)
+	m.noteChange()
+	m.metrics.lose(reason, count)
+	return m.store.Dequeue(batches)
 }

@@ -46,7 +46,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		u := told(zj, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, present()-aDay)
 		u.Requester, u.Matter, u.Case, u.Reasons = welfare, "住宿登记", strings.Repeat("x", wire.MaxUseText), []string{"query", "1", "copy", "answered", "law"}
 		u.Purpose = strings.Repeat("𠮷", query.MaxPurpose)
-		trusttest.Must(s.Asked([]wire.Use{u}))
+		trusttest.Must(s.StoreQuery([]wire.Use{u}))
 		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.Use{u}) {
 			t.Errorf("Find = %+v, want %+v", got, u)
 		}
@@ -91,7 +91,7 @@ var forBothStores = map[string]func(*testing.T, suite){
 		now := present()
 		for id, age := range []trust.Time{1090, 1130} {
 			s.cfg.Clock = func() time.Time { return time.Now().Add(-time.Duration(age*aDay) * time.Second) }
-			trusttest.Must(s.Asked([]wire.Use{told(zj, one, byte(id), now-age*aDay)}))
+			trusttest.Must(s.StoreQuery([]wire.Use{told(zj, one, byte(id), now-age*aDay)}))
 			s.receive(told(gd, one, 9, now-age*aDay))
 		}
 		s.cfg.Clock = time.Now

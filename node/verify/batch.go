@@ -71,7 +71,7 @@ func (h *Handler) batch(c *route.Call) error {
 
 func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHandler {
 	authority, _ := requester(c) // a batch sends no code home
-	standing := c.Standing()
+	standing := c.AccessCheck()
 	return &lineHandler{
 		defaults: defaults, log: c.Log, route: c.R.Pattern,
 		admit: func(ctx context.Context, lines int) error { return h.AddressFilter.Wait(ctx, c.R, lines) },

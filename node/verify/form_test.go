@@ -39,7 +39,7 @@ func TestVerifyImage(t *testing.T) {
 		{"a picture of another kind", "image/gif", "GIF89a", verdict.NotRead, verdict.UnsupportedImage},
 		{"a PDF", "application/pdf", "%PDF-1.7\n", verdict.NotRead, verdict.Malformed},
 		{"a picture in base64", apitest.TextType, base64.StdEncoding.EncodeToString([]byte(drawn)), verdict.Valid, ""},
-		{"a picture in base64 in JSON", route.JSONType, apitest.Query(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}), verdict.Valid, ""},
+		{"a picture in base64 in JSON", route.JSONType, apitest.VerifyBody(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}), verdict.Valid, ""},
 		{"the answer of a sharing interface", route.JSONType, `{"head":{"status":"0"},"data":{"contentType":"base64","content":"` + base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`, verdict.Valid, ""},
 		{"cut off", photo.PNG, drawn[:len(drawn)/2], verdict.NotRead, verdict.Malformed},
 		{"only its beginning", photo.PNG, drawn[:8], verdict.NotRead, verdict.Malformed},

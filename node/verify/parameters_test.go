@@ -31,8 +31,8 @@ func TestVerifyText(t *testing.T) {
 		want                    verdict.Finding
 	}{
 		{"a time in the query", "?validAt=2020-01-01T00:00:00Z", apitest.TextType, good, verdict.Invalid, verdict.NotYetValid},
-		{"a time in JSON", "", route.JSONType, apitest.Query(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}), verdict.Invalid, verdict.NotYetValid},
-		{"another holder in JSON", "", route.JSONType, apitest.Query(t, verdict.Request{Credential: named, HolderName: "李四"}), verdict.Indeterminate, verdict.DemandNotMet},
+		{"a time in JSON", "", route.JSONType, apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}), verdict.Invalid, verdict.NotYetValid},
+		{"another holder in JSON", "", route.JSONType, apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: "李四"}), verdict.Indeterminate, verdict.DemandNotMet},
 		{"another type in the query", "?type=other", apitest.TextType, good, verdict.Indeterminate, verdict.DemandNotMet},
 		{"too large", "", apitest.TextType, good + strings.Repeat("A", route.MaxSmallBody), verdict.NotRead, verdict.TooLarge},
 	} {

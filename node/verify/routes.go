@@ -82,7 +82,7 @@ func (h *Handler) Routes() []route.Route {
 	return []route.Route{
 		{
 			Pattern: "POST /v1/verify", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.single,
-			ZH: "核验一份证照", EN: "Verify one credential", Query: query,
+			ZH: "核验一份证照", EN: "Verify one credential", URLQuery: query,
 			Media: "text/plain application/ofd application/pdf image/png image/jpeg image/webp application/zip message/rfc822 multipart/form-data",
 			In:    verdict.Request{}, Out: verdict.Verdict{},
 		},
@@ -92,17 +92,17 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "POST /v1/verify/batch", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.batch,
-			ZH: "核验多份证照，一行一份", EN: "Verify many credentials, one per line", Query: query,
+			ZH: "核验多份证照，一行一份", EN: "Verify many credentials, one per line", URLQuery: query,
 			Media: "application/x-ndjson", Out: api.LineResponse{}, Answer: api.LinesType,
 		},
 		{
 			Pattern: "POST /v1/verify/pages/{number}", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.page,
-			ZH: "核验一份证照并显示其字段和一页版面", EN: "Verify one credential and show its fields and one page", Query: query,
+			ZH: "核验一份证照并显示其字段和一页版面", EN: "Verify one credential and show its fields and one page", URLQuery: query,
 			Media: "application/ofd application/pdf text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: disclosure.Showing{},
 		},
 		{
 			Pattern: "POST /v1/verify/receipt", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.receipt,
-			ZH: "核验一份证照并签发回执", EN: "Verify one credential and sign a receipt", Query: query,
+			ZH: "核验一份证照并签发回执", EN: "Verify one credential and sign a receipt", URLQuery: query,
 			Media: "text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: api.SignedVerdict{},
 		},
 		{ // no status endpoint: a receipt repeats a past verdict, and no status is read

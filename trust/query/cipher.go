@@ -73,7 +73,7 @@ func (s *Cipher) OpenQuery(m *Message, requester *list.List) (q Query, err error
 	return q, q.checkBetween(m.From, m.To)
 }
 
-// EncryptAnswer encrypts the answer to a query for the asking province. Refusals: Malformed, TooLarge, UnknownKey.
+// EncryptAnswer encrypts the answer to a query for the requesting province. Refusals: Malformed, TooLarge, UnknownKey.
 func (s *Cipher) EncryptAnswer(a *Answer, request *Message, requester *list.List) (*Message, error) {
 	if err := a.Check(); err != nil {
 		return nil, err

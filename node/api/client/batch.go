@@ -31,7 +31,7 @@ func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, line
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) }) // lines may block for ever
-	b := &batch{client: c, path: "/v1/verify/batch?" + api.VerifyQuery(defaults), to: verifyTarget(defaults), out: out}
+	b := &batch{client: c, path: "/v1/verify/batch?" + api.VerifyURLQuery(defaults), to: verifyTarget(defaults), out: out}
 	go func() { _ = out.CloseWithError(b.run(ctx, lines)) }()
 	stream := batchStream{bufio.NewReaderSize(responses, 64<<10), cancel}
 	if _, err := stream.Peek(1); err != nil && err != io.EOF {

@@ -152,7 +152,7 @@ func verifyRequest(path, token string, in verdict.Request) request {
 	case in.HolderName+in.HolderNumber != "": // proxies log URLs
 		r.contentType, r.body = verifyForm(in, kind)
 	default:
-		r.path, r.contentType, r.body = path+"?"+api.VerifyQuery(in), kind, bytes.NewReader([]byte(in.Credential))
+		r.path, r.contentType, r.body = path+"?"+api.VerifyURLQuery(in), kind, bytes.NewReader([]byte(in.Credential))
 	}
 	return r
 }
@@ -161,7 +161,7 @@ func verifyRequest(path, token string, in verdict.Request) request {
 func verifyForm(in verdict.Request, kind string) (contentType string, _ *bytes.Reader) {
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
-	parameters, _ := url.ParseQuery(api.VerifyQuery(in))
+	parameters, _ := url.ParseQuery(api.VerifyURLQuery(in))
 	for name := range parameters {
 		_ = form.WriteField(name, parameters.Get(name))
 	}

@@ -50,7 +50,7 @@ func (c *Client) Loss(ctx context.Context, token string) (registry.Loss, error) 
 
 // AcknowledgeLoss records that the token's owner has read the report of the recovery that ended at finished, and returns the report.
 func (c *Client) AcknowledgeLoss(ctx context.Context, token string, finished trust.Time) (registry.Loss, error) {
-	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, json: api.LossRead{Finished: finished}, to: firstNode})
+	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, json: api.LossAcknowledgement{Finished: finished}, to: firstNode})
 }
 
 // Records describes the node's records of use. It needs an operator's token.

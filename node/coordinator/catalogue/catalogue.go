@@ -37,7 +37,7 @@ func Feature() feature.Feature {
 			Pattern: "GET /v1/credential-types", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: (&handler{Shared: s}).types,
 			ZH:     "全国证照类型目录及各省签发情况", EN: "The catalogue of credential types, and who issues each",
-			Query: "issuers", Header: "If-None-Match", Out: api.CredentialTypes{},
+			URLQuery: "issuers", Header: "If-None-Match", Out: api.CredentialTypes{},
 		}}
 	}}
 }
@@ -45,7 +45,7 @@ func Feature() feature.Feature {
 type handler struct {
 	*route.Shared
 	names, whole response
-	issued       map[edition][]string // of the last response in whole, whose lock protects it
+	issued       map[listVersion][]string // of the last response in whole, whose lock protects it
 }
 
 // A response is the last body of one kind.
@@ -86,7 +86,7 @@ func (h *handler) types(c *route.Call) error {
 	default:
 		return trust.Refuse(trust.Malformed, "issuers: want true or false")
 	}
-	editions := map[trust.Province]edition{}
+	editions := map[trust.Province]listVersion{}
 	for code, p := range v.Provinces {
 		if p.Counts() && p.Entry.Status != national.Withdrawn {
 			editions[code] = editionOf(p.List)
@@ -97,8 +97,8 @@ func (h *handler) types(c *route.Call) error {
 }
 
 // read returns the types that each member issues. It omits a member whose list has become unreadable.
-func (h *handler) read(v *registry.View, editions map[trust.Province]edition) map[trust.Province][]string {
-	byMember, kept := map[trust.Province][]string{}, map[edition][]string{}
+func (h *handler) read(v *registry.View, editions map[trust.Province]listVersion) map[trust.Province][]string {
+	byMember, kept := map[trust.Province][]string{}, map[listVersion][]string{}
 	for code, e := range editions {
 		types, known := h.issued[e]
 		if !known {

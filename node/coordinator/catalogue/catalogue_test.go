@@ -66,7 +66,7 @@ func TestSurvey(t *testing.T) {
 		}
 	})
 	v := registry.View{National: n, Provinces: map[trust.Province]*registry.Province{}}
-	editions := map[trust.Province]edition{}
+	editions := map[trust.Province]listVersion{}
 	hold := func(p *trusttest.Province, change func(*list.List)) {
 		held := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).Indexed()
 		v.Provinces[p.Entry.Code] = &registry.Province{Code: p.Entry.Code, Entry: &p.Entry, List: held, Head: p.NextHead(w.Now(), nil)}

@@ -10,18 +10,18 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An edition identifies what issuedTypes reads: a trust list, and the anchors that the national list makes it lose.
-type edition struct {
+// A listVersion identifies what issuedTypes reads: a trust list, and the anchors that the national list makes it lose.
+type listVersion struct {
 	digest  trust.Digest
 	refused string // ids, separated by spaces
 }
 
-func editionOf(h *list.Indexed) edition {
+func editionOf(h *list.Indexed) listVersion {
 	var ids []string
 	for _, r := range h.Refusals() {
 		ids = append(ids, r.ID)
 	}
-	return edition{h.Digest, strings.Join(ids, " ")}
+	return listVersion{h.Digest, strings.Join(ids, " ")}
 }
 
 // issuedTypes returns the types of the granted issuers that count, in ascending order. It reads the whole list, but parses no

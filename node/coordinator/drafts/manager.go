@@ -51,28 +51,28 @@ type state struct {
 }
 
 // Open creates cfg.Dir if necessary. The drafts that it contains wait again.
-func (b *Manager) Open(cfg Config) (err error) {
-	b.cfg = cfg
-	b.store, err = openStore(cfg.Dir)
+func (m *Manager) Open(cfg Config) (err error) {
+	m.cfg = cfg
+	m.store, err = openStore(cfg.Dir)
 	return err
 }
 
 // Waiting returns the lists that wait for signatures. It is cheap unless they have changed. The caller must not modify the result.
-func (b *Manager) Waiting() api.NationalDrafts { return b.state().waiting }
+func (m *Manager) Waiting() api.NationalDrafts { return m.state().waiting }
 
-func (b *Manager) state() *state {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	s := &state{inForce: b.cfg.InForce(), waiting: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
+func (m *Manager) state() *state {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &state{inForce: m.cfg.InForce(), waiting: api.NationalDrafts{Drafts: []api.NationalDraft{}}}
 	if s.inForce == nil {
 		return s
 	}
-	if b.last != nil && b.last.inForce.Digest == s.inForce.Digest {
-		return b.last
+	if m.last != nil && m.last.inForce.Digest == s.inForce.Digest {
+		return m.last
 	}
-	envelopes, err := b.store.all()
+	envelopes, err := m.store.all()
 	if err != nil {
-		b.cfg.Log.Warn("cannot read a draft of the national list", "error", err)
+		m.cfg.Log.Warn("cannot read a draft of the national list", "error", err)
 	}
 	s.drafts, s.keys = draft.Collect(s.inForce, envelopes), national.PublicKeys(s.inForce.Keys)
 	s.waiting.InForce = s.inForce.Sequence
@@ -85,7 +85,7 @@ func (b *Manager) state() *state {
 		}
 	}
 	if err == nil { // otherwise the next call reads the store again
-		b.last = s
+		m.last = s
 	}
 	return s
 }
@@ -120,8 +120,8 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 // Post durably stores the signatures of an untrusted envelope, and publishes the lists that they complete. It ignores signatures by
 // unknown keys and those that it has, and stops at the first invalid one. So a forgery costs one verification, and a repetition none.
 // Refusals: NotReady, TooLarge, Malformed, UnknownKey, BadSignature, and those of national.Document.CheckContinues.
-func (b *Manager) Post(ctx context.Context, raw []byte) error {
-	s := b.state()
+func (m *Manager) Post(ctx context.Context, raw []byte) error {
+	s := m.state()
 	if s.inForce == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
@@ -133,22 +133,22 @@ func (b *Manager) Post(ctx context.Context, raw []byte) error {
 	if digest == s.inForce.Digest {
 		return nil
 	}
-	listed, err := b.add(s, e, digest)
+	listed, err := m.add(s, e, digest)
 	if err == nil && !listed {
 		err = trust.Refuse(trust.UnknownKey, "no key of the coordinator has signed the draft")
 	}
 	if err == nil {
-		_, err = b.add(b.state(), e, digest) // the keys that this draft adds have slots only now
+		_, err = m.add(m.state(), e, digest) // the keys that this draft adds have slots only now
 	}
 	// Run or another node may have published the list meanwhile, and even its successor. The list is then refused as old.
-	if now := b.cfg.InForce(); err != nil && digest != now.Digest && digest != now.Previous {
+	if now := m.cfg.InForce(); err != nil && digest != now.Digest && digest != now.Previous {
 		return err
 	}
-	return b.publish(ctx)
+	return m.publish(ctx)
 }
 
 // add fills the slots of the keys that have signed e, and reports whether there are any.
-func (b *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed bool, _ error) {
+func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed bool, _ error) {
 	known := s.find(digest)
 	for _, key := range s.keys {
 		if _, signed := draft.SignatureOf(e, key.ID()); !signed {
@@ -159,7 +159,7 @@ func (b *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 		}
 		d, err := s.check(e, key)
 		if err == nil {
-			err = b.put(s, d, key)
+			err = m.put(s, d, key)
 		}
 		if err != nil {
 			return true, err
@@ -169,11 +169,11 @@ func (b *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 }
 
 // put stores d, the result of s.check for key, unless the slot has a later list. It then deletes the obsolete slots, which bounds the store.
-func (b *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
-	b.writing.Lock()
-	defer b.writing.Unlock()
+func (m *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) error {
+	m.writing.Lock()
+	defer m.writing.Unlock()
 	at := slot{d.Sequence, key.ID()}
-	held, err := b.store.get(at)
+	held, err := m.store.get(at)
 	if err != nil {
 		return err
 	}
@@ -183,13 +183,13 @@ func (b *Manager) put(s *state, d *national.Document, key *sm2sig.PublicKey) err
 			return nil
 		}
 	}
-	if err := b.store.put(at, d.Raw); err != nil {
+	if err := m.store.put(at, d.Raw); err != nil {
 		return err
 	}
-	b.mu.Lock()
-	b.last = nil
-	b.mu.Unlock()
-	return b.store.prune(b.state().obsolete)
+	m.mu.Lock()
+	m.last = nil
+	m.mu.Unlock()
+	return m.store.prune(m.state().obsolete)
 }
 
 func (s *state) find(digest trust.Digest) *draft.Draft {
@@ -200,12 +200,12 @@ func (s *state) find(digest trust.Digest) *draft.Draft {
 }
 
 // publish puts complete drafts in force.
-func (b *Manager) publish(ctx context.Context) error {
-	for _, d := range b.state().drafts {
-		if d.Missing() > 0 || d.Previous != b.cfg.InForce().Digest {
+func (m *Manager) publish(ctx context.Context) error {
+	for _, d := range m.state().drafts {
+		if d.Missing() > 0 || d.Previous != m.cfg.InForce().Digest {
 			continue
 		}
-		if err := b.cfg.Accept(ctx, [][]byte{d.Raw}); err != nil {
+		if err := m.cfg.Accept(ctx, [][]byte{d.Raw}); err != nil {
 			return err
 		}
 	}
@@ -213,7 +213,7 @@ func (b *Manager) publish(ctx context.Context) error {
 }
 
 // Run publishes the lists whose publication failed, or whose predecessor has taken effect through another node, until ctx ends.
-func (b *Manager) Run(ctx context.Context) error {
+func (m *Manager) Run(ctx context.Context) error {
 	failing := false
 	for tick := time.Tick(time.Second); ; {
 		select {
@@ -221,9 +221,9 @@ func (b *Manager) Run(ctx context.Context) error {
 			return nil
 		case <-tick:
 		}
-		err := b.publish(ctx)
+		err := m.publish(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
-			b.cfg.Log.Warn("cannot publish a fully signed national list", "error", err)
+			m.cfg.Log.Warn("cannot publish a fully signed national list", "error", err)
 		}
 		failing = err != nil
 	}

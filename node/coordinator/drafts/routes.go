@@ -14,23 +14,23 @@ import (
 )
 
 // Feature opens b in the data directory, runs it and serves its routes.
-func (b *Manager) Feature() feature.Feature {
+func (m *Manager) Feature() feature.Feature {
 	return feature.Feature{
 		Step: "opening the drafts of the national list",
 		Open: func(h *feature.Host) error {
-			return b.Open(Config{
+			return m.Open(Config{
 				Dir: filepath.Join(h.Config.DataDir, "drafts"), Accept: h.Registry.AcceptNational, Log: h.Log.With("part", "drafts"),
 				InForce: func() *national.Document { return h.Source.View().National },
 			})
 		},
-		Routes: b.Routes,
-		Run:    b.Run,
+		Routes: m.Routes,
+		Run:    m.Run,
 	}
 }
 
 // Routes returns the routes of b. They need no token, because the signatures authorize a draft.
-func (b *Manager) Routes(s *route.Shared) []route.Route {
-	h := handler{s, b}
+func (m *Manager) Routes(s *route.Shared) []route.Route {
+	h := handler{s, m}
 	return []route.Route{
 		{
 			Pattern: "GET /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.list,
@@ -71,7 +71,7 @@ func (h handler) post(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	if err := h.manager.Post(ctx, raw); err != nil {
 		return err

@@ -54,14 +54,14 @@ func public(a netip.Addr) bool {
 	return a.IsGlobalUnicast() && !a.IsPrivate() && !slices.ContainsFunc(notPublic, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// A guard connects only to public addresses and those in Allow, because the author of a trust list must not reach services behind this
+// A restrictedDialer connects only to public addresses and those in Allow, because the author of a trust list must not reach services behind this
 // node's firewall. It checks the resolved address, which defeats DNS rebinding.
-type guard struct {
+type restrictedDialer struct {
 	Allow []netip.Prefix
 }
 
 // Dial is like net.Dialer.DialContext.
-func (g guard) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (g restrictedDialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
 		to, err := netip.ParseAddrPort(address)
 		if err != nil {
@@ -86,7 +86,7 @@ func (g guard) Dial(ctx context.Context, network, address string) (net.Conn, err
 
 // Client returns an HTTP client without a proxy that dials through g. It follows redirects only within the server. It trusts the
 // system's CAs.
-func (g guard) Client() *http.Client {
+func (g restrictedDialer) Client() *http.Client {
 	client := outbound.NewClient(outbound.Config{Dial: g.Dial})
 	client.CheckRedirect = func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects || r.URL.User != nil || !sameServer(via[len(via)-1].URL, r.URL) {

@@ -27,14 +27,14 @@ type found struct {
 
 // A fetcher downloads CRLs. It is safe for concurrent use.
 type fetcher struct {
-	guard   guard
-	client  *http.Client
-	timeout time.Duration
-	large   chan struct{} // held while a large LDAP response is decoded
+	restrictedDialer restrictedDialer
+	client           *http.Client
+	timeout          time.Duration
+	large            chan struct{} // held while a large LDAP response is decoded
 }
 
-func newFetcher(g guard, timeout time.Duration) *fetcher {
-	return &fetcher{guard: g, client: g.Client(), timeout: timeout, large: make(chan struct{}, 1)}
+func newFetcher(g restrictedDialer, timeout time.Duration) *fetcher {
+	return &fetcher{restrictedDialer: g, client: g.Client(), timeout: timeout, large: make(chan struct{}, 1)}
 }
 
 // fetch returns at least one CRL, or an error. It tries an HTTP address in LDAP's syntax with both protocols.
@@ -68,19 +68,19 @@ func (f *fetcher) get(ctx context.Context, a crladdress.Address) ([]found, error
 	if err != nil {
 		return nil, err
 	}
-	var h haul
+	var h crlCollector
 	h.add(found{}, raw)
 	return h.result()
 }
 
-// A haul collects the CRLs of one response.
-type haul struct {
+// A crlCollector collects the CRLs of one response.
+type crlCollector struct {
 	all   []found
 	first error
 }
 
 // add parses a CRL in DER, PEM or base64.
-func (h *haul) add(f found, raw []byte) {
+func (h *crlCollector) add(f found, raw []byte) {
 	der, err := certs.CRLFromFile(raw)
 	if err == nil {
 		f.crl, err = certs.ParseCRL(der)
@@ -92,7 +92,7 @@ func (h *haul) add(f found, raw []byte) {
 
 var errNoCRL = errors.New("the entry has no CRL")
 
-func (h *haul) result() ([]found, error) {
+func (h *crlCollector) result() ([]found, error) {
 	if len(h.all) == 0 {
 		return nil, cmp.Or(h.first, errNoCRL)
 	}

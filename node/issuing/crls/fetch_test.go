@@ -57,7 +57,7 @@ func entryMessage(values ...[]byte) []byte {
 	return der.Sequence(der.Int(1), der.Element(0x64, der.Octets([]byte("cn=crl1,c=cn")), der.Sequence(attribute)))
 }
 
-func fetchFrom(t *testing.T, g guard, timeout time.Duration, address string) error {
+func fetchFrom(t *testing.T, g restrictedDialer, timeout time.Duration, address string) error {
 	f := newFetcher(g, timeout)
 	_, err := f.fetch(t.Context(), trusttest.Must(crladdress.Parse(address)))
 	if len(f.large) > 0 {
@@ -108,7 +108,7 @@ func TestHostileServers(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := fetchFrom(t, guard{Allow: loopback}, time.Minute, c.address)
+		err := fetchFrom(t, restrictedDialer{Allow: loopback}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
 		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
 			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)
@@ -119,7 +119,7 @@ func TestHostileServers(t *testing.T) {
 func TestServerHangs(t *testing.T) {
 	for _, scheme := range []string{"ldap", "http"} {
 		address := scheme + strings.TrimPrefix(serve(t, once(nil)), "ldap")
-		if err := fetchFrom(t, guard{Allow: loopback}, 50*time.Millisecond, address); err == nil || !strings.Contains(err.Error(), "within 50ms") {
+		if err := fetchFrom(t, restrictedDialer{Allow: loopback}, 50*time.Millisecond, address); err == nil || !strings.Contains(err.Error(), "within 50ms") {
 			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
 		}
 	}

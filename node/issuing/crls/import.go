@@ -56,13 +56,13 @@ type imported struct{ complete, delta *certs.CRL }
 
 // importFor imports the partition's complete CRLs, and then its delta CRLs. It fails if the address has CRLs of a kind and none of them
 // was accepted. The result is valid in either case.
-func (k *scheduler) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
+func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got imported, err error) {
 	complete := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return f.crl.Delta })
 	deltas := slices.DeleteFunc(slices.Clone(all), func(f found) bool { return !f.crl.Delta })
 	foreign := false // a delta CRL often has an entry of its own
 	if len(complete) > 0 {
 		foreign = slices.Contains(u.partition.Foreign, u.address)
-		got.complete, err = k.importKind(ctx, u, complete, foreign)
+		got.complete, err = s.importKind(ctx, u, complete, foreign)
 		own, _ := choose(u.partition, complete)
 		deltas = slices.DeleteFunc(deltas, func(f found) bool { // a search below a base also finds those of other partitions
 			return !u.partition.Covers(f.crl) || !f.crl.Scope.Named && (len(own) == 0 || f.entry != own[0].entry)
@@ -70,7 +70,7 @@ func (k *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 	}
 	if len(deltas) > 0 {
 		var deltaErr error
-		got.delta, deltaErr = k.importKind(ctx, u, deltas, foreign)
+		got.delta, deltaErr = s.importKind(ctx, u, deltas, foreign)
 		err = cmp.Or(err, deltaErr)
 	}
 	return got, err
@@ -78,12 +78,12 @@ func (k *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 
 // importKind imports the partition's CRLs among all, and returns the newest that was accepted. It fails if none was. foreign means that
 // the address looks like another CRL partition's.
-func (k *scheduler) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
+func (s *scheduler) importKind(ctx context.Context, u use, all []found, foreign bool) (newest *certs.CRL, _ error) {
 	chosen, first := choose(u.partition, all)
 	for _, f := range chosen {
 		if !f.crl.Scope.Named && foreign {
 			first = cmp.Or(first, errForeign)
-		} else if err := k.importOne(ctx, u, f.crl); err != nil {
+		} else if err := s.importOne(ctx, u, f.crl); err != nil {
 			first = cmp.Or(first, err)
 		} else if newest == nil || f.crl.ThisUpdate > newest.ThisUpdate {
 			newest = f.crl
@@ -95,19 +95,19 @@ func (k *scheduler) importKind(ctx context.Context, u use, all []found, foreign 
 	return newest, nil
 }
 
-func (k *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err error) {
+func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err error) {
 	for complete := false; !complete && err == nil; {
-		err = k.withLog(ctx, func(log *crlimport.Log) error {
+		err = s.withLog(ctx, func(log *crlimport.Log) error {
 			in, err := log.Fetched(crl, u.partition, u.address)
 			if complete = err != nil || in.Done(); complete {
 				return err
 			}
-			plan, _, err := log.Import(ctx, k.host.Registry, in, maxEvents)
+			plan, _, err := log.Import(ctx, s.host.Registry, in, maxEvents)
 			if err != nil {
 				return err
 			}
 			if complete = plan.Complete; len(plan.Events) > 0 {
-				k.host.Log.Info("a fetched CRL was imported", "issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
+				s.host.Log.Info("a fetched CRL was imported", "issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
 			}
 			return nil
 		})
@@ -116,17 +116,17 @@ func (k *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 }
 
 // withLog calls change with a log that includes all earlier changes.
-func (k *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) error) error {
-	k.importing.Lock()
-	defer k.importing.Unlock()
+func (s *scheduler) withLog(ctx context.Context, change func(*crlimport.Log) error) error {
+	s.importing.Lock()
+	defer s.importing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
 	defer cancel()
-	if err := k.host.Registry.Linearize(ctx); err != nil {
+	if err := s.host.Registry.Linearize(ctx); err != nil {
 		return err
 	}
-	tx := k.host.Registry.ReadTx()
+	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
-	log, err := crlimport.Open(tx, k.now())
+	log, err := crlimport.Open(tx, s.now())
 	if err != nil {
 		return err
 	}

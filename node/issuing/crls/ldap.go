@@ -27,7 +27,7 @@ var (
 
 // search reads the CRLs of an entry anonymously. If the entry has none, it is only a base, and search looks below it.
 func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, err error) {
-	raw, err := f.guard.Dial(ctx, "tcp", a.Host)
+	raw, err := f.restrictedDialer.Dial(ctx, "tcp", a.Host)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 	case err != nil:
 		return nil, errMalformed
 	}
-	var h haul
+	var h crlCollector
 	for _, entry := range result.Entries {
 		for _, attribute := range entry.Attributes {
 			name, _, _ := strings.Cut(strings.ToLower(attribute.Name), ";")

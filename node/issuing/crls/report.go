@@ -30,36 +30,36 @@ type result struct {
 	DeltaAddresses  []string
 }
 
-func (k *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
-	if !k.leading() {
+func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResults, error) {
+	if !s.leading() {
 		return leaderResults{}, consensus.ErrNoLeader
 	}
 	results := map[target]result{}
-	k.mu.Lock()
+	s.mu.Lock()
 	if fetchNow {
-		k.round++
-		k.wakeUp()
+		s.round++
+		s.wakeUp()
 	}
-	for t, a := range k.attempts {
+	for t, a := range s.attempts {
 		results[t] = result{
-			At: int64(a.at), Success: int64(a.success), Fault: a.fault, Pending: a.round < k.round,
+			At: int64(a.at), Success: int64(a.success), Fault: a.fault, Pending: a.round < s.round,
 			Complete: a.complete, Delta: a.delta, DeltaAddresses: a.deltaAddresses,
 		}
 	}
-	k.mu.Unlock()
-	return leaderResults{Applied: k.host.Registry.View().Applied, Results: results}, nil
+	s.mu.Unlock()
+	return leaderResults{Applied: s.host.Registry.View().Applied, Results: results}, nil
 }
 
 // partitions describes the own province's CRL partitions, the worst first. results is nil if the leader is unknown.
-func (k *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
-	tx := k.host.Registry.ReadTx()
+func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
+	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
 	all, view := []api.CRLPartition{}, tx.View
 	own := view.Provinces[view.Own]
 	if own == nil || len(own.CRLPartitions()) == 0 {
 		return all, nil
 	}
-	now := k.now()
+	now := s.now()
 	log, err := view.Log(tx, view.Own, now, nil)
 	if err != nil {
 		return nil, err
@@ -77,11 +77,11 @@ func (k *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 				return nil, err
 			}
 		}
-		state.Standing = standing(p, &state, misses, now)
+		state.Health = health(p, &state, misses, now)
 		all = append(all, state)
 	}
 	slices.SortStableFunc(all, func(a, b api.CRLPartition) int {
-		return slices.Index(api.CRLStandings, a.Standing) - slices.Index(api.CRLStandings, b.Standing)
+		return slices.Index(api.CRLHealthValues, a.Health) - slices.Index(api.CRLHealthValues, b.Health)
 	})
 	return all, nil
 }
@@ -121,8 +121,8 @@ func describeDelta(state *api.CRLPartition, p *registry.CRLPartition, log *regis
 	return log.MissesDelta(p.Certificate(), complete, log.Now)
 }
 
-// standing follows the rule of verdicts: a certificate needs a first CRL, but no further one after it has expired.
-func standing(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLStanding {
+// health follows the rule of verdicts: a certificate needs a first CRL, but no further one after it has expired.
+func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool, now trust.Time) api.CRLHealth {
 	var needed trust.Time
 	for _, a := range p.Anchors {
 		needed = max(needed, min(now, a.Certificate.NotAfter))
@@ -155,7 +155,7 @@ func standing(p *registry.CRLPartition, state *api.CRLPartition, missesDelta boo
 const maxLabelled = 20
 
 var (
-	partitionsMetric = prometheus.NewDesc("hutong_crl_partitions", "CRLs that the trust list names, by standing. Only the leader reports.", []string{"standing"}, nil)
+	partitionsMetric = prometheus.NewDesc("hutong_crl_partitions", "CRLs that the trust list names, by health. Only the leader reports.", []string{"health"}, nil)
 	successMetric    = prometheus.NewDesc("hutong_crl_last_success_timestamp_seconds", "Last success at an address of a CRL with a problem, or 0. At most 20 addresses.", []string{"address"}, nil)
 	nextMetric       = prometheus.NewDesc("hutong_crl_next_update_timestamp_seconds", "Next update of the CRL at such an address, or 0.", []string{"address"}, nil)
 )
@@ -177,18 +177,18 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	if err != nil {
 		return // a node without its log is not ready, which has its own alert
 	}
-	count, labelled := map[api.CRLStanding]int{}, map[string]bool{}
+	count, labelled := map[api.CRLHealth]int{}, map[string]bool{}
 	for _, p := range all {
-		count[p.Standing]++
+		count[p.Health]++
 		for _, a := range p.Addresses {
-			if p.Standing.NeedsAttention() && !labelled[a.Address] && len(labelled) < maxLabelled {
+			if p.Health.NeedsAttention() && !labelled[a.Address] && len(labelled) < maxLabelled {
 				labelled[a.Address] = true
 				out <- prometheus.MustNewConstMetric(successMetric, prometheus.GaugeValue, float64(a.LastSuccess), a.Address)
 				out <- prometheus.MustNewConstMetric(nextMetric, prometheus.GaugeValue, float64(p.NextUpdate), a.Address)
 			}
 		}
 	}
-	for _, s := range api.CRLStandings {
+	for _, s := range api.CRLHealthValues {
 		out <- prometheus.MustNewConstMetric(partitionsMetric, prometheus.GaugeValue, float64(count[s]), string(s))
 	}
 }

@@ -27,15 +27,15 @@ const callResults = "crls"
 
 // Feature fetches CRLs while its node leads, and reports on them on every node.
 func Feature() feature.Feature {
-	k := new(scheduler)
+	s := new(scheduler)
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
-			k.open(h, newFetcher(guardOf(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
-			return h.Metrics.Register(collector{k})
+			s.open(h, newFetcher(guardOf(h.Config), fetchTimeout), time.Duration(h.Config.CRLs.Interval))
+			return h.Metrics.Register(collector{s})
 		},
-		Routes: func(*route.Shared) []route.Route { return k.routes() },
-		Calls:  []feature.Call{feature.Serve(callResults, k.serveResults)},
-		Run:    k.run,
+		Routes: func(*route.Shared) []route.Route { return s.routes() },
+		Calls:  []feature.Call{feature.Serve(callResults, s.serveResults)},
+		Run:    s.run,
 	}
 }
 
@@ -53,8 +53,8 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 
 // guardOf allows private networks, where the directories of government CAs are. It allows this machine only if the whole cluster is on
 // it, because real certificates name 127.0.0.1 by mistake.
-func guardOf(cfg *config.Config) guard {
-	g := guard{Allow: slices.Concat(private, cfg.CRLs.Ranges())}
+func guardOf(cfg *config.Config) restrictedDialer {
+	g := restrictedDialer{Allow: slices.Concat(private, cfg.CRLs.Ranges())}
 	remote := func(m config.Member) bool {
 		host, _, _ := net.SplitHostPort(m.Address)
 		return host != "localhost" && !net.ParseIP(host).IsLoopback()
@@ -65,36 +65,36 @@ func guardOf(cfg *config.Config) guard {
 	return g
 }
 
-func (k *scheduler) routes() []route.Route {
+func (s *scheduler) routes() []route.Route {
 	return []route.Route{
 		{
 			Pattern: "GET /v1/crls", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
-			Handle: func(c *route.Call) error { return k.report(c, false) },
+			Handle: func(c *route.Call) error { return s.report(c, false) },
 			ZH:     "本省获取的证书吊销列表的状态", EN: "State of the CRLs that the province fetches", Out: api.CRLs{},
 		},
 		{
 			Pattern: "POST /v1/crls/fetch", Policy: route.OperatorOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
-			Handle: func(c *route.Call) error { return k.report(c, true) },
+			Handle: func(c *route.Call) error { return s.report(c, true) },
 			ZH:     "立即获取全部证书吊销列表", EN: "Fetch all CRLs now", Token: "operator", Out: api.CRLs{},
 		},
 	}
 }
 
 // report joins the leader's results with this node's log. Without a leader, the log alone still tells what is overdue.
-func (k *scheduler) report(c *route.Call, fetchNow bool) error {
+func (s *scheduler) report(c *route.Call, fetchNow bool) error {
 	ctx := c.R.Context()
-	leader, results, err := k.askLeader(ctx, fetchNow)
+	leader, results, err := s.askLeader(ctx, fetchNow)
 	if err != nil && fetchNow {
 		return err
 	}
 	if err == nil { // the log must include what the leader says that it has imported
 		ctx, cancel := context.WithTimeout(ctx, route.CatchUpTimeout)
 		defer cancel()
-		if err := k.host.Registry.WaitApplied(ctx, results.Applied); err != nil {
+		if err := s.host.Registry.WaitApplied(ctx, results.Applied); err != nil {
 			return err
 		}
 	}
-	partitions, err := k.partitions(results.Results)
+	partitions, err := s.partitions(results.Results)
 	if err != nil {
 		return err
 	}
@@ -106,16 +106,16 @@ func (k *scheduler) report(c *route.Call, fetchNow bool) error {
 	return c.WriteJSON(api.CRLs{Leader: leader, Partitions: partitions})
 }
 
-func (k *scheduler) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
-	switch id, _, self := k.host.Registry.Leader(); {
+func (s *scheduler) askLeader(ctx context.Context, fetchNow bool) (leader string, results leaderResults, err error) {
+	switch id, _, self := s.host.Registry.Leader(); {
 	case id == "":
 		return "", results, consensus.ErrNoLeader
 	case self:
 		leader = id
-		results, err = k.serveResults(ctx, fetchNow)
+		results, err = s.serveResults(ctx, fetchNow)
 	default:
 		leader = id
-		results, err = feature.Ask[leaderResults](ctx, k.host.Members, id, callResults, fetchNow)
+		results, err = feature.Ask[leaderResults](ctx, s.host.Members, id, callResults, fetchNow)
 	}
 	if err != nil {
 		return "", leaderResults{}, fmt.Errorf("%w: asking %s about the CRLs: %v", consensus.ErrNoLeader, leader, err)

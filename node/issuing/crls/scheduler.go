@@ -82,70 +82,70 @@ type scheduler struct {
 	attempts map[target]attempt
 }
 
-func (k *scheduler) open(h *feature.Host, f *fetcher, interval time.Duration) {
-	k.host, k.fetcher, k.interval = h, f, interval
-	k.wake, k.slots = make(chan struct{}, 1), make(chan struct{}, maxFetches)
-	k.busy, k.attempts = map[string]bool{}, map[target]attempt{}
+func (s *scheduler) open(h *feature.Host, f *fetcher, interval time.Duration) {
+	s.host, s.fetcher, s.interval = h, f, interval
+	s.wake, s.slots = make(chan struct{}, 1), make(chan struct{}, maxFetches)
+	s.busy, s.attempts = map[string]bool{}, map[target]attempt{}
 }
 
-func (k *scheduler) leading() bool {
-	_, _, self := k.host.Registry.Leader()
+func (s *scheduler) leading() bool {
+	_, _, self := s.host.Registry.Leader()
 	return self
 }
 
-func (k *scheduler) now() trust.Time { return trust.TimeOf(k.host.Clock()) }
+func (s *scheduler) now() trust.Time { return trust.TimeOf(s.host.Clock()) }
 
 // run fetches from due addresses until ctx ends.
-func (k *scheduler) run(ctx context.Context) error {
+func (s *scheduler) run(ctx context.Context) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	var servers sync.WaitGroup
 	defer servers.Wait()
 	for {
-		k.plan()
-		for server, jobs := range k.claimDue() {
-			servers.Go(func() { k.fetchFrom(ctx, server, jobs) })
+		s.plan()
+		for server, jobs := range s.claimDue() {
+			servers.Go(func() { s.fetchFrom(ctx, server, jobs) })
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-		case <-k.wake:
+		case <-s.wake:
 		}
 	}
 }
 
-func (k *scheduler) wakeUp() {
+func (s *scheduler) wakeUp() {
 	select {
-	case k.wake <- struct{}{}:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
 // plan derives the jobs from the trust list, and forgets the attempts for other targets. A node that does not lead has no jobs.
-func (k *scheduler) plan() {
+func (s *scheduler) plan() {
 	var held *list.Indexed
-	view := k.host.Registry.View()
+	view := s.host.Registry.View()
 	own := view.Provinces[view.Own]
-	if own != nil && k.leading() {
+	if own != nil && s.leading() {
 		held = own.List
 	}
-	if held == k.list {
+	if held == s.list {
 		return
 	}
-	k.list, k.jobs = held, nil
+	s.list, s.jobs = held, nil
 	if held != nil {
-		k.jobs = jobsOf(own.CRLPartitions())
+		s.jobs = jobsOf(own.CRLPartitions())
 	}
 	listed := map[target]bool{}
-	for _, j := range k.jobs {
+	for _, j := range s.jobs {
 		for _, u := range j.uses {
 			listed[u.target] = true
 		}
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	maps.DeleteFunc(k.attempts, func(t target, _ attempt) bool { return !listed[t] })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.attempts, func(t target, _ attempt) bool { return !listed[t] })
 }
 
 func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
@@ -164,18 +164,18 @@ func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
 }
 
 // claimDue returns the due jobs of all idle servers, and marks those servers busy.
-func (k *scheduler) claimDue() map[string][]*job {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (s *scheduler) claimDue() map[string][]*job {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	due, now := map[string][]*job{}, time.Now()
-	for _, j := range k.jobs {
+	for _, j := range s.jobs {
 		server := j.address.Host
-		if k.busy[server] && due[server] == nil {
+		if s.busy[server] && due[server] == nil {
 			continue
 		}
 		for _, u := range j.uses {
-			if last := k.attempts[u.target]; last.round < k.round || !now.Before(last.next) {
-				due[server], k.busy[server] = append(due[server], j), true
+			if last := s.attempts[u.target]; last.round < s.round || !now.Before(last.next) {
+				due[server], s.busy[server] = append(due[server], j), true
 				break
 			}
 		}
@@ -185,61 +185,61 @@ func (k *scheduler) claimDue() map[string][]*job {
 
 // fetchFrom does the jobs of one server while this node leads, and then marks the server idle. A server that hangs occupies only
 // maxPerServer slots, and waits its turn for the next.
-func (k *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
+func (s *scheduler) fetchFrom(ctx context.Context, server string, jobs []*job) {
 	var group errgroup.Group
 	group.SetLimit(maxPerServer)
 	for _, j := range jobs {
 		group.Go(func() error {
-			k.slots <- struct{}{}
-			defer func() { <-k.slots }()
-			if ctx.Err() == nil && k.leading() {
-				k.do(ctx, j)
+			s.slots <- struct{}{}
+			defer func() { <-s.slots }()
+			if ctx.Err() == nil && s.leading() {
+				s.do(ctx, j)
 			}
 			return nil
 		})
 	}
 	_ = group.Wait() // always nil
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	delete(k.busy, server)
-	k.wakeUp()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.busy, server)
+	s.wakeUp()
 }
 
 // do fetches from one address and imports the CRL for each partition that names it.
-func (k *scheduler) do(ctx context.Context, j *job) {
-	k.mu.Lock()
-	round := k.round
-	k.mu.Unlock()
-	found, fetchErr := k.fetcher.fetch(ctx, j.address)
+func (s *scheduler) do(ctx context.Context, j *job) {
+	s.mu.Lock()
+	round := s.round
+	s.mu.Unlock()
+	found, fetchErr := s.fetcher.fetch(ctx, j.address)
 	for _, u := range j.uses {
 		got, err := imported{}, fetchErr
 		if err == nil {
-			got, err = k.importFor(ctx, u, found)
+			got, err = s.importFor(ctx, u, found)
 		}
-		if ctx.Err() != nil || !k.leading() {
+		if ctx.Err() != nil || !s.leading() {
 			return
 		}
-		k.record(u, round, got, err)
+		s.record(u, round, got, err)
 	}
 }
 
 // record stores the result of an attempt and schedules the next. It logs only the first of consecutive failures.
-func (k *scheduler) record(u use, round int, got imported, err error) {
-	k.mu.Lock()
-	a, now := k.attempts[u.target], k.now()
+func (s *scheduler) record(u use, round int, got imported, err error) {
+	s.mu.Lock()
+	a, now := s.attempts[u.target], s.now()
 	if a.complete, a.delta = got.complete != nil, got.delta != nil; a.complete {
 		a.deltaAddresses = got.complete.DeltaAddresses
 	}
 	if a.at, a.round = now, round; err == nil {
 		a.success, a.fault, a.failures = now, "", 0
-		a.next = time.Now().Add(refreshAfter(cmp.Or(got.delta, got.complete), now, k.interval))
+		a.next = time.Now().Add(refreshAfter(cmp.Or(got.delta, got.complete), now, s.interval))
 	} else {
-		a.fault, a.next = faultText(err), time.Now().Add(a.failed(k.interval))
+		a.fault, a.next = faultText(err), time.Now().Add(a.failed(s.interval))
 	}
-	k.attempts[u.target] = a
-	k.mu.Unlock()
+	s.attempts[u.target] = a
+	s.mu.Unlock()
 	if a.failures == 1 {
-		k.host.Log.Warn("a CRL cannot be fetched", "address", u.address, "error", a.fault)
+		s.host.Log.Warn("a CRL cannot be fetched", "address", u.address, "error", a.fault)
 	}
 }
 

@@ -133,11 +133,11 @@ func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPart
 	return byAnchor
 }
 
-func (w *world) wantStanding(all map[string]api.CRLPartition, id string, standing api.CRLStanding, fault string) {
+func (w *world) wantHealth(all map[string]api.CRLPartition, id string, health api.CRLHealth, fault string) {
 	w.Helper()
 	p := all[id]
-	if a := p.Addresses[0]; p.Standing != standing || !strings.Contains(a.Error, fault) || (a.Error == "") != (fault == "") || fault == "" && a.LastSuccess == 0 {
-		w.Errorf("the CRL of %s = %+v, want %s and the error %q", id, p, standing, fault)
+	if a := p.Addresses[0]; p.Health != health || !strings.Contains(a.Error, fault) || (a.Error == "") != (fault == "") || fault == "" && a.LastSuccess == 0 {
+		w.Errorf("the CRL of %s = %+v, want %s and the error %q", id, p, health, fault)
 	}
 }
 
@@ -180,10 +180,10 @@ func TestSlapd(t *testing.T) {
 	n := w.follower()
 	all := w.settled(n, partitions)
 	for _, id := range []string{"tax", "other", "chinese", "directory-name", "base", "entry-below-base", "web-1"} {
-		w.wantStanding(all, id, api.CRLFresh, "")
+		w.wantHealth(all, id, api.CRLFresh, "")
 		w.wantVerdict(id, verdict.Valid, "")
 	}
-	w.wantStanding(all, "alternatives", api.CRLFresh, "no such entry")
+	w.wantHealth(all, "alternatives", api.CRLFresh, "no such entry")
 	if both := all["http-in-ldap-syntax"].Addresses; len(both) != 2 || both[0].Error+both[1].Error != "" || downloads.Load() != 1 {
 		t.Errorf("addresses = %+v after %d downloads, want two that work and one download", both, downloads.Load())
 	}
@@ -191,9 +191,9 @@ func TestSlapd(t *testing.T) {
 		t.Errorf("a referral = %+v, want no CRL", got)
 	}
 	w.wantVerdict("referral", verdict.Indeterminate, verdict.CRLNotLoaded)
-	w.wantStanding(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several entries")
+	w.wantHealth(w.settled(n, partitions), "wide-base", api.CRLNotLoaded, "several entries")
 	for _, id := range []string{"wrong-address", "wrong-address-no-name"} {
-		w.wantStanding(all, id, api.CRLNotLoaded, "another CRL partition")
+		w.wantHealth(all, id, api.CRLNotLoaded, "another CRL partition")
 		w.wantVerdict(id, verdict.Indeterminate, verdict.CRLNotLoaded)
 	}
 
@@ -218,23 +218,23 @@ func TestSlapd(t *testing.T) {
 	fetch(taxDN, w.ca.crl(taxDN, 6, reasons{tax: "holdInstruction,holdInstructionNone"}))
 	w.wantVerdict("tax", verdict.Invalid, verdict.CertificateSuspended)
 	before = size()
-	w.wantStanding(fetch(taxDN, old), "tax", api.CRLFailing, "rollback")
-	w.wantStanding(fetch(taxDN, w.ca.crl(otherDN, 901, nil)), "tax", api.CRLFailing, "another CRL partition")
-	w.wantStanding(fetch(taxDN, w.ca.crl("", 902, nil)), "tax", api.CRLFailing, "rollback")
+	w.wantHealth(fetch(taxDN, old), "tax", api.CRLFailing, "rollback")
+	w.wantHealth(fetch(taxDN, w.ca.crl(otherDN, 901, nil)), "tax", api.CRLFailing, "another CRL partition")
+	w.wantHealth(fetch(taxDN, w.ca.crl("", 902, nil)), "tax", api.CRLFailing, "rollback")
 	forged := w.ca.crl(taxDN, 7, nil)
 	forged[len(forged)-1] ^= 1
-	w.wantStanding(fetch(taxDN, forged), "tax", api.CRLFailing, "bad-signature")
+	w.wantHealth(fetch(taxDN, forged), "tax", api.CRLFailing, "bad-signature")
 	if size() != before {
 		t.Errorf("refused CRLs: %d leaves, want %d", size(), before)
 	}
-	w.wantStanding(fetch(taxDN, w.ca.crl(taxDN, 7, nil)), "tax", api.CRLFresh, "")
+	w.wantHealth(fetch(taxDN, w.ca.crl(taxDN, 7, nil)), "tax", api.CRLFresh, "")
 	w.wantVerdict("tax", verdict.Valid, "")
 
 	// A partition without a name: another one's high number does no lasting harm, and a revoked anchor gives the next one away.
 	fetch(chineseDN, w.ca.crl("", 950, nil))
-	w.wantStanding(fetch(chineseDN, w.ca.crl("", 4, reasons{chinese: "keyCompromise"})), "chinese", api.CRLFresh, "")
+	w.wantHealth(fetch(chineseDN, w.ca.crl("", 4, reasons{chinese: "keyCompromise"})), "chinese", api.CRLFresh, "")
 	w.wantVerdict("chinese", verdict.Invalid, verdict.CertificateRevoked)
-	w.wantStanding(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "another CRL partition")
+	w.wantHealth(fetch(chineseDN, w.ca.crl("", 951, nil)), "chinese", api.CRLFailing, "another CRL partition")
 
 	w.wantPack("other", 3*time.Hour, verdict.CRLStale)
 	w.wantMetrics(fmt.Sprintf(`hutong_crl_last_success_timestamp_seconds{address=%q} 0`, w.slapd.URL("cn=moved,c=cn")))
@@ -287,7 +287,7 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{SerialDER: w.ca.certificate.SerialDER, Revoked: w.f.Now() - trusttest.Day})))
 	w.wantVerdict("other", verdict.Invalid, verdict.CertificateRevoked)
 	for _, p := range trusttest.Must(w.f.Nodes()[0].Client.CRLs(w.ctx)).Partitions {
-		if strings.HasPrefix(p.Anchors[0], "hangs") && p.Standing != api.CRLWaiting {
+		if strings.HasPrefix(p.Anchors[0], "hangs") && p.Health != api.CRLWaiting {
 			t.Errorf("the CRL of %s = %+v, want that its first fetch still hangs", p.Anchors[0], p)
 		}
 	}

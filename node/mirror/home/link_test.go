@@ -195,7 +195,7 @@ func (c *city) lag(t *testing.T) {
 	check(t, nodetest.Until(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
 		state, err := c.node.Client.Node(c.ctx)
 		m := state.Mirrors
-		return len(m) == 2 && m[0].Standing == api.MirrorCurrent && m[1].Standing == api.MirrorNeverHeard, err
+		return len(m) == 2 && m[0].Health == api.MirrorCurrent && m[1].Health == api.MirrorNeverReported, err
 	}))
 	findings := doctor.Examine(c.ctx, doctor.Options{Node: c.node.URL(), Client: connect.Config{Dial: c.Network.DialContext}, Now: c.Now()}).Findings
 	if findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Check != "mirror" }); len(findings) != 1 || !strings.Contains(findings[0].Symptom, "xuhui") {
@@ -274,7 +274,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 		}
 		check(t, nodetest.Until(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
 			state, err := f.Nodes()[1].Client.Node(ctx)
-			return len(state.Mirrors) == 1 && state.Mirrors[0].Standing == api.MirrorBehind && state.Mirrors[0].Lacking == 1, err
+			return len(state.Mirrors) == 1 && state.Mirrors[0].Health == api.MirrorBehind && state.Mirrors[0].Lacking == 1, err
 		}))
 	})
 }

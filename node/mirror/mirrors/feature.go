@@ -23,22 +23,22 @@ type FeatureConfig struct {
 	Settings func() api.SettingsStamp
 }
 
-// Feature opens the zero Tracker b, runs it and answers the province's mirrors.
-func (b *Tracker) Feature(cfg FeatureConfig) feature.Feature {
+// Feature opens the zero Tracker t, runs it and answers the province's mirrors.
+func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
 		Step: "reading the reports of the mirrors",
 		Open: func(h *feature.Host) error {
-			b.open(Config{
+			t.open(Config{
 				File: filepath.Join(h.Config.DataDir, "mirrors.json"), Admitted: h.Tokens.Mirrors, View: h.Published.View, Now: h.Now, Logger: h.Log,
 				Registry: h.Registry,
 				Others:   func(ctx context.Context) [][]byte { return reportsOf(ctx, h.Members) },
 				Every:    min(time.Duration(h.Config.Federation.Exchange), 5*time.Second),
 			})
-			return h.Metrics.Register(b)
+			return h.Metrics.Register(t)
 		},
-		Routes: func(s *route.Shared) []route.Route { return b.routes(s, cfg) },
-		Calls:  []feature.Call{feature.Serve(callMirrors, func(context.Context, bool) ([]byte, error) { return b.Marshal() })},
-		Run:    b.Run,
+		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
+		Calls:  []feature.Call{feature.Serve(callMirrors, func(context.Context, bool) ([]byte, error) { return t.Marshal() })},
+		Run:    t.Run,
 	}
 }
 

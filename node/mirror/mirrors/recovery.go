@@ -64,12 +64,12 @@ func storedLog(p *registry.Province) registry.LogInfo {
 
 // Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new epoch pins. The cluster cannot take
 // those, so that mirror stays awaited, and the report names it.
-func (b *Tracker) Awaited(v *registry.View) (names []string) {
-	has, admitted := recovered(v), b.cfg.Admitted()
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *Tracker) Awaited(v *registry.View) (names []string) {
+	has, admitted := recovered(v), t.cfg.Admitted()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, p := range admitted {
-		if r := b.last[p.Name]; r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) || r.Own.Leaves > has.Leaves {
+		if r := t.last[p.Name]; r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) || r.Own.Leaves > has.Leaves {
 			names = append(names, p.Name)
 		}
 	}

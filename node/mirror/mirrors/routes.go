@@ -37,8 +37,8 @@ type Records interface {
 }
 
 // routes returns the routes that only mirrors may call.
-func (b *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
-	h := handler{shared, cfg, b}
+func (t *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route {
+	h := handler{shared, cfg, t}
 	return []route.Route{
 		{
 			Pattern: "POST " + ReportPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.report,
@@ -46,7 +46,7 @@ func (b *Tracker) routes(shared *route.Shared, cfg FeatureConfig) []route.Route 
 		},
 		{
 			Pattern: "POST " + UsesPath, Policy: route.MirrorsOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.uses,
-			ZH: "镜像节点提交用证记录", EN: "Deliver a mirror's records of use", Token: "mirror", Media: BytesType, Out: api.KeptUses{},
+			ZH: "镜像节点提交用证记录", EN: "Deliver a mirror's records of use", Token: "mirror", Media: BytesType, Out: api.StoredUses{},
 		},
 		{
 			Pattern: "POST " + CopyPath, Policy: route.MirrorsOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.copy,
@@ -98,7 +98,7 @@ func (h handler) uses(c *route.Call) error {
 		}
 	}
 	c.Audit.Routine()
-	return c.WriteJSON(api.KeptUses{Kept: kept})
+	return c.WriteJSON(api.StoredUses{Kept: kept})
 }
 
 // claimScope charges the memory of a frame to the quota of its body.

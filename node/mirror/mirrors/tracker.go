@@ -58,54 +58,54 @@ type Tracker struct {
 
 // A report is what a node has noted of an api.MirrorReport.
 type report struct {
-	api.AdmittedMirror                   // without Name, Region and Standing
+	api.AdmittedMirror                   // without Name, Region and Health
 	Settings           api.SettingsStamp `json:",omitzero"`
 
 	// These are set if the report arrived during a recovery.
-	Recovery     trust.Time   `json:",omitzero"` // its Since
-	NationalList uint64       `json:",omitzero"`
-	Own          api.HeldHead `json:",omitzero"` // the mirror's head of the node's province
+	Recovery     trust.Time     `json:",omitzero"` // its Since
+	NationalList uint64         `json:",omitzero"`
+	Own          api.MirrorHead `json:",omitzero"` // the mirror's head of the node's province
 }
 
 // after reports whether m is the later report. A mirror that has taken new settings reports twice in one second.
 func (m report) after(other report) bool {
-	return m.Heard > other.Heard || m.Heard == other.Heard && m.Settings.Number > other.Settings.Number
+	return m.LastContact > other.LastContact || m.LastContact == other.LastContact && m.Settings.Number > other.Settings.Number
 }
 
 // Open reads the reports in cfg.File. A missing or damaged file counts as none.
 func Open(cfg Config) *Tracker {
-	b := new(Tracker)
-	b.open(cfg)
-	return b
+	t := new(Tracker)
+	t.open(cfg)
+	return t
 }
 
-func (b *Tracker) open(cfg Config) {
-	b.cfg, b.last = cfg, map[string]report{}
+func (t *Tracker) open(cfg Config) {
+	t.cfg, t.last = cfg, map[string]report{}
 	if data, err := os.ReadFile(cfg.File); err == nil {
-		b.merge(data)
+		t.merge(data)
 	}
 }
 
 // Note stores a report of the mirror with a name.
-func (b *Tracker) Note(name string, r *api.MirrorReport) {
-	v := b.cfg.View()
-	m := report{AdmittedMirror: api.AdmittedMirror{Heard: b.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
+func (t *Tracker) Note(name string, r *api.MirrorReport) {
+	v := t.cfg.View()
+	m := report{AdmittedMirror: api.AdmittedMirror{LastContact: t.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
 	m.Settings = r.Settings
-	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.Heard)
+	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.LastContact)
 	if v.Recovering != nil {
 		m.Recovery, m.NationalList = v.Recovering.Since, r.NationalList
-		if i := slices.IndexFunc(r.Heads, func(h api.HeldHead) bool { return h.Province == v.Own }); i >= 0 {
+		if i := slices.IndexFunc(r.Heads, func(h api.MirrorHead) bool { return h.Province == v.Own }); i >= 0 {
 			m.Own = r.Heads[i]
 		}
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.last[name] = m
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.last[name] = m
 }
 
 // Heads names the heads of the admitted provinces in a view.
-func Heads(v *registry.View) []api.HeldHead {
-	heads := []api.HeldHead{}
+func Heads(v *registry.View) []api.MirrorHead {
+	heads := []api.MirrorHead{}
 	for _, code := range v.Codes() {
 		if p := v.Provinces[code]; p.Head != nil && p.Entry != nil && p.Entry.Status == national.Admitted {
 			heads = append(heads, HeadOf(p.Head))
@@ -115,14 +115,14 @@ func Heads(v *registry.View) []api.HeldHead {
 }
 
 // HeadOf names a head.
-func HeadOf(h *head.Document) api.HeldHead {
-	return api.HeldHead{Province: h.Province, Epoch: h.Epoch, Sequence: h.Sequence, Issued: h.Issued, Leaves: h.Log.Size}
+func HeadOf(h *head.Document) api.MirrorHead {
+	return api.MirrorHead{Province: h.Province, Epoch: h.Epoch, Sequence: h.Sequence, Issued: h.Issued, Leaves: h.Log.Size}
 }
 
 // lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags since that was issued. The node keeps no
 // earlier heads, so one that lacks more is taken to lag since its own.
-func lag(ours, theirs []api.HeldHead, now trust.Time) (seconds int64, lacking int) {
-	held := map[trust.Province]api.HeldHead{}
+func lag(ours, theirs []api.MirrorHead, now trust.Time) (seconds int64, lacking int) {
+	held := map[trust.Province]api.MirrorHead{}
 	for _, h := range theirs {
 		held[h.Province] = h
 	}
@@ -141,22 +141,22 @@ func lag(ours, theirs []api.HeldHead, now trust.Time) (seconds int64, lacking in
 }
 
 // States returns the admitted mirrors, ordered by name.
-func (b *Tracker) States() (all []api.AdmittedMirror) {
-	admitted, now := b.cfg.Admitted(), b.cfg.Now()
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *Tracker) States() (all []api.AdmittedMirror) {
+	admitted, now := t.cfg.Admitted(), t.cfg.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, p := range admitted {
-		m, heard := b.last[p.Name]
+		m, heard := t.last[p.Name]
 		m.Name, m.Region = p.Name, p.Region
 		switch {
 		case !heard:
-			m.Standing = api.MirrorNeverHeard
-		case now-m.Heard > maxLag:
-			m.Standing = api.MirrorSilent
+			m.Health = api.MirrorNeverReported
+		case now-m.LastContact > maxLag:
+			m.Health = api.MirrorSilent
 		case m.LagSeconds > maxLag || m.Lacking > 0:
-			m.Standing = api.MirrorBehind
+			m.Health = api.MirrorBehind
 		default:
-			m.Standing = api.MirrorCurrent
+			m.Health = api.MirrorCurrent
 		}
 		all = append(all, m.AdmittedMirror)
 	}
@@ -164,66 +164,66 @@ func (b *Tracker) States() (all []api.AdmittedMirror) {
 }
 
 // Settings returns the province settings that the admitted mirrors have reported, ordered by name.
-func (b *Tracker) Settings() (all []api.SettingsPeer) {
-	admitted := b.cfg.Admitted()
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (t *Tracker) Settings() (all []api.SettingsPeer) {
+	admitted := t.cfg.Admitted()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, p := range admitted {
-		all = append(all, api.SettingsPeer{Name: p.Name, Mirror: true, Heard: b.last[p.Name].Heard, Has: b.last[p.Name].Settings})
+		all = append(all, api.SettingsPeer{Name: p.Name, Mirror: true, LastContact: t.last[p.Name].LastContact, Has: t.last[p.Name].Settings})
 	}
 	return all
 }
 
 // Marshal returns the reports for another member or the file. They are JSON, so that nodes of different versions can read them.
-func (b *Tracker) Marshal() ([]byte, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return json.Marshal(b.last)
+func (t *Tracker) Marshal() ([]byte, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return json.Marshal(t.last)
 }
 
 // merge keeps the newer report of each admitted mirror, and forgets all others. A report from a clock that is ahead would hide later ones.
-func (b *Tracker) merge(data []byte) {
+func (t *Tracker) merge(data []byte) {
 	var theirs map[string]report
 	if json.Unmarshal(data, &theirs) != nil {
 		return
 	}
-	admitted, latest, merged := b.cfg.Admitted(), b.cfg.Now()+maxLag, map[string]report{}
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	admitted, latest, merged := t.cfg.Admitted(), t.cfg.Now()+maxLag, map[string]report{}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for _, p := range admitted {
-		for _, m := range []report{b.last[p.Name], theirs[p.Name]} {
-			if m.after(merged[p.Name]) && m.Heard <= latest {
+		for _, m := range []report{t.last[p.Name], theirs[p.Name]} {
+			if m.after(merged[p.Name]) && m.LastContact <= latest {
 				merged[p.Name] = m
 			}
 		}
 	}
-	b.last = merged
+	t.last = merged
 }
 
 // Run copies the reports of the other members and saves them, until ctx ends. Without mirrors it does neither.
-func (b *Tracker) Run(ctx context.Context) error {
+func (t *Tracker) Run(ctx context.Context) error {
 	saved := time.Now()
-	return feature.Poll(ctx, b.cfg.Every, func(ctx context.Context) bool {
-		if len(b.cfg.Admitted()) == 0 {
+	return feature.Poll(ctx, t.cfg.Every, func(ctx context.Context) bool {
+		if len(t.cfg.Admitted()) == 0 {
 			return true
 		}
-		for _, data := range b.cfg.Others(ctx) {
-			b.merge(data)
+		for _, data := range t.cfg.Others(ctx) {
+			t.merge(data)
 		}
 		if time.Since(saved) >= saveEvery {
 			saved = time.Now()
-			b.save()
+			t.save()
 		}
 		return true
 	})
 }
 
-func (b *Tracker) save() {
-	data, err := b.Marshal()
+func (t *Tracker) save() {
+	data, err := t.Marshal()
 	if err == nil {
-		err = atomicfile.Replace(b.cfg.File, data, func(string) error { return nil })
+		err = atomicfile.Replace(t.cfg.File, data, func(string) error { return nil })
 	}
 	if err != nil {
-		b.cfg.Logger.Warn("cannot save the reports of the mirrors", "error", err)
+		t.cfg.Logger.Warn("cannot save the reports of the mirrors", "error", err)
 	}
 }

@@ -24,11 +24,11 @@ import (
 
 func TestLag(t *testing.T) {
 	const now = 1000
-	head := func(epoch, sequence uint64, issued trust.Time) []api.HeldHead {
-		return []api.HeldHead{{Province: "310000", Epoch: epoch, Sequence: sequence, Issued: issued}}
+	head := func(epoch, sequence uint64, issued trust.Time) []api.MirrorHead {
+		return []api.MirrorHead{{Province: "310000", Epoch: epoch, Sequence: sequence, Issued: issued}}
 	}
 	for name, c := range map[string]struct {
-		theirs  []api.HeldHead
+		theirs  []api.MirrorHead
 		seconds int64
 		lacking int
 	}{
@@ -55,14 +55,14 @@ func config(t *testing.T) Config {
 	}
 }
 
-func wantStandings(t *testing.T, b *Tracker, want ...api.MirrorStanding) {
+func wantHealth(t *testing.T, b *Tracker, want ...api.MirrorHealth) {
 	t.Helper()
-	var got []api.MirrorStanding
+	var got []api.MirrorHealth
 	for _, m := range b.States() {
-		got = append(got, m.Standing)
+		got = append(got, m.Health)
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("standings = %v, want %v", got, want)
+		t.Errorf("health = %v, want %v", got, want)
 	}
 }
 
@@ -81,10 +81,10 @@ func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 
 		first.Note("suzhou", new(api.MirrorReport))
 		time.Sleep(2 * time.Second)
-		wantStandings(t, second, api.MirrorCurrent, api.MirrorNeverHeard)
+		wantHealth(t, second, api.MirrorCurrent, api.MirrorNeverReported)
 		time.Sleep(2 * time.Minute)
-		wantStandings(t, second, api.MirrorSilent, api.MirrorNeverHeard)
-		wantStandings(t, Open(cfg), api.MirrorSilent, api.MirrorNeverHeard)
+		wantHealth(t, second, api.MirrorSilent, api.MirrorNeverReported)
+		wantHealth(t, Open(cfg), api.MirrorSilent, api.MirrorNeverReported)
 	})
 }
 

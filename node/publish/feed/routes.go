@@ -32,7 +32,7 @@ func MirrorFeature(readers route.Policy) feature.Feature {
 func (h *handler) pageRoute() route.Route {
 	return route.Route{
 		Pattern: "GET /v1/feed/{province}", Policy: route.AnyToken, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.page,
-		ZH: "订阅状态变更", EN: "Read a page of status changes", Token: "any", Query: "after limit wait", Out: api.Page{},
+		ZH: "订阅状态变更", EN: "Read a page of status changes", Token: "any", URLQuery: "after limit wait", Out: api.Page{},
 	}
 }
 
@@ -42,7 +42,7 @@ func routes(s *route.Shared) []route.Route {
 		h.pageRoute(),
 		{
 			Pattern: "GET /v1/authority/batches", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.own,
-			ZH: "读取本机关的状态批次", EN: "Read a page of the calling authority's batches", Token: "authority", Query: "after", Out: api.OwnBatches{},
+			ZH: "读取本机关的状态批次", EN: "Read a page of the calling authority's batches", Token: "authority", URLQuery: "after", Out: api.OwnBatches{},
 		},
 	}
 }
@@ -74,7 +74,7 @@ func (h *handler) page(c *route.Call) error {
 	for {
 		before := h.Source.View().Provinces[code]
 		page, err := h.read(c, size)
-		if err := cmp.Or(err, c.Standing()()); err != nil {
+		if err := cmp.Or(err, c.AccessCheck()()); err != nil {
 			return err
 		}
 		if len(page.Changes) > 0 || page.More || page.Reset != "" || ctx.Err() != nil {

@@ -127,7 +127,7 @@ func (h *Handler) acceptNational(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	doc, err := national.ReadTrusted(raw) // the leader verifies the key proofs, after the signatures
 	if err != nil {
@@ -145,7 +145,7 @@ func (h *Handler) publish(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	doc, err := list.Read(raw)
 	if err != nil {

@@ -38,10 +38,10 @@ func Feature() feature.Feature {
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
-	return route.Noting(noteBody, []route.Route{
+	return route.WithNote(noteBody, []route.Route{
 		{
 			Pattern: "GET /v1/national-list", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.nationalList,
-			ZH: "读取国家清单", EN: "Read the national list", Query: "sequence", Header: "If-None-Match", Answer: "application/json",
+			ZH: "读取国家清单", EN: "Read the national list", URLQuery: "sequence", Header: "If-None-Match", Answer: "application/json",
 		},
 		{
 			Pattern: "POST /v1/national-list", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.acceptNational,
@@ -53,13 +53,13 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "GET /v1/trust-lists/{province}", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.trustList,
-			ZH: "读取某省信任清单", EN: "Read a province's trust list", Query: "digest", Header: "If-None-Match",
+			ZH: "读取某省信任清单", EN: "Read a province's trust list", URLQuery: "digest", Header: "If-None-Match",
 			Answer: "application/json",
 		},
 		{
 			Pattern: "GET /v1/trust-lists/{province}/history", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
 			Handle: h.history,
-			ZH:     "某省本纪元的历史声明", EN: "Earlier heads of a province's epoch", Query: "skip", Out: api.ListHistory{},
+			ZH:     "某省本纪元的历史声明", EN: "Earlier heads of a province's epoch", URLQuery: "skip", Out: api.ListHistory{},
 		},
 	})
 }

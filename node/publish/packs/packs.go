@@ -52,7 +52,7 @@ type Maker struct {
 	scans, unfinished map[trust.Province]*scan
 	listCache         map[trust.Province]cachedList
 	budget            *budget.Budget // of the current request
-	parcel            *parcel        // of the current request
+	partCollector     *partCollector // of the current request
 }
 
 // New returns a Maker. It does no work until the first request.
@@ -73,8 +73,8 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, trust.Refuse(trust.NotReady, "other offline packs are being made")
 	}
-	m.budget, m.parcel = budget.New(budget.Second, nil), newParcel(in.Have)
-	defer func() { m.parcel = nil }()
+	m.budget, m.partCollector = budget.New(budget.Second, nil), newPartCollector(in.Have)
+	defer func() { m.partCollector = nil }()
 	r := m.cfg.Source.ReadTx()
 	defer r.Close()
 	key, err := m.signingKey(r.View)
@@ -89,7 +89,7 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return pack.Answer(signed, m.parcel.parts)
+	return pack.Answer(signed, m.partCollector.parts)
 }
 
 // manifest offers each of its parts to m.parcel.
@@ -100,12 +100,12 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 		return nil, err
 	}
 	for _, raw := range chain {
-		out.National = append(out.National, m.parcel.offer(partOf(raw)))
+		out.National = append(out.National, m.partCollector.offer(partOf(raw)))
 	}
 	byCode := func(a, b api.PackChoice) int { return cmp.Compare(a.Province, b.Province) }
 	for _, choice := range slices.SortedFunc(slices.Values(in.Provinces), byCode) {
 		p, err := m.province(r, choice.Province, choice.Authorities)
-		if err := cmp.Or(err, m.parcel.err); err != nil {
+		if err := cmp.Or(err, m.partCollector.err); err != nil {
 			return nil, fmt.Errorf("packing %s: %w", choice.Province, err)
 		}
 		if p != nil {
@@ -200,11 +200,11 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 		}
 	}
 	out := &pack.Province{
-		Code: code, Head: s.head, List: m.parcel.offer(trustList), Equivocating: p.Equivocation != nil,
+		Code: code, Head: s.head, List: m.partCollector.offer(trustList), Equivocating: p.Equivocation != nil,
 		Authorities: authorities, Subjects: uint64(status.subjects),
 	}
 	for _, layer := range status.parts {
-		out.Layers = append(out.Layers, m.parcel.offer(layer))
+		out.Layers = append(out.Layers, m.partCollector.offer(layer))
 	}
 	return out, nil
 }

@@ -18,16 +18,16 @@ func partOf(content []byte) part {
 	return part{pack.RefOf(content), func() ([]byte, error) { return content, nil }}
 }
 
-// A parcel collects the parts of one answer: those that the client lacks, until it has pack.AnswerBytes.
-type parcel struct {
+// A partCollector collects the parts of one answer: those that the client lacks, until it has pack.AnswerBytes.
+type partCollector struct {
 	has   map[trust.Digest]bool
 	parts [][]byte
 	size  int
 	err   error // the first failure to produce a part
 }
 
-func newParcel(have []trust.Digest) *parcel {
-	p := &parcel{has: make(map[trust.Digest]bool, len(have))}
+func newPartCollector(have []trust.Digest) *partCollector {
+	p := &partCollector{has: make(map[trust.Digest]bool, len(have))}
 	for _, digest := range have {
 		p.has[digest] = true
 	}
@@ -35,7 +35,7 @@ func newParcel(have []trust.Digest) *parcel {
 }
 
 // offer returns the Ref of x, and adds x if the client lacks it and there is room.
-func (p *parcel) offer(x part) pack.Ref {
+func (p *partCollector) offer(x part) pack.Ref {
 	if !p.has[x.ref.Digest] && p.size < pack.AnswerBytes && p.err == nil {
 		var content []byte
 		content, p.err = x.content()
@@ -44,15 +44,15 @@ func (p *parcel) offer(x part) pack.Ref {
 	return x.ref
 }
 
-// A layered is the status of a province as parts.
-type layered struct {
+// A statusParts is the status of a province as parts.
+type statusParts struct {
 	parts    []part
 	subjects int // in all sets
 }
 
 // layersOf returns the parts with the sets of some authorities; none means all. The dates of CRLs change on their own schedule, so they
 // get a layer of their own.
-func layersOf(sets [][]pack.Set, crls []pack.CRL, authorities []string) (out layered, _ error) {
+func layersOf(sets [][]pack.Set, crls []pack.CRL, authorities []string) (out statusParts, _ error) {
 	var layers []pack.Layer
 	for _, all := range sets {
 		layers = append(layers, pack.Layer{Sets: slices.DeleteFunc(slices.Clone(all), func(s pack.Set) bool {

@@ -17,7 +17,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	}
 	var have []trust.Digest
 	for request, want := range []int{2, 2, 1, 0} {
-		p := newParcel(have)
+		p := newPartCollector(have)
 		for _, x := range append(all, all[4]) {
 			p.offer(x)
 		}

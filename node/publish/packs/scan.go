@@ -16,11 +16,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// After a scan, changes of the log wait for restPerEvent times the number of events, but at most maxRest. That is well within the
+// After a scan, changes of the log wait for scanPausePerEvent times the number of events, but at most maxScanPause. That is well within the
 // default age of a fresh head.
 const (
-	restPerEvent = 50 * time.Microsecond
-	maxRest      = 2 * time.Minute
+	scanPausePerEvent = 50 * time.Microsecond
+	maxScanPause      = 2 * time.Minute
 )
 
 // randomRead is the price of looking up an event, relative to reading it in order.
@@ -46,7 +46,7 @@ type scan struct {
 
 	sets  [][]pack.Set // by layer
 	crls  []pack.CRL
-	whole layered // for all authorities
+	whole statusParts // for all authorities
 }
 
 // scanned returns a current or recent scan. The applied log is never behind the published head.
@@ -64,10 +64,10 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 	}
 	s := m.unfinished[p.Code]
 	delete(m.unfinished, p.Code)
-	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxRest {
+	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxScanPause {
 		clocks := p.Entry.ClocksOf(r.View.National.Policy)
 		s = &scan{
-			lifetime: trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxRest/time.Second),
+			lifetime: trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxScanPause/time.Second),
 			lists:    lists, log: p.Log, head: published.Head.Raw, credentials: state.NewSurvey(p),
 			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
@@ -76,7 +76,7 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 		switch err := s.read(r, p.Code, now, m.budget); {
 		case errors.Is(err, budget.ErrSpent):
 			m.unfinished[p.Code] = s
-			if reusable && m.cfg.Clock().Before(last.rest.Add(maxRest)) {
+			if reusable && m.cfg.Clock().Before(last.rest.Add(maxScanPause)) {
 				return last, nil
 			}
 			return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
@@ -89,7 +89,7 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 	if s.whole, err = layersOf(s.sets, s.crls, nil); err != nil {
 		return nil, err
 	}
-	s.rest = m.cfg.Clock().Add(min(time.Duration(s.events)*restPerEvent, maxRest))
+	s.rest = m.cfg.Clock().Add(min(time.Duration(s.events)*scanPausePerEvent, maxScanPause))
 	m.scans[p.Code], s.credentials, s.history = s, nil, pack.History{}
 	return s, nil
 }

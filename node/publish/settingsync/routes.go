@@ -48,7 +48,7 @@ type handler struct {
 
 func (h handler) show(c *route.Call) error {
 	own := h.own.Current()
-	return c.WritePrivateJSON(api.Settings{State: h.State(), Envelope: own.Document.Raw, Removals: inforce.Shown(own.Removals)})
+	return c.WritePrivateJSON(api.Settings{State: h.State(), Envelope: own.Document.Raw, Removals: inforce.APIRemovals(own.Removals)})
 }
 
 func (h handler) publish(c *route.Call) error {
@@ -85,7 +85,7 @@ func (h handler) remove(c *route.Call) error {
 	if err := h.spread(c.R.Context(), err); err != nil {
 		return err
 	}
-	return c.WritePrivateJSON(api.Removed{Removals: inforce.Shown(removals), State: h.State()})
+	return c.WritePrivateJSON(api.Removed{Removals: inforce.APIRemovals(removals), State: h.State()})
 }
 
 // spread replicates a change and passes it to the other members, unless changeErr has refused it. It succeeds if the change is durable

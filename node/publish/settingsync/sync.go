@@ -154,7 +154,7 @@ func (s *Service) propose(ctx context.Context) error {
 	}
 	c := s.compared.Load()
 	put := c.lacking
-	if backup := c.held.Restored; s.own.Outlasted(backup) || int64(backup) == s.renewed.Load() {
+	if backup := c.held.Restored; s.own.Predates(backup) || int64(backup) == s.renewed.Load() {
 		put.Heals = backup
 	}
 	if put.Document.Number == 0 && put.Removals == nil && put.Heals == 0 {
@@ -189,7 +189,7 @@ func (s *Service) exchange(ctx context.Context, send bool) {
 	defer cancel()
 	feature.AskAll(ctx, s.host.Members, callSettings, t, func(from string, has api.SettingsStamp, err error) {
 		if err == nil { // the next round tries again
-			s.members.Store(from, api.SettingsPeer{Name: from, Heard: s.host.Now(), Has: has})
+			s.members.Store(from, api.SettingsPeer{Name: from, LastContact: s.host.Now(), Has: has})
 		}
 	})
 }
@@ -197,7 +197,7 @@ func (s *Service) exchange(ctx context.Context, send bool) {
 func (s *Service) keepExchanging(ctx context.Context) error {
 	for ctx.Err() == nil {
 		own := s.own.Current()
-		s.exchange(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return p.Heard.IsZero() || !p.Has.Same(own.Stamp) }))
+		s.exchange(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return p.LastContact.IsZero() || !p.Has.Same(own.Stamp) }))
 		select {
 		case <-own.Replaced:
 		case <-time.After(exchangeEvery):

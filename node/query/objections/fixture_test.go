@@ -87,7 +87,7 @@ func (w *world) newProvince(code trust.Province) *province {
 	settings := new(config.Objections)
 	p.Service = New(Config{
 		Settings: func() *config.Objections { return settings },
-		Own:      code, Keys: [][32]byte{{1}}, Ledger: p, StatusLog: p, Registry: p, SubjectKeys: p, Logger: log, Now: func() trust.Time { return w.now },
+		Own:      code, Keys: [][32]byte{{1}}, RaftState: p, StatusLog: p, Registry: p, SubjectKeys: p, Logger: log, Now: func() trust.Time { return w.now },
 		AskOwn: func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.stored} },
 		Send: func(ctx context.Context, q query.Query) query.Answer {
 			q.From = code

@@ -53,7 +53,7 @@ func (s *Service) Run(ctx context.Context) error {
 // writesAsLeader returns the number of changes of objections, or 0 on a follower.
 func (s *Service) writesAsLeader() (n uint64) {
 	if _, _, self := s.cfg.StatusLog.Leader(); self {
-		s.report("reading objections", s.cfg.Ledger.ReadNotes(func(db store.Reader) (err error) {
+		s.report("reading objections", s.cfg.RaftState.ReadNotes(func(db store.Reader) (err error) {
 			n, err = state.ObjectionWrites(db)
 			return err
 		}))

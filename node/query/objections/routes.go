@@ -16,7 +16,7 @@ var filersOnly = route.RequireToken(func(p access.Principal) bool { return p.Req
 // Routes returns the routes of objections.
 func Routes(s *route.Shared, service *Service) []route.Route {
 	h := &handler{s, service}
-	return route.Noting(noteBody, []route.Route{
+	return route.WithNote(noteBody, []route.Route{
 		{
 			Pattern: "POST /v1/objections", Policy: filersOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.file,
 			ZH: "提出异议", EN: "File an objection", Token: "authority, requester or holder platform", Header: "Idempotency-Key",
@@ -25,7 +25,7 @@ func Routes(s *route.Shared, service *Service) []route.Route {
 		{
 			Pattern: "GET /v1/objections", Policy: filersOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.list,
 			ZH: "提出和收到的异议", EN: "List the objections that the caller filed or received",
-			Token: "authority, requester or holder platform", Query: "before", Out: api.ObjectionPage{},
+			Token: "authority, requester or holder platform", URLQuery: "before", Out: api.ObjectionPage{},
 		},
 		{
 			Pattern: "GET /v1/objections/{id}", Policy: filersOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.show,
@@ -71,7 +71,7 @@ func (h *handler) file(c *route.Call) error {
 	if err := cmp.Or(err, c.ReadJSON(h.TokenBodies, query.MaxBody, &claim)); err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	o, err := h.service.File(ctx, callerOf(c), key, claim)
 	if err != nil {
@@ -87,7 +87,7 @@ func (h *handler) list(c *route.Call) (err error) {
 			return route.Malformed("before", err)
 		}
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	page, err := h.service.List(ctx, callerOf(c), before)
 	if err != nil {
@@ -101,7 +101,7 @@ func (h *handler) show(c *route.Call) error {
 	if err != nil {
 		return route.Malformed("id", err)
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	o, err := h.service.Find(ctx, callerOf(c), id)
 	if err != nil {
@@ -116,7 +116,7 @@ func (h *handler) decide(c *route.Call) error {
 	if err := cmp.Or(route.Malformed("id", err), c.ReadJSON(h.TokenBodies, query.MaxBody, &d)); err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	o, err := h.service.Decide(ctx, callerOf(c), id, d)
 	if err != nil {

@@ -29,8 +29,8 @@ import (
 // ErrNotFound is returned when an objection does not exist or is hidden from the caller.
 var ErrNotFound = route.NotFound("This caller has no such objection")
 
-// A Ledger is the replicated storage. After Linearize, ReadNotes sees every acknowledged write.
-type Ledger interface {
+// A RaftState is the replicated storage. After Linearize, ReadNotes sees every acknowledged write.
+type RaftState interface {
 	Linearize(context.Context) error
 	ReadNotes(func(store.Reader) error) error
 	PutObjection(context.Context, *state.PutObjection) error
@@ -47,7 +47,7 @@ type Config struct {
 	Own         trust.Province
 	Settings    func() *config.Objections // those in force
 	Keys        [][32]byte                // each of them alone decrypts the stored objections
-	Ledger      Ledger
+	RaftState   RaftState
 	StatusLog   StatusLog
 	Registry    queries.Registry
 	SubjectKeys registry.SubjectKeys
@@ -73,7 +73,7 @@ func New(cfg Config) *Service {
 
 func (s *Service) open(cfg Config) {
 	quota := func() int { return cmp.Or(cfg.Settings().Quota, 10_000) }
-	*s = Service{cfg: cfg, storage: storage{ledger: cfg.Ledger, quota: quota}}
+	*s = Service{cfg: cfg, storage: storage{raftState: cfg.RaftState, quota: quota}}
 	for _, key := range cfg.Keys {
 		s.storage.keys = append(s.storage.keys, sm4.New([sm4.KeySize]byte(key[:])))
 	}

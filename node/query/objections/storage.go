@@ -53,9 +53,9 @@ func (c *content) state() api.ObjectionState { return c.Steps[len(c.Steps)-1].St
 
 // storage reads and writes records.
 type storage struct {
-	ledger Ledger
-	keys   []*sm4.Cipher
-	quota  func() int
+	raftState RaftState
+	keys      []*sm4.Cipher
+	quota     func() int
 }
 
 func recordOf(o state.Objection) (*record, error) {
@@ -65,7 +65,7 @@ func recordOf(o state.Objection) (*record, error) {
 
 // load returns the cluster's latest revision of a record, or ErrNotFound.
 func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
-	if err := s.ledger.Linearize(ctx); err != nil {
+	if err := s.raftState.Linearize(ctx); err != nil {
 		return nil, err
 	}
 	return s.local(id)
@@ -73,7 +73,7 @@ func (s *storage) load(ctx context.Context, id trust.Digest) (*record, error) {
 
 // local is load without asking the leader.
 func (s *storage) local(id trust.Digest) (r *record, _ error) {
-	err := s.ledger.ReadNotes(func(db store.Reader) error {
+	err := s.raftState.ReadNotes(func(db store.Reader) error {
 		o, err := state.ObjectionOf(db, id)
 		if err != nil || o.Revision == 0 {
 			return cmp.Or(err, ErrNotFound)
@@ -88,10 +88,10 @@ func (s *storage) local(id trust.Digest) (r *record, _ error) {
 
 // scan calls f with every record, still encrypted.
 func (s *storage) scan(ctx context.Context, f func(*record)) error {
-	if err := s.ledger.Linearize(ctx); err != nil {
+	if err := s.raftState.Linearize(ctx); err != nil {
 		return err
 	}
-	return s.ledger.ReadNotes(func(db store.Reader) error {
+	return s.raftState.ReadNotes(func(db store.Reader) error {
 		return state.Objections(db, func(o state.Objection) error {
 			r, err := recordOf(o)
 			if err == nil {
@@ -160,7 +160,7 @@ func (s *storage) remove(ctx context.Context, r *record) error { return s.put(ct
 
 func (s *storage) put(ctx context.Context, r *record, value []byte) error {
 	o := state.Objection{ID: r.id, Revision: r.revision + 1, From: r.from, Filer: r.filer, Refused: value != nil && r.state() == api.ObjectionRefused, Value: value}
-	err := s.ledger.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota()})
+	err := s.raftState.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota()})
 	if err == nil {
 		r.revision++
 	}

@@ -113,7 +113,7 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 // spend succeeds once for each code in the whole cluster.
 func (h *Home) spend(ctx context.Context, code openedCode) error {
 	attempt := random()
-	switch err := h.cfg.Ledger.ClaimNote(ctx, code.key, attempt[:]); {
+	switch err := h.cfg.RaftState.ClaimNote(ctx, code.key, attempt[:]); {
 	case !isConflict(err):
 		return err
 	case h.cfg.Now() > code.key.Expires:

@@ -98,11 +98,11 @@ func (h *Home) PendingConsents(ctx context.Context, after string) ([]api.Pending
 	if now := h.cfg.Now(); from.Expires < now {
 		from = state.NoteKey{Space: state.ConsentRequests, Expires: now}
 	}
-	if err := h.cfg.Ledger.Linearize(ctx); err != nil {
+	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
 		return nil, err
 	}
 	all := []api.PendingConsent{}
-	err := h.cfg.Ledger.ReadNotes(func(r store.Reader) (failed error) {
+	err := h.cfg.RaftState.ReadNotes(func(r store.Reader) (failed error) {
 		err := state.NotesAfter(r, from, func(encrypted []byte) bool {
 			if p := decryptNote[api.PendingConsent](h, from, encrypted); p != nil {
 				var decision []byte
@@ -144,7 +144,7 @@ func (h *Home) DecideConsent(ctx context.Context, id string, d api.ConsentDecisi
 
 // loadConsent returns a request and its decision. Either may be nil.
 func (h *Home) loadConsent(ctx context.Context, key state.NoteKey) (*api.PendingConsent, *api.ConsentDecision, error) {
-	if err := h.cfg.Ledger.Linearize(ctx); err != nil {
+	if err := h.cfg.RaftState.Linearize(ctx); err != nil {
 		return nil, nil, err
 	}
 	key.Space = state.ConsentRequests
@@ -164,7 +164,7 @@ func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) erro
 	if len(encrypted) > state.MaxNoteBytes {
 		return errForm
 	}
-	return h.cfg.Ledger.ClaimNote(ctx, key, encrypted)
+	return h.cfg.RaftState.ClaimNote(ctx, key, encrypted)
 }
 
 // decryptNote returns nil for an absent note, and for one that was encrypted before a change of key.

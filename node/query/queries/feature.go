@@ -51,7 +51,7 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 	c := Config{
 		Own: h.Config.Code(), Registry: h.Published, SubjectKeys: cfg.SubjectKeys, Now: h.Now, Logger: h.Log.With("part", "services"),
 		Settings: func() *config.Services { return &h.Settings.Config().Services },
-		Key:      key, Ledger: h.Published, Records: cfg.Records, Stores: cfg.Stores(), Objections: cfg.Objections,
+		Key:      key, RaftState: h.Published, Records: cfg.Records, Stores: cfg.Stores(), Objections: cfg.Objections,
 	}
 	s.home = NewHome(c)
 	var home relay.Home = s.home

@@ -61,7 +61,7 @@ func (in *inquiry) findInStore(ctx context.Context, s *limitedStore, credentialT
 
 // has reports whether an earlier spelling has found the credential.
 func (in *inquiry) has(id string) bool {
-	return slices.ContainsFunc(in.concerns, func(c logged) bool { return c.Text() == id })
+	return slices.ContainsFunc(in.concerns, func(c loggedCredential) bool { return c.Text() == id })
 }
 
 func (in *inquiry) findInDialect(ctx context.Context, s *limitedStore, credentialType string, holder query.Holder) (all []query.Found, _ error) {

@@ -37,25 +37,25 @@ type answerFunc func(query.Query) query.Answer
 
 func (f answerFunc) Ask(_ context.Context, q query.Query) query.Answer { return f(q) }
 
-// A fixture is a Home in 广东 with one credential. Its ledger is the real state machine, without Raft.
+// A fixture is a Home in 广东 with one credential. Its raftState is the real state machine, without Raft.
 type fixture struct {
 	testing.TB
-	cfg       Config
-	home      *Home
-	police    *trusttest.Authority
-	view      *registry.View
-	key       *statuslog.SubjectKey
-	id, other string
-	now       trust.Time
-	logged    statuslog.Status
-	store     answerFunc
+	cfg              Config
+	home             *Home
+	police           *trusttest.Authority
+	view             *registry.View
+	key              *statuslog.SubjectKey
+	id, other        string
+	now              trust.Time
+	loggedCredential statuslog.Status
+	store            answerFunc
 
-	mu                    sync.Mutex
-	machine               *state.Machine
-	batch                 *store.Batch
-	commands              []byte
-	uses                  []wire.Use
-	ledgerErr, recordsErr error
+	mu                  sync.Mutex
+	machine             *state.Machine
+	batch               *store.Batch
+	commands            []byte
+	uses                []wire.Use
+	raftErr, recordsErr error
 }
 
 func newFixture(t testing.TB) *fixture {
@@ -82,7 +82,7 @@ func newFixture(t testing.TB) *fixture {
 	t.Cleanup(func() { f.batch.Drop(); db.Close() })
 	services := &config.Services{IdentityType: cardType, OpenTypes: []string{cardType, "11990000000000001G002"}, Rights: []config.Right{rightTo("identity")}}
 	f.cfg = Config{
-		Own: guangdong, Registry: f, SubjectKeys: f, Now: func() trust.Time { return f.now }, Logger: log, Key: [32]byte{1}, Ledger: f, Records: f,
+		Own: guangdong, Registry: f, SubjectKeys: f, Now: func() trust.Time { return f.now }, Logger: log, Key: [32]byte{1}, RaftState: f, Records: f,
 		Settings: func() *config.Services { return services },
 		Stores:   []Store{{Dialect: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
 	}
@@ -148,16 +148,16 @@ func (f *fixture) want(q query.Query, want string) query.Answer {
 func (f *fixture) View() *registry.View                                  { return f.view }
 func (f *fixture) Read(read func(*registry.View, registry.StatusReader)) { read(f.view, f) }
 func (f *fixture) SubjectKey(trust.Digest) *statuslog.SubjectKey         { return f.key }
-func (f *fixture) Linearize(context.Context) error                       { return f.ledgerErr }
+func (f *fixture) Linearize(context.Context) error                       { return f.raftErr }
 
 func (f *fixture) Events(_ trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
-	if f.logged == 0 || s != f.key.Subject(f.id) || authority != "" && authority != f.police.Code {
+	if f.loggedCredential == 0 || s != f.key.Subject(f.id) || authority != "" && authority != f.police.Code {
 		return nil, nil
 	}
-	return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: f.logged, Effective: f.now}}}, nil
+	return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: f.loggedCredential, Effective: f.now}}}, nil
 }
 
-func (f *fixture) Asked(uses []wire.Use) (int, error) {
+func (f *fixture) StoreQuery(uses []wire.Use) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.uses = append(f.uses, uses...)
@@ -175,8 +175,8 @@ func (f *fixture) CountNotes(_ context.Context, keys []state.NoteKey) error {
 func (f *fixture) apply(command any) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.ledgerErr != nil {
-		return f.ledgerErr
+	if f.raftErr != nil {
+		return f.raftErr
 	}
 	data := trusttest.Must(state.Encode(command))
 	f.commands = append(f.commands, data...)

@@ -42,7 +42,7 @@ type guesses struct {
 
 	mu     sync.Mutex
 	window trust.Time
-	open   map[state.NoteKey]int // running attempts, and misses that the ledger failed to count
+	open   map[state.NoteKey]int // running attempts, and misses that the Raft state failed to count
 	hits   map[state.NoteKey]int // of the counters that are not about a person
 }
 
@@ -102,7 +102,7 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 		missed = slices.Concat(missed, failures)
 	}
 	if len(missed) > 0 {
-		if err := g.cfg.Ledger.CountNotes(ctx, missed); err != nil {
+		if err := g.cfg.RaftState.CountNotes(ctx, missed); err != nil {
 			return query.Answer{}, err // this failure reveals the miss, so the reservation stays
 		}
 	}
@@ -111,7 +111,7 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 }
 
 func (g *guesses) check(quotas, open map[state.NoteKey]int) error {
-	return g.cfg.Ledger.ReadNotes(func(r store.Reader) (busy error) {
+	return g.cfg.RaftState.ReadNotes(func(r store.Reader) (busy error) {
 		for key, limit := range quotas {
 			switch misses, err := state.Counter(r, key); {
 			case err != nil:

@@ -35,7 +35,7 @@ func NewHome(cfg Config) *Home {
 		cfg: cfg, guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}}, copies: newCopyChecker(&cfg), cipher: sm4.New([16]byte(key[:])),
 		files: semaphore.NewWeighted(maxFiles), stores: limited(cfg.Stores),
 		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_services_answers_total", Help: "Answers about this province's credentials, by asking province, operation and outcome.",
+			Name: "hutong_services_answers_total", Help: "Answers about this province's credentials, by requesting province, operation and outcome.",
 		}, []string{"province", "operation", "outcome"}),
 	}
 }
@@ -83,8 +83,8 @@ type inquiry struct {
 	q    query.Query
 	name identifier.Name // q.Identifier
 
-	concerns []logged // each gets a record of use
-	ground   string
+	concerns   []loggedCredential // each gets a record of use
+	legalBasis string
 }
 
 func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
@@ -134,7 +134,7 @@ func (in *inquiry) authorized(ctx context.Context, fetch step) (a query.Answer, 
 	if err != nil {
 		return a, err
 	}
-	in.ground = groundCode
+	in.legalBasis = basisCode
 	in.limitExpiry(code.copyDays)
 	if a, err = fetch(ctx); err != nil {
 		return a, err
@@ -144,6 +144,6 @@ func (in *inquiry) authorized(ctx context.Context, fetch step) (a query.Answer, 
 
 func (in *inquiry) limitExpiry(days int) {
 	const day = 24 * 3600
-	now := min(in.cfg.Now(), in.q.Time) // the asking node checks the copy by its own clock
+	now := min(in.cfg.Now(), in.q.Time) // the requesting node checks the copy by its own clock
 	in.q.Until = min(cmp.Or(in.q.Until, now+defaultCopyDays*day), now+trust.Time(days)*day)
 }

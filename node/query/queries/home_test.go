@@ -34,12 +34,12 @@ func TestHolderCode(t *testing.T) {
 		"another licence":   {func(f *fixture, q *query.Query) { q.Identifier = f.other }, "code-wrong"},
 		"another operation": {func(_ *fixture, q *query.Query) { q.Operation = query.Copy }, "code-wrong"},
 		"extended":          {func(_ *fixture, q *query.Query) { q.HolderCode = "Z" + q.HolderCode[1:] }, "code-wrong"},
-		"600 s old":         {func(f *fixture, _ *query.Query) { f.now += 600; f.logged = statuslog.StatusSuspended }, "answered suspended"},
+		"600 s old":         {func(f *fixture, _ *query.Query) { f.now += 600; f.loggedCredential = statuslog.StatusSuspended }, "answered suspended"},
 		"601 s old":         {func(f *fixture, _ *query.Query) { f.now += 601 }, "code-expired"},
-		"no leader":         {func(f *fixture, _ *query.Query) { f.ledgerErr = state.ErrNoLeader }, "unavailable"},
+		"no leader":         {func(f *fixture, _ *query.Query) { f.raftErr = state.ErrNoLeader }, "unavailable"},
 		"no record":         {func(f *fixture, _ *query.Query) { f.recordsErr = wire.ErrBusy }, "unavailable"},
 		"from before a restore": {func(f *fixture, _ *query.Query) {
-			f.view.Loss = &registry.Loss{Finished: f.now} // the ledger does not know, and a query that spends no code never asks it
+			f.view.Loss = &registry.Loss{Finished: f.now} // the Raft state does not know, and a query that spends no code never asks it
 		}, "code-used"},
 		"twice, respelt": {func(f *fixture, q *query.Query) {
 			f.want(*q, "answered active")
@@ -100,8 +100,8 @@ func TestRights(t *testing.T) {
 		t.Errorf("Fields = %v, want only the name", a.Fields)
 	}
 	f.want(f.query(query.Search), "answered")
-	for i, want := range []Asked{{q.ID, "info", "not-allowed", groundNone}, {q.ID, "info", "answered", groundLaw}} {
-		if got, _ := AskedIn(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
+	for i, want := range []Recorded{{q.ID, "info", "not-allowed", basisNone}, {q.ID, "info", "answered", basisLaw}} {
+		if got, _ := RecordedIn(&f.uses[i]); got != want || f.uses[i].Subject != f.key.Subject(f.id) {
 			t.Errorf("record %d = %+v, want %+v", i, f.uses[i], want)
 		}
 	}
@@ -116,10 +116,10 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 	}
 	unchanged := func(*query.Answer) {}
 	for _, c := range []struct {
-		op     query.Operation
-		logged statuslog.Status
-		change func(*query.Answer)
-		want   string
+		op               query.Operation
+		loggedCredential statuslog.Status
+		change           func(*query.Answer)
+		want             string
 	}{
 		{query.Status, 0, unchanged, "answered active"},
 		{query.Status, 0, only(query.NotFound), "not-found"},
@@ -149,7 +149,7 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		{query.Identity, 0, only(query.NotFound), "not-found"},
 		{query.Identity, 0, only(query.TryLater), "try-later"},
 	} {
-		f.logged, f.store = c.logged, func(q query.Query) query.Answer {
+		f.loggedCredential, f.store = c.loggedCredential, func(q query.Query) query.Answer {
 			a := f.honest(q)
 			c.change(&a)
 			return a
@@ -204,9 +204,9 @@ func TestTenThousandGuesses(t *testing.T) {
 }
 
 func TestMissesOfOneRequester(t *testing.T) {
-	for ledgerErr, want := range map[error][2]string{nil: {"not-found", "too-many-guesses"}, state.ErrNoLeader: {"unavailable", "unavailable"}} {
+	for raftErr, want := range map[error][2]string{nil: {"not-found", "too-many-guesses"}, state.ErrNoLeader: {"unavailable", "unavailable"}} {
 		f := newFixture(t)
-		f.cfg.Settings().MissesPerRequester, f.ledgerErr = 3, ledgerErr
+		f.cfg.Settings().MissesPerRequester, f.raftErr = 3, raftErr
 		f.restart()
 		q := f.query(query.Identity)
 		for _, guess := range []string{"1", "2", "3"} {

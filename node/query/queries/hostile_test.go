@@ -81,7 +81,7 @@ func TestEndedCredentialHidesNoOther(t *testing.T) {
 	}
 	f.want(f.query(query.Identity), "same")
 
-	f.logged, found[0], found[1] = statuslog.StatusRevoked, found[1], found[0]
+	f.loggedCredential, found[0], found[1] = statuslog.StatusRevoked, found[1], found[0]
 	if a := f.want(f.query(query.Search), "cannot-tell"); len(a.Found) != 2 || a.Found[0].Identifier != f.other {
 		t.Errorf("Found = %v, want the revoked credential last", a.Found)
 	}
@@ -90,7 +90,7 @@ func TestEndedCredentialHidesNoOther(t *testing.T) {
 func TestOnlyAnIssuerRevokes(t *testing.T) {
 	f := newFixture(t)
 	for credentialType, want := range map[string]string{cardType: "answered revoked", "11990000000000001G002": "answered unknown"} {
-		f.id, f.logged = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text(), statuslog.StatusRevoked
+		f.id, f.loggedCredential = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text(), statuslog.StatusRevoked
 		f.want(f.query(query.Status), want)
 	}
 }

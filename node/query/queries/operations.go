@@ -34,7 +34,7 @@ func (in *inquiry) status(ctx context.Context) (query.Answer, error) {
 }
 
 // completed looks c up again with the fields that a store of a dialect has returned, if any. They add its dates and its local number.
-func (in *inquiry) completed(ctx context.Context, c logged, fields map[string]string) (logged, error) {
+func (in *inquiry) completed(ctx context.Context, c loggedCredential, fields map[string]string) (loggedCredential, error) {
 	switch {
 	case c.record != nil || len(fields) == 0:
 		return c, nil
@@ -45,7 +45,7 @@ func (in *inquiry) completed(ctx context.Context, c logged, fields map[string]st
 }
 
 // fields returns all fields of a credential, after checking that they name it.
-func (in *inquiry) fields(ctx context.Context, c logged) (query.Answer, error) {
+func (in *inquiry) fields(ctx context.Context, c loggedCredential) (query.Answer, error) {
 	a, err := in.askStore(ctx, c, query.Query{Operation: query.Info})
 	if err == nil {
 		if c, err = in.completed(ctx, c, a.Fields); err != nil {
@@ -104,7 +104,7 @@ func (in *inquiry) copy(ctx context.Context) (a query.Answer, err error) {
 }
 
 func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
-	return in.bestMatch(ctx, in.q.Type, func(c logged) (query.Match, string, error) {
+	return in.bestMatch(ctx, in.q.Type, func(c loggedCredential) (query.Match, string, error) {
 		if in.q.Type != "" && in.q.Type != c.Type {
 			return query.Different, "", nil
 		}
@@ -127,7 +127,7 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 
 // identity compares the name here, because verifyinfo of GB/T 36906 has no result for "different".
 func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
-	return in.bestMatch(ctx, in.cfg.Settings().IdentityType, func(c logged) (query.Match, string, error) {
+	return in.bestMatch(ctx, in.cfg.Settings().IdentityType, func(c loggedCredential) (query.Match, string, error) {
 		a, err := in.fields(ctx, c)
 		switch {
 		case errors.Is(err, errUnclear), errors.Is(err, errNotFound): // the search has found the number
@@ -148,7 +148,7 @@ func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
 }
 
 // bestMatch compares the named credential, or else the holder's credentials of a type. compare returns a match and a status.
-func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare func(logged) (query.Match, string, error)) (query.Answer, error) {
+func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare func(loggedCredential) (query.Match, string, error)) (query.Answer, error) {
 	best := query.Answer{Outcome: query.Answered, Match: query.NoRecord}
 	if in.q.Identifier == "" {
 		holder := query.Holder{Number: in.q.Holder.Number, NumberType: in.q.Holder.NumberType}

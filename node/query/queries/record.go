@@ -8,25 +8,25 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// The grounds on which a Home answers.
+// The legal bases on which a Home answers.
 const (
-	groundNone = "none"
-	groundCode = "holder-code"
-	groundLaw  = "law"
+	basisNone = "none"
+	basisCode = "holder-code"
+	basisLaw  = "law"
 )
 
 // queryTag is the first reason in the record of a query. No verdict has this reason.
 const queryTag = "query"
 
-// Asked is the part of a record of use that describes a query.
-type Asked struct{ Query, Operation, Outcome, Ground string }
+// Recorded is the part of a record of use that describes a query.
+type Recorded struct{ Query, Operation, Outcome, LegalBasis string }
 
-// AskedIn returns the query that a record describes. It returns false for the record of a verdict.
-func AskedIn(u *wire.Use) (Asked, bool) {
+// RecordedIn returns the query that a record describes. It returns false for the record of a verdict.
+func RecordedIn(u *wire.Use) (Recorded, bool) {
 	if r := u.Reasons; len(r) == 5 && r[0] == queryTag {
-		return Asked{r[1], r[2], r[3], r[4]}, true
+		return Recorded{r[1], r[2], r[3], r[4]}, true
 	}
-	return Asked{}, false
+	return Recorded{}, false
 }
 
 // record durably stores a record of use for each credential that the query concerned, also after a refusal.
@@ -39,7 +39,7 @@ func (in *inquiry) record(a *query.Answer) error {
 		use := wire.Use{
 			Time: in.cfg.Now(), Verifier: q.From, Requester: string(q.Authority), Home: q.Home, Authority: c.Issuer,
 			Result: wire.UseIndeterminate, Purpose: q.Purpose, Matter: clipped(cmp.Or(q.Matter.Code, q.Matter.Name)), Case: clipped(q.Case),
-			Reasons: []string{queryTag, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.ground, groundNone)},
+			Reasons: []string{queryTag, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.legalBasis, basisNone)},
 		}
 		for _, use.Subject = range c.subjects { // the holder finds it under either name
 			use.ID = random() // with the query's ID, a requester could replace an earlier record
@@ -49,7 +49,7 @@ func (in *inquiry) record(a *query.Answer) error {
 	if err := wire.CheckUses(uses); err != nil {
 		return err
 	}
-	stored, err := in.cfg.Records.Asked(uses)
+	stored, err := in.cfg.Records.StoreQuery(uses)
 	if err == nil && stored != len(uses) {
 		return errUnavailable
 	}

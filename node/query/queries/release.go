@@ -20,7 +20,7 @@ const fieldIssuerName = "certificateIssuingAuthorityName"
 var onPaper = []string{"certificateIssuedDate", "certificateEffectiveDate", "certificateExpiringDate"}
 
 // released returns what the requester learns about a licence. One that is not in force yields neither fields nor a holder's code.
-func (s *showing) released(c logged) query.Shown {
+func (s *codeQuery) released(c loggedCredential) query.Shown {
 	all := c.record.AllFields()
 	l := query.Shown{Type: c.Type, Authority: c.Issuer, AuthorityName: all[fieldIssuerName], Status: c.With(c.record.Status)}
 	if l.Status == query.Unknown {
@@ -58,7 +58,7 @@ func (s *showing) released(c logged) query.Shown {
 }
 
 // listedName returns the name of a licence's issuer in the trust list, or "".
-func listedName(p *registry.Province, c logged) string {
+func listedName(p *registry.Province, c loggedCredential) string {
 	if p.Counts() && p.HasAuthority(c.Issuer) {
 		for a := range p.List.Select(list.ByAuthority(c.Issuer)).Anchors() {
 			if a.Authority == c.Issuer && a.IssuesType(c.Type) {

@@ -54,8 +54,8 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	return query.Answer{Outcome: a.Outcome, Reason: a.Reason, Match: a.Match, Body: a.Body}, nil
 }
 
-// A showing is the work on one Code query.
-type showing struct {
+// A codeQuery is the work on one Code query.
+type codeQuery struct {
 	*inquiry
 	request query.CodeRequest
 	live    bool
@@ -68,7 +68,7 @@ func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 	if err != nil {
 		return query.Answer{}, err
 	}
-	s := showing{inquiry: in, request: r, live: p.Kind == pattern.Live}
+	s := codeQuery{inquiry: in, request: r, live: p.Kind == pattern.Live}
 	codes := in.cfg.Settings().Codes
 	if i := slices.IndexFunc(codes, func(c config.CodeRelease) bool { return c.Pattern == p.ID }); i >= 0 {
 		s.release = codes[i]
@@ -94,32 +94,32 @@ func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 }
 
 // open reports whether the requester may learn that the code shows a licence of this type.
-func (s *showing) open(credentialType string) bool {
+func (s *codeQuery) open(credentialType string) bool {
 	return s.mayCheck(credentialType) || s.allowedByLaw(credentialType, query.Status) || s.opens(s.release.Types, credentialType)
 }
 
 var errOfState = map[adapter.State]error{adapter.Expired: errCodeEnded, adapter.Used: errCodeSpent, adapter.Unknown: errNotFound}
 
-func (s *showing) resolve(ctx context.Context) (a query.Answer, err error) {
+func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	state, err := s.resolveCode(ctx, s.request.Pattern, s.request.Code)
 	if err = cmp.Or(err, errOfState[state]); err != nil {
 		return a, err
 	}
 	v, named := s.cfg.Registry.View(), identifier.Canonical(dialect.IdentifierIn(string(s.request.Code)))
-	s.concerns = slices.DeleteFunc(s.concerns, func(c logged) bool {
+	s.concerns = slices.DeleteFunc(s.concerns, func(c loggedCredential) bool {
 		return !speaksFor(v, s.cfg.Own, c.Type, c.Issuer) || named != "" && c.record.Identifier != "" && c.Text() != named
 	})
 	if len(s.concerns) == 0 {
 		return a, errStoreAnswer
 	}
-	open := slices.DeleteFunc(slices.Clone(s.concerns), func(c logged) bool { return !s.open(c.Type) })
+	open := slices.DeleteFunc(slices.Clone(s.concerns), func(c loggedCredential) bool { return !s.open(c.Type) })
 	if len(open) == 0 && !s.live { // anybody can compute the code, so any other answer would tell who has such a licence
 		return a, errNotFound
 	} else if len(open) == 0 && s.q.Type == "" {
 		return a, errNeedsRight
 	}
 	if s.live {
-		s.ground = cmp.Or(s.ground, groundCode)
+		s.legalBasis = cmp.Or(s.legalBasis, basisCode)
 	}
 	var body query.CodeAnswer
 	a.Outcome, s.concerns = query.Answered, open
@@ -141,7 +141,7 @@ func (s *showing) resolve(ctx context.Context) (a query.Answer, err error) {
 }
 
 // matching returns the licences that have the type and the holder of the query. The match is empty if it states neither.
-func (s *showing) matching(all []logged) (match query.Match, same []logged) {
+func (s *codeQuery) matching(all []loggedCredential) (match query.Match, same []loggedCredential) {
 	if s.q.Type+s.q.Holder.Name+s.q.Holder.Number == "" {
 		return "", all
 	}

@@ -120,7 +120,7 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 	want := fmt.Sprintf(`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
 		cardType, d.police.Code, d.view.Provinces[guangdong].List.Evaluated().Anchors[0].Name)
 	if string(a.Body) != want || d.calls != 1 || len(d.commands) != 0 {
-		t.Errorf("Ask = %s %s after %d calls and %d bytes to the ledger, want %s after one call", summary(a), a.Body, d.calls, len(d.commands), want)
+		t.Errorf("Ask = %s %s after %d calls and %d bytes to the Raft state, want %s after one call", summary(a), a.Body, d.calls, len(d.commands), want)
 	}
 	if len(d.uses) != 1 || strings.Join(d.uses[0].Reasons, " ") != "query "+q.ID+" code answered holder-code" {
 		t.Errorf("the records of use = %+v, want one of this query", d.uses)
@@ -250,7 +250,7 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{Licences: []query.Shown{{Type: c.credentialType, Authority: c.authority, Status: active}}}))
 		dishonest := answerFunc(func(query.Query) query.Answer { return query.Answer{Outcome: query.Answered, Body: body} })
 		if got := summary(NewSender(requester, nil, dishonest).Ask(t.Context(), d.about(liveCode))); got != relayed {
-			t.Errorf("%v: the asking node says %s, want %s", c, got, relayed)
+			t.Errorf("%v: the requesting node says %s, want %s", c, got, relayed)
 		}
 	}
 }
@@ -356,7 +356,7 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 		d.home.Ask(t.Context(), guess(i))
 	}
 	if d.calls != defaultPerRequester || bytes.Contains(d.commands, []byte("Secret")) {
-		t.Errorf("%d guesses reached the resolver, want %d, and none in the ledger", d.calls, defaultPerRequester)
+		t.Errorf("%d guesses reached the resolver, want %d, and none in the Raft state", d.calls, defaultPerRequester)
 	}
 	d.show(d.card())
 	d.kept = []adapter.Licence{d.card()}

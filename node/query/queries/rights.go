@@ -26,7 +26,7 @@ func (in *inquiry) checkRight() error {
 	case q.HolderCode != "": // it allows more, and stays unspent for that query
 		_, err := in.home.openCode(q, query.Info, query.Copy)
 		if err == nil {
-			in.ground = groundCode
+			in.legalBasis = basisCode
 		}
 		return err
 	}
@@ -50,7 +50,7 @@ func (in *inquiry) closed(credentialType string) bool {
 	return in.cfg.Registry.View().Closed(in.cfg.Own, credentialType)
 }
 
-// allowedByLaw looks for a right to one of the operations, and notes it as the ground. A right to all types omits the closed ones,
+// allowedByLaw looks for a right to one of the operations, and notes it as the legal basis. A right to all types omits the closed ones,
 // except in an identity check, which is about one type by its nature.
 func (in *inquiry) allowedByLaw(credentialType string, operations ...query.Operation) bool {
 	wanted := func(op string) bool { return slices.Contains(operations, query.Operation(op)) }
@@ -58,7 +58,7 @@ func (in *inquiry) allowedByLaw(credentialType string, operations ...query.Opera
 	for _, r := range in.cfg.Settings().Rights {
 		if (r.Province == "*" || r.Province == string(in.q.From)) && (r.Authority == "*" || r.Authority == string(in.q.Authority)) &&
 			slices.ContainsFunc(r.Operations, wanted) && (len(r.Types) == 0 && amongAll || slices.Contains(r.Types, credentialType)) {
-			in.ground = groundLaw
+			in.legalBasis = basisLaw
 			return true
 		}
 	}

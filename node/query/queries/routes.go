@@ -17,7 +17,7 @@ import (
 // Routes returns the routes of requesters and of the holder platform.
 func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	h := &handler{s, sender, home}
-	return route.Noting(noteBody, []route.Route{
+	return route.WithNote(noteBody, []route.Route{
 		{ // a request for consent is a change
 			Pattern: "POST /v1/queries", Policy: route.RequestersOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.ask,
 			ZH: "向发证省调用证照", EN: "Ask a credential's home province", Token: "authority or requester", In: api.Query{},
@@ -35,7 +35,7 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 		},
 		{
 			Pattern: "GET /v1/consents", Policy: route.HoldersOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.listConsents,
-			ZH: "待持证人确认的请求", EN: "List the requests that wait for a holder", Token: "holder platform", Query: "after",
+			ZH: "待持证人确认的请求", EN: "List the requests that wait for a holder", Token: "holder platform", URLQuery: "after",
 			Out: api.Consents{},
 		},
 		{
@@ -172,7 +172,7 @@ func (h *handler) issueCode(c *route.Call) error {
 }
 
 func (h *handler) listConsents(c *route.Call) (err error) {
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	var page api.Consents
 	if page.Consents, err = h.home.PendingConsents(ctx, c.R.URL.Query().Get("after")); err != nil {
@@ -189,7 +189,7 @@ func (h *handler) decideConsent(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	if err := h.home.DecideConsent(ctx, c.R.PathValue("id"), in); err != nil {
 		return err

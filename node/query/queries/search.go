@@ -48,7 +48,7 @@ func (in *inquiry) findByName(ctx context.Context) (found []query.Found, _ error
 // named removes the credentials that have another name from found and from the concerns. The match is CannotTell if the name of a
 // remaining one could not be compared, and otherwise empty. The name is a guess about the number, so the limits of comparisons apply.
 func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query.Found, match query.Match, _ error) {
-	var concerns []logged
+	var concerns []loggedCredential
 	guess := query.Query{Operation: query.Compare, From: in.q.From, Authority: in.q.Authority, Holder: in.q.Holder}
 	_, err := in.home.guesses.limit(ctx, &guess, func(ctx context.Context) (a query.Answer, _ error) {
 		for i, c := range in.concerns {
@@ -79,7 +79,7 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 
 // heldBy compares the query's holder with those of a credential that was found by the number. The match is empty if the store
 // withholds the name, or if learning it needs a call that mayCall forbids.
-func (in *inquiry) heldBy(ctx context.Context, c logged, mayCall bool) (query.Match, error) {
+func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool) (query.Match, error) {
 	if c.record == nil && !mayCall {
 		return "", nil
 	}

@@ -39,8 +39,8 @@ type Registry interface {
 	Read(f func(*registry.View, registry.StatusReader))
 }
 
-// A Ledger stores short-lived notes for all nodes of a province. A write is durable, and visible on this node, when it returns.
-type Ledger interface {
+// A RaftState stores short-lived notes for all nodes of a province. A write is durable, and visible on this node, when it returns.
+type RaftState interface {
 	// ClaimNote is refused with state.Conflict if the note has expired or has another value.
 	ClaimNote(ctx context.Context, key state.NoteKey, value []byte) error
 	CountNotes(ctx context.Context, keys []state.NoteKey) error
@@ -52,7 +52,7 @@ type Ledger interface {
 
 // Records stores records of use durably, and returns how many it stored.
 type Records interface {
-	Asked([]wire.Use) (int, error)
+	StoreQuery([]wire.Use) (int, error)
 }
 
 // Config configures a Sender and a Home.
@@ -66,7 +66,7 @@ type Config struct {
 
 	// Only a Home uses the rest.
 	Key        [32]byte // secret, and the same on all nodes
-	Ledger     Ledger
+	RaftState  RaftState
 	Records    Records  // if nil, queries about credentials are not provided
 	Stores     []Store  // in the order of the configuration
 	Objections Answerer // may be nil
@@ -95,7 +95,7 @@ func (c *Config) noteKey(space state.NoteSpace, expires trust.Time, texts ...str
 }
 
 func (c *Config) note(key state.NoteKey) (value []byte, err error) {
-	err = c.Ledger.ReadNotes(func(r store.Reader) error {
+	err = c.RaftState.ReadNotes(func(r store.Reader) error {
 		value, err = state.Note(r, key)
 		return err
 	})

@@ -12,8 +12,8 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A logged is a credential as the status log knows it.
-type logged struct {
+// A loggedCredential is a credential as the status log knows it.
+type loggedCredential struct {
 	identifier.Name                      // its identifier, if that is known
 	verdict.RecordStatus                 // by the log, and by the dates that its store has returned
 	subjects             []trust.Subject // the first subject of each of its known names
@@ -22,7 +22,7 @@ type logged struct {
 	lacking error            // why the adapter has not
 }
 
-func (c logged) barred() bool { return query.NotInForce(c.Status) }
+func (c loggedCredential) barred() bool { return query.NotInForce(c.Status) }
 
 // concern looks up a credential in the status log and adds it to the concerns.
 func (in *inquiry) concern(ctx context.Context, id string) error {
@@ -34,7 +34,7 @@ func (in *inquiry) concern(ctx context.Context, id string) error {
 }
 
 // lookUpRecord looks up a checked record under each of its names.
-func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (logged, error) {
+func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
 	s := in.home.storeOf(l.Type, l.Authority)
 	r := verdict.Record{LocalNumber: l.LocalNumber, Fields: l.Fields, Unlinked: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers)}
 	c, err := in.lookUp(ctx, r, l.Names()...)
@@ -43,7 +43,7 @@ func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (logged
 }
 
 // lookUp returns the status of the record with these names, of which the first is its identifier if it has one.
-func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string) (c logged, err error) {
+func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string) (c loggedCredential, err error) {
 	if r.Name, err = identifier.ParseName(names[0]); err != nil {
 		return c, errIdentifier
 	}

@@ -28,7 +28,7 @@ type Store struct {
 	Adapter  adapter.Adapter
 }
 
-// A limitedStore shares a store's maxCalls among the asking provinces.
+// A limitedStore shares a store's maxCalls among the requesting provinces.
 type limitedStore struct {
 	Store
 	calls *slots.Pool
@@ -45,7 +45,7 @@ func limited(stores []Store) (all []*limitedStore) {
 // storeOf returns the one store that keeps a licence, or nil. Both names of a licence lead to the same store.
 func (h *Home) storeOf(credentialType, issuer string) *limitedStore {
 	for _, s := range h.stores {
-		if s.Settings.Keeps(credentialType, issuer) {
+		if s.Settings.Covers(credentialType, issuer) {
 			return s
 		}
 	}
@@ -172,13 +172,13 @@ func (in *inquiry) identify(ctx context.Context) error {
 	}
 	c, err := in.lookUpRecord(ctx, record)
 	if err == nil {
-		in.concerns = []logged{c}
+		in.concerns = []loggedCredential{c}
 	}
 	return err
 }
 
 // askStore answers a query about one credential from its record, or else sends it to the credential's store.
-func (in *inquiry) askStore(ctx context.Context, c logged, q query.Query) (a query.Answer, err error) {
+func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Query) (a query.Answer, err error) {
 	s, l := in.home.storeOf(c.Type, c.Issuer), c.record
 	switch q.Identifier = c.Text(); {
 	case c.lacking != nil:
@@ -230,7 +230,7 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	if err != nil {
 		return "", err
 	}
-	shown := make([]logged, len(r.Licences))
+	shown := make([]loggedCredential, len(r.Licences))
 	for i := range r.Licences {
 		if shown[i], err = in.shown(ctx, s, &r.Licences[i]); err != nil {
 			return "", err
@@ -241,13 +241,13 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 }
 
 // shown looks up a licence that a resolver returned. If another store keeps it, only that store knows all its names and its status.
-func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter.Licence) (logged, error) {
+func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter.Licence) (loggedCredential, error) {
 	switch owner := in.home.storeOf(l.Type, l.Authority); {
 	case owner == nil || owner == resolver:
 	case owner.Adapter == nil && l.Identifier != "":
 		a, err := in.askDialect(ctx, owner, query.Query{Operation: query.Status, Identifier: l.Names()[0]})
 		if r, ok := errors.AsType[*refusal](err); ok && r.outcome == query.TryLater {
-			return logged{}, err
+			return loggedCredential{}, err
 		}
 		if l.Status == query.Active || query.NotInForce(a.Status) {
 			l.Status = cmp.Or(a.Status, query.Unknown) // some stores deny that a revoked licence exists
@@ -256,12 +256,12 @@ func (in *inquiry) shown(ctx context.Context, resolver *limitedStore, l *adapter
 		name, _ := identifier.ParseName(l.Names()[0]) // checked
 		kept, err := in.recordOf(ctx, name)
 		if err != nil && !errors.Is(err, errNotFound) {
-			return logged{}, err
+			return loggedCredential{}, err
 		}
 		other := func(name string) bool { return !slices.Contains(kept.Names(), name) }
 		same := func(h query.Holder) bool { return kept.HeldBy(h) != query.Different }
 		if kept == nil || slices.ContainsFunc(l.Names(), other) || !slices.ContainsFunc(l.Holders, same) {
-			return logged{}, errStoreAnswer
+			return loggedCredential{}, errStoreAnswer
 		}
 		if l.Status != query.Active && !query.NotInForce(kept.Status) {
 			kept.Status = l.Status

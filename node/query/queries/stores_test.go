@@ -85,8 +85,8 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 	bare := s.licences[0]
 	bare.LocalNumber = "" // a resolver that is not the licence's store
 	f.cfg.Stores = append(f.cfg.Stores, Store{Settings: config.Store{Patterns: []string{"app"}}, Adapter: &library{licences: []adapter.Licence{bare}}})
-	for logged, status := range map[string]string{"": active, f.id: revoked, strings.ToLower(local): revoked} {
-		f.cfg.Registry = revokedUnder{f, logged}
+	for loggedCredential, status := range map[string]string{"": active, f.id: revoked, strings.ToLower(local): revoked} {
+		f.cfg.Registry = revokedUnder{f, loggedCredential}
 		f.restart()
 		for _, asked := range []string{f.id, local, identifier.LocalName(cardType, "", " "+strings.ToLower(localNumber))} {
 			f.want(f.about(query.Status, asked), "answered "+status)

@@ -10,7 +10,7 @@ import (
 
 const (
 	maxAge = 300 // seconds
-	// maxSeen bounds the remembered IDs of one asking province: about 40 MiB, or 2,900 queries a second.
+	// maxSeen bounds the remembered IDs of one requesting province: about 40 MiB, or 2,900 queries a second.
 	maxSeen = 1 << 20
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// greed keeps shared slots free for newcomers: a province holds at most this many for each free one. Alone, it gets seven eighths.
-const greed = 7
+// maxPerFree keeps shared slots free for newcomers: a province holds at most this many for each free one. Alone, it gets seven eighths.
+const maxPerFree = 7
 
 // Limits bound a Pool.
 type Limits struct {
@@ -101,7 +101,7 @@ func (p *Pool) withdraw(u *user, granted chan struct{}) bool {
 }
 
 func (p *Pool) mayTake(u *user) bool {
-	return u.held < p.limits.Own || u.held < p.limits.Most && u.held-p.limits.Own < greed*p.free
+	return u.held < p.limits.Own || u.held < p.limits.Most && u.held-p.limits.Own < maxPerFree*p.free
 }
 
 func (p *Pool) take(u *user) {

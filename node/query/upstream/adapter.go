@@ -65,8 +65,8 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	return nil
 }
 
-// AsStranger returns a client of the same adapter with a wrong token. It shares the connections of s.
-func (s *Store) AsStranger() *Store {
+// WithWrongToken returns a client of the same adapter with a wrong token. It shares the connections of s.
+func (s *Store) WithWrongToken() *Store {
 	stranger := &Store{cfg: s.cfg, transport: s.transport}
 	stranger.token.Store(new(rand.Text()))
 	return stranger

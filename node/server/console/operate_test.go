@@ -157,7 +157,7 @@ func TestOperateStates(t *testing.T) {
 
 func TestOperateCRLs(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
-	p.Eval(`edits["../v1/crls"] = (body) => body.partitions.push({ standing: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
+	p.Eval(`edits["../v1/crls"] = (body) => body.partitions.push({ health: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
 		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`, nil)
 	operateShows(p, "operate-crl-task", "1 份获取不到")
 	p.Press("查看各地址")
@@ -173,9 +173,9 @@ func TestOperateMirrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	operateShows(p, "operate-mirror-new", "从未报告")
-	p.Eval(`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", standing: "current", lagSeconds: 0 },
-		{ name: "zhuhai", region: "440400", standing: "behind", lagSeconds: 420 },
-		{ name: "shantou", region: "440500", standing: "silent", heard: "2026-01-01T00:00:00Z" }); 0`, nil)
+	p.Eval(`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", health: "current", lagSeconds: 0 },
+		{ name: "zhuhai", region: "440400", health: "behind", lagSeconds: 420 },
+		{ name: "shantou", region: "440500", health: "silent", lastContact: "2026-01-01T00:00:00Z" }); 0`, nil)
 	operateShows(p, "operate-mirrors", "2 个镜像节点需要检查")
 	p.WaitText(".ops", "4 个中 1 个数据及时")
 }

@@ -226,7 +226,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 		id := strings.ToLower(method) + strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
 		operation := object{"operationId": id, "summary": r.EN, "x-summary-zh": r.ZH, "tags": []string{tagOf(path)}}
 		var parameters []object
-		for _, name := range strings.Fields(r.Query) {
+		for _, name := range strings.Fields(r.URLQuery) {
 			parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
 		}
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {

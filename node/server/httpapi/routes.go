@@ -38,12 +38,12 @@ func ownRoutes(h *sessionHandler) []route.Route {
 		{
 			Pattern: "GET /v1/session/oidc", Policy: ownPages, Audit: route.AuditNone, Class: route.OtherEndpoint,
 			Handle: h.inTurn(h.beginOIDC), Off: h.oidc == nil,
-			ZH: "转到统一身份认证", EN: "Begin signing in with OpenID Connect", Query: "role",
+			ZH: "转到统一身份认证", EN: "Begin signing in with OpenID Connect", URLQuery: "role",
 		},
 		{
 			Pattern: "GET /v1/session/oidc/callback", Policy: ownPages, Audit: route.AuditSignIn, Class: route.OtherEndpoint,
 			Handle: h.inTurn(h.finishOIDC), Off: h.oidc == nil,
-			ZH: "从统一身份认证返回", EN: "Finish signing in with OpenID Connect", Query: "code state error", ForeignQuery: true,
+			ZH: "从统一身份认证返回", EN: "Finish signing in with OpenID Connect", URLQuery: "code state error", ForeignURLQuery: true,
 		},
 		{
 			Pattern: "GET /v1/openapi.json", Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint, Handle: serveOpenAPI,

@@ -88,7 +88,7 @@ func New(cfg Config) *Server {
 			s.mux.Handle(rt.Pattern, s.guard.Handler(rt))
 		}
 	}
-	s.mux.Handle("/", s.guard.Handler(route.Route{Pattern: "/", Policy: route.Anyone, Audit: route.AuditNone, ForeignQuery: true, Handle: s.noRoute}))
+	s.mux.Handle("/", s.guard.Handler(route.Route{Pattern: "/", Policy: route.Anyone, Audit: route.AuditNone, ForeignURLQuery: true, Handle: s.noRoute}))
 	if s.console = cfg.Console; s.console != nil {
 		s.mux.Handle("GET "+consolePath, s.console)
 		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), toConsole) // the mux's own redirect is not relative

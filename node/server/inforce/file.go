@@ -116,8 +116,8 @@ func readCopy(path string) (f file, _ error) {
 	return f, nil
 }
 
-// Outlasted reports whether this machine has a copy that can supply what a backup of a date lacks.
-func (s *Store) Outlasted(backup trust.Time) bool { return s.kept && s.created < backup }
+// Predates reports whether this machine has a copy that can supply what a backup of a date lacks.
+func (s *Store) Predates(backup trust.Time) bool { return s.kept && s.created < backup }
 
 // Save writes the own copy unless it is up to date. The error wraps ErrNotSaved.
 func (s *Store) Save() error {
@@ -131,7 +131,7 @@ func (s *Store) save() error {
 		return nil
 	}
 	now := s.Current()
-	raw, err := strictjson.Marshal(file{s.created, now.Document.Raw, Shown(now.Removals)})
+	raw, err := strictjson.Marshal(file{s.created, now.Document.Raw, APIRemovals(now.Removals)})
 	if err == nil {
 		err = atomicfile.Replace(Path(s.base), raw, func(string) error { return nil })
 	}

@@ -208,7 +208,7 @@ func (s *Store) reconfigure(next *Snapshot) {
 // apply completes next and puts it in force.
 func (s *Store) apply(next *Snapshot) {
 	d, a := next.Document, next.Config.API
-	next.Access = settings.Remaining(d.Access, Shown(next.Removals))
+	next.Access = settings.Remaining(d.Access, APIRemovals(next.Removals))
 	next.Stamp.Number, next.Stamp.Digest, next.Stamp.Removals = d.Number, d.Digest, digestOfRemoved(d.Access, next.Access)
 	next.Since, next.Replaced = s.now(), make(chan struct{})
 	s.Tokens.Set(access.Source{Number: d.Number, Digest: d.Digest, MachineTokensOnly: a.MachineTokensOnly}, next.Access)
@@ -232,8 +232,8 @@ func digestOfRemoved(listed, remaining []access.Principal) trust.Digest {
 	return sm3.Sum(text)
 }
 
-// Shown returns removals as the API has them.
-func Shown(removals []state.Removal) []api.Removal {
+// APIRemovals returns removals as the API has them.
+func APIRemovals(removals []state.Removal) []api.Removal {
 	all := make([]api.Removal, len(removals))
 	for i, r := range removals {
 		all[i] = api.Removal{Entry: r.Entry, Name: r.Name, By: r.By, At: r.At}

@@ -56,53 +56,53 @@ func New(r Registry, budget int64, log *slog.Logger) *Manager {
 }
 
 func newManager(r Registry, budget int64, log *slog.Logger, open func(int64) (*sm2sig.Tables, error)) *Manager {
-	k := &Manager{registry: r, log: log, open: open, changed: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
-	k.SetBudget(budget)
-	return k
+	m := &Manager{registry: r, log: log, open: open, changed: make(chan struct{}, 1), loaded: make(chan struct{}, 1)}
+	m.SetBudget(budget)
+	return m
 }
 
 // SetBudget changes the memory limit. Excess tables are dropped immediately, and Run builds additional ones. It is safe during
 // verification and changes no verdict.
-func (k *Manager) SetBudget(budget int64) {
+func (m *Manager) SetBudget(budget int64) {
 	if budget < sm2sig.TableSize {
 		budget = 0
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.budget = budget
-	if k.tables != nil {
-		k.tables.SetBudget(budget)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.budget = budget
+	if m.tables != nil {
+		m.tables.SetBudget(budget)
 	}
 	select {
-	case k.changed <- struct{}{}:
+	case m.changed <- struct{}{}:
 	default: // already notified
 	}
 }
 
-func (k *Manager) currentTables() *sm2sig.Tables {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.tables
+func (m *Manager) currentTables() *sm2sig.Tables {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.tables
 }
 
 // openTables runs the self-test when the tables are first enabled. It returns nil if they never were, or if the test failed.
-func (k *Manager) openTables() *sm2sig.Tables {
-	k.mu.Lock()
-	tables, budget := k.tables, k.budget
-	k.mu.Unlock()
-	if k.tested || budget == 0 {
+func (m *Manager) openTables() *sm2sig.Tables {
+	m.mu.Lock()
+	tables, budget := m.tables, m.budget
+	m.mu.Unlock()
+	if m.tested || budget == 0 {
 		return tables
 	}
-	k.tested = true
-	tables, err := k.open(budget)
+	m.tested = true
+	tables, err := m.open(budget)
 	if err != nil {
-		k.log.Error("known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor", "error", err)
+		m.log.Error("known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor", "error", err)
 		return nil
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	tables.SetBudget(k.budget) // it may have changed during the test
-	k.tables = tables
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	tables.SetBudget(m.budget) // it may have changed during the test
+	m.tables = tables
 	return tables
 }
 
@@ -111,18 +111,18 @@ const loadPause = 200 * time.Millisecond
 
 // Run follows the registry until ctx ends, and returns nil. It runs a self-test of about 50 ms before it builds the first table, so the
 // test does not delay the node's start. If the test fails, Run logs an error and builds no tables.
-func (k *Manager) Run(ctx context.Context) error {
+func (m *Manager) Run(ctx context.Context) error {
 	var pause <-chan time.Time // while it runs, loaded keys wait
 	for {
-		changed, tables := k.registry.Changed(), k.openTables()
+		changed, tables := m.registry.Changed(), m.openTables()
 		var wake <-chan struct{} // nil without tables
 		if tables != nil {
-			k.follow(k.registry.View())
+			m.follow(m.registry.View())
 			for ctx.Err() == nil && tables.BuildNext() {
 			}
 			wake = tables.Wake()
 		}
-		loaded := k.loaded
+		loaded := m.loaded
 		if pause != nil {
 			loaded = nil
 		}
@@ -130,44 +130,44 @@ func (k *Manager) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-loaded:
-			k.lists, pause = nil, time.After(loadPause)
+			m.lists, pause = nil, time.After(loadPause)
 		case <-pause:
 			pause = nil
 		case <-changed:
 		case <-wake:
-		case <-k.changed:
+		case <-m.changed:
 		}
 	}
 }
 
 // follow registers the keys that v's lists have in memory, unless k.lists has those lists.
-func (k *Manager) follow(v *registry.View) {
+func (m *Manager) follow(v *registry.View) {
 	lists := make(map[trust.Province]*list.Indexed, len(v.Provinces))
 	for code, p := range v.Provinces {
 		if p != nil && p.List != nil {
 			lists[code] = p.List
 		}
 	}
-	if k.lists != nil && maps.Equal(lists, k.lists) {
+	if m.lists != nil && maps.Equal(lists, m.lists) {
 		return
 	}
-	k.lists = lists
+	m.lists = lists
 	var keys []*sm2sig.PublicKey
 	for _, code := range v.Codes() {
 		if p := v.Provinces[code]; p != nil && p.Entry != nil {
 			keys = append(keys, national.PublicKeys(p.Entry.HeadKeys)...)
 		}
 		if l := lists[code]; l != nil {
-			l.Watch(k.loaded)
+			l.Watch(m.loaded)
 			keys = append(keys, l.Keys()...)
 		}
 	}
-	k.currentTables().Admit(keys)
+	m.currentTables().Admit(keys)
 }
 
 // Stats returns the statistics of the tables, or zero if they are disabled.
-func (k *Manager) Stats() sm2sig.TablesStats {
-	tables := k.currentTables()
+func (m *Manager) Stats() sm2sig.TablesStats {
+	tables := m.currentTables()
 	if tables == nil {
 		return sm2sig.TablesStats{}
 	}
@@ -175,9 +175,9 @@ func (k *Manager) Stats() sm2sig.TablesStats {
 }
 
 // Register registers the Manager's metrics; docs/reference/metrics.md lists them.
-func (k *Manager) Register(r prometheus.Registerer) error {
+func (m *Manager) Register(r prometheus.Registerer) error {
 	gauge := func(name, help string, value func(sm2sig.TablesStats) float64) error {
-		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(k.Stats()) }))
+		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(m.Stats()) }))
 	}
 	return errors.Join(
 		gauge("hutong_known_keys", "Keys of anchors, heads and status signers that are in memory, and so eligible for a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Known) }),
@@ -186,6 +186,6 @@ func (k *Manager) Register(r prometheus.Registerer) error {
 		gauge("hutong_known_key_table_budget_bytes", "Memory limit of the tables in bytes.", func(s sm2sig.TablesStats) float64 { return float64(s.Budget) }),
 		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hutong_known_key_misses_total", Help: "Verifications under known keys without a table.",
-		}, func() float64 { return float64(k.Stats().Missed) })),
+		}, func() float64 { return float64(m.Stats().Missed) })),
 	)
 }

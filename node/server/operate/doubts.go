@@ -16,9 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// Between two counts a doubtWatch rests for doubtRest, and for doubtShare times the duration of the last count.
+// Between two counts a doubtWatch pauses for doubtPause, and for doubtShare times the duration of the last count.
 const (
-	doubtRest  = 2 * time.Second
+	doubtPause = 2 * time.Second
 	doubtShare = 20
 )
 
@@ -58,7 +58,7 @@ func (w *doubtWatch) run(ctx context.Context) error {
 		if err := w.count(ctx); err != nil && ctx.Err() == nil {
 			w.log.Warn("counting the statuses in doubt", "error", err)
 		}
-		if delay.Sleep(ctx, doubtRest+doubtShare*time.Since(start)) != nil {
+		if delay.Sleep(ctx, doubtPause+doubtShare*time.Since(start)) != nil {
 			return nil
 		}
 	}

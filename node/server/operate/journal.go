@@ -23,8 +23,8 @@ type BackupState struct {
 	Sending int64      `json:"sendingBytes,omitzero"` // progress of a running backup
 }
 
-// A journal writes backups and remembers the last complete one in a file.
-type journal struct {
+// A backupWriter writes backups and remembers the last complete one in a file.
+type backupWriter struct {
 	path  string
 	write func(io.Writer) (backup.Label, error)
 	now   func() trust.Time
@@ -35,8 +35,8 @@ type journal struct {
 }
 
 // openJournal reads the journal at path. A missing or damaged file counts as no backup.
-func openJournal(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *journal {
-	j := &journal{path: path, write: write, now: now, log: log}
+func openJournal(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *backupWriter {
+	j := &backupWriter{path: path, write: write, now: now, log: log}
 	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &j.state) != nil {
 		j.state = BackupState{}
 	}
@@ -44,14 +44,14 @@ func openJournal(path string, write func(io.Writer) (backup.Label, error), now f
 }
 
 // State returns the current state.
-func (j *journal) State() BackupState {
+func (j *backupWriter) State() BackupState {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.state
 }
 
 // WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
-func (j *journal) WriteBackup(w io.Writer) (backup.Label, error) {
+func (j *backupWriter) WriteBackup(w io.Writer) (backup.Label, error) {
 	label, err := j.write(progress{w, j})
 	j.mu.Lock()
 	if err == nil {
@@ -71,7 +71,7 @@ func (j *journal) WriteBackup(w io.Writer) (backup.Label, error) {
 
 type progress struct {
 	w io.Writer
-	j *journal
+	j *backupWriter
 }
 
 func (p progress) Write(b []byte) (int, error) {

@@ -33,7 +33,7 @@ type Members interface {
 const maxMemberBody = 4 << 10
 
 func (h *Handler) listMembers(c *route.Call) error {
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	nodes, err := h.cfg.Members.Nodes(ctx)
 	if err != nil {
@@ -43,7 +43,7 @@ func (h *Handler) listMembers(c *route.Call) error {
 }
 
 func (h *Handler) versions(c *route.Call) error {
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	v, err := h.cfg.Members.Versions(ctx)
 	if err != nil {
@@ -62,7 +62,7 @@ func (h *Handler) finalize(c *route.Call) error {
 			return err
 		}
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	if err := h.cfg.Members.FinalizeUpgrade(ctx); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (h *Handler) giveUp(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	if err := h.cfg.Members.GiveUp(ctx, in.Province); err != nil {
 		return err
@@ -97,11 +97,11 @@ func (h *Handler) loss(c *route.Call) error {
 }
 
 func (h *Handler) acknowledgeLoss(c *route.Call) error {
-	var in api.LossRead
+	var in api.LossAcknowledgement
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	if err := h.cfg.Members.AcknowledgeLoss(ctx, in.Finished, c.Principal.Name); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (h *Handler) changeMember(c *route.Call) (err error) {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	name := path.Base(c.R.Pattern)
 	c.Log.Info("changing the members", "change", name, "member", in.ID, "force", in.Force)
@@ -147,7 +147,7 @@ func (h *Handler) newJoinToken(c *route.Call) error {
 	if limit := int64(consensus.MaxTokenLifetime / time.Second); in.Seconds < 1 || in.Seconds > limit {
 		return trust.Refuse(trust.Malformed, "seconds: want 1 to %d", limit)
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	token, digest := access.NewToken()
 	out := api.JoinToken{Token: token, Expires: h.Now().Add(time.Duration(in.Seconds) * time.Second)}
@@ -167,7 +167,7 @@ func (h *Handler) join(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxMemberBody, &in); err != nil {
 		return err
 	}
-	ctx, cancel := c.Proposing()
+	ctx, cancel := c.ProposalContext()
 	defer cancel()
 	if err := h.cfg.Members.Join(ctx, sm3.Sum([]byte(token)), consensus.NewMember(in)); err != nil {
 		return err

@@ -44,7 +44,7 @@ func (h *Handler) reports(c *route.Call) error {
 
 func (h *Handler) newLink(c *route.Call) error {
 	c.Log.Info("issuing a backup link")
-	ticket := h.cfg.Operations.IssueTicket(c.Standing())
+	ticket := h.cfg.Operations.IssueTicket(c.AccessCheck())
 	c.Audit.NoteTicket(ticket)
 	return c.WritePrivateJSON(BackupLink{"/v1/snapshot-links/" + url.PathEscape(ticket)})
 }

@@ -47,7 +47,7 @@ type Reporter struct {
 	cfg          ReporterConfig
 	host         *feature.Host
 	history      *history
-	journal      *journal
+	backupWriter *backupWriter
 	tickets      tickets
 	publications prometheus.Histogram
 	doubts       *doubtWatch
@@ -68,7 +68,7 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 func (r *Reporter) open(h *feature.Host) error {
 	f := promauto.With(h.Metrics)
 	r.host, r.history = h, newHistory(h.Metrics, h.Clock)
-	r.journal = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), r.writeBackup, h.Now, h.Log)
+	r.backupWriter = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), r.writeBackup, h.Now, h.Log)
 	r.doubts = newDoubtWatch(h.Source, f, h.Log)
 	r.publications = f.NewHistogram(prometheus.HistogramOpts{
 		Name: "hutong_publication_seconds", Help: "Time from applying a status change until another province confirmed it.",
@@ -77,7 +77,7 @@ func (r *Reporter) open(h *feature.Host) error {
 	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
 		func() float64 { return float64(r.diskSize()) })
 	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_backup_due_timestamp_seconds", Help: "Two days after this node's last backup."},
-		func() float64 { return float64(r.journal.State().Last.Add(backupInterval)) })
+		func() float64 { return float64(r.backupWriter.State().Last.Add(backupInterval)) })
 	return nil
 }
 
@@ -87,7 +87,9 @@ func (r *Reporter) diskSize() uint64 {
 }
 
 // WriteBackup writes a backup to w and records it if it is complete. Calls must not overlap.
-func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) { return r.journal.WriteBackup(w) }
+func (r *Reporter) WriteBackup(w io.Writer) (backup.Label, error) {
+	return r.backupWriter.WriteBackup(w)
+}
 
 func (r *Reporter) writeBackup(w io.Writer) (backup.Label, error) {
 	if r.cfg.Records == nil {
@@ -126,7 +128,7 @@ func (r *Reporter) serveReport(context.Context, bool) ([]byte, error) {
 
 func (r *Reporter) report() Report {
 	own := Report{
-		ID: r.host.Config.Node, Version: release.Version, DiskSize: r.diskSize(), Backup: r.journal.State(), Samples: r.history.Samples(),
+		ID: r.host.Config.Node, Version: release.Version, DiskSize: r.diskSize(), Backup: r.backupWriter.State(), Samples: r.history.Samples(),
 	}
 	if all := r.cfg.Deadlines(); len(all) > 0 {
 		own.Deadlines = deadlineStates(all, r.host.Now())

@@ -64,7 +64,7 @@ func New(s *route.Shared, cfg Config) *Handler { return &Handler{Shared: s, cfg:
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
 	noCluster, noLinks := h.cfg.Members == nil, h.cfg.Backups == nil || h.cfg.Operations == nil
-	return route.Noting(noteBody, []route.Route{
+	return route.WithNote(noteBody, []route.Route{
 		{
 			Pattern: "GET /v1/trust-lists", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.provinces,
 			ZH: "各省信任清单的状态", EN: "State of each province's trust list", Out: []api.ProvinceState{},
@@ -155,7 +155,7 @@ func (h *Handler) Routes() []route.Route {
 		{
 			Pattern: "POST /v1/cluster/loss", Policy: route.OperatorOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
 			Handle: h.acknowledgeLoss, Off: noCluster,
-			ZH: "确认已阅恢复报告", EN: "Acknowledge the report of a recovery", Token: "operator", In: api.LossRead{}, Out: registry.Loss{},
+			ZH: "确认已阅恢复报告", EN: "Acknowledge the report of a recovery", Token: "operator", In: api.LossAcknowledgement{}, Out: registry.Loss{},
 		},
 		{
 			Pattern: "GET /v1/cluster/upgrade", Policy: route.OperatorOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint,
@@ -182,7 +182,7 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "GET /readyz", Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint, Handle: h.readyz,
-			ZH: "是否可依赖本节点的结论", EN: "Whether this node's verdicts can be relied on", Query: "verbose", Answer: "text/plain",
+			ZH: "是否可依赖本节点的结论", EN: "Whether this node's verdicts can be relied on", URLQuery: "verbose", Answer: "text/plain",
 		},
 		{
 			Pattern: "GET /metrics", Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint,

@@ -92,8 +92,8 @@ func (c *Call) MediaType() string {
 	return kind
 }
 
-// Proposing returns a context that limits the wait for the cluster to commit a write.
-func (c *Call) Proposing() (context.Context, context.CancelFunc) {
+// ProposalContext returns a context that limits the wait for the cluster to commit a write.
+func (c *Call) ProposalContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.R.Context(), ProposeTimeout)
 }
 

@@ -95,7 +95,7 @@ func run(c *Call, rt *Route) error {
 	if err := rt.Policy(c); err != nil {
 		return err
 	}
-	if err := rt.checkQuery(c.R.URL.RawQuery); err != nil {
+	if err := rt.checkURLQuery(c.R.URL.RawQuery); err != nil {
 		return err
 	}
 	if err := c.Audit.begin(); err != nil {

@@ -42,9 +42,9 @@ func RequireToken(allowed func(access.Principal) bool, forbidden error) Policy {
 	}
 }
 
-// Standing returns a check for whatever outlasts the call's policy: a stream, a wait or a link. The check fails once c.Principal has lost
+// AccessCheck returns a check for whatever outlasts the call's policy: a stream, a wait or a link. The check fails once c.Principal has lost
 // its entry or its role. It is cheap and safe for concurrent use, and always passes for an anonymous call.
-func (c *Call) Standing() func() error {
+func (c *Call) AccessCheck() func() error {
 	was := c.Principal
 	if was.Name == "" {
 		return func() error { return nil }

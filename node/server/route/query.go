@@ -8,18 +8,18 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// checkQuery refuses a query that has anything but the route's parameters, each once. A handler reads only the names that it knows, so
+// checkURLQuery refuses a query that has anything but the route's parameters, each once. A handler reads only the names that it knows, so
 // the client of a misspelt parameter would believe that its demand was met. The error repeats nothing of the query, which may have a
 // misplaced credential.
-func (rt *Route) checkQuery(rawQuery string) error {
-	if rawQuery == "" || rt.ForeignQuery || rt.Match != nil {
+func (rt *Route) checkURLQuery(rawQuery string) error {
+	if rawQuery == "" || rt.ForeignURLQuery || rt.Match != nil {
 		return nil
 	}
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
 		return trust.Refuse(trust.Malformed, "the query cannot be read")
 	}
-	known := strings.Fields(rt.Query)
+	known := strings.Fields(rt.URLQuery)
 	for name, values := range query {
 		if !slices.Contains(known, name) {
 			return trust.Refuse(trust.Malformed, "unknown parameter; want one of %v", known)

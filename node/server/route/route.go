@@ -15,10 +15,10 @@ type Route struct {
 	Handle  func(*Call) error // writes the response, or returns an error that becomes a problem response
 	Off     bool              // the node lacks what the route needs; the response is then 404
 
-	// Query has the parameters, separated by spaces. A request with any other is refused, unless the route has Match or ForeignQuery.
-	Query string
-	// ForeignQuery is for a query that another protocol defines.
-	ForeignQuery bool
+	// URLQuery has the parameters, separated by spaces. A request with any other is refused, unless the route has Match or ForeignQuery.
+	URLQuery string
+	// ForeignURLQuery is for a query that another protocol defines.
+	ForeignURLQuery bool
 
 	// Note tells the audit log what a JSON body concerns. ReadJSON and WriteJSON call it if there is a log. It may be nil.
 	Note func(c *Call, body any)
@@ -71,8 +71,8 @@ func (rt *Route) Check() error {
 	return nil
 }
 
-// Noting sets Note in all routes and returns them.
-func Noting(note func(c *Call, body any), routes []Route) []Route {
+// WithNote sets Note in all routes and returns them.
+func WithNote(note func(c *Call, body any), routes []Route) []Route {
 	for i := range routes {
 		routes[i].Note = note
 	}

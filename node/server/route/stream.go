@@ -18,7 +18,7 @@ type DownloadWriter struct {
 }
 
 // Download returns the writer for a large response.
-func (c *Call) Download() *DownloadWriter { return &DownloadWriter{w: c.W, standing: c.Standing()} }
+func (c *Call) Download() *DownloadWriter { return &DownloadWriter{w: c.W, standing: c.AccessCheck()} }
 
 // Write implements io.Writer.
 func (d *DownloadWriter) Write(b []byte) (int, error) {

@@ -61,8 +61,8 @@ func Judged(f *Front, text string) (v verdict.Verdict) {
 	return v
 }
 
-// Query returns the JSON body of a request to verify.
-func Query(t testing.TB, in verdict.Request) string {
+// VerifyBody returns the JSON body of a request to verify.
+func VerifyBody(t testing.TB, in verdict.Request) string {
 	t.Helper()
 	return string(Must[[]byte](t)(strictjson.Marshal(in)))
 }

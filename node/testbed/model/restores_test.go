@@ -89,7 +89,7 @@ func (w *world) checkLoss(p *province) {
 		return
 	}
 	s, _ := w.stateOf(n)
-	if s.Loss != nil && w.write(n, request{route: "POST /v1/cluster/loss", token: p.operatorToken, body: api.LossRead{Finished: s.Loss.Until}}, nil).ok() {
+	if s.Loss != nil && w.write(n, request{route: "POST /v1/cluster/loss", token: p.operatorToken, body: api.LossAcknowledgement{Finished: s.Loss.Until}}, nil).ok() {
 		w.awaitReport(p, "none", func(got *api.LossPeriod) bool { return got == nil })
 		p.loss = nil
 	}

@@ -82,7 +82,7 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	}
 	if program != "" {
 		if !slices.Contains(search.For(name).InMemory(v.counter.Process()), name) {
-			t.Error("the search misses the name in the asking node's memory")
+			t.Error("the search misses the name in the requesting node's memory")
 		}
 		if found := secrets.InMemory(v.relay.Process()); found != nil {
 			t.Errorf("the memory of the relay contains %q", found)

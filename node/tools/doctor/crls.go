@@ -21,9 +21,9 @@ func (r *Report) crls(all api.CRLs) {
 				r.add(Problem, "crl", symptom.String(), advice{operator, remedy.String()})
 			}
 		}
-		overdue := p.Standing == api.CRLStale || p.Standing == api.CRLPastGrace || p.Standing == api.CRLNotLoaded
+		overdue := p.Health == api.CRLStale || p.Health == api.CRLPastGrace || p.Health == api.CRLNotLoaded
 		for _, a := range p.Addresses {
-			if a.Error == "" && (!overdue || a.Delta && !a.Complete) || p.Standing == api.CRLUnneeded {
+			if a.Error == "" && (!overdue || a.Delta && !a.Complete) || p.Health == api.CRLUnneeded {
 				continue
 			}
 			if n++; n <= maxCRLFindings {

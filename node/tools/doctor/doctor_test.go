@@ -38,9 +38,9 @@ func TestFindings(t *testing.T) {
 	}
 	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
-	crl := func(standing api.CRLStanding, fault string) func(*Report) {
+	crl := func(health api.CRLHealth, fault string) func(*Report) {
 		return func(r *Report) {
-			r.crls(api.CRLs{Partitions: []api.CRLPartition{{Standing: standing, Anchors: []string{"police"}, Addresses: []api.CRLAddress{{Error: fault}}}}})
+			r.crls(api.CRLs{Partitions: []api.CRLPartition{{Health: health, Anchors: []string{"police"}, Addresses: []api.CRLAddress{{Error: fault}}}}})
 		}
 	}
 	for name, c := range map[string]struct {

@@ -4,7 +4,7 @@ import "fmt"
 
 // records checks the metrics of the records of use.
 func (r *Report) records(m map[string]float64) {
-	r.RecordDays = int64(m["hutong_use_records_room_days"])
+	r.RecordDays = int64(m["hutong_use_records_capacity_days"])
 	if keep := int64(m["hutong_use_records_keep_days"]); r.RecordDays > 0 && r.RecordDays < keep {
 		r.add(Warning, "records-room", fmt.Sprintf("records of use are to be kept for %d days, but only %d fit", keep, r.RecordDays),
 			advice{operator, "Raise records.maxMiB, enlarge the disk or set records.postgres (docs/operate/records.md)."})

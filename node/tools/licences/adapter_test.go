@@ -66,7 +66,7 @@ func TestAdapterAndItsCheck(t *testing.T) {
 		"good-code used-code":    func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Unknown} },
 	} {
 		code := must(newCode(admin, id(1), id(2)))
-		p := adapter.Probe{Adapter: node, Stranger: node.AsStranger(), Use: use, Sample: must(identifier.ParseName(id(1))), Pattern: "app", Code: []byte(code.Code)}
+		p := adapter.Probe{Adapter: node, Stranger: node.WithWrongToken(), Use: use, Sample: must(identifier.ParseName(id(1))), Pattern: "app", Code: []byte(code.Code)}
 		change(&p)
 		var broken []string
 		for _, f := range p.Run(t.Context()) {

@@ -84,12 +84,12 @@ type listing struct {
 // Open loads previously fetched keys. Run fetches unreadable ones again. Until then their files stay, because a mistyped passphrase must
 // not cost a mirror without a link its keys.
 func Open(cfg Config) (*Cache, error) {
-	k := &Cache{
+	c := &Cache{
 		cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{},
 		busy: map[trust.Province]bool{}, tried: map[listing]time.Time{},
 	}
 	for _, key := range cfg.Own {
-		k.held[key.Digest()], k.own[key.Digest()] = key, true
+		c.held[key.Digest()], c.own[key.Digest()] = key, true
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
@@ -103,42 +103,42 @@ func Open(cfg Config) (*Cache, error) {
 	for _, e := range entries {
 		name, isKey := strings.CutSuffix(e.Name(), extension)
 		if digest, err := trust.ParseDigest(name); isKey && err == nil {
-			group.Go(func() error { return k.load(digest) })
+			group.Go(func() error { return c.load(digest) })
 		}
 	}
 	if err := group.Wait(); err != nil {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
 	}
-	return k, nil
+	return c, nil
 }
 
 // load reads a stored key, or notes that its file is unreadable.
-func (k *Cache) load(digest trust.Digest) error {
-	key, err := loadKey(k.path(digest), digest, k.cfg.Protector)
+func (c *Cache) load(digest trust.Digest) error {
+	key, err := loadKey(c.path(digest), digest, c.cfg.Protector)
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return err
 	} else if err != nil {
-		k.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", filepath.Base(k.path(digest)), "error", err)
+		c.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", filepath.Base(c.path(digest)), "error", err)
 		key = nil
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.held[digest] = cmp.Or(key, k.held[digest])
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.held[digest] = cmp.Or(key, c.held[digest])
 	return nil
 }
 
 // SubjectKey returns the key with the given SM3, or nil.
-func (k *Cache) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	return k.held[digest]
+func (c *Cache) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.held[digest]
 }
 
 // Missing returns the number of listed keys that this node lacks.
-func (k *Cache) Missing() int {
+func (c *Cache) Missing() int {
 	missing := 0
-	for digest := range wanted(k.cfg.Registry.View()) {
-		if k.SubjectKey(digest) == nil {
+	for digest := range wanted(c.cfg.Registry.View()) {
+		if c.SubjectKey(digest) == nil {
 			missing++
 		}
 	}
@@ -147,17 +147,17 @@ func (k *Cache) Missing() int {
 
 // Run fetches missing keys and drops unlisted ones until ctx ends. Provinces are fetched independently, so a slow one delays only its
 // own keys.
-func (k *Cache) Run(ctx context.Context, from Source) error {
+func (c *Cache) Run(ctx context.Context, from Source) error {
 	pace := time.NewTicker(backoff / 2)
 	defer pace.Stop()
 	var fetchers sync.WaitGroup
 	defer fetchers.Wait()
 	for {
-		changed := k.cfg.Registry.Changed() // before the view is read, so that no change is missed
-		view := k.cfg.Registry.View()
-		k.forget(view)
-		for code, digests := range k.claimDue(view) {
-			fetchers.Go(func() { k.fetchAll(ctx, from, code, digests) })
+		changed := c.cfg.Registry.Changed() // before the view is read, so that no change is missed
+		view := c.cfg.Registry.View()
+		c.forget(view)
+		for code, digests := range c.claimDue(view) {
+			fetchers.Go(func() { c.fetchAll(ctx, from, code, digests) })
 		}
 		select {
 		case <-ctx.Done():
@@ -188,62 +188,62 @@ func wanted(view *registry.View) map[trust.Digest][]trust.Province {
 }
 
 // claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It skips provinces that are already busy.
-func (k *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
+func (c *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
 	named, due := wanted(view), map[trust.Province][]trust.Digest{}
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for digest, codes := range named {
 		for _, code := range codes {
-			if at := (listing{code, digest}); k.held[digest] == nil && !k.busy[code] && time.Since(k.tried[at]) >= backoff {
-				due[code], k.tried[at] = append(due[code], digest), time.Now()
+			if at := (listing{code, digest}); c.held[digest] == nil && !c.busy[code] && time.Since(c.tried[at]) >= backoff {
+				due[code], c.tried[at] = append(due[code], digest), time.Now()
 			}
 		}
 	}
 	for code := range due {
-		k.busy[code] = true
+		c.busy[code] = true
 	}
 	return due
 }
 
 // fetchAll fetches keys of one province and then clears its busy mark.
-func (k *Cache) fetchAll(ctx context.Context, from Source, code trust.Province, digests []trust.Digest) {
+func (c *Cache) fetchAll(ctx context.Context, from Source, code trust.Province, digests []trust.Digest) {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrent)
 	for _, digest := range digests {
 		group.Go(func() error {
 			key, err := from.SubjectKey(ctx, code, digest)
 			if err == nil {
-				err = k.keep(digest, key)
+				err = c.keep(digest, key)
 			}
 			if err != nil && ctx.Err() == nil {
-				k.cfg.Logger.Debug("a subject key cannot be fetched yet", "province", code, "digest", digest.Short(), "error", err)
+				c.cfg.Logger.Debug("a subject key cannot be fetched yet", "province", code, "digest", digest.Short(), "error", err)
 			}
 			return nil
 		})
 	}
 	_ = group.Wait() // the tasks log their errors
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	delete(k.busy, code)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.busy, code)
 }
 
 // keep stores a fetched key. If the write fails, the key stays in memory until the node stops.
-func (k *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
+func (c *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 	if key.Digest() != digest {
 		return trust.Refuse(trust.Contradiction, "a subject key does not have the requested SM3")
 	}
-	k.files.Lock()
-	defer k.files.Unlock()
-	k.mu.Lock()
-	old, stored := k.held[digest]
-	k.held[digest] = key
-	k.mu.Unlock()
+	c.files.Lock()
+	defer c.files.Unlock()
+	c.mu.Lock()
+	old, stored := c.held[digest]
+	c.held[digest] = key
+	c.mu.Unlock()
 	if stored && old == nil {
-		if err := k.remove(digest); err != nil {
+		if err := c.remove(digest); err != nil {
 			return err
 		}
 	}
-	err := keyfile.SaveSubjectKey(k.path(digest), key, k.cfg.Protector)
+	err := keyfile.SaveSubjectKey(c.path(digest), key, c.cfg.Protector)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
@@ -251,42 +251,42 @@ func (k *Cache) keep(digest trust.Digest, key *statuslog.SubjectKey) error {
 }
 
 // forget deletes fetched keys that are no longer listed. It does nothing until a national list is accepted.
-func (k *Cache) forget(view *registry.View) {
+func (c *Cache) forget(view *registry.View) {
 	if view.National == nil {
 		return
 	}
-	k.keepOnly(wanted(view))
+	c.keepOnly(wanted(view))
 }
 
 // Drop deletes all fetched keys from memory and disk. Run must not be running.
-func (k *Cache) Drop() { k.keepOnly(nil) }
+func (c *Cache) Drop() { c.keepOnly(nil) }
 
-func (k *Cache) keepOnly(named map[trust.Digest][]trust.Province) {
-	maps.DeleteFunc(k.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
-	k.files.Lock()
-	defer k.files.Unlock()
-	k.mu.Lock()
+func (c *Cache) keepOnly(named map[trust.Digest][]trust.Province) {
+	maps.DeleteFunc(c.tried, func(at listing, _ time.Time) bool { return named[at.digest] == nil })
+	c.files.Lock()
+	defer c.files.Unlock()
+	c.mu.Lock()
 	var gone []trust.Digest
-	for digest := range k.held {
-		if named[digest] == nil && !k.own[digest] {
+	for digest := range c.held {
+		if named[digest] == nil && !c.own[digest] {
 			gone = append(gone, digest)
-			delete(k.held, digest)
+			delete(c.held, digest)
 		}
 	}
-	k.mu.Unlock()
+	c.mu.Unlock()
 	for _, digest := range gone {
-		if err := k.remove(digest); err != nil {
-			k.cfg.Logger.Warn("an unlisted subject key cannot be removed", "digest", digest.Short(), "error", err)
+		if err := c.remove(digest); err != nil {
+			c.cfg.Logger.Warn("an unlisted subject key cannot be removed", "digest", digest.Short(), "error", err)
 		}
 	}
 }
 
-func (k *Cache) path(digest trust.Digest) string {
-	return filepath.Join(k.cfg.Dir, digest.String()+extension)
+func (c *Cache) path(digest trust.Digest) string {
+	return filepath.Join(c.cfg.Dir, digest.String()+extension)
 }
 
-func (k *Cache) remove(digest trust.Digest) error {
-	err := os.Remove(k.path(digest))
+func (c *Cache) remove(digest trust.Digest) error {
+	err := os.Remove(c.path(digest))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

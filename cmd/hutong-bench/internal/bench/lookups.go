@@ -75,7 +75,7 @@ func openStopped(file string) (*consensus.Registry, error) {
 		return nil, err
 	}
 	c := consensus.Config{
-		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cfg.Self().Address, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.Founded(),
+		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cfg.Self().Address, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.ClusterID(),
 		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: quiet, ElectionTimeout: quiet,
 	}
 	for _, m := range cfg.Cluster.Members {

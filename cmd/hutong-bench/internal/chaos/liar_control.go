@@ -41,7 +41,7 @@ func (l *liar) control(ctx context.Context) error {
 // controlHonesty checks that the leader accepts a harmless request, and that the proxy relays responses that it can falsify.
 func (l *liar) controlHonesty(leader *node, honest hello) error {
 	if err := l.forward(leader, honest, askCommitIndex, []any{}); err != nil {
-		return fmt.Errorf("asking node %s for its commit index: %w", leader.Name, err)
+		return fmt.Errorf("requesting node %s for its commit index: %w", leader.Name, err)
 	}
 	for path, request := range map[string][]any{"/clock": {}, "/decided": {uint64(math.MaxInt64), state.Digest{}}} {
 		body, err := l.call(l.node, honest, path, request)

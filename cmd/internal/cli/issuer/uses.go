@@ -48,7 +48,7 @@ func printUses(w words.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
 		if u.Query != "" {
-			rows.Row(u.Time, u.Province, u.Requester, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("query %s, ground %s", u.Query, u.Ground), u.Purpose)
+			rows.Row(u.Time, u.Province, u.Requester, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("query %s, legal basis %s", u.Query, u.LegalBasis), u.Purpose)
 			continue
 		}
 		var why []string

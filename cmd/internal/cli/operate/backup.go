@@ -195,7 +195,7 @@ and signs nothing until it has fetched its published data from the other provinc
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
 		held, err := inforce.Open(cfg, nil, nil)
-		out.OldAccess = err != nil || !held.Outlasted(out.Made)
+		out.OldAccess = err != nil || !held.Predates(out.Made)
 		return cli.Emit(c, out, func(w words.Printer) {
 			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n", out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
 			if out.OldAccess {

@@ -63,7 +63,7 @@ func pendingCRLs(state api.CRLs) (n int) {
 func crlsFetched(state api.CRLs) error {
 	failing := 0
 	for _, p := range state.Partitions {
-		if p.Standing.NeedsAttention() {
+		if p.Health.NeedsAttention() {
 			failing++
 		}
 	}
@@ -85,16 +85,16 @@ func printCRLs(w words.Printer, state api.CRLs) {
 		w.Printf("The leader does not respond, so the results of the fetches are unknown.\n")
 	}
 	t := cli.Table{Unwrapped: true}
-	t.Header("standing", "last success", "next update", "address")
+	t.Header("health", "last success", "next update", "address")
 	for _, p := range state.Partitions {
 		for _, a := range p.Addresses {
-			standing, next := p.Standing, p.NextUpdate
-			if standing == api.CRLFresh && a.Error != "" { // the CRL is fresh through another address
-				standing = api.CRLFailing
+			health, next := p.Health, p.NextUpdate
+			if health == api.CRLFresh && a.Error != "" { // the CRL is fresh through another address
+				health = api.CRLFailing
 			} else if a.Delta && !a.Complete {
 				next = p.DeltaNextUpdate
 			}
-			t.Row(phrase.Word(standing), timeOrDash(a.LastSuccess), timeOrDash(next), a.Address)
+			t.Row(phrase.Word(health), timeOrDash(a.LastSuccess), timeOrDash(next), a.Address)
 		}
 	}
 	t.Print(w)

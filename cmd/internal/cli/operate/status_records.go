@@ -45,8 +45,8 @@ func (q *statusQuery) records(n *client.Client) error {
 
 func printRecords(w words.Printer, s api.RecordsState) {
 	w.Printf("records of use on this node: %d of %d MiB, kept for %d days, those of queries for %d\n", s.Bytes>>20, s.MaxBytes>>20, s.KeepDays, s.KeepQueriesDays)
-	if s.RoomDays > 0 {
-		w.Printf("at the present rate there is room for %d days of records of use\n", s.RoomDays)
+	if s.CapacityDays > 0 {
+		w.Printf("at the present rate there is room for %d days of records of use\n", s.CapacityDays)
 	}
 	if s.DatabaseError != "" {
 		w.Printf("PostgreSQL fails: %s\n", phrase.Message(s.DatabaseError))

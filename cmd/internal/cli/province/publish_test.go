@@ -71,7 +71,7 @@ func TestPublishFailsWhileANodeDiffers(t *testing.T) {
 func TestPublishFailsWhileAMirrorDiffers(t *testing.T) {
 	f := newCluster(t, 1)
 	f.change(func() {
-		f.mirrors = []api.SettingsPeer{{Name: "pudong", Mirror: true, Heard: cli.Now(), Following: true}}
+		f.mirrors = []api.SettingsPeer{{Name: "pudong", Mirror: true, LastContact: cli.Now(), Following: true}}
 	})
 	f.run(0, publish, "with its next report")
 	f.change(func() { f.mirrors[0].Following = false })

@@ -111,7 +111,7 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 	if len(r.stamps) > 0 {
 		nodes.until(pollInterval, func() bool {
 			return nodes.survey() != nil || !slices.ContainsFunc(nodes.reached(), func(t *target) bool { return !r.confirmedBy(t) }) &&
-				!slices.ContainsFunc(nodes.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.Heard.IsZero() && !r.has(p.Has) })
+				!slices.ContainsFunc(nodes.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !r.has(p.Has) })
 		})
 	}
 	r.compare(nodes, p != nil)

@@ -85,7 +85,7 @@ func (s *targets) peers() (all []api.SettingsPeer) {
 			case asked && !peer.Mirror:
 			case at < 0:
 				all = append(all, peer)
-			case peer.Heard > all[at].Heard:
+			case peer.LastContact > all[at].LastContact:
 				all[at] = peer
 			}
 		}
@@ -101,7 +101,7 @@ func (s *targets) settle(d documents) {
 	s.until(pollInterval, func() bool {
 		return s.survey() != nil || !slices.ContainsFunc(s.reached(), func(t *target) bool {
 			return !d.hasList(s, t) || d.settings != nil && t.refusal == nil && !t.settings().Replicated
-		}) && !slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.Heard.IsZero() && !d.hasSettings(p.Has) })
+		}) && !slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !d.hasSettings(p.Has) })
 	})
 }
 
@@ -126,13 +126,13 @@ func (r *report) compare(s *targets, d documents) {
 		r.add(n, has)
 	}
 	for _, p := range s.peers() {
-		n := nodeReport{Node: p.Name, Mirror: p.Mirror, Settings: p.Has.Number, Taken: !p.Heard.IsZero() && d.hasSettings(p.Has)}
+		n := nodeReport{Node: p.Name, Mirror: p.Mirror, Settings: p.Has.Number, Taken: !p.LastContact.IsZero() && d.hasSettings(p.Has)}
 		switch n.text = phrase.New("has province settings %d", n.Settings); {
 		case n.Taken:
 		case !p.Mirror:
 			n.text = phrase.New("did not confirm")
 			r.lacks(cli.ExitCouldNotRun, "%s has not confirmed the settings; start it, and run `hutong province publish` again", p.Name)
-		case p.Heard.IsZero():
+		case p.LastContact.IsZero():
 			n.text = phrase.New("is a mirror that has not reported yet")
 		case p.Following:
 			n.text = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report", n.Settings)

@@ -65,7 +65,7 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 			return err
 		}
 		defer store.Close()
-		p.Adapter, p.Stranger = store, store.AsStranger()
+		p.Adapter, p.Stranger = store, store.WithWrongToken()
 		return emitFindings(c, p.Run(c.Context()))
 	})
 }

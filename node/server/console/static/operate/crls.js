@@ -7,11 +7,11 @@ import { ask } from "./data.js";
 import { crumb } from "./parts.js";
 
 const title = t("证书吊销列表", "CRLs");
-const standings = {
+const healthNames = {
   "not-loaded": t("从未取得", "never fetched"), "past-grace": t("已过宽限期", "past grace"), stale: t("已逾期", "overdue"), failing: t("获取失败", "failing"),
   partial: t("未读全", "partly read"), waiting: t("等待首次获取", "waiting"), fresh: t("及时", "fresh"), unneeded: t("证书已过期", "not needed"),
 };
-const needsAttention = (p) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(p.standing);
+const needsAttention = (p) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(p.health);
 const moment = (time) => (time ? `${date(time)} ${clock(time)}` : "—");
 
 function summary(all) {
@@ -22,9 +22,9 @@ function summary(all) {
 /** Returns one task if any CRL has a problem. The node lists the worst first. */
 export function crlTasks({ crls: { partitions } }) {
   if (!partitions.some(needsAttention)) return [];
-  const urgent = ["not-loaded", "past-grace"].includes(partitions[0].standing);
+  const urgent = ["not-loaded", "past-grace"].includes(partitions[0].health);
   const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.")
-    : partitions[0].standing === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。", "Revocations in a delta CRL may be missed. hutong status crls has the remedy.")
+    : partitions[0].health === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。", "Revocations in a delta CRL may be missed. hutong status crls has the remedy.")
     : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are undecided.");
   return [{ title: summary(partitions), text, urgent, href: "#crls" }];
 }
@@ -32,7 +32,7 @@ export function crlTasks({ crls: { partitions } }) {
 export const crlSheet = ({ crls: { partitions } }) =>
   partitions.length > 0 && sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summary(partitions)));
 
-const row = (p, a) => h("tr", h("td", standings[p.standing]), h("td", a.address, a.error && h("p.muted", a.error)),
+const row = (p, a) => h("tr", h("td", healthNames[p.health]), h("td", a.address, a.error && h("p.muted", a.error)),
   h("td", a.pending ? t("正在获取", "fetching") : moment(a.lastSuccess)), h("td", moment(p.nextUpdate)));
 
 export function crlScreen(refresh) {
@@ -49,7 +49,7 @@ export function crlScreen(refresh) {
         leader ? t(`由领导节点 ${leader} 获取。`, `The leader, ${leader}, fetches them.`) : t("领导节点没有响应，获取结果不明。", "The leader is silent, so the results are unknown.")),
       refusal,
       sheet(title, button, scrolling(title, h("table",
-        columns(t("状态", "Standing"), t("地址", "Address"), t("上次成功", "Last success"), t("下次更新", "Next update")),
+        columns(t("状态", "Health"), t("地址", "Address"), t("上次成功", "Last success"), t("下次更新", "Next update")),
         h("tbody", partitions.flatMap((p) => p.addresses.map((a) => row(p, a))))))));
   }
   return { element, update };

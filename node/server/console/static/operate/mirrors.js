@@ -9,9 +9,9 @@ const moment = (time) => `${date(time)} ${clock(time)}`;
 
 // Says what is wrong, in the order of api.AdmittedMirror.Problem.
 function problem(m) {
-  if (m.standing === "silent") return t(`自 ${moment(m.heard)} 起没有报告`, `silent since ${moment(m.heard)}`);
+  if (m.health === "silent") return t(`自 ${moment(m.lastContact)} 起没有报告`, `silent since ${moment(m.lastContact)}`);
   if (m.lacking > 0) return t(`缺少 ${m.lacking} 个省的数据`, `provinces without data: ${m.lacking}`);
-  if (m.standing === "behind") return t(`落后 ${duration(m.lagSeconds)}`, `${duration(m.lagSeconds)} behind`);
+  if (m.health === "behind") return t(`落后 ${duration(m.lagSeconds)}`, `${duration(m.lagSeconds)} behind`);
   if (m.waitingSeconds > 3600) return t(`用证记录已积压 ${duration(m.waitingSeconds)}`, `records of use have waited ${duration(m.waitingSeconds)}`);
   if (m.recordsLost > 0) return t(`丢失 ${count(m.recordsLost)} 条用证记录`, `records of use lost: ${count(m.recordsLost)}`);
   return "";
@@ -26,15 +26,15 @@ export function mirrorTasks({ node: { mirrors = [] } }) {
 }
 
 function row(m) {
-  const never = m.standing === "never-heard";
+  const never = m.health === "never-reported";
   const state = never ? t("从未报告", "never heard of") : problem(m) || t("正常", "current");
-  return h("tr", h("td", m.name), h("td", m.region), h("td", never || m.standing === "silent" ? "—" : duration(m.lagSeconds)), h("td", problem(m) ? h("b", state) : state));
+  return h("tr", h("td", m.name), h("td", m.region), h("td", never || m.health === "silent" ? "—" : duration(m.lagSeconds)), h("td", problem(m) ? h("b", state) : state));
 }
 
 /** Lists the mirrors, those with problems first. */
 export function mirrorSheet({ node: { mirrors = [] } }) {
-  const current = mirrors.filter((m) => m.standing === "current").length;
+  const current = mirrors.filter((m) => m.health === "current").length;
   return mirrors.length > 0 && sheet(title, h("span.muted", t(`${mirrors.length} 个中 ${current} 个数据及时`, `${current} of ${mirrors.length} keep up`)),
-    scrolling(title, h("table", columns(t("名称", "Name"), t("地区", "Region"), t("落后", "Lag"), t("状态", "Standing")),
+    scrolling(title, h("table", columns(t("名称", "Name"), t("地区", "Region"), t("落后", "Lag"), t("状态", "Health")),
       h("tbody", [...mirrors.filter(problem), ...mirrors.filter((m) => !problem(m))].map(row)))));
 }
