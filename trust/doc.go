@@ -1,7 +1,14 @@
-// Package trust defines the value types that all signed formats share.
+// Package trust defines the value types that all of Hutong's signed formats share: digests, key ids, province codes, times in whole
+// seconds, and refusals.
 //
-// Its subpackages define the signed documents (dsse, national, list, head, statuslog), the credential formats (credential/…) and the
-// verification rules (verdict). They take bytes and a time and return values. They do no I/O, read no clock and start no goroutines.
+// Each Chinese province runs a cluster that verifies the electronic credentials of all provinces. The packages below trust are the rules by
+// which it does so. A coordinator signs the national list of the member provinces (registry/national). Each province signs a trust list of
+// its issuing authorities (registry/list), keeps a Merkle log of their revocations (status/statuslog), and regularly signs a head over both
+// (registry/head). The packages below credential parse the credentials, and package verdict judges one against that data.
 //
-// Digest, KeyID and Subject are distinct types, so that one 32-byte value cannot be passed for another.
+// The rules take bytes and a time and return values, without network, disk or clock. A node, a mirror and a phone therefore reach the same
+// result from the same data.
+//
+// A Refusal is the error for input that breaks a rule; its code names the rule. Digest, KeyID and Subject are distinct types, so that one
+// 32-byte value cannot be passed for another.
 package trust

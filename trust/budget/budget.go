@@ -1,7 +1,9 @@
-// Package budget bounds the work that untrusted input may cause. Each input has one budget, which parsers and checks charge in advance.
+// Package budget bounds the work that untrusted input may cause. Anybody can send a node a file, and a small file can demand much
+// decompression or many signature checks. Each input therefore gets one Budget, which parsers and checks charge before they do the work.
 //
-// Work is counted, never timed, so an input costs the same on every machine. The package reads no clock, but the creator of a budget
-// can cancel it. An exhausted budget says nothing about the input: the caller must report the result as unknown.
+// Work is counted, never timed, so an input costs the same on every machine and under any load. The package reads no clock, but the creator
+// of a budget can cancel it. An exhausted budget says nothing about the input: the caller must report the result as unknown, neither valid
+// nor invalid.
 package budget
 
 import (

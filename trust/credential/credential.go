@@ -1,7 +1,11 @@
-// Package credential defines the format-independent form of a credential, on which verdicts operate.
+// Package credential defines the form that all credentials have after parsing.
 //
-// Each subpackage parses one format. The fields of a Credential come from signed bytes unless their comment says otherwise. They are
-// still untrusted: package verdict verifies the signature, checks the dates and looks up the issuer.
+// A credential arrives as a QR code, or as an OFD or PDF file with an electronic seal (电子印章). The subpackages qrcode, ofd and pdf each
+// parse one format into a Credential, and package formats chooses among them. Package verdict sees only the Credential, so the rules about
+// issuers, dates and revocation are written once for all formats.
+//
+// The fields of a Credential come from signed bytes unless their comment says otherwise. They are still untrusted, because parsing does not
+// authenticate them: package verdict verifies the signature, checks the dates and looks up the issuer.
 package credential
 
 import (

@@ -1,8 +1,11 @@
-// Package names compares the names and numbers of holders, as docs/integrate/names.md specifies.
+// Package names decides whether the name and number that somebody states are those of a licence's holder.
 //
-// Two codes of one character are the same. Two characters never are, not even a simplified and a traditional one. Results depend
-// only on the input: the tables are fixed, and do not follow the Unicode version of Go or of a library. All functions are safe for
-// concurrent use. Their arguments and results are personal data.
+// Comparing bytes would reject many genuine holders. Chinese systems store the same rare character under different code points, lose it, or
+// mask part of a number. So two code points for one character compare as equal, and a damaged value can give the result "cannot tell". Two
+// different characters are never equal, not even a simplified and a traditional one, because they may name different people.
+//
+// Results depend only on the input: the tables are fixed, and do not follow the Unicode version of Go or of a library. All functions are
+// safe for concurrent use. Their arguments and results are personal data.
 package names
 
 import (

@@ -1,7 +1,9 @@
-// Package phrase keeps a text for people apart from the data in it, until the reader's language is known.
+// Package phrase defers the translation of a message until the reader's language is known.
 //
-// A function that describes something returns a Text instead of a string. Package node/base/words translates its format and then fills in
-// the arguments, so a path or a name never passes through the catalogue. Anywhere else, such as in JSON, a Text is its English.
+// The packages below trust describe things to people, such as the changes in a list, but do not know whether the reader wants Chinese or
+// English. Such a function returns a Text, an English format with its arguments, instead of a string. Package node/base/words translates
+// the format and then fills in the arguments, so a path or a name is never translated by accident. Anywhere else, such as in JSON, a Text
+// is its English.
 package phrase
 
 import (

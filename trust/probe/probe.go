@@ -1,8 +1,9 @@
-// Package probe lets a test observe how often a signed document is parsed and verified. An observer cannot influence any result.
-// Without one, Note costs a single atomic load.
+// Package probe lets a test count how often a signed document is parsed and verified. A document passes several layers of a node, and a
+// layer that repeats a check costs time without failing any other test. An observer cannot influence any result. Without one, Note costs a
+// single atomic load.
 //
-// Its only observer is TestChecksOfOneRevocation in package node. That test counts per document, while heads of other provinces and
-// earlier sequences are checked too, so counters of coverage cannot replace it (docs/decisions/0077).
+// Its only observer is TestChecksOfOneRevocation in package node. Coverage counters cannot replace the probe, because that test counts for
+// one document while the node also checks other heads.
 package probe
 
 import "sync/atomic"

@@ -1,10 +1,11 @@
-// Package registry defines View, an immutable snapshot of a cluster's provinces, their issuers, their log sizes and the age of that
-// data.
+// Package registry defines View, an immutable snapshot of what a cluster knows about the federation: the national list and, for each
+// province, its trust list, its latest head and the size of its status log. It also has the searches in that data, and the rules for how
+// fresh the data is.
 //
-// Package consensus builds a View after each applied command. Each verdict uses a single View. Nodes that applied the same commands
-// have equal Views. Successive Views share unchanged Provinces. Everything reachable from a View is safe for concurrent reads, and a
-// verdict's searches cost a few map lookups.
+// A verdict must not mix two states, and must not wait for writers. Package consensus therefore builds a new View after each applied Raft
+// command, and each verdict uses a single one. Nodes that applied the same commands have equal Views. Successive Views share unchanged
+// Provinces. Everything reachable from a View is safe for concurrent reads.
 //
-// The package stores nothing and relies on packages national, list and head to have verified the documents. Status events are too many
-// for memory and are read through a StatusReader.
+// The package stores nothing and verifies no document: packages national, list and head have done that. Status events are too many for
+// memory and are read through a StatusReader.
 package registry

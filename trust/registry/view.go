@@ -42,7 +42,9 @@ type View struct {
 	nationalAhead bool             // enough clusters name a newer national list: see NewerList
 }
 
-// A Fork names a fully signed national list that contradicts one of the cluster's chain (docs/decisions/0062).
+// A Fork names a fully signed national list, the rival, that contradicts one of the cluster's chain. Its proof is kept for ever and may
+// arrive years late, so whether it still matters cannot depend on when it arrived. It matters while the keys that signed the rival could
+// also sign the next list (see Contests), and so ends when those keys are replaced.
 type Fork struct {
 	Sequence uint64        // of the cluster's list
 	Rival    trust.Digest  // of the other list

@@ -1,7 +1,7 @@
-// Package trusttest builds everything that a federation signs, in memory, for tests and measurements.
+// Package trusttest builds everything that a federation signs, in memory, so that tests and measurements need no nodes and no key files.
 //
 // A World is the national coordinator. It admits Provinces, which sign trust lists and heads. A Province has Authorities, which sign
-// credentials and status batches. All keys and signatures are real.
+// credentials and status batches. All keys and signatures are real, so the code under test skips no check.
 //
 // Builders panic if they cannot sign, because that means that the test built a malformed value. Methods that change a World, Province or
 // Authority must not run concurrently on the same value.

@@ -1,6 +1,11 @@
-// Package copies makes and checks annotated copies (加注件) of sealed OFD credentials. docs/formats/copy.md specifies them.
+// Package copies makes and checks annotated copies (加注件) of sealed OFD credentials.
 //
-// A store calls Make. Both nodes on a copy's way call Check. Verifiers need neither: package verdict judges copies like other documents.
+// An office that obtains a licence for one procedure should not get an original that it could use for any other. It gets a copy that states
+// its receiver, its purpose and the end of its validity, and that is sealed anew. The copy is an OFD file or a PDF. It keeps the identifier
+// of the credential, so a revocation also makes every copy invalid.
+//
+// The store that has the original calls Make. The nodes of both provinces that pass the copy on call Check. Verifiers need neither: package
+// verdict judges copies like other documents. docs/formats/copy.md specifies the format.
 package copies
 
 import (

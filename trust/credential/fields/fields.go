@@ -1,7 +1,8 @@
 // Package fields interprets the metadata of a licence (GB/T 36903-2018): which field a name stands for, and which time a date stands for.
 //
-// Sealed files, codes, stores and tables spell the same field in many ways. A reader with its own list of names misses a date or an
-// identifier that another reader finds, and their verdicts differ. All readers therefore use this package.
+// Sealed files, QR codes, licence stores and database tables spell the same field in many ways, in Chinese, in English or abbreviated. If
+// each reader had its own list of names, one would miss an expiry date or an identifier that another finds, and their verdicts on the same
+// licence would differ. All readers therefore use this package.
 package fields
 
 import "strings"

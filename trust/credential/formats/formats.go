@@ -1,8 +1,11 @@
-// Package formats detects the format of a credential, unwraps it and parses it.
+// Package formats turns whatever a user scanned or uploaded into a credential.Credential. It detects the format, removes any wrapping, and
+// calls that format's parser.
 //
-// It accepts unambiguous variants: codes in lower case or full-width characters, surrounding whitespace, and base64. It opens JSON, a
-// zip archive or an e-mail only if the caller declares that wrapper. It never joins or guesses text, and it rejects input with more than
-// one credential. If the input can display more than the signature covers, the credential's PartOf says so.
+// Scanners and mail systems alter what passes through them, so it accepts the unambiguous variants: codes in lower case or full-width
+// characters, surrounding whitespace, and base64. It opens JSON, a zip archive or an e-mail only if the caller declares that wrapper.
+//
+// The danger is that a person looks at one thing while the verdict is about another. So the package never joins or guesses text, and it
+// rejects input with more than one credential. If the input can display more than the signature covers, the credential's PartOf says so.
 package formats
 
 import (

@@ -1,11 +1,12 @@
-// Package qrcode encodes and decodes QR credentials (亮证码). A code is a format prefix followed by a CWT (RFC 8392) that is signed as a
-// COSE_Sign1 (RFC 9052), compressed with zlib (RFC 1950) and encoded in base45 (RFC 9285).
+// Package qrcode encodes and decodes QR credentials (亮证码): codes that carry their issuer's signature, so that a verifier needs no
+// connection to the issuer.
 //
-// HT1 is Hutong's format, signed with SM2-with-SM3 over deterministic CBOR. It has one encoding, in which every bit is signed or
-// checked. See docs/formats/qrcode.md.
+// A code is the prefix of Hutong's format, HT1, followed by a CWT (RFC 8392) that is signed as a COSE_Sign1 (RFC 9052), compressed with
+// zlib (RFC 1950) and encoded in base45 (RFC 9285). The signature is SM2-with-SM3 over deterministic CBOR. There is one encoding, in which
+// every bit is signed or checked. docs/formats/qrcode.md specifies it.
 //
-// Decode checks sizes before each step, decompresses at most MaxInflated bytes and never panics. The result comes from signed bytes.
-// Package verdict verifies signatures and dates.
+// Decode takes untrusted text. It checks sizes before each step, decompresses at most MaxInflated bytes and never panics. Its result comes
+// from the signed bytes, but it verifies nothing: package verdict checks the signature and the dates.
 package qrcode
 
 import (

@@ -1,7 +1,10 @@
-// Package digests has the one table of the names under which signers write a digest algorithm: its OIDs, the OIDs of signature algorithms
-// that use it, words and URIs. Signed messages, seals, time stamps, OFD references, certificates and CRLs all consult it.
+// Package digests maps the names of digest algorithms to the algorithms.
 //
-// It also knows algorithms that are never accepted, so that a verdict can name them. See docs/formats/signed-values.md.
+// Signers name the same algorithm in many ways: by its OID, by the OID of a signature algorithm that uses it, by a word or by a URI. Signed
+// messages, seals, time stamps, OFD references, certificates and CRLs all consult this one table, so that they agree on what a name means.
+//
+// The table also has algorithms that are never accepted, so that a verdict can say which one a document uses. See
+// docs/formats/signed-values.md.
 package digests
 
 import (

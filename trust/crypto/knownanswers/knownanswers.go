@@ -1,4 +1,6 @@
-// Package knownanswers reports whether this build computes SM2, SM3 and SM4 correctly on this processor.
+// Package knownanswers has known-answer tests of SM2, SM3 and SM4 that run in the shipped program. The library selects its code by
+// processor, so unit tests on a build machine do not show that an installation computes correctly. The self-test and the cryptographic
+// assessment call them.
 package knownanswers
 
 import (

@@ -1,12 +1,13 @@
-// Package sm2sig implements SM2 keys and signatures (GB/T 32918.2, with SM3 and the default user ID 1234567812345678).
+// Package sm2sig implements SM2 keys, signatures (GB/T 32918.2, with SM3 and the default user ID 1234567812345678) and encryption. It wraps
+// the SM2 library, which is easy to misuse: without options, the library's Sign treats the message as a digest and truncates it to 32
+// bytes, so one signature would match many messages. Other packages must therefore not sign or verify with the library directly, except
+// that trust/crypto/certs uses it for certificates.
 //
-// Each key has one encoding, each verification function accepts one signature form, and private keys are never printed. Packages dsse
-// and statuslog and the credential formats decide which key may sign what.
+// Each key has one encoding, each verification function accepts one signature form, and private keys are never printed. Packages dsse and
+// statuslog and the credential formats decide which key may sign what.
 //
-// Tables speeds up verification under known keys about fourfold. It falls back to the library in exceptional cases.
-//
-// Other packages must not sign or verify with the SM2 library directly (trust/crypto/certs uses it for certificates). Without options, the
-// library's Sign treats the message as a digest and truncates it to 32 bytes, so one signature would match many messages.
+// Most signatures are made by few keys. Tables precomputes multiples of such keys, which makes verification about four times as fast (see
+// package fixedbase). It falls back to the library in exceptional cases.
 package sm2sig
 
 import (

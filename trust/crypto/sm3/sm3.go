@@ -1,6 +1,7 @@
-// Package sm3 provides SM3 (GB/T 32905-2016, GM/T 0004) and HMAC-SM3 (GM/T 0042).
+// Package sm3 provides SM3 (GB/T 32905-2016, GM/T 0004), the 256-bit hash of all Hutong's formats, and HMAC-SM3 (GM/T 0042).
 //
-// It wraps the library and returns Hutong's own digest type. Callers add their own domain separation prefixes.
+// It wraps the library, so that callers get a trust.Digest and need not import the library themselves. It adds no domain separation: a
+// caller that hashes several kinds of data must add its own prefixes.
 package sm3
 
 import (

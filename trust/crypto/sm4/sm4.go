@@ -1,4 +1,7 @@
-// Package sm4 provides authenticated encryption with SM4 (GB/T 32907) in GCM mode, as in RFC 8998.
+// Package sm4 provides authenticated encryption of short messages with the block cipher SM4 (GB/T 32907) in GCM mode, as in RFC 8998.
+//
+// A Cipher chooses a random nonce for each message and prepends it, so callers cannot reuse one by mistake. In return, one key may encrypt
+// at most 2^32 messages. Package atrest encrypts files.
 package sm4
 
 import (

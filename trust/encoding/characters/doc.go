@@ -1,5 +1,7 @@
-// Package characters defines the allowed characters of display text and the allowed forms of addresses (docs/formats/characters.md).
+// Package characters defines which characters may occur in the display text of signed documents, and which forms a network address may
+// have.
 //
-// All nodes must decide alike, so results depend only on the input. The package avoids Go's Unicode tables and address parsers, which
-// change between versions and settings. It does not check that a name is true or an address is reachable.
+// If one node accepted a list that another rejects, their registries would differ. Go's Unicode tables and address parsers change between
+// versions and settings, so the package uses neither, and its results depend only on the input. It does not check that a name is true or an
+// address is reachable. docs/formats/characters.md has the rules.
 package characters

@@ -1,7 +1,8 @@
-// Package charset decodes text that Chinese systems write in GB 18030, GBK, GB 2312 or UTF-16 instead of UTF-8.
+// Package charset decodes text that Chinese systems write in GB 18030, GBK, GB 2312 or UTF-16 instead of UTF-8. Guess determines the
+// encoding of a file that declares none.
 //
-// A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes fail; nothing is replaced.
-// docs/integrate/names.md says where an encoding is declared, and how a file without a declaration is read.
+// A successful result is valid UTF-8 with exactly the characters of the input. Invalid bytes fail and nothing is replaced, because a
+// replacement character in a name or an identifier would silently make it another one.
 package charset
 
 import (

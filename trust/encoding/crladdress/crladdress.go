@@ -1,7 +1,8 @@
-// Package crladdress reads the addresses at which CAs publish their CRLs: LDAP URLs (RFC 4516) and HTTP URLs.
+// Package crladdress parses the addresses at which CAs publish their CRLs, as certificates name them in their CRL distribution points: LDAP
+// URLs (RFC 4516) and HTTP URLs.
 //
-// Real certificates bend both syntaxes, so it accepts any letter case, unescaped blanks and Chinese, and HTTP URLs in LDAP's syntax
-// (docs/formats/crl.md). It does no I/O.
+// Real certificates violate both syntaxes, and rejecting their addresses would leave their revocations unknown. So it accepts any letter
+// case, unescaped blanks and Chinese, and HTTP URLs in LDAP's syntax (docs/formats/crl.md). It fetches nothing.
 package crladdress
 
 import (

@@ -1,7 +1,7 @@
-// Package der writes ASN.1 values in DER (ITU-T X.690). Each function returns one complete element, so nested calls read like the
-// ASN.1 definition. A nil part is omitted.
+// Package der writes ASN.1 values in DER (ITU-T X.690), for the code that builds seals and other signed structures. Each function returns
+// one complete element, so nested calls read like the ASN.1 definition. A nil part is omitted, which expresses OPTIONAL.
 //
-// The package does not parse, and it does not validate content: tests also use it to build malformed structures.
+// The package does not parse. It does not validate content either, because tests also use it to build malformed structures.
 package der
 
 import (

@@ -1,8 +1,11 @@
-// Package dsse implements the signed envelope of national lists, trust lists and heads: DSSE v1.0.2 in strict JSON, with SM2
-// signatures. docs/formats/envelope.md specifies it.
+// Package dsse implements the signed envelope of national lists, trust lists, heads and other JSON documents: DSSE v1.0.2 (Dead Simple
+// Signing Envelope) in strict JSON, with SM2 signatures.
 //
-// A payload is accepted only if a threshold of distinct listed keys signed exactly these bytes with exactly this payload type. The
-// caller supplies the keys and the parser of the payload.
+// The envelope carries the payload as bytes, so a verifier needs no canonical JSON. Each signature also covers the payload type, so a
+// signature on one kind of document cannot be reused for another. A payload is accepted only if a threshold of distinct listed keys signed
+// exactly these bytes with exactly this type.
+//
+// The caller supplies the keys and the parser of the payload. docs/formats/envelope.md specifies the format.
 package dsse
 
 import (

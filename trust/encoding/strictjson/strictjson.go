@@ -1,11 +1,12 @@
-// Package strictjson reads and writes all JSON that is signed, configures trust or is untrusted (docs/formats/envelope.md).
+// Package strictjson reads and writes all JSON that is signed, configures trust or is untrusted. A lenient parser lets two readers find
+// different values in one signed text, for example through a duplicate member.
 //
-// A text must match its Go type exactly. The reader rejects unknown, missing and duplicate fields, different letter case, null, invalid
-// UTF-8, trailing data and more than 32 levels. Numbers must be integers in [0, 2^53−1] in plain digits. An error has the path of the
-// first problem, such as provinces[3].code. The caller limits the size and checks ranges and references.
+// A text must therefore match its Go type exactly. The reader rejects unknown, missing and duplicate members, different letter case, null,
+// invalid UTF-8, trailing data and more than 32 levels. Numbers must be integers in [0, 2^53−1] in plain digits. An error has the path of
+// the first problem, such as provinces[3].code. The caller limits the size and checks ranges and references.
 //
-// The package has its own parser because all builds must parse alike for replicas to agree. encoding/json, and libraries that delegate
-// to it, change with the toolchain.
+// The package has its own parser because all builds must parse alike for replicas to agree. encoding/json, and libraries that delegate to
+// it, change with the toolchain. docs/formats/envelope.md specifies the rules.
 package strictjson
 
 import (

@@ -1,8 +1,11 @@
-// Package delta implements the files that carry signed data to mirrors (docs/formats/files.md): a pointer, bases and deltas, and the
-// parts that they name.
+// Package delta implements the files from which a mirror, a read-only verifier outside the clusters, follows the signed data. As plain
+// files they can be served by any web server or carried across an air gap.
 //
-// The files have no signature of their own. This package tells whether a file is intact. The reader must still verify every document
-// in it as if it came from a peer.
+// A base describes all data at one time, and a delta the changes since the one before. Both name their parts, such as lists and runs of log
+// leaves, which are immutable files. A pointer, the only file that changes, names the newest base.
+//
+// The files have no signature of their own. This package only tells whether a file is intact. The reader must still verify every document
+// in it as if it came from an untrusted peer. docs/formats/files.md specifies the format.
 package delta
 
 import (

@@ -1,10 +1,13 @@
 // Package pack implements offline packs: the data that a phone needs to judge credentials without a network.
-// docs/formats/offline-pack.md specifies them.
 //
-// A pack is a small signed manifest and the parts that it pins by digest: the signed lists of some provinces, and compact sets in place
-// of their status logs. A reader fetches only the parts that it lacks, and reads a part when a credential first needs it. The lists
-// carry their own signatures. For the sets, the reader trusts the cluster that signed the manifest, as it trusts that cluster's verdicts
-// when it is online. A pack has no subject keys and no personal data.
+// Status logs are too large for a phone, so a pack replaces them with Golomb-coded sets of the credentials, certificates and seals whose
+// status needs attention. A set can have false positives, so a hit means that the user must ask online. A pack is a small signed manifest
+// and the parts that it pins by digest: those sets, and the signed lists of some provinces. A reader fetches only the parts that it lacks,
+// and reads a part when a credential first needs it.
+//
+// The lists carry their own signatures. The sets cannot be checked against a head, so the reader trusts the cluster that signed the
+// manifest, as it trusts that cluster's verdicts when it is online. A pack has no personal data, and none of the secret subject keys by
+// which a licence's identifier is looked up in a log. docs/formats/offline-pack.md specifies the format.
 package pack
 
 import (

@@ -1,7 +1,11 @@
-// Package draft merges the signatures of national lists that are not in force yet, and says when a signer may give up one such list for
-// another. docs/formats/national-drafts.md specifies the rules.
+// Package draft has the rules for collecting signatures on a national list that is not in force yet.
 //
-// Nodes and signers use the same functions, and neither trusts its input. The package stores nothing and does not verify key proofs.
+// A national list needs a threshold of signers, who sign at different times and places. Two drafts with the same number are rivals: if both
+// reached the threshold, the chain of lists would fork. The package merges the signatures of a draft, orders rivals, and says when a signer
+// may abandon one because it can no longer be completed.
+//
+// Nodes and signers use the same functions, and neither trusts its input. The package stores nothing and does not verify the keys' proofs
+// of possession. docs/formats/national-drafts.md specifies the rules.
 package draft
 
 import (

@@ -1,8 +1,12 @@
-// Package evidence implements proofs of equivocation: pairs of signed documents that contradict each other (docs/formats/evidence.md).
-// Checking a proof needs only a national list with the signer's keys, not a node or a network.
+// Package evidence implements proofs of equivocation. A province equivocates if it signs two heads that cannot both be true, for example to
+// hide a revocation from one peer: what Certificate Transparency calls a split view. The coordinator equivocates if it signs two different
+// national lists with one number.
+//
+// A proof is the pair of signed documents, with Merkle inclusion proofs if two logs differ in a leaf. Checking it needs only a national
+// list with the signer's keys, so nobody has to trust the node that found it.
 //
 // If Check accepts a proof, listed keys signed a contradiction. The proof does not show which document is right or whether a key was
-// stolen.
+// stolen. docs/formats/evidence.md specifies the format.
 package evidence
 
 import (

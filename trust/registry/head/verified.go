@@ -11,11 +11,13 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// A Verified is a head whose signature this process has verified. Only Document.Verify creates one, and it has no serialized form, so it
-// cannot come from another node. It is immutable.
+// A Verified is a head whose signature this process has verified. It is immutable.
 //
-// The checks of a head run in this order: Read, Document.Verify, Verified.Follow. A caller passes the result to the next stage, which repeats
-// a check only if the inputs of that check have changed.
+// The checks of a head run in this order: Read, Document.Verify, Verified.Follow. A head passes several layers between the network and the
+// Raft log, and the national list or the previous head may change on the way, so each layer must check it against the state that it sees. A
+// Verified remembers the inputs of the checks that have passed, and a later layer repeats a check only if those have changed.
+//
+// Only Document.Verify creates one, and it has no serialized form, so no other node can claim that a check was done.
 type Verified struct {
 	doc    *Document
 	signer trust.KeyID

@@ -14,7 +14,7 @@ import (
 )
 
 // An Indexed is an accepted trust list with its summary and findings. It parses an anchor when a Selection yields it, and keeps it in a Cache
-// (docs/decisions/0114). It is safe for concurrent use.
+// of bounded size: all anchors of the country, parsed, would take hundreds of megabytes. It is safe for concurrent use.
 type Indexed struct {
 	Summary
 	Findings

@@ -26,8 +26,12 @@ func (d *Document) CheckKeys(entry *national.Province) error {
 	return national.CheckThreshold(d.envelope, PayloadType, entry.ListKeys, entry.ListThreshold, "the list keys of "+string(entry.Code))
 }
 
-// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. A higher epoch follows
-// any lower one and resets all numbers. An expired prev still prevents rollback.
+// CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. It verifies no signature.
+//
+// An older list is still validly signed, and replaying it would restore an anchor that has since been withdrawn. So within an epoch neither
+// the version nor the time may fall, even if prev has expired. Unlike national lists, versions may be skipped: the keys that sign a trust
+// list come from the national list, so a node that was offline needs only the newest. The link to the predecessor can therefore be checked
+// only between consecutive versions. A higher epoch follows any lower one and resets all numbers.
 //
 // Refusals: ForeignProvince, Rollback (a lower epoch, version or time), Equivocation (a different list with prev's version),
 // WrongSuccession (the next version names a different predecessor).
@@ -42,9 +46,13 @@ func (d *Document) CheckFollows(prev *Document) error {
 // accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error { return d.Summary().CheckTime(now, skew) }
 
-// CheckKeeps protects a province from dropping history when it publishes d after prev. Every anchor must remain, with its certificate,
-// authority and history. Status keys and subject keys must remain. Batches that the operator signed for an authority must still count.
-// The refusal is WrongSuccession. Receivers do not enforce this rule.
+// CheckKeeps protects a province from dropping history by mistake when it publishes d after prev. The refusal is WrongSuccession.
+//
+// Old credentials and old log leaves are judged under the newest list. Removing an anchor would leave its credentials without an issuer,
+// and removing a key would make the revocations under it stop counting. So every anchor must remain, with its certificate, authority and
+// history. Status keys and subject keys must remain. Batches that the operator signed for an authority must still count.
+//
+// Other provinces do not enforce this rule when they receive a list.
 func (d *Document) CheckKeeps(prev *Document) error {
 	if err := keepsKeys("operatorStatusKeys", prev.OperatorStatusKeys, d.OperatorStatusKeys); err != nil {
 		return err

@@ -38,7 +38,7 @@ type List struct {
 	// changes need one. Zero means that none does.
 	ApprovalAbove uint32 `json:"approvalAbove,omitzero"`
 	// CompleteTypes are the credential types of which the province has listed all issuers among its own authorities. A credential of such
-	// a type from an unlisted one is invalid (docs/explain/unlisted.md).
+	// a type from an unlisted one is invalid.
 	CompleteTypes []string `json:"completeTypes,omitzero"`
 	// OpenedTypes are the sensitive types to which the province applies its general settings all the same (see registry.View.Closed).
 	OpenedTypes []string `json:"openedTypes,omitzero"`

@@ -17,13 +17,17 @@ func (d *Document) CheckPinned(pin trust.Digest) error {
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")
 }
 
-// CheckFollows verifies that d is the successor of prev by TUF's rule for root metadata. d must have the next number, name prev's
-// digest, and be signed by a threshold of both prev's keys and its own. All provinces must remain, with their history. An expired prev
-// still prevents rollback.
+// CheckFollows verifies that d is the successor of prev, by TUF's rule for root metadata.
 //
-// Refusals: Rollback (prev itself, or a lower number, time, epoch or format version), Incomplete (a gap), WrongSuccession,
-// ThresholdMissed, Equivocation (a different, fully signed list with prev's number). To detect a fork at any number, use Contradicts and
-// CheckSignedAfter.
+// A national list names the keys that sign the next one, so no list may be skipped: d must have the next number and name prev's digest. A
+// threshold of prev's keys must have signed it, which authorizes the change, and a threshold of its own, which shows that the new keys are
+// usable. All provinces must remain with their history, because credentials are judged by their province's status at the time of issue. An
+// expired prev still prevents rollback.
+//
+// The signatures are checked before the content, so that nobody without the keys can cause the refusal Equivocation.
+//
+// Refusals: Rollback (prev itself, or a lower number, time, epoch or format version), Incomplete (a gap), WrongSuccession, ThresholdMissed,
+// Equivocation (a different, fully signed list with prev's number). To detect a fork at any number, use Contradicts and CheckSignedAfter.
 func (d *Document) CheckFollows(prev *Document) error {
 	if err := d.checkNumber(prev); err != nil {
 		return err

@@ -1,10 +1,10 @@
-// Package pattern recognizes the codes that provinces and ministries show in their own apps or print on paper, such as 随申码.
-// docs/formats/code-patterns.md specifies it.
+// Package pattern recognizes the codes that provinces and ministries show in their own apps or print on paper, such as Shanghai's 随申码.
 //
-// Such a code carries nothing that another province can verify, so recognizing it only says whom to ask. Shapes are data in signed lists:
-// the national list grants a member a start, and the member's trust list describes the codes with that start.
+// Such a code carries nothing that another province can verify, so recognizing it only says whom to ask. Its shape is data in signed lists:
+// the national list grants a member a prefix, called a start, and the member's trust list describes the codes with that start.
 //
-// A live code is a bearer secret. Nothing in this package repeats a code in an error or keeps it.
+// A live code, one that an app shows for a short time, is a bearer secret. That is why a member needs a grant before codes are sent to it,
+// and why nothing in this package repeats a code in an error or keeps it. docs/formats/code-patterns.md specifies the rules.
 package pattern
 
 import (

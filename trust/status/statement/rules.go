@@ -1,10 +1,12 @@
-// Package statement decides which further events an authority's statement about a licence implies.
+// Package statement derives the log events that one statement of an authority, such as "this licence is revoked", implies.
 //
-// A licence has several names: the versions of its 证照标识, its local name, and the ranges of its files. The log stores only subjects, and
-// a reader cannot derive one name from another. So every writer states a status under all the names that it knows.
+// A licence can be presented under several names: each version of its identifier (证照标识), its local name (the number that the authority
+// gave it), and the signed bytes of each of its files. The log stores only digests of names, and a verifier cannot derive one from another.
+// A revocation under one name would leave the licence valid under the others, so every writer states a status under all the names that it
+// knows, and links them.
 //
-// Expand applies the rules to a request. The connector, which compares each name with the log separately, calls the single rules.
-// See "One status under all names" in docs/formats/status-batch.md.
+// Expand applies the rules to a request. The connector, which compares an authority's database with the log name by name, calls the single
+// rules. See "One status under all names" in docs/formats/status-batch.md.
 package statement
 
 import (

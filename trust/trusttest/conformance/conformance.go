@@ -1,4 +1,5 @@
-// Package conformance locates the conformance data for tests.
+// Package conformance locates the conformance data for tests: certificates, sealed files and other samples that were made by other
+// software. The data is not part of the repository, so a test that needs it is skipped where it is absent.
 package conformance
 
 import (

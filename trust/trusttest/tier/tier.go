@@ -1,4 +1,5 @@
-// Package tier gives the tagged tests of docs/develop/testing.md what they need: other programs, a built hutong, and the switch Long.
+// Package tier supports the slower tiers of tests, which build tags select. It finds the external programs that such a test needs, provides
+// a built hutong, and has the switch Long for extended runs.
 package tier
 
 import (

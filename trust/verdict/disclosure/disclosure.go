@@ -1,7 +1,7 @@
-// Package disclosure shows the pages of a credential that a verdict has disclosed, and describes the disclosure for a local record.
+// Package disclosure renders the pages of a verified credential for display, and describes that disclosure for the verifier's own record.
 //
-// It decides nothing: package verdict has the rule, and hands over a file only where that allows it. Nodes, the command line and the
-// offline page all call Show. docs/explain/privacy.md explains the rule.
+// A page shows everything about the holder, so a verdict hands over the file only where the rule in package verdict allows it. This package
+// decides nothing. Nodes, the command line and the offline page all call Show, so they show the same.
 package disclosure
 
 import (

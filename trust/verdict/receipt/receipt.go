@@ -1,7 +1,9 @@
-// Package receipt implements a province's signed statements that one of its nodes reached a verdict, or that it logged a status batch.
-// docs/formats/receipt.md specifies them.
+// Package receipt implements two statements that a province signs, so that a third party can check them later. A verification receipt says
+// that one of its nodes reached a verdict: an office files it to show that it checked a credential. A batch receipt says that the province
+// logged an authority's status batch.
 //
-// A receipt has no data about the holder. It does not prove who asked, or that the credential is still valid.
+// A receipt has no data about the holder. It does not prove who asked, or that the credential is still valid. docs/formats/receipt.md
+// specifies both.
 package receipt
 
 import (

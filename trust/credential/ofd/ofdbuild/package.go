@@ -1,5 +1,7 @@
-// Package ofdbuild builds minimal OFD packages (GB/T 33190) and seals them (GB/T 38540). Package specimen adds a page that looks like a licence.
-// Package copies seals with it. Package ofdtest uses the individual steps to build older forms and defective files.
+// Package ofdbuild builds minimal OFD packages (GB/T 33190) and signs them with an electronic seal (GB/T 38540).
+//
+// Package copies uses it to seal annotated copies, and package specimen adds a page that looks like a licence. The steps of sealing are
+// exported one by one, so that package ofdtest can build older forms and defective files from them.
 //
 // It is not a general OFD writer: the page of Document is a placeholder, and its text is not XML-escaped.
 package ofdbuild

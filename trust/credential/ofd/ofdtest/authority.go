@@ -1,5 +1,8 @@
-// Package ofdtest builds sealed OFD files for tests and benchmarks. It extends package ofdbuild with a test CA, all seal versions and
-// signature forms, time stamps, and deliberate defects.
+// Package ofdtest builds sealed OFD files for tests and benchmarks.
+//
+// A verifier must accept the files of many vendors and reject altered ones, while package ofdbuild writes only one correct form. This
+// package extends it with a test CA, all seal versions and signature forms, time stamps, the deviations of real vendors, and deliberate
+// defects.
 package ofdtest
 
 import (

@@ -1,9 +1,11 @@
 // Package fonts embeds in a PDF the glyphs that its text uses (ISO 32000-2, 9.7 and 9.9).
 //
-// It takes outlines from TrueType and OpenType files and writes them as one new font. A viewer therefore needs no font of its own.
-// A character that no file has becomes a visible box with its code point, so a name never shrinks to another name.
+// A copy of a licence must show the holder's name on any viewer, but Chinese names use rare characters that few fonts have, and a whole
+// Chinese font is too large to embed. The package takes the needed outlines from several TrueType and OpenType files and writes them as one
+// new font. A character that no file has becomes a visible box with its code point, because omitting it would turn the name into another
+// name.
 //
-// It does not shape, kern or hint, and it trusts the files: they are the operator's, never a document's.
+// It does not shape, kern or hint. It trusts the font files: they are the operator's, never a document's.
 package fonts
 
 import (

@@ -1,12 +1,13 @@
-// Package objects reads the object layer of a PDF file (ISO 32000-2, 7.3 and 7.5): cross-reference tables and streams, hybrid and
-// linearized files, incremental updates and object streams.
+// Package objects reads the object layer of an untrusted PDF file (ISO 32000-2, 7.3 and 7.5): cross-reference tables and streams, hybrid
+// and linearized files, incremental updates and object streams. Package pdf uses it to find signatures.
 //
 // It reads an object only when asked for it, never copies the file, and charges all work to a budget. It decodes no stream other than
-// cross-reference and object streams, so damage to pages, fonts and pictures goes unnoticed. It does not repair: an object that the
-// cross-references do not lead to does not exist, whatever the bytes look like. It does not decrypt, and knows nothing of signatures.
+// cross-reference and object streams, so damage to pages, fonts and pictures goes unnoticed. Unlike a viewer, it does not repair: an object
+// that the cross-references do not lead to does not exist, whatever the bytes look like. It does not decrypt, and knows nothing of
+// signatures.
 //
-// Every error is ErrEncrypted, wraps budget.ErrSpent, or is a refusal (trust.Refuse) as trust.Malformed or trust.TooLarge.
-// Errors name offsets and object numbers, never content.
+// Every error is ErrEncrypted, wraps budget.ErrSpent, or is a refusal (trust.Refuse) as trust.Malformed or trust.TooLarge. Errors name
+// offsets and object numbers, never content, which may be personal data.
 package objects
 
 import (

@@ -1,8 +1,8 @@
-// Package pdfbuild writes small PDF files and seals them in the shapes that makers use (ISO 32000-2, 7.5 and 12.8). Package copies
-// writes its PDF form with it; the demo, the benchmarks and tests make their sealed samples with it.
+// Package pdfbuild writes small PDF files and adds signatures to them, in the layouts that real sealing software uses (ISO 32000-2, 7.5 and
+// 12.8). Package copies writes annotated copies in PDF with it. The demo, the benchmarks and tests make their sealed samples with it.
 //
-// It is not a general writer: it extends only its own files, objects are given as text, and it checks nothing. It makes no signature
-// values; the caller does.
+// It is not a general writer: it extends only its own files, objects are given as text, and it checks nothing. It has no keys, so the
+// caller computes the signature values.
 package pdfbuild
 
 import (

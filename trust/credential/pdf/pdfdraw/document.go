@@ -1,7 +1,8 @@
-// Package pdfdraw writes display lists of package draw, and plain text, as the pages of a PDF (ISO 32000-2, 8 and 9).
+// Package pdfdraw writes the pages of a PDF (ISO 32000-2, 8 and 9) from plain text and from display lists, the form in which package draw
+// renders OFD pages. That is how an OFD licence becomes a copy for an office that can only open PDF.
 //
-// All text uses one embedded font, so a viewer needs none of its own, and no string of a document becomes an operator. It has one
-// typeface: bold and italic are imitated.
+// All text uses one embedded font, so a viewer needs none of its own, and no string of the untrusted original can become a PDF operator.
+// There is one typeface: bold and italic are imitated.
 package pdfdraw
 
 import (

@@ -1,4 +1,5 @@
-// Package pdftest seals PDFs for tests. It joins package pdfbuild, which writes the file, with the values of package ofdtest.
+// Package pdftest makes sealed PDFs for tests and benchmarks. Package pdfbuild writes the file but has no keys, and package ofdtest makes
+// seals and signature values, which both formats share. This package joins the two.
 package pdftest
 
 import (

@@ -1,8 +1,12 @@
-// Package atrest encrypts and authenticates stored data with SM4-GCM, in the format of docs/formats/encrypted-file.md.
+// Package atrest encrypts and authenticates stored data with SM4-GCM, against somebody who can read or write a disk or a backup but lacks
+// the storage key.
 //
-// Each file has a key of its own, derived from a storage key, a random salt and the file's purpose. Only the private storage key yields
-// that key, so nobody else can forge a file. Readers release only authenticated bytes. They detect changed, reordered, foreign and
-// missing frames, except at the end of a journal. They cannot detect an older file with the same purpose.
+// A file is a header and a sequence of frames that are authenticated one by one, so a reader need not load all of it and still releases
+// only authenticated bytes. Each file has a key of its own, derived from the private storage key, a random salt and the file's purpose.
+// Nobody else can forge a file, or pass one off for another purpose.
+//
+// Readers detect changed, reordered, foreign and missing frames, except at the end of a journal, an append-only file that a crash may leave
+// short. They cannot detect a rollback to an older file with the same purpose. docs/formats/encrypted-file.md specifies the format.
 package atrest
 
 import (

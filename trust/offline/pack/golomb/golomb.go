@@ -1,8 +1,9 @@
-// Package golomb implements Golomb-coded sets of status subjects.
+// Package golomb implements Golomb-coded sets of status subjects, the digests by which a status log names credentials. Like a Bloom filter,
+// such a set has no false negatives, but it is smaller. Offline packs use it to fit revocations into a phone.
 //
 // A set contains every subject that was added, and any other subject with probability 1/FalseHitOneIn. No such set can use fewer than
 // log2(FalseHitOneIn) = 19.58 bits per subject; this one uses 21.05. The coding and its parameters are those of BIP 158. Subjects are
-// digests, so they are not hashed again. docs/formats/offline-pack.md specifies the bytes.
+// digests already, so they are not hashed again. docs/formats/offline-pack.md specifies the bytes.
 package golomb
 
 import (

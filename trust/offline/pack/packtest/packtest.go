@@ -1,4 +1,5 @@
-// Package packtest makes and opens offline packs for tests. Its functions panic on errors that they do not return.
+// Package packtest makes and opens offline packs (see package pack) for tests, without the node that normally builds them. Its functions
+// panic on errors that they do not return.
 package packtest
 
 import (

@@ -1,6 +1,5 @@
-// Package statuslogtest makes logs of given leaves for tests.
-//
-// It is imported by tests only.
+// Package statuslogtest builds status logs in memory from given leaves, for tests that need a Merkle tree but no cluster. Only tests import
+// it.
 package statuslogtest
 
 import (

@@ -1,5 +1,6 @@
-// Package specimen makes OFD licences (GB/T 33190) that look like licences, for the demo, for tests and for pictures. A page has a frame,
-// a title, labelled fields, an invented portrait and the mark 样本 SPECIMEN. It has no state emblem and follows no real form.
+// Package specimen makes sample OFD licences (GB/T 33190) for the demo, for tests and for screenshots, where a real licence would expose a
+// person. A page has a frame, a title, labelled fields, an invented portrait and the words 样本 SPECIMEN. It has no state emblem and
+// follows no real form, so it cannot pass for a real licence.
 //
 // Like most real licences, a specimen names the font 宋体 and does not embed it. To seal one:
 //
