@@ -35,7 +35,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if noProtector == nil {
 		defer protector.Close()
 	}
-	if err := server.CheckHeld(protector, server.SecretFiles(cfg)); err != nil {
+	if err := server.CheckKeyServer(protector, server.SecretFiles(cfg)); err != nil {
 		return false, err
 	}
 	signIn := server.CheckSignIn(cfg, protector)

@@ -61,7 +61,7 @@ func sealingOf(ts *testscript.TestScript, args []string, picture ofdbuild.Pictur
 
 func protectorOf(ts *testscript.TestScript) keyfile.Protector {
 	protector := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
-	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)}) // only held files need it
+	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)}) // only wrapped files need it
 	return protector
 }
 

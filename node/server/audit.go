@@ -62,7 +62,7 @@ func (s *Server) OpenAudit(r Audited) error {
 	return s.Metrics.Register(s.Audit)
 }
 
-// auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the audit key is not held.
+// auditHighWaterMark returns the key server's high-water mark. It returns the zero Witness if the audit key is not in a key server.
 func auditHighWaterMark(cfg *config.Config) (mark auditlog.Witness, err error) {
 	file, err := os.ReadFile(cfg.Keys.Audit)
 	if err != nil || !keyclient.IsFile(file) {

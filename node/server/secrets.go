@@ -27,7 +27,7 @@ func (s *Server) ProtectorFeature(required bool) feature.Feature {
 		}
 		s.Protector.Rounds = s.keyRounds
 		files := SecretFiles(s.Config)
-		s.keyServer.probe = func() error { return CheckHeld(s.Protector, files) }
+		s.keyServer.probe = func() error { return CheckKeyServer(s.Protector, files) }
 		return nil
 	})
 	f.Run = func(ctx context.Context) error { return s.keyServer.run(ctx) }
@@ -88,8 +88,8 @@ func SecretWarnings(cfg *config.Config) (all []string) {
 	return all
 }
 
-// CheckHeld returns an error unless the protector's key server, if any, can use all held files now.
-func CheckHeld(protector keyfile.Protector, files []SecretFile) error {
+// CheckKeyServer returns an error unless the protector's key server, if any, can use all wrapped files now.
+func CheckKeyServer(protector keyfile.Protector, files []SecretFile) error {
 	for _, f := range files {
 		if protector.KeyServer != nil && f.Protection == keyfile.ByKeyServer {
 			if err := protector.KeyServer.Check(f.content); err != nil {

@@ -104,7 +104,7 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	}
 	want(t, "signing", errOf(key.Sign(secret)), refused)
 	if errOf(key.Scalar()) == nil || errOf(key.EncryptPEM(secret)) == nil {
-		t.Error("a held key was exported")
+		t.Error("a remote key was exported")
 	}
 	r := must(h.Client.Report())
 	if k := r.Keys[0]; len(r.Keys) != 4 || k.Uses != 1 || k.Failures != 2 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.UsageLog.Problem != "" {

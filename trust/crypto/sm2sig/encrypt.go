@@ -41,7 +41,7 @@ func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
 }
 
 // Decrypt reverses Encrypt. It rejects compressed points and ASN.1. It returns ErrDecryption for a bad ciphertext.
-// Only a held key has other errors.
+// Only a remote key has other errors.
 func (k *PrivateKey) Decrypt(ciphertext []byte, order Order) ([]byte, error) {
 	if k == nil || k.public == nil || len(ciphertext) <= CiphertextOverhead || ciphertext[0] != 4 {
 		return nil, ErrDecryption

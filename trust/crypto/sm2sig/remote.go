@@ -56,7 +56,7 @@ func (k *PrivateKey) decryptHeld(ciphertext []byte, order Order) ([]byte, error)
 	return message, err
 }
 
-// Scalar returns the secret as 32 big-endian bytes, so that a key server can wrap it. It fails for a held key.
+// Scalar returns the secret as 32 big-endian bytes, so that a key server can wrap it. It fails for a remote key.
 func (k *PrivateKey) Scalar() ([]byte, error) {
 	if k == nil || k.key == nil {
 		return nil, errors.New("exporting a private key: it is not in this process")

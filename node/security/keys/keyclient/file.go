@@ -24,7 +24,7 @@ const (
 	fileVersion = 1
 )
 
-var errFile = errors.New("the file of a held key is damaged")
+var errFile = errors.New("the file of a wrapped key is damaged")
 
 // A File names a key or a secret. It is useless without a key server that has the master key.
 type File struct {

@@ -71,7 +71,7 @@ type Move struct {
 	Encrypted bool           `json:"-"` // with a passphrase
 }
 
-// PlanImport lists the files that are not held yet: path itself, or the .pem and token files below it that a passphrase protects. Roles follow
+// PlanImport lists the files that are not in the key server yet: path itself, or the .pem and token files below it that a passphrase protects. Roles follow
 // from the names. role overrides that for a single file, and is required for one in clear.
 func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 	if path, err = filepath.EvalSymlinks(path); err != nil {
@@ -112,17 +112,17 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 // Import replaces the files by ones that protector.KeyServer protects. It changes nothing until the key server has accepted all of them. After an
 // interruption, each file is in one form or the other and Import can be repeated.
 func Import(moves []Move, protector keyfile.Protector) (err error) {
-	held := make([][]byte, len(moves))
+	wrapped := make([][]byte, len(moves))
 	for i, m := range moves {
-		if held[i], err = keyfile.Convert(m.File, m.Role, protector, protector); err != nil {
+		if wrapped[i], err = keyfile.Convert(m.File, m.Role, protector, protector); err != nil {
 			return err
 		}
-		if err := protector.KeyServer.Check(held[i]); err != nil {
+		if err := protector.KeyServer.Check(wrapped[i]); err != nil {
 			return fmt.Errorf("opening key file %s: %w", m.File, err)
 		}
 	}
 	for i, m := range moves {
-		if err := Write(m.File, held[i]); err != nil {
+		if err := Write(m.File, wrapped[i]); err != nil {
 			return err
 		}
 	}

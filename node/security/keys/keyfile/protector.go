@@ -54,10 +54,10 @@ func label(path string) string {
 
 // opens returns an error if the protector lacks what an encrypted file needs.
 func (g Protector) opens(file []byte) error {
-	switch held := keyclient.IsFile(file); {
-	case held && g.KeyServer == nil:
+	switch wrapped := keyclient.IsFile(file); {
+	case wrapped && g.KeyServer == nil:
 		return ErrNoKeyServer
-	case !held && len(g.Passphrase) == 0:
+	case !wrapped && len(g.Passphrase) == 0:
 		return ErrNoPassphrase
 	}
 	return nil
