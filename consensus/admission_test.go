@@ -63,7 +63,7 @@ func (w *tcpCluster) configure(m Member, members []Member) {
 	cfg := onDisk(w.t, w.world, filepath.Join(w.t.TempDir(), "node"))
 	cfg.NodeID, cfg.Bind, cfg.Members = m.ID, m.Address, members
 	cfg.OperatorKey = w.world.Provinces[own].OperatorKey()
-	cfg.HeartbeatTimeout, cfg.RollCall, cfg.Founded = 150*time.Millisecond, 50*time.Millisecond, trust.Digest{5}
+	cfg.HeartbeatTimeout, cfg.MembershipCheck, cfg.Founded = 150*time.Millisecond, 50*time.Millisecond, trust.Digest{5}
 	w.configs[m.ID] = cfg
 }
 
@@ -204,7 +204,7 @@ func TestWipedFoundingNodeIsRefused(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			w := newTCPCluster(t, "n1", "n2", "n3")
 			for id, cfg := range w.configs {
-				cfg.RollCall = test.roll
+				cfg.MembershipCheck = test.roll
 				w.configs[id] = cfg
 			}
 			w.start("n1", "n2", "n3")
@@ -316,14 +316,14 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	defer r.Close()
 	err = r.Run(w.ctx)
 	var stop *StopError
-	if !errors.As(err, &stop) || stop.Code != ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
+	if !errors.As(err, &stop) || stop.Code != ExitDuplicate {
+		t.Errorf("the copy ended with %v, want exit code %d", err, ExitDuplicate)
 	}
 	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
 }
 
 // If a copy claims the original's address, as with one name for two machines, both stop.
-func TestTwinsAtOneAddressStop(t *testing.T) {
+func TestDuplicatesAtOneAddressStop(t *testing.T) {
 	w := newTCPCluster(t, "n1", "n2", "n3")
 	w.start("n1", "n2", "n3")
 	w.begin()
@@ -346,10 +346,10 @@ func TestTwinsAtOneAddressStop(t *testing.T) {
 	defer r.Close()
 	err = r.Run(w.ctx)
 	var stop *StopError
-	if !errors.As(err, &stop) || stop.Code != ExitTwin {
-		t.Errorf("the copy ended with %v, want exit code %d", err, ExitTwin)
+	if !errors.As(err, &stop) || stop.Code != ExitDuplicate {
+		t.Errorf("the copy ended with %v, want exit code %d", err, ExitDuplicate)
 	}
-	w.wantStop("n3", ExitTwin)
+	w.wantStop("n3", ExitDuplicate)
 	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
 	w.append(1, consensustest.Revoked("a"))
 	w.start("n3") // a single new process is accepted

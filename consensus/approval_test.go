@@ -65,14 +65,14 @@ func (o office) propose(events []statuslog.Event) trust.Digest {
 }
 
 func (o office) approve(id trust.Digest, token, claimed string) error {
-	return o.DecideProposal(WithAccess(o.Context(), token), &state.DecideProposal{Authority: consensustest.Labour, Officer: officers[claimed], ID: id, Stage: state.StageApproved})
+	return o.DecideProposal(WithAccess(o.Context(), token), &state.DecideProposal{Authority: consensustest.Labour, Officer: officers[claimed], ID: id, Status: state.ProposalApproved})
 }
 
-func (o office) wantStage(id trust.Digest, want state.Stage) {
+func (o office) wantStage(id trust.Digest, want state.ProposalStatus) {
 	o.Helper()
 	d := o.ReadTx()
 	defer d.Close()
-	if p, _, err := state.ProposalOf(d.Store(), consensustest.Labour, id); err != nil || p.Stage != want {
+	if p, _, err := state.ProposalOf(d.Store(), consensustest.Labour, id); err != nil || p.Status != want {
 		o.Fatalf("ProposalOf() = %+v, %v, want %s", p, err, want)
 	}
 }
@@ -100,7 +100,7 @@ func TestApprovalFollowsTheReachOfAChange(t *testing.T) {
 		id := o.propose(many)
 		o.want("approving", o.approve(id, "wang", "wang"), "")
 		o.want("four approved suspensions", o.append(id.String(), many), "")
-		o.wantStage(id, state.StageRecorded)
+		o.wantStage(id, state.ProposalRecorded)
 		time.Sleep(time.Minute)
 		o.want("three liftings on the next day", o.append("", changes(statuslog.StatusValid, 1, 2, 3)), "")
 	})
@@ -127,7 +127,7 @@ func TestApprovalIsRefusedAfterItsSubjectChanged(t *testing.T) {
 		o.want("approving", o.approve(id, "wang", "wang"), "")
 		o.want("suspending just before the append", o.append("", changes(statuslog.StatusSuspended, 2)), "")
 		o.want("appending", o.append(id.String(), events), state.Conflict)
-		o.wantStage(id, state.StageOutdated)
+		o.wantStage(id, state.ProposalOutdated)
 		o.want("approving again", o.approve(id, "wang", "wang"), state.Conflict)
 
 		o.propose(events)

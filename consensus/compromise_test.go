@@ -215,7 +215,7 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		world := &others{without: true}
-		c := startCluster(t, 1, func(cfg *Config) { cfg.Witnesses = world })
+		c := startCluster(t, 1, func(cfg *Config) { cfg.Federation = world })
 		c.begin()
 		c.push(1, "first")
 		first := c.published().View().Provinces[own].Head
@@ -242,9 +242,9 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 		c.begin()
 		batch := c.world.Provinces[own].Batch(1, consensustest.Revoked("x"))
 		saved := unpublishedBackup(c, batch)
-		e := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, &others{silent: true} })
+		e := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Federation = nil, &others{silent: true} })
 		c.stop(c.nodes[0])
-		pin := *c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head
+		pin := *c.restored(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head
 		e.eventually("a leaf saved as unpublished", func() bool { return logOf(e.leader(), own).Size == 0 })
 		e.mustAccept(e.compromised(&pin))
 		if got := logOf(e.leader(), own); got != pin.Log || got.Size != 1 {
@@ -274,7 +274,7 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		c.mustAccept(c.compromised(pin))
 		v := *c.leader().View()
 		v.Recovering = &registry.Recovering{}
-		found := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().core.Source(), nil).Evaluate(&v, []Testimony{{Province: foreign, Heads: [][]byte{pin.Raw}}})
+		found := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().core.Source(), nil).Evaluate(&v, []HeadReport{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Problem != "" {
 			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Problem)
 		}

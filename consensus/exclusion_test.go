@@ -34,7 +34,7 @@ type handshakeResult struct {
 const (
 	answerRemoved   = 3
 	answerWiped     = 4
-	answerTwin      = 5
+	answerDuplicate = 5
 	answerElsewhere = 6
 	answerNoted     = 7
 )
@@ -97,7 +97,7 @@ func readFrame(r io.Reader, v any) error {
 // One member cannot stop another by excluding it. If that member is the only reachable one, the node stays apart and reports the
 // objection until another accepts it.
 func TestOneMemberStopsNoNode(t *testing.T) {
-	for _, says := range []uint8{answerRemoved, answerTwin, answerElsewhere, answerWiped} {
+	for _, says := range []uint8{answerRemoved, answerDuplicate, answerElsewhere, answerWiped} {
 		w := newTCPCluster(t, "n1", "n2", "n3")
 		l := &liar{id: "n3"}
 		l.answer.Store(&handshakeResult{Answer: answerNoted})

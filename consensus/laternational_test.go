@@ -28,7 +28,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		p := c.world.Provinces[foreign]
 		p.NextList(nil)
 		h := p.NextHead(now(), func(h *head.Head) { h.NationalList.Sequence = 99 })
-		heard := []Testimony{{Province: foreign, Heads: [][]byte{h.Raw}}}
+		heard := []HeadReport{{Province: foreign, Heads: [][]byte{h.Raw}}}
 		v := c.leader().View()
 		if got := leader.LaterNational(v, heard); got != 0 {
 			t.Errorf("laterNational = %d on the word of one province, want 0", got)
@@ -39,7 +39,7 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up", found)
 		}
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
-		if got := leader.LaterNational(v, append(heard, Testimony{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
+		if got := leader.LaterNational(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
 			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
 		}
 	})
@@ -52,7 +52,7 @@ func TestRecoveryWaitsForHeadsOfAReplacedKey(t *testing.T) {
 		c.begin()
 		lost := ownHead(c, 1)
 		lost.Sequence = 9
-		heard := []Testimony{{Province: foreign, Heads: [][]byte{consensustest.Must(lost.Sign(trusttest.NewKey()))}}}
+		heard := []HeadReport{{Province: foreign, Heads: [][]byte{consensustest.Must(lost.Sign(trusttest.NewKey()))}}}
 		recovering := *c.leader().View()
 		for _, without := range [][]trust.Province{nil, {foreign}} {
 			recovering.Recovering = &registry.Recovering{Without: without}
@@ -82,7 +82,7 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 		}{{2, []trust.Province{foreign}, true}, {1, []trust.Province{foreign}, false}, {2, []trust.Province{foreign, own}, false}} {
 			old := ownHead(c, 1)
 			old.Log.Size, old.Log.Root = row.leaves, trust.Digest{1}
-			heard := []Testimony{{Province: foreign, Heads: [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))}}}
+			heard := []HeadReport{{Province: foreign, Heads: [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))}}}
 			v.Recovering = &registry.Recovering{Without: row.without}
 			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
 			if strings.Contains(found.Problem, "has truncated published leaves") != row.want {
@@ -121,7 +121,7 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		saved := backupOf(t, c.published())
 		c.stop(c.nodes[0])
 
-		c = c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = answering{foreign, second} })
+		c = c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = answering{foreign, second} })
 		publish(suspend(late))
 		for _, step := range []struct {
 			awaited string
@@ -149,11 +149,11 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 		v := *c.published().View()
 		v.Recovering = &registry.Recovering{}
 		s := leader.NewRecoverer(Config{Clock: time.Now}, nil, nil)
-		heard := []Testimony{{Province: foreign, Lagging: true}}
+		heard := []HeadReport{{Province: foreign, Lagging: true}}
 		if got := s.Evaluate(&v, heard).Problem; !strings.HasPrefix(got, "waiting for "+string(foreign)) {
 			t.Errorf("Evaluate(a lagging peer) = %q, want a wait for its province", got)
 		}
-		if got := s.Evaluate(&v, append([]Testimony{{Province: foreign}}, heard...)).Problem; got != "" {
+		if got := s.Evaluate(&v, append([]HeadReport{{Province: foreign}}, heard...)).Problem; got != "" {
 			t.Errorf("Evaluate(a current and a lagging peer) = %q, want no obstacle", got)
 		}
 	})
@@ -162,9 +162,9 @@ func TestRecoveryDoesNotCountALaggingPeer(t *testing.T) {
 // answering is the provinces that respond, without any head that the cluster lacks.
 type answering []trust.Province
 
-func (a answering) QueryHeads(context.Context, bool) (all []Testimony) {
+func (a answering) QueryHeads(context.Context, bool) (all []HeadReport) {
 	for _, code := range a {
-		all = append(all, Testimony{Province: code})
+		all = append(all, HeadReport{Province: code})
 	}
 	return all
 }

@@ -41,7 +41,7 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				world.hold(t, c.published())
 				c.stop(c.nodes[0])
 
-				d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+				d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
 				world.serve(d)
 				m := d.leader()
 				if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
@@ -113,7 +113,7 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 		c.stop(c.nodes[0])
 
 		for name, saved := range map[string][]byte{"four leaves": before, "five leaves": between} {
-			d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+			d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
 			world.serve(d)
 			m := d.leader()
 			if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {

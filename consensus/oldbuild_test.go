@@ -94,7 +94,7 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
 
-		d := startClusterIn(t, c.world, 3, func(cfg *Config) { cfg.Witnesses = world })
+		d := startClusterIn(t, c.world, 3, func(cfg *Config) { cfg.Federation = world })
 		m := d.leader()
 		if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)

@@ -104,7 +104,7 @@ func TestAppendOnce(t *testing.T) {
 		leader := c.leader()
 		batch := statuslog.Batch{Province: own, Authority: consensustest.Labour, Number: 3, Time: now(), Operator: true, Events: []statuslog.Event{consensustest.Revoked("a")}}
 		command := &state.AppendEvents{Now: now(), Signed: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)), Parts: []state.Part{{Key: key, Count: 1}}}
-		if reply, err := leader.leader.Proposer.Propose(t.Context(), command); err != nil || reply.Outcome != state.Moved {
+		if reply, err := leader.leader.Proposer.Propose(t.Context(), command); err != nil || reply.Outcome != state.Stale {
 			t.Errorf("proposing under a used key = %+v, %v, want it answered as moved", reply, err)
 		}
 		if got := f.View().Provinces[own].Log.Size; got != 2 {

@@ -45,7 +45,7 @@ func assemble(cfg Config) (*Registry, error) {
 		core.Close(nil)
 		return nil, err
 	}
-	r := &Registry{cfg: cfg, core: core, Source: core.Source(), relay: backlog.NewRelay()}
+	r := &Registry{cfg: cfg, core: core, Source: core.Source(), relay: backlog.NewForwardLimiter()}
 	transport.Handle(core.Calls().Table(), callForward, r.serve)
 
 	// Parts that work on every node.
@@ -68,7 +68,7 @@ func assemble(cfg Config) (*Registry, error) {
 		core.Supervisor().Drain(cfg.Timeout())
 		core.StepDown()
 		return core.Close(func() {
-			r.peers.HangUp()
+			r.peers.Disconnect()
 			stopServing()
 		})
 	})

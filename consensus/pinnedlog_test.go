@@ -33,11 +33,11 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				leaves := consensustest.Must(c.leader().Leaves(own, 0, 3, 1<<20))
 				c.stop(c.nodes[0])
 
-				d := c.twin(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: test.ended}, func(cfg *Config) {
+				d := c.restored(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: test.ended}, func(cfg *Config) {
 					cfg.HeadKeys = append(cfg.HeadKeys, consensustest.Key("new head"))
-					cfg.Witnesses = &others{}
+					cfg.Federation = &others{}
 					if !test.ended {
-						cfg.Witnesses = &others{silent: true}
+						cfg.Federation = &others{silent: true}
 					}
 				})
 				m := d.leader()
@@ -106,8 +106,8 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 		c.begin()
 		saved := unpublishedBackup(c, c.world.Provinces[own].Batch(1, consensustest.Revoked("x")))
 		c.stop(c.nodes[0])
-		whole := c.twin(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head.Log
-		d := c.twin(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = &others{silent: true} })
+		whole := c.restored(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head.Log
+		d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = &others{silent: true} })
 		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
 		d.newEpoch(own, whole)
 		if p := d.leader().View().Provinces[own]; logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.Diverged {

@@ -49,7 +49,7 @@ func (p prediction) fits(o state.Outcome) bool {
 	case refused:
 		return o == state.Refused
 	case moved:
-		return o == state.Moved
+		return o == state.Stale
 	case wrongNumber:
 		return o == state.NumberWrong
 	}

@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// twin starts n nodes that are restored from a backup of c.
-func (c *cluster) twin(n int, saved []byte, how repair.RestoreOptions, edit func(*Config)) *cluster {
+// restored starts n nodes that are restored from a backup of c.
+func (c *cluster) restored(n int, saved []byte, how repair.RestoreOptions, edit func(*Config)) *cluster {
 	c.t.Helper()
 	d := &cluster{t: c.t, world: c.world, edit: edit, heads: map[string]*head.Document{}}
 	var members []Member
@@ -89,14 +89,14 @@ func (o *others) hold(t *testing.T, m *node) {
 	o.heads = append(o.heads, p.Head.Raw)
 }
 
-// QueryHeads implements Witnesses.
-func (o *others) QueryHeads(context.Context, bool) []Testimony {
+// QueryHeads implements Federation.
+func (o *others) QueryHeads(context.Context, bool) []HeadReport {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.silent {
 		return nil
 	}
-	t := Testimony{Province: consensustest.Foreign}
+	t := HeadReport{Province: consensustest.Foreign}
 	for _, r := range o.to {
 		if _, _, self := r.Leader(); !self {
 			continue
@@ -116,7 +116,7 @@ func (o *others) QueryHeads(context.Context, bool) []Testimony {
 			go o.bring(r, u)
 		}
 	}
-	return []Testimony{t}
+	return []HeadReport{t}
 }
 
 // later reports whether a is newer than b, or a different head with the same number.
@@ -188,7 +188,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
-		mute := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
+		mute := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
 		mute.awaitRecovery()
 		events := []statuslog.Event{consensustest.Revoked("never published")}
 		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
@@ -198,7 +198,7 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		later := backupOf(t, mute.nodes[0])
 		mute.stop(mute.nodes[0])
 
-		d := c.twin(3, later, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.restored(3, later, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
 		world.serve(d)
 		d.watch(d.nodes[0])
 		d.awaitRecovery()
@@ -261,7 +261,7 @@ func TestNothingLost(t *testing.T) {
 		}
 		c.stop(c.nodes[0])
 
-		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.restored(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
 		world.serve(d)
 		d.awaitRecovery()
 		again, err := d.leader().AppendBatch(t.Context(), signed)
@@ -283,7 +283,7 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		was := m.View().Provinces[consensustest.Own].Head.Sequence
 		c.stop(c.nodes[0])
 		world := &others{silent: true}
-		d := c.twin(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
 		world.serve(d)
 		d.leader()
 		time.Sleep(2 * time.Minute)
@@ -324,7 +324,7 @@ func TestPeerShowsALostHead(t *testing.T) {
 		lost := world.own.Head
 		c.stop(c.nodes[0])
 
-		d := c.twin(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Witnesses = nil, nil })
+		d := c.restored(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Federation = nil, nil })
 		d.awaitRecovery()
 		m := d.leader()
 		if err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.View().Recovering != nil {
@@ -341,13 +341,13 @@ func TestPeerShowsALostHead(t *testing.T) {
 		}
 
 		// Another copy signed other heads under the same numbers.
-		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		e := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		e.awaitRecovery()
 		e.push(2, "something else")
 		e.eventually("as many heads", func() bool {
 			return e.leader().View().Provinces[consensustest.Own].Head.Sequence >= lost.Sequence
 		})
-		e.nodes[0].cfg.Witnesses = nil
+		e.nodes[0].cfg.Federation = nil
 		_ = e.leader().AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
 		if e.leader().View().Recovering == nil {
 			t.Fatal("a head that contradicts the own one leaves the cluster settled, want it unsettled")
@@ -373,7 +373,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
-		e := c.twin(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
+		e := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, nil)
 		e.awaitRecovery()
 		e.push(2, "something else")
 		e.eventually("a contradiction", func() bool {
@@ -383,7 +383,7 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		later := backupOf(t, e.published())
 		e.stop(e.nodes[0])
 
-		d := c.twin(1, later, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.restored(1, later, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
 		world.serve(d)
 		m := d.leader()
 		d.eventually("that it is stuck", func() bool { u := m.View().Recovering; return u != nil && u.Stuck })
@@ -427,7 +427,7 @@ func TestRecoverySetsMinimumHeads(t *testing.T) {
 		foreign.NextHead(now(), nil)
 		high := update(foreign, l, 0)
 		world := &others{heads: [][]byte{high.Head}}
-		d := c.twin(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Witnesses = world })
+		d := c.restored(1, saved, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
 		world.serve(d)
 		d.awaitRecovery()
 		m := d.leader()

@@ -24,8 +24,8 @@ type (
 	Config      = replica.Config      // the configuration of a node
 	Member      = replica.Member      // a configured member
 	Autopilot   = replica.Autopilot   // thresholds for health and promotion
-	Witnesses   = replica.Witnesses   // the clusters of other provinces
-	Testimony   = replica.Testimony   // the heads that one of them has
+	Federation  = replica.Federation  // the clusters of other provinces
+	HeadReport  = replica.HeadReport  // the heads that one of them has
 	NewMember   = members.NewMember   // a node that wants to join
 	Versions    = members.Versions    // the progress of an upgrade
 	NodeVersion = members.NodeVersion // the newest cluster version that a member supports
@@ -44,16 +44,16 @@ const (
 
 // The codes of a StopError, with which the process exits. docs/reference/cli.md explains them.
 const (
-	ExitStorage  = replica.ExitStorage
-	ExitDiskFull = replica.ExitDiskFull
-	ExitDiskHung = replica.ExitDiskHung
-	ExitState    = replica.ExitState
-	ExitWiped    = replica.ExitWiped
-	ExitRemoved  = replica.ExitRemoved
-	ExitTwin     = replica.ExitTwin
-	ExitDiverged = replica.ExitDiverged
-	ExitNoFiles  = replica.ExitNoFiles
-	ExitNewer    = replica.ExitNewer
+	ExitStorage   = replica.ExitStorage
+	ExitDiskFull  = replica.ExitDiskFull
+	ExitDiskHung  = replica.ExitDiskHung
+	ExitState     = replica.ExitState
+	ExitWiped     = replica.ExitWiped
+	ExitRemoved   = replica.ExitRemoved
+	ExitDuplicate = replica.ExitDuplicate
+	ExitDiverged  = replica.ExitDiverged
+	ExitNoFiles   = replica.ExitNoFiles
+	ExitNewer     = replica.ExitNewer
 )
 
 // Errors other than refusals. Packages state and datadir say when each is returned.
@@ -74,8 +74,8 @@ type Registry struct {
 	core     *replica.Replica
 	peers    *members.Peers
 	verifier *accept.Verifier
-	backlog  *backlog.Gate
-	relay    *backlog.Relay
+	backlog  *backlog.Limiter
+	relay    *backlog.ForwardLimiter
 	cluster  *Cluster
 	leader   *leader.Leader
 	manager  *members.Manager

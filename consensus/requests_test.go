@@ -149,7 +149,7 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	r := closedRegistry(cfg)
 	r.peers = members.OpenPeers(r.core, members.PeersConfig{Config: r.cfg, Data: consensustest.Must(replica.Claim(r.cfg))})
 	consensustest.Must(r.peers.Listen()) // without a port no data directory is checked
-	defer r.peers.HangUp()
+	defer r.peers.Disconnect()
 	withoutTokens.peers = r.peers
 
 	accepts := func(r *Registry, token string, q any) bool {

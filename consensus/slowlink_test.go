@@ -200,7 +200,7 @@ func TestLargestCommandOverSlowLinks(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
 		reply, err := leader.leader.Proposer.Propose(ctx, large)
-		if err != nil || reply.Outcome != state.Moved {
+		if err != nil || reply.Outcome != state.Stale {
 			t.Errorf("propose(%d MiB) = %+v, %v, want it judged by the state", len(large.A)>>20, reply, err)
 		}
 		n, longest := stop()

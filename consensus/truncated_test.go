@@ -34,7 +34,7 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 		note("Subjects", entries)
 		return nil
 	})
-	survey := state.NewSurvey(p).Continue(d.Store(), p, func(_, _ int) error { return nil }, func(entries []statuslog.Entry) { note("Survey", entries) })
+	survey := state.NewCredentialScan(p).Continue(d.Store(), p, func(_, _ int) error { return nil }, func(entries []statuslog.Entry) { note("Survey", entries) })
 	n, err := state.CountDoubts(consensustest.Must(d.Database()), p, t.Context().Err)
 	if all != nil || survey != nil || err != nil || n != len(handles) {
 		t.Errorf("CountDoubts() = %d, errors %v, %v, %v; want %d", n, all, survey, err, len(handles))

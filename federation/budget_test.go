@@ -40,7 +40,7 @@ func TestPeerBudget(t *testing.T) {
 		if spare := answered - burst; spare > 0 || spare < -300 { // exchanges took some, and a few met the bound on open streams
 			t.Errorf("answered %d requests at once, want about %v", answered, burst)
 		}
-		if got := w.at[sh].counted("turned_away_total", "reason=over-budget"); got < 100 {
+		if got := w.at[sh].counted("rejected_total", "reason=over-budget"); got < 100 {
 			t.Errorf("rejected over budget = %d, want at least 100", got)
 		}
 		w.at[zj].reg.signHead(leaf(0, 10))
@@ -76,7 +76,7 @@ func TestBudgetOfTrustLists(t *testing.T) {
 		if got := len(w.at[sh].reg.lists); got < 3 || got > renewals/2 {
 			t.Errorf("of %d trust lists %d were taken in, want some and far from all", renewals, got)
 		}
-		if got := w.at[sh].counted("turned_away_total", "reason="+admission.ReasonOverBudget); got == 0 {
+		if got := w.at[sh].counted("rejected_total", "reason="+admission.ReasonOverBudget); got == 0 {
 			t.Error("no list over the budget was counted")
 		}
 		w.at[zj].reg.setList(func(*list.List) {})

@@ -53,16 +53,16 @@ func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 	}
 	var medians []time.Duration
 	for _, offsets := range byProvince {
-		medians = append(medians, mildMedian(offsets))
+		medians = append(medians, medianNearestZero(offsets))
 	}
 	if len(medians) < minClocks {
 		return 0, false
 	}
-	return mildMedian(medians), true
+	return medianNearestZero(medians), true
 }
 
-// mildMedian returns the median. For an even count it returns the value nearest to zero between the two middle ones.
-func mildMedian(offsets []time.Duration) time.Duration {
+// medianNearestZero returns the median. For an even count it returns the value nearest to zero between the two middle ones.
+func medianNearestZero(offsets []time.Duration) time.Duration {
 	slices.Sort(offsets)
 	low, high := offsets[(len(offsets)-1)/2], offsets[len(offsets)/2]
 	switch {

@@ -65,7 +65,7 @@ func TestMildMedian(t *testing.T) {
 		{[]time.Duration{100, 90, 2, 1}, 2},
 		{[]time.Duration{-100, -90, -2, 1}, -2},
 	} {
-		if got := mildMedian(test.offsets); got != test.want {
+		if got := medianNearestZero(test.offsets); got != test.want {
 			t.Errorf("mildMedian(%v) = %d, want %d", test.offsets, got, test.want)
 		}
 	}

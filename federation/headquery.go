@@ -14,8 +14,8 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/head"
 )
 
-// A Testimony is the response of another province's peer to QueryHeads.
-type Testimony struct {
+// A HeadReport is the response of another province's peer to QueryHeads.
+type HeadReport struct {
 	Province trust.Province
 	Heads    [][]byte // envelopes of heads that this cluster lacks; unverified
 	Lagging  bool     // the peer did not vouch that it has all heads of its cluster
@@ -24,7 +24,7 @@ type Testimony struct {
 // QueryHeads exchanges with every connected peer and returns the responses that arrive before ctx ends. If connected is false, it also
 // tries the other peers of each province until one responds that does not lag. The responses are processed in the background like any
 // exchange. It also has the own log fetched, if the national list pins more of it than the cluster has.
-func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony) {
+func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []HeadReport) {
 	n.exchanger.fetcher.recoverPinned()
 	var mu sync.Mutex
 	slots := semaphore.NewWeighted(parallelExchanges)
@@ -40,7 +40,7 @@ func (n *Node) QueryHeads(ctx context.Context, connected bool) (all []Testimony)
 		n.net.Go(func() { n.exchanger.process(n.net.Context(), id, &reply.Summary, reply.Heads) })
 		mu.Lock()
 		defer mu.Unlock()
-		all = append(all, Testimony{Province: code, Heads: enveloped(reply.Heads), Lagging: !reply.Current})
+		all = append(all, HeadReport{Province: code, Heads: enveloped(reply.Heads), Lagging: !reply.Current})
 		return reply.Current
 	}
 	var group sync.WaitGroup

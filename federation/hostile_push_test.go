@@ -33,7 +33,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			_, _ = s.Write([]byte{0})
 		}
 		later(time.Second)
-		if got, want := w.at[sh].counted("turned_away_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
+		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
 			t.Errorf("streams rejected = %d, want %d", got, want)
 		}
 		w.at[zj].reg.signHead(leaf(0, 10))
@@ -46,7 +46,7 @@ func TestStreamsAreBounded(t *testing.T) {
 			_, _ = s.Write([]byte{0})
 		}
 		later(time.Second)
-		if got, want := w.at[sh].counted("turned_away_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
+		if got, want := w.at[sh].counted("rejected_total", "reason=busy"), 50-wire.HeadProtocol.PerPeer; got != want {
 			t.Errorf("streams rejected after all slots were released = %d, want still %d", got, want)
 		}
 	})

@@ -158,9 +158,9 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		if got := w.at[sh].counted(row.counter, row.label); !row.silent && got == 0 {
 			t.Errorf("%s{%s} = 0, want it counted", row.counter, row.label)
 		}
-		for _, label := range w.at[sh].labels("turned_away_total", "reason") {
+		for _, label := range w.at[sh].labels("rejected_total", "reason") {
 			if !slices.Contains(boundedReasons, label) {
-				t.Errorf("turned_away_total has reason %q, which is not of the closed set", label)
+				t.Errorf("rejected_total has reason %q, which is not of the closed set", label)
 			}
 		}
 		for _, label := range w.at[sh].labels("refusals_total", "province") {
@@ -176,7 +176,7 @@ func refusedWith(code trust.RefusalCode) (counter, label string) {
 }
 
 func turnedWith(reason string) (counter, label string) {
-	return "turned_away_total", "reason=" + reason
+	return "rejected_total", "reason=" + reason
 }
 
 // row is a hostileRow whose count is given by refusedWith or turnedWith.

@@ -106,7 +106,7 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 			}
 		}
 		later(2 * time.Second)
-		if got := w.at[sh].counted("turned_away_total", "reason=not-admitted"); got != len(protocols) {
+		if got := w.at[sh].counted("rejected_total", "reason=not-admitted"); got != len(protocols) {
 			t.Errorf("rejected = %d, want %d", got, len(protocols))
 		}
 		if got := w.at[sh].host.Network().Connectedness(mallory.id); got == network.Connected {
@@ -383,7 +383,7 @@ func TestHostileStreams(t *testing.T) {
 				if after := fingerprint(w.at[sh].reg.View()); after != before {
 					t.Errorf("digest of the state = %s, want %s as before", after.Short(), before.Short())
 				}
-				if got := w.at[sh].counted("turned_away_total", "reason="+test.reason); got != 1 {
+				if got := w.at[sh].counted("rejected_total", "reason="+test.reason); got != 1 {
 					t.Errorf("rejected as %s = %d, want 1", test.reason, got)
 				}
 			})

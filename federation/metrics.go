@@ -26,7 +26,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		refusals:  counter("refusals_total", "Failed checks, by the province of the data and the reason code.", "province", "code"),
 		pushes:    counter("pushes_total", "Heads pushed, by receiving province and its response.", "province", "answer"),
 		exchanges: counter("exchanges_total", "Exchanges started by this node, by outcome.", "outcome"),
-		rejected:  counter("turned_away_total", "Rejected connections and streams, by reason.", "reason"),
+		rejected:  counter("rejected_total", "Rejected connections and streams, by reason.", "reason"),
 		fetched:   counter("fetched_bytes_total", "Bytes fetched from peers, by kind.", "kind"),
 	}
 }

@@ -48,7 +48,7 @@ func TestNamingAnothersNodeTakesNothing(t *testing.T) {
 			t.Errorf("account of %s = %s, want %s", test.who, got, test.want)
 		}
 	}
-	if !a.SpeaksFor(idOf("of gd"), gd) {
+	if !a.IsPeerOf(idOf("of gd"), gd) {
 		t.Error("a node that two provinces name does not speak for its own")
 	}
 }
@@ -148,7 +148,7 @@ func TestSuspensionSparesOtherEntryPeers(t *testing.T) {
 	if err := w.at[sh].reg.AcceptNational(t.Context(), [][]byte{next}); err != nil {
 		t.Fatal(err)
 	}
-	if !admission.Derive(w.at[sh].reg.View(), sh, w.at[sh].id).SpeaksFor(w.at[zj].id, zj) {
+	if !admission.Derive(w.at[sh].reg.View(), sh, w.at[sh].id).IsPeerOf(w.at[zj].id, zj) {
 		t.Error("the entry peer of an admitted province is rejected because a suspended province names it")
 	}
 }

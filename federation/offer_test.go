@@ -78,7 +78,7 @@ func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 				_, _ = mallory.try(to, proto, func(s network.Stream) { _ = wire.Write(s, &wire.Summary{}) })
 			}
 		}
-		if got, want := to.counted("turned_away_total", "reason=not-admitted"), len(protocols)-1; got != want {
+		if got, want := to.counted("rejected_total", "reason=not-admitted"), len(protocols)-1; got != want {
 			t.Errorf("%d streams of other protocols are rejected, want %d", got, want)
 		}
 		offer([]byte("junk"))
@@ -155,7 +155,7 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 		w.linkAll()
 		w.at[sh].start()
 		later(offerRetry / 2)
-		if got := w.at[sh].counted("turned_away_total", "reason=not-admitted"); got != len(protocols) || copies != 1 {
+		if got := w.at[sh].counted("rejected_total", "reason=not-admitted"); got != len(protocols) || copies != 1 {
 			t.Errorf("%d streams are rejected and %d lists sent, want %d and 1", got, copies, len(protocols))
 		}
 		if w.at[sh].node.net.Connected(thief.id) {

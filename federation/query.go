@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/query"
 )
 
-// ServeQueries passes encrypted queries to answer, concurrently. The peer speaks for the query's sender; answer checks everything
+// ServeQueries passes encrypted queries to answer, concurrently. The peer belongs to the query's sender; answer checks everything
 // else. If answer fails, the peer receives only the code of the refusal, or NotReady.
 func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query.Message, error)) {
 	transport.Handle(n.net, wire.QueryProtocol, func(ctx context.Context, from transport.Caller, r *wire.QueryRequest) (wire.Message, error) {
@@ -19,7 +19,7 @@ func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query
 		if err != nil {
 			return nil, err
 		}
-		if !n.net.Admitted().SpeaksFor(from.ID, request.From) {
+		if !n.net.Admitted().IsPeerOf(from.ID, request.From) {
 			return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer", request.From)
 		}
 		reply, err := answer(ctx, request)

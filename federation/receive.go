@@ -99,7 +99,7 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 	// Only the signing cluster may push a head; others relay it by exchange. Otherwise a peer could delay a province by pushing its heads
 	// and stalling the fetches.
 	code := doc.Province
-	if entry, _ := lookup(r.registry, code); entry != nil && !r.net.Admitted().SpeaksFor(from.ID, code) {
+	if entry, _ := lookup(r.registry, code); entry != nil && !r.net.Admitted().IsPeerOf(from.ID, code) {
 		err := trust.Refuse(trust.ForeignProvince, "head of %s pushed by a peer of %s", code, from.Home)
 		r.report.failed(from.Home, err)
 		return resultOf(err)

@@ -74,7 +74,7 @@ func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.Subje
 // use accepts records of the caller's own verdicts on credentials of the own province.
 func (s *server) use(ctx context.Context, from transport.Caller, q *wire.UseRequest) (wire.Message, error) {
 	for _, u := range q.Uses {
-		if u.Verifier == s.own || !s.net.Admitted().SpeaksFor(from.ID, u.Verifier) {
+		if u.Verifier == s.own || !s.net.Admitted().IsPeerOf(from.ID, u.Verifier) {
 			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer", u.Verifier)
 		}
 		if u.Home != s.own {

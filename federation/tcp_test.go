@@ -105,7 +105,7 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 	h := bareHost(t, "tcp stranger", c)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	before := c.counted("turned_away_total", "reason=not-admitted")
+	before := c.counted("rejected_total", "reason=not-admitted")
 	s, err := h.NewStream(ctx, c.id, wire.NationalProtocol.ID)
 	if err == nil {
 		_ = wire.Write(s, &wire.NationalRequest{From: 1})
@@ -114,7 +114,7 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 			t.Errorf("stranger over TCP got %d bytes, %v; want none and an error", len(got), err)
 		}
 	}
-	eventually(t, "the stranger's refusal in the metrics", func() bool { return c.counted("turned_away_total", "reason=not-admitted") > before })
+	eventually(t, "the stranger's refusal in the metrics", func() bool { return c.counted("rejected_total", "reason=not-admitted") > before })
 	if slices.Contains(c.host.Network().Peers(), h.ID()) {
 		t.Error("stranger is connected over TCP")
 	}

@@ -216,8 +216,8 @@ func TestRefreshStorm(t *testing.T) {
 			if got := w.at[at].reg.View().National.Sequence; got != 2 {
 				t.Errorf("national list at %s = %d, want 2", at, got)
 			}
-			if got := w.at[at].counted("turned_away_total"); got != 0 {
-				t.Errorf("%s turned %d streams away, want none: %v", at, got, w.at[at].labels("turned_away_total", "reason"))
+			if got := w.at[at].counted("rejected_total"); got != 0 {
+				t.Errorf("%s turned %d streams away, want none: %v", at, got, w.at[at].labels("rejected_total", "reason"))
 			}
 		}
 	})

@@ -91,7 +91,7 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 		if got := home.count(); got != 0 {
 			t.Errorf("%d records were kept, want none", got)
 		}
-		if got := w.at[sh].counted("turned_away_total", "reason=malformed"); got != 4 {
+		if got := w.at[sh].counted("rejected_total", "reason=malformed"); got != 4 {
 			t.Errorf("rejected = %d, want 4", got)
 		}
 	})

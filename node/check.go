@@ -79,7 +79,7 @@ func checkDataDir(cfg *config.Config) error {
 	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
 		return err
 	}
-	return datadir.Check(cfg.DataDir, registryConfig(cfg, feature.Keys{}, &witnesses{}, slog.New(slog.DiscardHandler)).Identity())
+	return datadir.Check(cfg.DataDir, registryConfig(cfg, feature.Keys{}, &federationRef{}, slog.New(slog.DiscardHandler)).Identity())
 }
 
 // readable reports all files that are missing or have the wrong owner or mode.

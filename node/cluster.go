@@ -26,7 +26,7 @@ const compactionDelay = time.Second
 func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*registry.View) []string) feature.Feature {
 	s := n.server
 	f := feature.Step("opening the registry", func() error {
-		c := registryConfig(s.Config, s.Keys, &n.peers.witnesses, s.Log)
+		c := registryConfig(s.Config, s.Keys, &n.peers.federationRef, s.Log)
 		c.CompactionDelay, c.Network, c.Clock = compactionDelay, s.Network, s.Clock
 		c.Permit, c.OfficerOf, c.Calls, c.Mirrors = permit(tokens), officerOf(tokens), n.calls, mirrors
 		n.certificate.protect(&c)
@@ -41,13 +41,13 @@ func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*regist
 	return f
 }
 
-func registryConfig(cfg *config.Config, held feature.Keys, w *witnesses, log *slog.Logger) consensus.Config {
+func registryConfig(cfg *config.Config, held feature.Keys, w *federationRef, log *slog.Logger) consensus.Config {
 	raftHeartbeat := time.Duration(cfg.Cluster.RaftHeartbeat)
 	c := consensus.Config{
 		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), Advertise: cfg.Self().Address, Bootstrap: cfg.Cluster.Bootstrap,
 		Reads: cfg.Reads, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.ClusterID(), HeadKeys: held.Head, OperatorKey: held.Operator,
-		Storage:   held.Storage,
-		Witnesses: w, PeerClock: w.peerClock, PeerProgress: w.peerProgress, Logger: log.With("part", "consensus"),
+		Storage:    held.Storage,
+		Federation: w, PeerClock: w.peerClock, PeerProgress: w.peerProgress, Logger: log.With("part", "consensus"),
 		HeartbeatTimeout: raftHeartbeat, ElectionTimeout: raftHeartbeat,
 		DiskLimit: time.Duration(cfg.Disk.Limit), Reserve: cfg.Disk.Reserve(), Cache: int64(cfg.Disk.CacheMiB) << 20, AuditShare: cfg.Disk.AuditShare,
 		Autopilot: consensus.Autopilot{

@@ -18,7 +18,7 @@ import (
 // peers is the federation for the features, several of which open before it. It implements the interfaces that they declare.
 type peers struct {
 	*federation.Node // nil until it has opened
-	witnesses        witnesses
+	federationRef    federationRef
 }
 
 // federationFeature has no Close: Node.Close closes the federation before the features that it calls. records may be nil.
@@ -38,7 +38,7 @@ func (n *Node) federationFeature(subjectKeys registry.SubjectKeys, records feder
 			if n.peers.Node, err = federation.New(c); err != nil {
 				return err
 			}
-			n.peers.witnesses.Store(n.peers.Node)
+			n.peers.federationRef.Store(n.peers.Node)
 			return nil
 		},
 		Run: func(ctx context.Context) error { return n.peers.Run(ctx) },
@@ -86,13 +86,13 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 	return all
 }
 
-// witnesses gives the registry access to the federation. The registry is opened first and calls it at once, so the pointer is nil for a while.
-type witnesses struct {
+// federationRef gives the registry access to the federation. The registry is opened first and calls it at once, so the pointer is nil for a while.
+type federationRef struct {
 	atomic.Pointer[federation.Node]
 }
 
 // peerClock implements consensus.Config.PeerClock.
-func (w *witnesses) peerClock() (behind time.Duration, known bool) {
+func (w *federationRef) peerClock() (behind time.Duration, known bool) {
 	if f := w.Load(); f != nil {
 		return f.ClockOffset()
 	}
@@ -100,18 +100,18 @@ func (w *witnesses) peerClock() (behind time.Duration, known bool) {
 }
 
 // peerProgress implements consensus.Config.PeerProgress.
-func (w *witnesses) peerProgress(epoch uint64) (size uint64, provinces int) {
+func (w *federationRef) peerProgress(epoch uint64) (size uint64, provinces int) {
 	if f := w.Load(); f != nil {
 		return f.Progress(epoch)
 	}
 	return 0, 0
 }
 
-// QueryHeads implements consensus.Witnesses.
-func (w *witnesses) QueryHeads(ctx context.Context, connected bool) (all []consensus.Testimony) {
+// QueryHeads implements consensus.Federation.
+func (w *federationRef) QueryHeads(ctx context.Context, connected bool) (all []consensus.HeadReport) {
 	if f := w.Load(); f != nil {
 		for _, t := range f.QueryHeads(ctx, connected) {
-			all = append(all, consensus.Testimony(t))
+			all = append(all, consensus.HeadReport(t))
 		}
 	}
 	return all

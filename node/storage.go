@@ -38,10 +38,10 @@ func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 
 // A StorageReport says which storage keys encrypt a data directory.
 type StorageReport struct {
-	State   cryptfs.Census `json:"state"`            // files
-	Records cryptfs.Census `json:"records"`          // files
-	RaftLog cryptfs.Census `json:"raftLog,omitzero"` // entries; nil from SurveyStorage
-	Copies  []string       `json:"copies,omitzero"`  // directories that a repair left behind; they are not examined and may be plain
+	State   cryptfs.KeyCounts `json:"state"`            // files
+	Records cryptfs.KeyCounts `json:"records"`          // files
+	RaftLog cryptfs.KeyCounts `json:"raftLog,omitzero"` // entries; nil from SurveyStorage
+	Copies  []string          `json:"copies,omitzero"`  // directories that a repair left behind; they are not examined and may be plain
 }
 
 // A database is one of a node's Pebble databases.
@@ -129,5 +129,5 @@ func verifyAfter(cfg *config.Config, change func(consensus.Config) error) (r Sto
 // stoppedRegistry configures work on the files of a stopped node, which needs only the storage keys.
 func stoppedRegistry(cfg *config.Config, log *slog.Logger) (consensus.Config, error) {
 	storage, err := StorageKeys(cfg)
-	return registryConfig(cfg, feature.Keys{Storage: storage}, &witnesses{}, log), err
+	return registryConfig(cfg, feature.Keys{Storage: storage}, &federationRef{}, log), err
 }

@@ -85,7 +85,7 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
 		}
 	}
-	want := fmt.Sprintf("%d %d %d %d %d %d %d %d", consensus.ExitStorage, consensus.ExitDiskFull, consensus.ExitState, consensus.ExitWiped, consensus.ExitRemoved, consensus.ExitTwin, consensus.ExitDiverged, consensus.ExitNewer)
+	want := fmt.Sprintf("%d %d %d %d %d %d %d %d", consensus.ExitStorage, consensus.ExitDiskFull, consensus.ExitState, consensus.ExitWiped, consensus.ExitRemoved, consensus.ExitDuplicate, consensus.ExitDiverged, consensus.ExitNewer)
 	if got := unit["Service.RestartPreventExitStatus"]; len(got) != 1 || got[0] != want {
 		t.Errorf("RestartPreventExitStatus = %q, want the exit codes that need somebody to act, %q", got, want)
 	}

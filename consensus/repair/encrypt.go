@@ -38,7 +38,7 @@ func EncryptLog(cfg replica.Config, fromPlain bool) error {
 }
 
 // VerifyLog authenticates and counts the entries of the Raft log. Call it in WhileStopped.
-func VerifyLog(cfg replica.Config) (cryptfs.Census, error) {
+func VerifyLog(cfg replica.Config) (cryptfs.KeyCounts, error) {
 	file, err := raftlog.Open(replica.LogFile(cfg.Dir))
 	if err != nil {
 		return nil, err

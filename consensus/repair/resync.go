@@ -64,7 +64,7 @@ func Resync(ctx context.Context, cfg replica.Config, from string) (Resynced, err
 		if _, err := network.Listen(); err != nil {
 			return err
 		}
-		defer network.HangUp()
+		defer network.Disconnect()
 		if from == "" {
 			if done.From, err = findMajority(ctx, core.Agreement(), cfg.NodeID, replica.Voters(servers)); err != nil {
 				return err

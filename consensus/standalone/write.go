@@ -36,7 +36,7 @@ func (p proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, er
 		if err != nil || command == nil {
 			return state.Reply{}, err
 		}
-		if reply, err := p.r.apply(command); err != nil || reply.Outcome != state.Moved {
+		if reply, err := p.r.apply(command); err != nil || reply.Outcome != state.Stale {
 			return reply, cmp.Or(err, reply.Err())
 		}
 	}

@@ -57,7 +57,7 @@ func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts
 		case proposal != nil:
 			return func(r Receipt) {
 				proposal.Position = r.Position
-				proposal.moveTo(b, s.Authority, StageRecorded)
+				proposal.moveTo(b, s.Authority, ProposalRecorded)
 			}, p.checkApproved(b, s, proposal, events)
 		}
 	}
@@ -118,7 +118,7 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 
 // checkApproved checks that s has exactly the events of an approved proposal. It closes the proposal as outdated if a subject has changed.
 func (p *province) checkApproved(b *store.Batch, s *statuslog.SignedBatch, proposal *Proposal, events []statuslog.Event) error {
-	if stage := proposal.StageAt(s.Time); stage != StageApproved {
+	if stage := proposal.StatusAt(s.Time); stage != ProposalApproved {
 		return trust.Refuse(Conflict, "the proposal is %s", stage)
 	}
 	same := func(proposed, signed statuslog.Event) bool {
@@ -132,7 +132,7 @@ func (p *province) checkApproved(b *store.Batch, s *statuslog.SignedBatch, propo
 	if err != nil || history == proposal.History {
 		return err
 	}
-	proposal.moveTo(b, s.Authority, StageOutdated)
+	proposal.moveTo(b, s.Authority, ProposalOutdated)
 	return trust.Refuse(Conflict, "a credential has changed while the proposal waited; read its history and propose again")
 }
 

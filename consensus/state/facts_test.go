@@ -72,18 +72,18 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		}
 	})
 	change := &AcceptNational{Now: consensustest.Start, Raws: unsigned(last), Before: next.Digest}
-	if v := apply(change, Moved); v.National.Digest != next.Digest {
+	if v := apply(change, Stale); v.National.Digest != next.Digest {
 		t.Error("a national list that changes what is known of a trust list was accepted without the new findings")
 	}
 	entry, _ = last.Province(own)
 	again := NewFacts(doc, entry, last.Roots)
 	change.Findings = []NewFindings{{Province: own, List: trust.Digest{1}, Findings: again.Findings}}
-	apply(change, Moved)
+	apply(change, Stale)
 	change.Findings[0].List = doc.Digest
 	v := apply(change, Applied)
 	if got := v.Provinces[own].List; got.InputDigest != again.Findings.InputDigest || got.Counting != again.Findings.Counting || got.Refused == 0 {
 		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew", got.Counting, got.Refused, again.Findings.Counting, again.Findings.Refused)
 	}
 	change.Before = first.Digest
-	apply(change, Moved)
+	apply(change, Stale)
 }

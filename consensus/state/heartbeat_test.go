@@ -197,7 +197,7 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 		c := &OpenProposal{Now: at, Authority: labour, Officer: by, Events: []statuslog.Event{consensustest.Revoked(by.Name)}}
 		r.apply(c)
 		return func() {
-			r.apply(&DecideProposal{Now: at, Authority: labour, Officer: by, ID: c.ID(), Stage: StageRejected})
+			r.apply(&DecideProposal{Now: at, Authority: labour, Officer: by, ID: c.ID(), Status: ProposalRejected})
 		}
 	}
 	signAt := func(at, want trust.Time) {

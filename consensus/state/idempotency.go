@@ -92,7 +92,7 @@ func keyDigest(authority, key string) trust.Digest {
 	return sm3.Sum([]byte(authority), []byte{0}, []byte(key))
 }
 
-// appendEvents appends the batch and produces one receipt per part. It returns errMoved if one of the keys was used meanwhile.
+// appendEvents appends the batch and produces one receipt per part. It returns errStale if one of the keys was used meanwhile.
 func (m *Machine) appendEvents(b *store.Batch, c *AppendEvents) error {
 	p, err := m.appendable()
 	if err != nil {
@@ -144,7 +144,7 @@ func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []
 			return err
 		}
 		if before != nil {
-			return errMoved
+			return errStale
 		}
 	}
 	if total != uint64(len(s.Events)) {

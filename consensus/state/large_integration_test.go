@@ -67,7 +67,7 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				}
 				r.all[1].reload() // the remainder must be on disk
 				done = r.all[0].provinces[p.Code].log.staged == nil
-				if want := map[bool]Outcome{true: Applied, false: Moved}[done || !c.accepts]; reply.Outcome != want {
+				if want := map[bool]Outcome{true: Applied, false: Stale}[done || !c.accepts]; reply.Outcome != want {
 					t.Fatalf("command %d = %+v, want outcome %d", commands, reply, want)
 				}
 			}

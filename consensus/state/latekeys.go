@@ -103,7 +103,7 @@ func (b *BadLeaves) verify(v store.Reader, code trust.Province, k *leafMetadata,
 func (m *Machine) markLeaves(b *store.Batch, c *MarkLeaves) error {
 	p := m.provinces[c.Province]
 	if p == nil {
-		return errMoved
+		return errStale
 	}
 	stored, _ := p.log.stagedTree()
 	if err := checkIndexes(c.Verified, max(p.log.tree.Size(), stored.Size())); err != nil {
@@ -139,10 +139,10 @@ func (l *statusLog) setVerified(b *store.Batch, indexes []uint64) error {
 	return nil
 }
 
-// checkVerified returns errMoved unless the leader searched exactly the first size leaves for newly verifiable ones.
+// checkVerified returns errStale unless the leader searched exactly the first size leaves for newly verifiable ones.
 func checkVerified(basis Basis, size uint64, indexes []uint64) error {
 	if basis.Size != size {
-		return errMoved
+		return errStale
 	}
 	return checkIndexes(indexes, basis.Size)
 }

@@ -166,13 +166,13 @@ func (c *Counted) uncounted() (registry.Uncounted, error) {
 	return all, nil
 }
 
-// checkCounted returns errMoved unless c is nil or covers a prefix of the log.
+// checkCounted returns errStale unless c is nil or covers a prefix of the log.
 func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 	if c == nil {
 		return nil
 	}
 	if c.Size > l.tree.Size() {
-		return errMoved
+		return errStale
 	}
 	counted := l.tree
 	if c.Size < l.tree.Size() {
@@ -182,7 +182,7 @@ func (l *statusLog) checkCounted(r store.Reader, c *Counted) error {
 		}
 	}
 	if counted.Root() != c.Root {
-		return errMoved
+		return errStale
 	}
 	return nil
 }

@@ -36,8 +36,8 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	counted := *news.Counted
 	counted.Root = trust.Digest{1}
 	other.Counted = &counted
-	if reply := r.try(&PublishList{Now: later, Basis: basis, Raw: doc.Raw, New: &other}); reply.Outcome != Moved {
-		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Moved)
+	if reply := r.try(&PublishList{Now: later, Basis: basis, Raw: doc.Raw, New: &other}); reply.Outcome != Stale {
+		t.Errorf("a list that was counted under another log = %+v, want %v", reply, Stale)
 	}
 
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.Batch(held.Log.Size+1, consensustest.Revoked("meanwhile"))}})

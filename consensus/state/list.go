@@ -8,7 +8,7 @@ import (
 
 func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	if c.New == nil {
-		return errMoved // a leader always evaluates a list before proposing it
+		return errStale // a leader always evaluates a list before proposing it
 	}
 	d := &c.New.Facts.Summary
 	p, err := m.local(d.Province)
@@ -55,14 +55,14 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 	return p.setList(b, c.Raw, c.New, m.national.list.Roots)
 }
 
-// check returns errMoved if n was computed against another list in force or another log.
+// check returns errStale if n was computed against another list in force or another log.
 func (n *NewList) check(r store.Reader, p *province) error {
 	var held trust.Digest
 	if p.list != nil {
 		held = p.list.Digest
 	}
 	if n == nil || n.Before != held {
-		return errMoved
+		return errStale
 	}
 	return p.log.checkCounted(r, n.Counted)
 }

@@ -62,7 +62,7 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 	for i := range s.Events {
 		e := &s.Events[i]
 		key = keys.AppendKey(key[:0], uint8(e.Kind), e.Subject, uint32(i))
-		b.SetBlind(key)
+		b.SetUnindexed(key)
 	}
 
 	l.read, l.dirty = sumOfBatch(l.read, s), true

@@ -31,13 +31,13 @@ func beginLoss(b *store.Batch, u *registry.Recovering, own *registry.Province) e
 	open := map[string]*Proposal{}
 	lower, upper := store.AllProposals()
 	err := scan(b, lower, upper, func(key []byte, p *Proposal) error {
-		if p.Stage == StagePending || p.Stage == StageApproved {
+		if p.Status == ProposalPending || p.Status == ProposalApproved {
 			open[string(key)] = new(*p)
 		}
 		return nil
 	})
 	for _, key := range slices.Sorted(maps.Keys(open)) {
-		open[key].Stage = StageExpired
+		open[key].Status = ProposalExpired
 		b.Set([]byte(key), encode(open[key]))
 	}
 	return err

@@ -62,7 +62,7 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	p.apply(&AcceptNational{Now: start, Pin: basis.National, Raws: w.Raws()})
 	recoverAt(start-100, start+10)
 
-	want(&DecideProposal{Now: start + 11, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal.ID(), Stage: StageApproved}, Conflict)
+	want(&DecideProposal{Now: start + 11, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal.ID(), Status: ProposalApproved}, Conflict)
 	for space := SpentCodes; space < noteSpaces; space++ {
 		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 10 + NoteLifetime}, Value: []byte{1}}, Conflict)
 		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 11 + NoteLifetime}, Value: []byte{1}}, "")

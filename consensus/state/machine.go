@@ -15,8 +15,8 @@ import (
 var (
 	clockKey = store.MetaKey("clock")
 
-	// errMoved means that the state has changed since the leader verified the command.
-	errMoved = errors.New("the state has moved")
+	// errStale means that the state has changed since the leader verified the command.
+	errStale = errors.New("the state has changed since the command was verified")
 )
 
 // A Machine applies commands. Its memory follows from the database, so a reloaded machine equals the original. It is not safe for
@@ -155,7 +155,7 @@ func (m *Machine) finish(b *store.Batch, index, term uint64, kind Kind, data []b
 	return nil
 }
 
-// apply runs a command's row of the table. It returns a refusal, errMoved, or a fatal error.
+// apply runs a command's row of the table. It returns a refusal, errStale, or a fatal error.
 func (m *Machine) apply(b *store.Batch, body any) error {
 	if m.judge != nil {
 		if err := m.judge(body); err != nil {

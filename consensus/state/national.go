@@ -41,13 +41,13 @@ func (n *nationalChain) append(b *store.Batch, d *national.Document) {
 	n.list = d
 }
 
-// checkBasis returns errMoved unless b names the national list in force.
+// checkBasis returns errStale unless b names the national list in force.
 func (n *nationalChain) checkBasis(b Basis) error {
 	if n.list == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
 	if b.National != n.list.Digest {
-		return errMoved
+		return errStale
 	}
 	return nil
 }
@@ -68,7 +68,7 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 		return nil
 	}
 	if c.Before != m.national.digest() {
-		return errMoved
+		return errStale
 	}
 	docs := make([]*national.Document, len(c.Raws))
 	for i, raw := range c.Raws {
@@ -127,7 +127,7 @@ func checkNational(last, d *national.Document, c *AcceptNational) error {
 	return d.CheckTime(c.Now, d.Policy.Skew)
 }
 
-// listsUnder returns the trust lists that n affects, with their new findings. It returns errMoved if the findings for one are missing.
+// listsUnder returns the trust lists that n affects, with their new findings. It returns errStale if the findings for one are missing.
 func listsUnder(r store.Reader, provinces []*province, n *national.Document, found []NewFindings) (map[trust.Province]*storedList, error) {
 	changed := map[trust.Province]*storedList{}
 	for _, p := range provinces {
@@ -150,7 +150,7 @@ func listsUnder(r store.Reader, provinces []*province, n *national.Document, fou
 			return f.Province == code && f.List == held.Digest && f.Findings.InputDigest == grounds
 		})
 		if at < 0 {
-			return nil, errMoved
+			return nil, errStale
 		}
 		changed[code] = held.under(&found[at].Findings, n.Roots)
 	}

@@ -196,7 +196,7 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 	v, held := r.read()
 	p := *held
 	p.NotCounting = registry.Uncounted{{Position: p.Log.End - 1, Why: string(statuslog.NotVerified)}}
-	survey, steps, seen := NewSurvey(&p), 0, map[trust.Subject]bool{}
+	survey, steps, seen := NewCredentialScan(&p), 0, map[trust.Subject]bool{}
 	pay := func(_, _ int) error {
 		steps++
 		return []error{errEnough, nil}[steps%2]
@@ -226,7 +226,7 @@ func TestMissingLeafMetadataIsAnError(t *testing.T) {
 			t.Fatal(err)
 		}
 		v, p := r.read()
-		if NewSurvey(p).Continue(v, p, func(_, _ int) error { return nil }, func([]statuslog.Entry) {}) == nil {
+		if NewCredentialScan(p).Continue(v, p, func(_, _ int) error { return nil }, func([]statuslog.Entry) {}) == nil {
 			t.Errorf("Continue() without the metadata of leaf %d succeeds, want an error", index)
 		}
 	}

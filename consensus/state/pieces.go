@@ -11,7 +11,7 @@ import (
 const PieceBytes = 256 << 10
 
 // A Piece is a part of a command that is too large for one entry. Pieces arrive in order, between other commands, and the last one
-// applies the command. The first piece of another command discards the stored pieces; the remaining ones then have the outcome Moved.
+// applies the command. The first piece of another command discards the stored pieces; the remaining ones then have the outcome Stale.
 type Piece struct {
 	_     struct{} `cbor:",toarray"`
 	Of    Digest   // of the whole command
@@ -48,7 +48,7 @@ func addPiece(b *store.Batch, c *Piece) (any, error) {
 			return nil, err
 		}
 		if !found || before.Of != c.Of {
-			return nil, errMoved
+			return nil, errStale
 		}
 	}
 	if c.Index+1 < c.Count {

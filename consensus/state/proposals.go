@@ -25,17 +25,17 @@ const (
 	SameOfficer trust.RefusalCode = "same-officer" // the proposer or a program tried to approve
 )
 
-// A Stage is the state of a proposal.
-type Stage string
+// A ProposalStatus is the state of a proposal.
+type ProposalStatus string
 
 // The stages. Pending leads to rejected, or through approved to recorded or outdated. Only a recovery stores expired.
 const (
-	StagePending  Stage = "pending"
-	StageApproved Stage = "approved"
-	StageRecorded Stage = "recorded"
-	StageRejected Stage = "rejected"
-	StageOutdated Stage = "outdated" // one of its subjects changed while it waited
-	StageExpired  Stage = "expired"
+	ProposalPending  ProposalStatus = "pending"
+	ProposalApproved ProposalStatus = "approved"
+	ProposalRecorded ProposalStatus = "recorded"
+	ProposalRejected ProposalStatus = "rejected"
+	ProposalOutdated ProposalStatus = "outdated" // one of its subjects changed while it waited
+	ProposalExpired  ProposalStatus = "expired"
 )
 
 // An Officer is the owner of a token, a certificate or an account.
@@ -55,7 +55,7 @@ func (o Officer) Is(other Officer) bool {
 type Proposal struct {
 	_        struct{}     `cbor:",toarray"`
 	ID       trust.Digest // covers the events, so a decision cannot apply to others
-	Stage    Stage
+	Status   ProposalStatus
 	Proposer Officer
 	Proposed trust.Time
 	Decider  string // empty while pending
@@ -66,17 +66,17 @@ type Proposal struct {
 	Position uint64          // in the status log, once recorded
 }
 
-// StageAt returns the stage at a time.
-func (p *Proposal) StageAt(now trust.Time) Stage {
-	if p.Stage == StagePending && now > p.Proposed+pendingLifetime || p.Stage == StageApproved && now > p.Decided+approvedLifetime {
-		return StageExpired
+// StatusAt returns the status at a time.
+func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
+	if p.Status == ProposalPending && now > p.Proposed+pendingLifetime || p.Status == ProposalApproved && now > p.Decided+approvedLifetime {
+		return ProposalExpired
 	}
-	return p.Stage
+	return p.Status
 }
 
 func (p *Proposal) open(now trust.Time) bool {
-	stage := p.StageAt(now)
-	return stage == StagePending || stage == StageApproved
+	stage := p.StatusAt(now)
+	return stage == ProposalPending || stage == ProposalApproved
 }
 
 // OpenProposal stores a pending proposal. Repeating it has no effect, unless the proposal was rejected, is outdated or has expired.
@@ -105,7 +105,7 @@ type DecideProposal struct {
 	Authority string
 	Officer   Officer
 	ID        trust.Digest
-	Stage     Stage
+	Status    ProposalStatus
 }
 
 func openProposal(m *Machine, b *store.Batch, c *OpenProposal) error {
@@ -128,9 +128,9 @@ func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error 
 	if err != nil {
 		return err
 	}
-	next := Proposal{ID: c.ID(), Stage: StagePending, Proposer: c.Officer, Proposed: c.Now, Count: uint32(len(c.Events)), First: c.Events[0], History: history}
+	next := Proposal{ID: c.ID(), Status: ProposalPending, Proposer: c.Officer, Proposed: c.Now, Count: uint32(len(c.Events)), First: c.Events[0], History: history}
 	same := slices.IndexFunc(all, func(p Proposal) bool { return p.ID == next.ID })
-	if same >= 0 && (all[same].open(c.Now) || all[same].Stage == StageRecorded) {
+	if same >= 0 && (all[same].open(c.Now) || all[same].Status == ProposalRecorded) {
 		return nil
 	}
 	rival := func(p Proposal) bool { return p.open(c.Now) && p.Count == 1 && p.First.Subject == next.First.Subject }
@@ -159,22 +159,22 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	} else if !found {
 		return trust.Refuse(Conflict, "the proposal does not exist")
 	}
-	switch from, to := p.StageAt(c.Now), c.Stage; {
-	case from == to, from == StageRecorded && to == StageApproved:
+	switch from, to := p.StatusAt(c.Now), c.Status; {
+	case from == to, from == ProposalRecorded && to == ProposalApproved:
 		return nil
-	case from != StagePending || to != StageApproved && to != StageRejected:
+	case from != ProposalPending || to != ProposalApproved && to != ProposalRejected:
 		return trust.Refuse(Conflict, "the proposal is %s", from)
-	case to == StageApproved && (c.Officer.Is(p.Proposer) || c.Officer.Name == "" || c.Officer.Machine):
+	case to == ProposalApproved && (c.Officer.Is(p.Proposer) || c.Officer.Name == "" || c.Officer.Machine):
 		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
 	}
 	p.Decider, p.Decided = c.Officer.Name, c.Now
-	p.moveTo(b, c.Authority, c.Stage)
+	p.moveTo(b, c.Authority, c.Status)
 	return nil
 }
 
 // moveTo stores the proposal in a later stage.
-func (p *Proposal) moveTo(b *store.Batch, authority string, stage Stage) {
-	if p.Stage = stage; stage != StageApproved {
+func (p *Proposal) moveTo(b *store.Batch, authority string, stage ProposalStatus) {
+	if p.Status = stage; stage != ProposalApproved {
 		b.Delete(store.ProposedKey(p.ID))
 	}
 	b.Set(store.ProposalKey(sm3.Sum([]byte(authority)), p.ID), encode(p))

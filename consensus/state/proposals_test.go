@@ -23,8 +23,8 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	proposal := func(n int) *OpenProposal {
 		return &OpenProposal{Now: 1, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}}}
 	}
-	decide := func(n int, stage Stage, now trust.Time) error {
-		return decideProposal(nil, b, &DecideProposal{Now: now, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal(n).ID(), Stage: stage})
+	decide := func(n int, stage ProposalStatus, now trust.Time) error {
+		return decideProposal(nil, b, &DecideProposal{Now: now, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal(n).ID(), Status: stage})
 	}
 	want := func(what string, err error, code trust.RefusalCode) {
 		t.Helper()
@@ -36,14 +36,14 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 		want("opening", storeProposal(b, proposal(n), trust.Digest{}), "")
 	}
 	want("opening one too many", storeProposal(b, proposal(MaxProposals), trust.Digest{}), trust.TooLarge)
-	want("recording without approval", decide(0, StageRecorded, 1), Conflict)
-	want("approving too late", decide(0, StageApproved, 2+pendingLifetime), Conflict)
-	want("approving", decide(1, StageApproved, 1), "")
-	want("rejecting after approval", decide(1, StageRejected, 1), Conflict)
-	want("resuming", decide(1, StageApproved, 2), "")
-	want("resuming when the key may be gone", decide(1, StageApproved, keysKept), Conflict)
-	want("rejecting", decide(2, StageRejected, 1), "")
-	want("approving after rejection", decide(2, StageApproved, 1), Conflict)
+	want("recording without approval", decide(0, ProposalRecorded, 1), Conflict)
+	want("approving too late", decide(0, ProposalApproved, 2+pendingLifetime), Conflict)
+	want("approving", decide(1, ProposalApproved, 1), "")
+	want("rejecting after approval", decide(1, ProposalRejected, 1), Conflict)
+	want("resuming", decide(1, ProposalApproved, 2), "")
+	want("resuming when the key may be gone", decide(1, ProposalApproved, keysKept), Conflict)
+	want("rejecting", decide(2, ProposalRejected, 1), "")
+	want("approving after rejection", decide(2, ProposalApproved, 1), Conflict)
 	want("opening in its place", storeProposal(b, proposal(MaxProposals), trust.Digest{}), "")
 	if p, _, err := ProposalOf(b, "A", proposal(2).ID()); p != nil || err != nil {
 		t.Errorf("ProposalOf(the rejected one) = %v, %v, want it evicted", p, err)

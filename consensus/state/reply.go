@@ -13,7 +13,7 @@ type Outcome uint8
 const (
 	Applied     Outcome = 0 // the command took effect, now or earlier
 	Refused     Outcome = 1 // a check failed; Code and Detail say which
-	Moved       Outcome = 2 // the state has moved since the proposer verified: verify again
+	Stale       Outcome = 2 // the state has changed since the proposer verified: verify again
 	NumberWrong Outcome = 3 // a batch's number is not the one expected
 )
 
@@ -70,7 +70,7 @@ func DecodeReply(b []byte) (r Reply, err error) {
 	return r, err
 }
 
-// Err returns the reply's refusal, or nil. Moved is not an error: the caller verifies again.
+// Err returns the reply's refusal, or nil. Stale is not an error: the caller verifies again.
 func (r Reply) Err() error {
 	switch r.Outcome {
 	case Refused:
@@ -86,8 +86,8 @@ func replyTo(err error) (Reply, error) {
 	if number, ok := err.(*NumberError); ok {
 		return Reply{Outcome: NumberWrong, Detail: number.Authority, Got: number.Got, Expected: number.Expected}, nil
 	}
-	if err == errMoved {
-		return Reply{Outcome: Moved}, nil
+	if err == errStale {
+		return Reply{Outcome: Stale}, nil
 	}
 	return Refusal(err)
 }

@@ -97,7 +97,7 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 	stays := next.Recorded >= h.Issued
 	if !stays { // a leaf must not predate a head that lacks it
 		if done, err := l.trimStaged(b, h.Log.Size); err != nil || !done {
-			return nil, cmp.Or(err, errMoved)
+			return nil, cmp.Or(err, errStale)
 		}
 	}
 	return &tail{base: h.Log.Size, tree: tree, end: end, stays: stays}, nil

@@ -91,9 +91,9 @@ func readGroup(v store.Reader, p *registry.Province, keys [][]byte, f func(entri
 	return nil
 }
 
-// A Survey visits each credential of a log once, in no particular order. It finds those with several events in the keys, and reads all
+// A CredentialScan visits each credential of a log once, in no particular order. It finds those with several events in the keys, and reads all
 // others from the leaves in log order, which is ten times as fast as looking them up.
-type Survey struct {
+type CredentialScan struct {
 	size     uint64            // leaves to cover
 	group    trust.Subject     // the next group of keys
 	keysRead bool              // all groups are done
@@ -103,15 +103,15 @@ type Survey struct {
 	truncated map[trust.Subject][]statuslog.Entry
 }
 
-// NewSurvey returns a Survey that covers at least the present leaves of p.
-func NewSurvey(p *registry.Province) *Survey {
-	return &Survey{size: p.Log.Size, visited: map[uint64]uint64{}}
+// NewCredentialScan returns a scan that covers at least the present leaves of p.
+func NewCredentialScan(p *registry.Province) *CredentialScan {
+	return &CredentialScan{size: p.Log.Size, visited: map[uint64]uint64{}}
 }
 
 // Continue calls f with the counting and void events of each remaining credential, in log order. Before each step it calls pay with the
 // number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same epoch
 // and trust list.
-func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+func (s *CredentialScan) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
 	if s.truncated == nil {
 		subjects, err := truncatedSubjects(v, p, statuslog.KindCredential)
 		if err != nil {
@@ -147,7 +147,7 @@ func (s *Survey) Continue(v store.Reader, p *registry.Province, pay func(sequent
 	return nil
 }
 
-func (s *Survey) readLog(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+func (s *CredentialScan) readLog(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
 	if !s.keysRead {
 		if err := s.readKeys(v, p, pay, f); err != nil {
 			return err
@@ -179,7 +179,7 @@ func (s *Survey) readLog(v store.Reader, p *registry.Province, pay func(sequenti
 	return err
 }
 
-func (s *Survey) readKeys(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+func (s *CredentialScan) readKeys(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
 	return eachGroup(v, p.Code, statuslog.KindCredential, s.group, func(keys [][]byte) error {
 		if s.group = store.EventGroup(keys[0]); len(keys) == 1 {
 			return pay(1, 0)

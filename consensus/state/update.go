@@ -59,7 +59,7 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 		return err
 	}
 	if p.log.staged != nil && c.StagedList != p.log.stagedList {
-		return errMoved
+		return errStale
 	}
 	return p.applyUpdate(b, c, h, tail, m.national.list.Roots)
 }
@@ -131,7 +131,7 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AcceptUpdate, h *head.Docume
 	if l.staged != nil && (h.Log.Size < l.staged.Size() || h.Log.Size == base.Size() && base.Root() != h.Log.Root || end.Recorded > h.Issued) {
 		// The staged leaves belong to a different log.
 		if done, err := l.dropStaged(b); err != nil || !done {
-			return nil, cmp.Or(err, errMoved)
+			return nil, cmp.Or(err, errStale)
 		}
 		base, end = l.tree, l.end
 	}

@@ -78,7 +78,7 @@ func (m Members) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", fmt.Errorf("%w: %.100q is not a member of the cluster", ErrWrongPeer, string(id))
 }
 
-// A Port accepts and dials connections. It tracks the dialed ones for HangUp.
+// A Port accepts and dials connections. It tracks the dialed ones for Disconnect.
 type Port struct {
 	raft.StreamLayer
 
@@ -121,8 +121,8 @@ func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, err
 	return c, nil
 }
 
-// HangUp closes all dialed connections and prevents new ones.
-func (p *Port) HangUp() {
+// Disconnect closes all dialed connections and prevents new ones.
+func (p *Port) Disconnect() {
 	p.mu.Lock()
 	open := p.open
 	p.open = nil

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hutong-project/hutong/federation/subscriber"
+	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
 // A connLimiter limits inbound connections by remote address, before the peer is known. Many provinces may share one address, so the
@@ -69,7 +69,7 @@ func (l *connLimiter) enter(addr netip.Addr, now time.Time) *inbound {
 	addr = addr.Unmap().WithZone("")
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	key := subscriber.Of(addr)
+	key := ipgroup.Of(addr)
 	n := l.known[addr]
 	if n > 0 {
 		key = netip.PrefixFrom(addr, addr.BitLen())

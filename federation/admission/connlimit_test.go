@@ -11,7 +11,7 @@ import (
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/multiformats/go-multiaddr"
 
-	"github.com/hutong-project/hutong/federation/subscriber"
+	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
 // at returns the i-th address of an unlisted range.
@@ -165,7 +165,7 @@ func TestConnLimiterRate(t *testing.T) {
 	if d.enter(at(0), now.Add(time.Second)) == nil {
 		t.Error("an address was turned away a second after its burst")
 	}
-	if w := d.addrs[subscriber.Of(at(0))]; w.open != 1 || w.pending != 1 {
+	if w := d.addrs[ipgroup.Of(at(0))]; w.open != 1 || w.pending != 1 {
 		t.Errorf("address has %d open, %d pending, want 1 and 1", w.open, w.pending)
 	}
 }
@@ -243,7 +243,7 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	if got := systemLimit(); got != 4*600 {
 		t.Errorf("limit of connections after the list grew = %d, want %d", got, 4*600)
 	}
-	if w := r.limiter.addrs[subscriber.Of(netip.MustParseAddr("198.51.100.7"))]; w.open != 0 || w.pending != 0 {
+	if w := r.limiter.addrs[ipgroup.Of(netip.MustParseAddr("198.51.100.7"))]; w.open != 0 || w.pending != 0 {
 		t.Errorf("address after all ended: %d open, %d pending, want none", w.open, w.pending)
 	}
 	scopes = nil

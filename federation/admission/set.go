@@ -1,6 +1,6 @@
 // Package admission decides which peers may connect to a node and how much they may use.
 //
-// A Set is derived from the accepted lists alone. The Gate enforces it on connections, Resources limits connections and memory, and
+// A Set is derived from the accepted lists alone. The Gater enforces it on connections, Resources limits connections and memory, and
 // Budgets and StreamCounts limit streams. docs/formats/federation.md lists the limits.
 package admission
 
@@ -22,7 +22,7 @@ import (
 // maxPeers bounds the peers that one list can admit for one province.
 const maxPeers = 64
 
-// A Set lists the admitted peers and the provinces that they speak for. It is immutable.
+// A Set lists the admitted peers and the provinces that name them. It is immutable.
 type Set struct {
 	Listed bool // a list of the own province names this node
 	// Open is set while the node has no national list. Any peer may then connect, but only to offer the pinned list.
@@ -75,7 +75,7 @@ type Peer struct {
 // Derive computes the Set for a view. It admits the peers that the national list or an accepted trust list names for another
 // admitted province. Entry peers of a suspended or withdrawn province are rejected even if a trust list names them.
 //
-// A province may name any peer in its trust list. That peer may then speak for the province, and other provinces that name the same
+// A province may name any peer in its trust list. That peer may then act for the province, and other provinces that name the same
 // peer lose nothing. Peers that the own province names are never admitted, because the nodes of a cluster use the Raft port. Thus a
 // removed node gets nothing here, and an own node cannot count as another province.
 func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
@@ -223,13 +223,13 @@ func isName(c *multiaddr.Component) bool {
 	return false
 }
 
-// SpeaksFor reports whether id is a peer of the province.
-func (a *Set) SpeaksFor(id peer.ID, code trust.Province) bool {
+// IsPeerOf reports whether id is a peer of the province.
+func (a *Set) IsPeerOf(id peer.ID, code trust.Province) bool {
 	m := a.Peers[id]
 	return m != nil && slices.Contains(m.Provinces, code)
 }
 
-// InCluster reports whether id is a node of the province's cluster. Unlike in SpeaksFor, a trust list cannot claim an entry peer.
+// InCluster reports whether id is a node of the province's cluster. Unlike in IsPeerOf, a trust list cannot claim an entry peer.
 func (a *Set) InCluster(id peer.ID, code trust.Province) bool {
 	m := a.Peers[id]
 	return m != nil && slices.Contains(strings.Split(string(m.Account), "+"), string(code))

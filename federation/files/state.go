@@ -38,8 +38,8 @@ type entry struct {
 	truncatedFrom any // Store.TruncatedVersion
 }
 
-// errMoved is returned when the registry has changed during a look at it. A new look follows that change.
-var errMoved = errors.New("the registry has changed")
+// errStale is returned when the registry has changed during a look at it. A new look follows that change.
+var errStale = errors.New("the registry has changed")
 
 // describe returns the state of a registry. A province without complete data keeps its entry of the state before.
 func describe(s Store, before *state, now trust.Time) (*state, error) {
@@ -62,7 +62,7 @@ func describe(s Store, before *state, now trust.Time) (*state, error) {
 			switch changed, err := describeProvince(s, p, last, e); {
 			case err == nil:
 				e, last = changed, p
-			case !errors.Is(err, errMoved):
+			case !errors.Is(err, errStale):
 				return nil, fmt.Errorf("describing %s: %w", code, err)
 			}
 		}
@@ -166,7 +166,7 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 func (e *entry) describeList(s Store, p *registry.Province) error {
 	raw, err := s.ListRaw(p.Code, p.Head.TrustList.Digest)
 	if err == nil && raw == nil {
-		return errMoved
+		return errStale
 	}
 	e.List = sm3.Sum(raw)
 	return err
@@ -182,7 +182,7 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 		e.Edge = append(e.Edge, root)
 	}
 	if _, _, err := e.Open(); err != nil {
-		return errMoved
+		return errStale
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ func (e *entry) describeTruncated(s Store, p *registry.Province) error {
 		return err
 	}
 	if e.Truncated, e.truncated, e.truncatedFrom = nil, delta.MarshalTruncated(events), version; len(e.truncated) > delta.MaxTruncatedDocuments {
-		return errMoved // a head without its truncated events could make a revoked credential valid
+		return errStale // a head without its truncated events could make a revoked credential valid
 	}
 	for _, document := range e.truncated {
 		e.Truncated = append(e.Truncated, sm3.Sum(document))

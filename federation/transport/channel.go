@@ -23,7 +23,7 @@ const remedyMixed = "either both nodes have federation in tlcp.connections (or a
 type wrapper struct {
 	libtransport.Upgrader
 	cfg  Config
-	gate *admission.Gate
+	gate *admission.Gater
 }
 
 // Upgrade receives the outbound connections.
@@ -75,7 +75,7 @@ func (l wrappingListener) Accept() (manet.Conn, network.ConnManagementScope, err
 type channelConn struct {
 	net.Conn
 	network.ConnMultiaddrs
-	gate      *admission.Gate
+	gate      *admission.Gater
 	handshake func() error
 	province  trust.Province // of the peer's certificates; proven once the handshake has succeeded
 }
@@ -104,14 +104,14 @@ func (c *channelConn) Write(b []byte) (int, error) {
 
 // A channelGate also requires that the peer of Noise belongs to the province of the Channel's certificates.
 type channelGate struct {
-	*admission.Gate
+	*admission.Gater
 	cfg Config
 }
 
 // InterceptSecured runs after both handshakes, in both directions.
 func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn network.ConnMultiaddrs) bool {
 	c, ok := conn.(*channelConn)
-	if !ok || c.handshake() != nil || !g.Gate.InterceptSecured(dir, id, conn) {
+	if !ok || c.handshake() != nil || !g.Gater.InterceptSecured(dir, id, conn) {
 		return false
 	}
 	if a := g.Admitted(); a.Open {

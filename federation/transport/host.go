@@ -36,7 +36,7 @@ var wireDesc = prometheus.NewDesc("hutong_federation_wire_bytes_total", "Bytes t
 
 // newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New, which would link QUIC, WebTransport,
 // WebRTC and relays into the binary.
-func newHost(cfg Config, g *admission.Gate, r *admission.Resources) (host.Host, error) {
+func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host, error) {
 	traffic := bandwidthcounter.NewBandwidthCounter()
 	cfg.Registerer.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
 		totals := traffic.GetBandwidthTotals()
@@ -89,7 +89,7 @@ func listen(s *swarm.Swarm, hostPort string) error {
 	return s.AddListenAddr(addr) // unlike Listen, it neither logs nor wraps the error
 }
 
-func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic bandwidthcounter.Reporter, bus event.Bus) (*swarm.Swarm, error) {
+func newSwarm(cfg Config, g *admission.Gater, r *admission.Resources, traffic bandwidthcounter.Reporter, bus event.Bus) (*swarm.Swarm, error) {
 	id, err := peer.IDFromPrivateKey(cfg.Identity)
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func newSwarm(cfg Config, g *admission.Gate, r *admission.Resources, traffic ban
 }
 
 // newTCP returns TCP with Noise and yamux, wrapped in TLCP if that is configured.
-func newTCP(cfg Config, g *admission.Gate, r *admission.Resources) (libtransport.Transport, error) {
+func newTCP(cfg Config, g *admission.Gater, r *admission.Resources) (libtransport.Transport, error) {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	secure, err := noise.New(noise.ID, cfg.Identity, muxers)
 	if err != nil {

@@ -50,7 +50,7 @@ type Config struct {
 // A Transport owns the libp2p host and the goroutines that use it. It is safe for concurrent use.
 type Transport struct {
 	host      host.Host
-	gate      *admission.Gate
+	gate      *admission.Gater
 	resources *admission.Resources // nil with Config.Host
 	via       admission.Via
 	budgets   admission.Budgets
@@ -70,7 +70,7 @@ type Transport struct {
 // Open starts listening. It rejects all peers until Admit is called.
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
-		host: cfg.Host, gate: admission.NewGate(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected, via: cfg.Via,
+		host: cfg.Host, gate: admission.NewGater(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected, via: cfg.Via,
 		peers:   make(map[peer.ID]PeerState),
 		queries: admission.Budgets{Streams: queryRate},
 	}

@@ -119,7 +119,7 @@ func (s states) expandProposal(ch *change) error {
 	}
 	first := ch.stated[0]
 	for _, p := range all {
-		if p.Stage != state.StageRecorded || p.First.Subject != first.Subject {
+		if p.Status != state.ProposalRecorded || p.First.Subject != first.Subject {
 			continue
 		}
 		then := s

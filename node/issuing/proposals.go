@@ -88,7 +88,7 @@ func (h *Handler) showProposal(c *route.Call) error {
 }
 
 // decide returns the handler that moves a proposal to a stage. The state machine enforces who may do so, and that one decision wins.
-func (h *Handler) decide(stage state.Stage) func(*route.Call) error {
+func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 	return func(c *route.Call) error {
 		if c.Principal.Machine {
 			return session.ErrMachine
@@ -102,7 +102,7 @@ func (h *Handler) decide(stage state.Stage) func(*route.Call) error {
 		}
 		ctx, cancel := c.ProposalContext()
 		defer cancel()
-		q := state.DecideProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal), ID: id, Stage: stage}
+		q := state.DecideProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal), ID: id, Status: stage}
 		if err := h.cfg.Proposals.DecideProposal(ctx, &q); err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (h *Handler) decide(stage state.Stage) func(*route.Call) error {
 // The state machine closes the proposal in the same step, as recorded or as outdated.
 func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.DecideProposal) error {
 	p, events, err := h.loadProposal(c, q.ID)
-	if err != nil || p.Stage != state.StageApproved {
+	if err != nil || p.Status != state.ProposalApproved {
 		return err
 	}
 	receipt, err := h.cfg.StatusLog.AppendOnce(ctx, q.Authority, q.ID.String(), events)
@@ -153,13 +153,13 @@ func (h *Handler) writeProposal(c *route.Call, id trust.Digest, warnings ...stri
 
 func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
 	out := api.Proposal{
-		ID: p.ID, Stage: string(p.StageAt(h.Now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.Principal)),
+		ID: p.ID, Stage: string(p.StatusAt(h.Now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.Principal)),
 		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{api.EventOf(&p.First)},
 	}
 	for i := 1; i < len(events); i++ {
 		out.Events = append(out.Events, api.EventOf(&events[i]))
 	}
-	if p.Stage == state.StageRecorded {
+	if p.Status == state.ProposalRecorded {
 		out.Position = &p.Position
 	}
 	return out

@@ -117,12 +117,12 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "POST /v1/status-proposals/{id}/approve", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
-			Handle: h.decide(state.StageApproved), Off: h.cfg.Proposals == nil,
+			Handle: h.decide(state.ProposalApproved), Off: h.cfg.Proposals == nil,
 			ZH: "复核同意并声明", EN: "Approve a proposal and append its events", Token: "authority", Out: api.Proposal{},
 		},
 		{
 			Pattern: "POST /v1/status-proposals/{id}/reject", Policy: route.AuthorityOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
-			Handle: h.decide(state.StageRejected), Off: h.cfg.Proposals == nil,
+			Handle: h.decide(state.ProposalRejected), Off: h.cfg.Proposals == nil,
 			ZH: "退回或撤回", EN: "Reject or withdraw a proposal", Token: "authority", Out: api.Proposal{},
 		},
 	})

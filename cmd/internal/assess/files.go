@@ -152,7 +152,7 @@ func (c *collector) storage() {
 		"hutong province key rotate storage; hutong node encrypt --from-plain")
 	survey, err := node.SurveyStorage(c.cfg)
 	plain, total := survey.State[cryptfs.Plain]+survey.Records[cryptfs.Plain], 0
-	for _, census := range []cryptfs.Census{survey.State, survey.Records} {
+	for _, census := range []cryptfs.KeyCounts{survey.State, survey.Records} {
 		for _, n := range census {
 			total += n
 		}

@@ -34,7 +34,7 @@ type Config struct {
 
 	// Only a province's own cluster has these.
 	Own        trust.Province
-	Backlog    *backlog.Gate                               // admits the batches of authorities
+	Backlog    *backlog.Limiter                            // admits the batches of authorities
 	NoticeLost func(context.Context, *head.Document) error // starts a recovery if the head is an own one that the cluster has lost
 }
 

@@ -132,9 +132,9 @@ func (c *Clocks) checkStamp(body any) error {
 }
 
 // vote returns the current ballot and its winner.
-func (c *Clocks) vote(v *registry.View) (q ballot, winner string) {
+func (c *Clocks) vote(v *registry.View) (q clockComparison, winner string) {
 	voters := c.core.Voters()
-	q = ballot{self: c.cfg.NodeID, voters: len(voters), limit: limitOf(v), ahead: c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock())}
+	q = clockComparison{self: c.cfg.NodeID, voters: len(voters), limit: limitOf(v), ahead: c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock())}
 	q.behind, q.known = c.peerClock()
 	return q, q.winner()
 }

@@ -26,16 +26,16 @@ type Leader struct {
 
 	cfg     replica.Config
 	core    *replica.Replica
-	backlog *backlog.Gate
+	backlog *backlog.Limiter
 }
 
 // New connects the parts and registers their calls. It starts nothing.
-func New(cfg replica.Config, core *replica.Replica, gate *backlog.Gate) *Leader {
+func New(cfg replica.Config, core *replica.Replica, limiter *backlog.Limiter) *Leader {
 	clocks := newClocks(cfg, core)
 	p := newProposer(cfg, core, clocks)
 	return &Leader{
-		Clocks: clocks, Proposer: p, Operator: newOperator(cfg, p, gate), Recoverer: NewRecoverer(cfg, core.Source(), p),
-		Barrier: core.Barrier, cfg: cfg, core: core, backlog: gate,
+		Clocks: clocks, Proposer: p, Operator: newOperator(cfg, p, limiter), Recoverer: NewRecoverer(cfg, core.Source(), p),
+		Barrier: core.Barrier, cfg: cfg, core: core, backlog: limiter,
 	}
 }
 

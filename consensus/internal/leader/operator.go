@@ -25,14 +25,14 @@ const maxNumbers = 4096
 type Operator struct {
 	cfg      replica.Config
 	proposer *Proposer
-	backlog  *backlog.Gate
+	backlog  *backlog.Limiter
 
 	mu   sync.Mutex
 	last map[string]uint64 // last batch number by authority; a miss costs one refusal, which names the right number
 }
 
 // newOperator returns an Operator that waits for g and proposes its batches through p.
-func newOperator(cfg replica.Config, p *Proposer, g *backlog.Gate) *Operator {
+func newOperator(cfg replica.Config, p *Proposer, g *backlog.Limiter) *Operator {
 	return &Operator{cfg: cfg, proposer: p, backlog: g, last: map[string]uint64{}}
 }
 
@@ -77,7 +77,7 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 	for _, e := range events {
 		w.size += 128 + len(e.Reason) + len(e.SourceCode)
 	}
-	l := lane{
+	l := mergeGroup{
 		name: "operator " + authority, width: 1, maxItems: statuslog.MaxEvents, maxBytes: maxMergedBytes / 2,
 		flush: func(all []*write) { o.flush(authority, partsOf(all)) },
 	}
@@ -139,7 +139,7 @@ func (o *Operator) flush(authority string, parts []*part) {
 		case reply.Outcome == state.NumberWrong:
 			number = reply.Expected
 			continue
-		case reply.Outcome == state.Moved: // an entry of an earlier leader used one of the keys
+		case reply.Outcome == state.Stale: // an entry of an earlier leader used one of the keys
 			continue
 		case reply.Err() != nil && len(parts) > 1:
 			for _, p := range parts {

@@ -42,7 +42,7 @@ type Proposer struct {
 func newProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
 	return &Proposer{
 		core: core, clocks: c, timeout: max(cfg.Timeout(), flushTimeout), large: semaphore.NewWeighted(1),
-		queue: queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, lanes: map[string]*lane{}},
+		queue: queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, lanes: map[string]*mergeGroup{}},
 	}
 }
 
@@ -75,7 +75,7 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 			return state.Reply{}, err
 		}
 		reply, err := p.proposeGrouped(ctx, body)
-		if err != nil || reply.Outcome != state.Moved {
+		if err != nil || reply.Outcome != state.Stale {
 			return reply, cmp.Or(err, reply.Err())
 		}
 		if err := p.core.Source().WaitApplied(ctx, reply.Index); err != nil {
@@ -89,7 +89,7 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, error) {
 	switch c := body.(type) {
 	case *state.AppendBatches:
-		l := lane{name: "batches", width: batchesInFlight, maxItems: state.MaxBatches, maxBytes: maxMergedBytes, flush: p.flushBatches}
+		l := mergeGroup{name: "batches", width: batchesInFlight, maxItems: state.MaxBatches, maxBytes: maxMergedBytes, flush: p.flushBatches}
 		return p.queue.do(ctx, l, &write{batch: c, items: 1, size: len(c.Batches[0])})
 	case *state.AcceptUpdate:
 		if err := p.updates.wait(ctx); err != nil {
@@ -144,7 +144,7 @@ func (p *Proposer) proposeMerged(body any) (state.Reply, error) {
 // Commit is Propose, but it returns an error unless the command took effect.
 func (p *Proposer) Commit(ctx context.Context, body any) (state.Reply, error) {
 	reply, err := p.Propose(ctx, body)
-	if err == nil && reply.Outcome == state.Moved {
+	if err == nil && reply.Outcome == state.Stale {
 		err = errors.New("the national list changed meanwhile")
 	}
 	return reply, cmp.Or(err, reply.Err())

@@ -25,12 +25,12 @@ type queue struct {
 	limit      int // of queued
 
 	mu            sync.Mutex
-	lanes         map[string]*lane
+	lanes         map[string]*mergeGroup
 	queued, bytes int
 }
 
-// A lane holds writes that can share an entry: all signed batches, or the events of one authority.
-type lane struct {
+// A mergeGroup holds writes that can share an entry: all signed batches, or the events of one authority.
+type mergeGroup struct {
 	name               string
 	width              int            // entries in flight at most
 	maxItems, maxBytes int            // of one entry
@@ -60,7 +60,7 @@ func finish(all []*write, reply state.Reply, err error) {
 }
 
 // do queues w and waits for its outcome. It fails immediately with state.ErrBusy if the queue is full.
-func (q *queue) do(ctx context.Context, spec lane, w *write) (state.Reply, error) {
+func (q *queue) do(ctx context.Context, spec mergeGroup, w *write) (state.Reply, error) {
 	l, err := q.add(spec, w)
 	if err != nil {
 		return state.Reply{}, err
@@ -81,8 +81,8 @@ func (q *queue) do(ctx context.Context, spec lane, w *write) (state.Reply, error
 	return state.Reply{}, fmt.Errorf("%w: still queued behind other writes: %v", state.ErrBusy, ctx.Err())
 }
 
-// add appends w to the lane that spec names, and starts a flushing goroutine if the lane's width allows one.
-func (q *queue) add(spec lane, w *write) (*lane, error) {
+// add appends w to the merge group that spec names, and starts a flushing goroutine if the merge group's width allows one.
+func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.queued >= q.limit || q.bytes+w.size > maxQueuedBytes {
@@ -109,8 +109,8 @@ func (q *queue) add(spec lane, w *write) (*lane, error) {
 	return l, nil
 }
 
-// next dequeues the writes of one entry, at least one. If it returns nil, the lane is empty and the calling goroutine must end.
-func (q *queue) next(l *lane) []*write {
+// next dequeues the writes of one entry, at least one. If it returns nil, the merge group is empty and the calling goroutine must end.
+func (q *queue) next(l *mergeGroup) []*write {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(l.waiting) == 0 {

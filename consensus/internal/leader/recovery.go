@@ -42,12 +42,12 @@ func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recove
 
 // checkPeers starts a recovery if a connected peer has an own head that the state lacks. Every new leader calls it first.
 func (s *Recoverer) checkPeers(ctx context.Context) {
-	if s.cfg.Witnesses == nil {
+	if s.cfg.Federation == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	for _, t := range s.cfg.Witnesses.QueryHeads(ctx, true) {
+	for _, t := range s.cfg.Federation.QueryHeads(ctx, true) {
 		for _, raw := range t.Heads {
 			h, err := head.Read(raw)
 			if err != nil {
@@ -103,10 +103,10 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	if tx.View.National == nil {
 		return roundInterval // an operator has to publish it
 	}
-	var responses []replica.Testimony
-	if s.cfg.Witnesses != nil {
+	var responses []replica.HeadReport
+	if s.cfg.Federation != nil {
 		asking, cancel := context.WithTimeout(ctx, queryTimeout)
-		responses = s.cfg.Witnesses.QueryHeads(asking, false)
+		responses = s.cfg.Federation.QueryHeads(asking, false)
 		cancel()
 	}
 	found := s.Evaluate(tx.View, responses)
@@ -153,7 +153,7 @@ type Findings struct {
 }
 
 // Evaluate examines the peers' responses. A mere claim delays the cluster no more than its sender's silence would.
-func (s *Recoverer) Evaluate(v *registry.View, responses []replica.Testimony) (f Findings) {
+func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (f Findings) {
 	if number := LaterNational(v, responses); number > 0 {
 		f.Problem = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
 			number, v.National.Sequence)
@@ -241,7 +241,7 @@ func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 
 // LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or
 // heads of enough other provinces do. Under an older list the cluster would not recognize its own latest heads.
-func LaterNational(v *registry.View, responses []replica.Testimony) uint64 {
+func LaterNational(v *registry.View, responses []replica.HeadReport) uint64 {
 	var signed []*head.Document
 	for _, t := range responses {
 		for _, raw := range t.Heads {

@@ -59,17 +59,17 @@ func (n *Peers) decide(h hello, since uint64) result {
 	case !known.IsZero() && known != h.Incarnation:
 		return resultf(statusWiped, "%s knows %s with another data directory", own.Node, h.ID)
 	case n.processes.observe(h.ID, h.Process, since):
-		return resultf(statusTwin, "two processes run as %s", h.ID)
+		return resultf(statusDuplicate, "two processes run as %s", h.ID)
 	}
 	n.addresses.meet(h.ID, at)
 	switch {
-	case h.Purpose != forRoll && (!n.Participates() || n.core.Supervisor().Usable() != nil):
+	case h.Purpose != forCheck && (!n.Participates() || n.core.Supervisor().Usable() != nil):
 		return resultf(statusLater, "%s does not participate yet", own.Node)
 	case h.Purpose == forCall && n.core.Raft() == nil: // the port opens before Raft starts
 		return resultf(statusLater, "%s is still starting", own.Node)
 	case h.Purpose == forCall && known.IsZero(): // a join token alone does not permit calls
 		return resultf(statusLater, "%s does not know the data directory of %s yet", own.Node, h.ID)
-	case h.Purpose != forRoll || h.Admitted:
+	case h.Purpose != forCheck || h.Admitted:
 		return result{Status: statusAccepted}
 	}
 	s, err := n.admit(h, own)
@@ -93,7 +93,7 @@ func (n *Peers) admit(h hello, own datadir.Identity) (status, error) {
 	case !member: // the configuration may name a node that has not joined yet
 		return statusLater, fmt.Errorf("%s has not joined the cluster, as far as %s knows", h.ID, own.Node)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), rollTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
 	defer cancel()
 	return statusRegistered, n.cfg.Register(ctx, Register{ID: h.ID, Incarnation: h.Incarnation})
 }
@@ -129,7 +129,7 @@ func (n *Peers) Confirm(id string, i state.Incarnation) error {
 	if err != nil {
 		return err
 	}
-	_, theirs, _, err := n.dial(s.Address, forRoll, rollTimeout)
+	_, theirs, _, err := n.dial(s.Address, forCheck, checkTimeout)
 	if err != nil {
 		return fmt.Errorf("asking %s for its data directory: %w", id, err)
 	}

@@ -16,7 +16,7 @@ func (n *Peers) electable(ctx context.Context, id string) bool {
 	if n.cfg.TLCP == nil {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*rollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 3*checkTimeout)
 	defer cancel()
 	electable, err := transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, true)
 	return err == nil && electable
@@ -26,7 +26,7 @@ func (n *Peers) reachesMajority(ctx context.Context) bool {
 	voters, servers := n.core.Voters(), n.Servers()
 	reached := transport.Poll(ctx, replica.Without(voters, n.cfg.NodeID), func(_ context.Context, id string) (result, error) {
 		s, _ := replica.Find(servers, id)
-		_, _, res, err := n.dial(s.Address, forRoll, rollTimeout)
+		_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
 		return res, err
 	})
 	return 1+len(reached) > len(voters)/2

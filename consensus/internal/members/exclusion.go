@@ -16,7 +16,7 @@ import (
 
 // exitCodes lists the statuses that exclude a node.
 var exitCodes = map[status]int{
-	statusRemoved: replica.ExitRemoved, statusTwin: replica.ExitTwin, statusElsewhere: replica.ExitTwin, statusWiped: replica.ExitWiped,
+	statusRemoved: replica.ExitRemoved, statusDuplicate: replica.ExitDuplicate, statusElsewhere: replica.ExitDuplicate, statusWiped: replica.ExitWiped,
 }
 
 var remedies = map[int]string{
@@ -25,7 +25,7 @@ var remedies = map[int]string{
 		"node that still has its old data",
 	replica.ExitRemoved: "check `hutong status members` on a running node; an id is never reused: to have a node here again, add a new one " +
 		"with `hutong province node add`. Keep this node's data until you are sure that nobody needs it",
-	replica.ExitTwin: "a data directory was copied, or its configuration names another address: run only one process, at the address " +
+	replica.ExitDuplicate: "a data directory was copied, or its configuration names another address: run only one process, at the address " +
 		"that `hutong status members` shows; if the node has moved, run `hutong province node move`; if both processes ran for long, remove " +
 		"the node and add a new one under a new id",
 }
@@ -37,7 +37,7 @@ func excluded(code int, format string, args ...any) error {
 // errApart is returned for the traffic of a node that stays apart.
 var errApart = errors.New("this node does not participate in its cluster")
 
-// countVotes evaluates the results of a roll call. It returns the exit code on which a majority of the voters agrees, or else whether the node
+// countVotes evaluates the results of a membership check. It returns the exit code on which a majority of the voters agrees, or else whether the node
 // stays apart. Members that are unreachable or undecided abstain.
 func countVotes(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
 	accepting, excluding := 0, map[int]int{}
@@ -58,7 +58,7 @@ type objections struct {
 	apart bool
 }
 
-// checkExclusion records the objections of a roll call. It returns a StopError if this node must stop.
+// checkExclusion records the objections of a membership check. It returns a StopError if this node must stop.
 func (n *Peers) checkExclusion(results map[string]result) error {
 	var against []string
 	for _, id := range slices.Sorted(maps.Keys(results)) {

@@ -10,7 +10,7 @@ import (
 
 // Only a majority of the voters stops a node. An excluded node participates only if a majority, including itself, accepts it.
 func TestCountVotes(t *testing.T) {
-	const yes, no, twin, elsewhere, later, silent = statusAccepted, statusRemoved, statusTwin, statusElsewhere, statusLater, 99
+	const yes, no, twin, elsewhere, later, silent = statusAccepted, statusRemoved, statusDuplicate, statusElsewhere, statusLater, 99
 	for _, test := range []struct {
 		name    string
 		answers []status // of n2, n3, …; this node is n1
@@ -24,7 +24,7 @@ func TestCountVotes(t *testing.T) {
 		{"one of three excludes, one is away", []status{no, silent}, 0, true},
 		{"one of three excludes, one does not know", []status{no, later}, 0, true},
 		{"two of three exclude", []status{no, no}, replica.ExitRemoved, false},
-		{"two of three see a twin, for two reasons", []status{twin, elsewhere}, replica.ExitTwin, false},
+		{"two of three see a twin, for two reasons", []status{twin, elsewhere}, replica.ExitDuplicate, false},
 		{"two of three exclude, for different reasons", []status{no, twin}, 0, true},
 		{"one of five excludes", []status{no, yes, yes, yes}, 0, false},
 		{"one of five excludes, two are away", []status{no, silent, silent, yes}, 0, true},

@@ -31,9 +31,9 @@ const (
 type purpose uint8
 
 const (
-	forRaft purpose = 1
-	forRoll purpose = 2 // nothing
-	forCall purpose = 3 // see transport.CallPort
+	forRaft  purpose = 1
+	forCheck purpose = 2 // nothing
+	forCall  purpose = 3 // see transport.CallPort
 )
 
 // status is the listener's decision.
@@ -45,7 +45,7 @@ const (
 	statusUnknown    status = 2 // not a member, or another protocol version
 	statusRemoved    status = 3
 	statusWiped      status = 4 // the cluster knows another data directory under this id
-	statusTwin       status = 5 // two processes run under this id
+	statusDuplicate  status = 5 // two processes run under this id
 	statusElsewhere  status = 6 // the cluster knows this id at another address
 	statusNoted      status = 7 // accepted; the listener, a founder, has stored this directory
 	statusRegistered status = 8 // accepted; the cluster has committed this directory
@@ -176,7 +176,7 @@ func (n *Peers) connect(to raft.ServerAddress, p purpose, timeout time.Duration)
 	return &outbound{conn, n}, nil
 }
 
-// dial performs the handshake with the member at an address. For forRoll it closes the connection afterwards.
+// dial performs the handshake with the member at an address. For forCheck it closes the connection afterwards.
 func (n *Peers) dial(to raft.ServerAddress, p purpose, timeout time.Duration) (_ net.Conn, theirs helloReply, res result, err error) {
 	want, err := transport.Members(n.Servers).At(to)
 	if err != nil {
@@ -188,7 +188,7 @@ func (n *Peers) dial(to raft.ServerAddress, p purpose, timeout time.Duration) (_
 		return nil, theirs, res, err
 	}
 	defer func() {
-		if err != nil || p == forRoll {
+		if err != nil || p == forCheck {
 			conn.Close()
 		}
 	}()

@@ -42,7 +42,7 @@ type Peers struct {
 	processes  processes
 	pending    pendingConns
 	unreached  unreached
-	objections atomic.Pointer[objections] // from the last roll call
+	objections atomic.Pointer[objections] // from the last membership check
 }
 
 // OpenPeers returns the Peers of a replica and loads the stored addresses.
@@ -79,12 +79,12 @@ func (n *Peers) Listen() (_ raft.Transport, err error) {
 	return n.traffic, nil
 }
 
-// HangUp closes the port and all connections, so that no peer delays the shutdown. Pending calls get their responses first.
-func (n *Peers) HangUp() {
+// Disconnect closes the port and all connections, so that no peer delays the shutdown. Pending calls get their responses first.
+func (n *Peers) Disconnect() {
 	if n.port != nil {
 		n.calls.Close(n.cfg.Timeout())
 		_ = n.traffic.Close()
-		n.port.HangUp()
+		n.port.Disconnect()
 	}
 }
 

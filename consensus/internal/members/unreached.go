@@ -61,24 +61,24 @@ func (s *unreached) record(at raft.ServerAddress, end result, err error) {
 	s.why[at] = err
 }
 
-// An Absence is a member that could not be reached.
-type Absence struct {
+// An UnreachableMember is a member that could not be reached.
+type UnreachableMember struct {
 	ID, Remedy string
 	Text       string // with address and reason
 }
 
 // Unreached returns the members whose last handshake failed, sorted by id.
-func (n *Peers) Unreached() []Absence {
+func (n *Peers) Unreached() []UnreachableMember {
 	expired := n.certificateExpired()
 	n.unreached.mu.Lock()
 	defer n.unreached.mu.Unlock()
-	var all []Absence
+	var all []UnreachableMember
 	for _, s := range n.Servers() {
 		if why := n.unreached.why[s.Address]; why != nil && string(s.ID) != n.cfg.NodeID {
-			all = append(all, Absence{string(s.ID), remedyFor(why, expired), fmt.Sprintf("%s at %s: %v", s.ID, s.Address, why)})
+			all = append(all, UnreachableMember{string(s.ID), remedyFor(why, expired), fmt.Sprintf("%s at %s: %v", s.ID, s.Address, why)})
 		}
 	}
-	slices.SortFunc(all, func(a, b Absence) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(all, func(a, b UnreachableMember) int { return strings.Compare(a.ID, b.ID) })
 	return all
 }
 

@@ -82,9 +82,9 @@ func (a *Agreement) update(change func()) {
 	withheld, split := a.withheld, a.split
 	change()
 	a.mu.Unlock()
-	a.core.readings.Show()
+	a.core.publisher.Show()
 	if withheld && !a.withholds() || split != a.Split() {
-		a.core.readings.Announce()
+		a.core.publisher.Announce()
 	}
 }
 

@@ -63,9 +63,9 @@ type Config struct {
 	OperatorKey *sm2sig.PrivateKey   // signs status events for authorities that cannot; may be nil
 	Storage     *atrest.Keys         // encrypt the state, the Raft log and backups; nil: plain
 
-	// Witnesses report which of this province's heads the other provinces have. If it is nil, a recovery finishes only if an operator
+	// Federation reports which of this province's heads the other provinces have. If it is nil, a recovery finishes only if an operator
 	// stated that there is no other province.
-	Witnesses Witnesses
+	Federation Federation
 	// Mirrors names the mirrors that may have own data that the recovering cluster lacks: they have not reported during this recovery, or
 	// have reported more. They pass it to AcceptUpdate themselves. Only Run calls it, and it may be nil.
 	Mirrors func(*registry.View) []string
@@ -103,7 +103,7 @@ type Config struct {
 	LogBytes          int64         // 64 MiB; bytes of applied entries that the Raft log keeps
 	MaxQueued         int           // 4096; writes that may wait for Raft; further ones fail with ErrBusy
 	CompareEvery      time.Duration // 5 s; how often the node compares its state digest with the others
-	RollCall          time.Duration // 10 s; how often the node checks that the others still accept it
+	MembershipCheck   time.Duration // 10 s; how often the node checks that the others still accept it
 	Autopilot         Autopilot
 
 	DiskLimit   time.Duration // 5 s; how long the disk may hang or fail before the process exits
@@ -190,7 +190,7 @@ func (c *Config) setDefaults() {
 	set(&c.MaxQueued, 4096)
 	set(&c.DiskLimit, 5*time.Second)
 	set(&c.CanaryEvery, time.Second)
-	set(&c.RollCall, 10*time.Second)
+	set(&c.MembershipCheck, 10*time.Second)
 	set(&c.CompareEvery, 5*time.Second)
 	set(&c.Autopilot.LastContact, 10*time.Second)
 	set(&c.Autopilot.MaxTrailing, MaxLag)
@@ -257,16 +257,16 @@ func (c Config) Raft() *raft.Config {
 	return rc
 }
 
-// Witnesses are the clusters of other provinces, which store what this one published.
-type Witnesses interface {
+// Federation are the clusters of other provinces, which store what this one published.
+type Federation interface {
 	// QueryHeads asks peers of other provinces for their heads and returns the responses that arrive before ctx is done. It asks the
 	// connected peers and, unless connected is true, a peer of every other province. It also fetches missing data in the background and
 	// passes it to AcceptUpdate or StageLeaves.
-	QueryHeads(ctx context.Context, connected bool) []Testimony
+	QueryHeads(ctx context.Context, connected bool) []HeadReport
 }
 
-// A Testimony is the response of one peer.
-type Testimony struct {
+// A HeadReport is the response of one peer.
+type HeadReport struct {
 	Province trust.Province // the peer's province
 	Heads    [][]byte       // unverified heads of any province that this cluster lacks
 	Lagging  bool           // the peer may lack heads that its cluster has confirmed

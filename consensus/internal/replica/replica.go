@@ -29,7 +29,7 @@ type Replica struct {
 	supervisor *Supervisor
 	calls      *transport.Endpoint
 	source     *state.Source
-	readings   *state.Publisher
+	publisher  *state.Publisher
 	agreement  *Agreement
 
 	// Set by Open.
@@ -57,7 +57,7 @@ type Replica struct {
 func New(cfg Config) *Replica {
 	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link), slots: make(chan struct{}, MaxInFlight)}
 	r.supervisor, r.agreement = newSupervisor(r), newAgreement(r)
-	r.source, r.readings = state.NewSource(cfg.Own, r.agreement.show)
+	r.source, r.publisher = state.NewSource(cfg.Own, r.agreement.show)
 	return r
 }
 
@@ -161,21 +161,21 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	return nil
 }
 
-// Close stops Raft, the read transactions and the files in this order, so that nothing is applied to a closed database. If hangUp is not nil, it
+// Close stops Raft, the read transactions and the files in this order, so that nothing is applied to a closed database. If disconnect is not nil, it
 // is called while Raft shuts down and must close the connections: Raft would otherwise wait for pending RPCs to time out.
-func (r *Replica) Close(hangUp func()) (err error) {
+func (r *Replica) Close(disconnect func()) (err error) {
 	var down raft.Future
 	if running := r.Raft(); running != nil {
 		down = running.Shutdown()
 	}
-	if hangUp != nil {
-		hangUp()
+	if disconnect != nil {
+		disconnect()
 	}
 	if down != nil {
 		err = down.Error()
 	}
 	r.supervisor.disarm()
-	err = errors.Join(err, r.readings.Close())
+	err = errors.Join(err, r.publisher.Close())
 	if r.log != nil {
 		err = errors.Join(err, r.log.Close())
 	}
@@ -197,7 +197,7 @@ func Outdated(v *registry.View) error {
 }
 
 // Announce wakes the goroutines that wait on Source.Changed.
-func (r *Replica) Announce() { r.readings.Announce() }
+func (r *Replica) Announce() { r.publisher.Announce() }
 
 // Supervisor returns the node's supervisor.
 func (r *Replica) Supervisor() *Supervisor { return r.supervisor }
@@ -224,4 +224,4 @@ func (r *Replica) Snapshots() *Snapshots { return r.snapshots }
 func (r *Replica) FSM() *FSM { return r.fsm }
 
 // CaughtUp records that this node has reached the cluster's commit index; see state.Publisher.CaughtUp.
-func (r *Replica) CaughtUp() { r.readings.CaughtUp() }
+func (r *Replica) CaughtUp() { r.publisher.CaughtUp() }

@@ -9,16 +9,16 @@ import (
 
 // Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/reference/cli.md lists them.
 const (
-	ExitStorage  = 74 // a write or sync failed; the content of the disk is unknown until the node restarts
-	ExitDiskFull = 75 // the disk is full
-	ExitDiskHung = 76 // a write did not return
-	ExitState    = 77 // the state does not verify, or a file of the state or the Raft log is damaged
-	ExitWiped    = 78 // the cluster knows this node with another data directory
-	ExitRemoved  = 79 // the node was removed from its cluster
-	ExitTwin     = 80 // another process runs under this node's id
-	ExitDiverged = 81 // the node's state diverged from that of the majority
-	ExitNoFiles  = 82 // the process or the machine reached its limit of open files; a restart helps
-	ExitNewer    = 83 // the data directory or the cluster needs a newer release
+	ExitStorage   = 74 // a write or sync failed; the content of the disk is unknown until the node restarts
+	ExitDiskFull  = 75 // the disk is full
+	ExitDiskHung  = 76 // a write did not return
+	ExitState     = 77 // the state does not verify, or a file of the state or the Raft log is damaged
+	ExitWiped     = 78 // the cluster knows this node with another data directory
+	ExitRemoved   = 79 // the node was removed from its cluster
+	ExitDuplicate = 80 // another process runs under this node's id
+	ExitDiverged  = 81 // the node's state diverged from that of the majority
+	ExitNoFiles   = 82 // the process or the machine reached its limit of open files; a restart helps
+	ExitNewer     = 83 // the data directory or the cluster needs a newer release
 )
 
 // Remedies for disk failures. They are logged when the node stops and printed when it cannot start.

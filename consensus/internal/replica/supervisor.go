@@ -96,7 +96,7 @@ func (s *Supervisor) Drain(timeout time.Duration) {
 	s.entry.Lock()
 	s.endOpen()
 	s.entry.Unlock()
-	s.core.readings.End(state.ErrClosed)
+	s.core.publisher.End(state.ErrClosed)
 	select {
 	case <-done(&s.tasks):
 	case <-time.After(timeout):
@@ -124,7 +124,7 @@ func (s *Supervisor) fail(err error) {
 	s.failure = err
 	s.endRunning()
 	close(s.stopped)
-	s.core.readings.End(state.ErrStopped)
+	s.core.publisher.End(state.ErrStopped)
 	if errors.Is(err, state.ErrUnknown) {
 		s.core.cfg.Logger.Error("the node stops: it does not know a command that the cluster applied; install the version that the other nodes run", "error", err)
 		return

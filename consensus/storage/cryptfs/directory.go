@@ -68,21 +68,21 @@ func (d Database) Check(dir string) error {
 	})
 }
 
-// A Census counts files or entries by the id of their storage key, or under Plain.
-type Census map[string]int
+// KeyCounts counts files or entries by the id of their storage key, or under Plain.
+type KeyCounts map[string]int
 
-// Plain is the key of a Census for data without a valid header.
+// Plain is the key of a KeyCounts for data without a valid header.
 const Plain = "plain"
 
 // Add counts the item that starts with header.
-func (c Census) Add(header []byte) {
+func (c KeyCounts) Add(header []byte) {
 	id, _ := atrest.KeyOf(header)
 	c[cmp.Or(id, Plain)]++
 }
 
 // Count counts the files below dir by their headers. It needs no keys, and the database may be open.
-func (d Database) Count(dir string) (Census, error) {
-	c := Census{}
+func (d Database) Count(dir string) (KeyCounts, error) {
+	c := KeyCounts{}
 	return c, d.walk(dir, func(_ string, header []byte) error {
 		if !atrest.Unfinished(header) {
 			c.Add(header)

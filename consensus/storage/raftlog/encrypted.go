@@ -62,8 +62,8 @@ func (l Encrypted) each(f func(*raft.Log) error) error {
 }
 
 // Verify authenticates and counts all entries. Without keys it only checks that the last entry is plain.
-func (l Encrypted) Verify() (cryptfs.Census, error) {
-	c := cryptfs.Census{}
+func (l Encrypted) Verify() (cryptfs.KeyCounts, error) {
+	c := cryptfs.KeyCounts{}
 	if last := l.last.Load(); l.Keys == nil && last > 0 {
 		return c, l.GetLog(last, new(raft.Log))
 	}

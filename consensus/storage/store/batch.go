@@ -16,11 +16,11 @@ var appliedKey = MetaKey("applied")
 // A Batch collects the writes of one or more Raft entries. It is not safe for concurrent use. The first error is sticky and makes
 // Commit fail, so a partial entry is never written.
 type Batch struct {
-	store *Store
-	b     opaque // *pebble.Batch
-	err   error
-	blind blindKeys
-	wrote [256]bool // by table, since the last call of Tables
+	store     *Store
+	b         opaque // *pebble.Batch
+	err       error
+	unindexed unindexedKeys
+	wrote     [256]bool // by table, since the last call of Tables
 }
 
 // A Reader reads the latest value of a key.
@@ -79,7 +79,7 @@ func (s *Store) NewBulkBatch() *Batch {
 }
 
 // Bytes returns the size of the batch.
-func (b *Batch) Bytes() int { return batchOf(b).Len() + len(b.blind.data) }
+func (b *Batch) Bytes() int { return batchOf(b).Len() + len(b.unindexed.data) }
 
 // Load implements Reader. It sees the batch's own writes.
 func (b *Batch) Load(key []byte) ([]byte, error) {
@@ -128,7 +128,7 @@ func (b *Batch) commit(sync bool) error {
 	if b.err != nil {
 		return fmt.Errorf("collecting a batch: %w", b.err)
 	}
-	b.flushBlind(false)
+	b.flushUnindexed(false)
 	if err := batchOf(b).Commit(&pebble.WriteOptions{Sync: sync}); err != nil {
 		return fmt.Errorf("committing a batch: %w", damage(err))
 	}

@@ -60,7 +60,7 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 		b := s.NewBatch()
 		for i := range uint64(100) {
 			b.Set(PartKey("310000", 2*i+round, 0), []byte("part"))
-			b.SetBlind(EventKey("310000", 1, trust.Subject{byte(i)}, "police", 2*i+round, 0))
+			b.SetUnindexed(EventKey("310000", 1, trust.Subject{byte(i)}, "police", 2*i+round, 0))
 		}
 		check(errors.Join(b.Commit(), dbOf(s.db).Flush(), s.Sync()))
 	}

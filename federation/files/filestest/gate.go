@@ -40,12 +40,12 @@ type Gate struct {
 	cfg     GateConfig
 	random  *rand.Rand
 	seen    map[string]bool // the names in From at the last round
-	transit []parcel
+	transit []fileInTransit
 	counts  GateCounts
 }
 
-// A parcel is a file on its way.
-type parcel struct {
+// A fileInTransit is a file on its way.
+type fileInTransit struct {
 	name  string
 	data  []byte
 	wait  int  // rounds
@@ -81,7 +81,7 @@ func (g *Gate) Step() error {
 	if err := g.collect(); err != nil {
 		return err
 	}
-	var left []parcel
+	var left []fileInTransit
 	for _, p := range g.transit {
 		done, err := g.advance(&p)
 		if err != nil {
@@ -125,7 +125,7 @@ func (g *Gate) send(name string, data []byte) {
 	if g.strikes(g.cfg.Lose, &g.counts.Lost) {
 		return
 	}
-	p := parcel{name: name, data: data}
+	p := fileInTransit{name: name, data: data}
 	if len(data) > 0 && g.strikes(g.cfg.Truncate, &g.counts.Truncated) {
 		p.data = data[:g.random.IntN(len(data))]
 	}
@@ -148,7 +148,7 @@ func (g *Gate) strikes(rate float64, count *int) bool {
 }
 
 // advance moves a parcel on by one round.
-func (g *Gate) advance(p *parcel) (done bool, err error) {
+func (g *Gate) advance(p *fileInTransit) (done bool, err error) {
 	if p.wait > 0 {
 		p.wait--
 		return false, nil

@@ -42,7 +42,7 @@ type scan struct {
 	next        trust.Subject    // of kinds[0]
 	history     pack.History
 	advanced    time.Time
-	credentials *state.Survey
+	credentials *state.CredentialScan
 
 	sets  [][]pack.Set // by layer
 	crls  []pack.CRL
@@ -68,7 +68,7 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 		clocks := p.Entry.ClocksOf(r.View.National.Policy)
 		s = &scan{
 			lifetime: trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxScanPause/time.Second),
-			lists:    lists, log: p.Log, head: published.Head.Raw, credentials: state.NewSurvey(p),
+			lists:    lists, log: p.Log, head: published.Head.Raw, credentials: state.NewCredentialScan(p),
 			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/federation/subscriber"
+	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
 // maxClients limits the number of rate limiters in memory.
@@ -121,7 +121,7 @@ func clientOf(r *http.Request) (netip.Addr, bool) {
 func (g *AddressFilter) limiter(rules *rules, addr netip.Addr, now time.Time) *rate.Limiter {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	from := subscriber.Of(addr)
+	from := ipgroup.Of(addr)
 	c := g.clients[from]
 	if c == nil || c.limiter.Limit() != rules.perSecond || c.limiter.Burst() != rules.burst {
 		if len(g.clients) >= maxClients {

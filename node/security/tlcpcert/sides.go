@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/hutong-project/hutong/federation/subscriber"
+	"github.com/hutong-project/hutong/federation/ipgroup"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
@@ -67,7 +67,7 @@ var errFlood = errors.New("too many TLCP handshakes from one address")
 // acquireKey implements tlcp.Config.AcquireKey.
 func (f *Files) acquireKey(ctx context.Context, remote net.Addr) (done func(), err error) {
 	address, _ := netip.ParseAddrPort(remote.String()) // all other kinds count as one address
-	from := subscriber.Of(address.Addr())
+	from := ipgroup.Of(address.Addr())
 	if f.turns.Waiting(from) >= maxWaiting {
 		return nil, errFlood
 	}

@@ -41,8 +41,8 @@ type outbox struct {
 	done   func(*item, Problem) error // called for each item: with 0 once it is in the log, or else with what holds it back
 	report reporter                   // set by writeReport
 
-	stages map[trust.Digest]state.Stage // of the authority's proposals; nil if it needs none
-	queues [2]queue                     // of events to append, and of events to propose
+	stages map[trust.Digest]state.ProposalStatus // of the authority's proposals; nil if it needs none
+	queues [2]queue                              // of events to append, and of events to propose
 	sent   int
 	shown  time.Time // when progress was last logged
 }
@@ -62,9 +62,9 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.stages = map[trust.Digest]state.Stage{}
+	o.stages = map[trust.Digest]state.ProposalStatus{}
 	for _, p := range all {
-		if o.stages[p.ID] = state.Stage(p.Stage); isOpen(o.stages[p.ID]) && !c.noted[p.ID] { // from before a crash, or from a person
+		if o.stages[p.ID] = state.ProposalStatus(p.Stage); isOpen(o.stages[p.ID]) && !c.noted[p.ID] { // from before a crash, or from a person
 			if p, err = ask(ctx, c, func() (api.Proposal, error) { return c.cfg.Node.Proposal(ctx, c.cfg.Token, p.ID) }); err == nil {
 				err = c.note(&p)
 			}
@@ -84,7 +84,9 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 	return o, nil
 }
 
-func isOpen(s state.Stage) bool { return s == state.StagePending || s == state.StageApproved }
+func isOpen(s state.ProposalStatus) bool {
+	return s == state.ProposalPending || s == state.ProposalApproved
+}
 
 // note stores under each subject of a proposal its ID, the status and the pass. The node forgets the events of a rejected proposal.
 func (c *Connector) note(p *api.Proposal) error {
@@ -108,7 +110,7 @@ func (o *outbox) proposed(it *item) (p Problem) {
 		case statuslog.Status(rest[0]) != it.event.Status:
 		case isOpen(stage):
 			p = Unapproved
-		case stage == state.StageRejected && it.row.since <= binary.BigEndian.Uint64(rest[1:]):
+		case stage == state.ProposalRejected && it.row.since <= binary.BigEndian.Uint64(rest[1:]):
 			p = Rejected
 		}
 	})

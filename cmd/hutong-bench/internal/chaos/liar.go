@@ -48,7 +48,7 @@ const (
 
 // Connection purposes and handshake results; see docs/operate/cluster.md.
 const (
-	forRoll, forCall          = 2, 3
+	forCheck, forCall         = 2, 3
 	welcome, stranger         = 0, 2
 	removed, wiped, elsewhere = 3, 4, 6 // all results in this range are fatal
 )
@@ -204,7 +204,7 @@ func (l *liar) dial(address, name string) (*tls.Conn, error) {
 }
 
 // relayHandshake relays the four messages of a handshake and returns the node's real result. While lying, it falsifies the result of a
-// roll call.
+// membership check.
 func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, err error) {
 	var f frames
 	var first hello
@@ -218,7 +218,7 @@ func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, e
 	f.write(backend, opaque)
 	f.read(backend, &last)
 	result = last.Code
-	if f.err == nil && first.Purpose == forRoll && l.lying.Load() {
+	if f.err == nil && first.Purpose == forCheck && l.lying.Load() {
 		last.Code, last.Text = removed+rand.Uint64N(elsewhere-removed+1), "a lie"
 		l.told.Add(1)
 	}

@@ -35,8 +35,8 @@ func nodeEncrypt() *cobra.Command {
 		}
 		return cli.Emit(c, out, func(w words.Printer) {
 			w.Printf("%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
-			used := cryptfs.Census{}
-			for _, part := range []cryptfs.Census{out.State, out.RaftLog, out.Records} {
+			used := cryptfs.KeyCounts{}
+			for _, part := range []cryptfs.KeyCounts{out.State, out.RaftLog, out.Records} {
 				maps.Copy(used, part)
 			}
 			var t cli.Table

@@ -3,13 +3,13 @@ package limit
 import (
 	"net/netip"
 
-	"github.com/hutong-project/hutong/federation/subscriber"
+	"github.com/hutong-project/hutong/federation/ipgroup"
 )
 
 // Address returns the network that counts as one address for hostPort, or the zero value if hostPort is invalid.
 func Address(hostPort string) netip.Prefix {
 	a, _ := netip.ParseAddrPort(hostPort)
-	return subscriber.Of(a.Addr())
+	return ipgroup.Of(a.Addr())
 }
 
 // AboveFairShare returns the address with the highest count, and whether that count exceeds the newcomer's by at least two.

@@ -11,7 +11,7 @@ import (
 // A small revocation passes the writes of others, but not an earlier batch of its authority.
 func TestRelayKeepsAnAuthoritysOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := NewRelay()
+		r := NewForwardLimiter()
 		var leaves []func()
 		for range sharedSlots {
 			leave, _ := r.Enter(t.Context(), Write{authority: "police"})

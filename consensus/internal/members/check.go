@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	rollTimeout = 2 * time.Second        // for one handshake of a roll call
-	minBackoff  = 200 * time.Millisecond // between the roll calls of a node that does not participate; doubles up to rollTimeout
+	checkTimeout = 2 * time.Second        // for one handshake of a membership check
+	minBackoff   = 200 * time.Millisecond // between the membership checks of a node that does not participate; doubles up to checkTimeout
 )
 
 // Run gets this node admitted and then checks periodically that the others still accept it, until ctx is done. It returns a StopError if
@@ -33,9 +33,9 @@ func (n *Peers) Run(ctx context.Context) error {
 	}
 	n.core.Supervisor().Go(func() error { return n.logUnreachable(ctx) })
 	n.core.Supervisor().Go(func() error { return n.stayConnected(ctx) })
-	pauses := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: rollTimeout, Multiplier: 2}
+	pauses := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: checkTimeout, Multiplier: 2}
 	for logged := ""; ; {
-		unmet, err := n.rollCall(ctx)
+		unmet, err := n.checkMembership(ctx)
 		if err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func (n *Peers) Run(ctx context.Context) error {
 			n.cfg.Logger.Info("this node is waiting to be admitted", "has_not_met", text)
 			logged = text
 		}
-		pause := n.cfg.RollCall
+		pause := n.cfg.MembershipCheck
 		if !n.Participates() {
 			pause = min(pause, pauses.NextBackOff())
 		}
@@ -60,17 +60,17 @@ func (n *Peers) Run(ctx context.Context) error {
 	}
 }
 
-// rollCall performs a handshake with every other member and acts on the results. It returns the founders that have not noted this node.
-func (n *Peers) rollCall(ctx context.Context) (unmet []string, err error) {
+// checkMembership performs a handshake with every other member and acts on the results. It returns the founders that have not noted this node.
+func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error) {
 	self, servers := n.cfg.NodeID, n.Servers()
 	if n.records.Removed(self) {
 		return nil, excluded(replica.ExitRemoved, "%s was removed from the cluster", self)
 	}
 	results := transport.Poll(ctx, replica.Without(replica.IDs(servers), self), func(_ context.Context, id string) (result, error) {
 		s, _ := replica.Find(servers, id)
-		_, _, res, err := n.dial(s.Address, forRoll, rollTimeout)
+		_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
 		if err != nil {
-			n.cfg.Logger.Debug("roll call failed", "member", id, "error", err)
+			n.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
 		}
 		return res, err
 	})

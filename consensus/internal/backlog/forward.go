@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// The slots of a Relay. Their sum leaves 40 of transport.MaxConnsPerKind to heads, trust lists and reads.
+// The slots of a ForwardLimiter. Their sum leaves 40 of transport.MaxConnsPerKind to heads, trust lists and reads.
 const (
 	sharedSlots = 64 // for any write
 	firstSlots  = 16 // for an authority's only write of its rank
 	urgentSlots = 8  // for small revocations
 )
 
-// A Relay bounds the writes that a follower has forwarded. Each keeps a connection while it waits at the Gate. Without the bound they
+// A ForwardLimiter bounds the writes that a follower has forwarded. Each keeps a connection while it waits at the Limiter. Without the bound they
 // would take all connections, and every other request would queue behind them. It is safe for concurrent use.
-type Relay struct {
+type ForwardLimiter struct {
 	shared, first, urgent chan struct{}
 
 	mu     sync.Mutex
@@ -29,9 +29,9 @@ type source struct {
 	rank      int
 }
 
-// NewRelay returns a Relay.
-func NewRelay() *Relay {
-	return &Relay{
+// NewForwardLimiter returns a ForwardLimiter.
+func NewForwardLimiter() *ForwardLimiter {
+	return &ForwardLimiter{
 		shared: make(chan struct{}, sharedSlots), first: make(chan struct{}, firstSlots), urgent: make(chan struct{}, urgentSlots),
 		writes: map[source]int{},
 	}
@@ -39,7 +39,7 @@ func NewRelay() *Relay {
 
 // Enter waits until w may be forwarded. The caller must call leave after the response. If no slot is free in time, Enter returns
 // state.ErrBusy.
-func (r *Relay) Enter(ctx context.Context, w Write) (leave func(), err error) {
+func (r *ForwardLimiter) Enter(ctx context.Context, w Write) (leave func(), err error) {
 	from := source{w.authority, w.rank()}
 	isFirst, isNext := r.count(from, 1) == 1, r.queue(&w)
 	slots := r.acquire(ctx, isFirst && isNext, from.rank == smallRevocation && isNext)
@@ -55,7 +55,7 @@ func (r *Relay) Enter(ctx context.Context, w Write) (leave func(), err error) {
 }
 
 // acquire returns the slots of which it has taken one, or nil. It prefers the shared ones.
-func (r *Relay) acquire(ctx context.Context, isFirst, isUrgent bool) chan struct{} {
+func (r *ForwardLimiter) acquire(ctx context.Context, isFirst, isUrgent bool) chan struct{} {
 	select {
 	case r.shared <- struct{}{}:
 		return r.shared
@@ -83,7 +83,7 @@ func (r *Relay) acquire(ctx context.Context, isFirst, isUrgent bool) chan struct
 
 // queue records a write that is about to wait. It reports false if a batch of its authority with a lower number waits. The write must
 // not overtake that batch, or the leader would refuse its number.
-func (r *Relay) queue(w *Write) (isNext bool) {
+func (r *ForwardLimiter) queue(w *Write) (isNext bool) {
 	if w.number == 0 {
 		return true
 	}
@@ -93,14 +93,14 @@ func (r *Relay) queue(w *Write) (isNext bool) {
 	return !slices.ContainsFunc(r.signed, func(o *Write) bool { return o.authority == w.authority && o.number < w.number })
 }
 
-func (r *Relay) dequeue(w *Write) {
+func (r *ForwardLimiter) dequeue(w *Write) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.signed = slices.DeleteFunc(r.signed, func(o *Write) bool { return o == w })
 }
 
 // count adds n to the writes of a source and returns the sum.
-func (r *Relay) count(from source, n int) int {
+func (r *ForwardLimiter) count(from source, n int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.writes[from] += n; r.writes[from] == 0 {

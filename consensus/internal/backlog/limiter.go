@@ -1,6 +1,6 @@
 // Package backlog bounds the status events that a province has accepted and the other provinces have not yet confirmed. Nothing overtakes
 // inside the log, so this bound is the delay of a revocation. Excess writes wait before the log, revocations first, and then fail with
-// state.ErrBusy. The Gate runs on the leader, and a Relay on each follower. Neither stores anything. docs/explain/overload.md gives the rules.
+// state.ErrBusy. The Limiter runs on the leader, and a ForwardLimiter on each follower. Neither stores anything. docs/explain/overload.md gives the rules.
 package backlog
 
 import (
@@ -20,7 +20,7 @@ const (
 	// maxWaiting and maxWaitingBytes bound the waiting writes of each rank. An authority's first one may wait up to twice these bounds.
 	maxWaiting      = 256
 	maxWaitingBytes = 4 << 20
-	// pollInterval is how soon the gate reads a new confirmation, and how often it reads the progress while writes wait.
+	// pollInterval is how soon the limiter reads a new confirmation, and how often it reads the progress while writes wait.
 	pollInterval = 50 * time.Millisecond
 	// quietInterval is how often it reads the progress otherwise. Disconnections and expiry also shrink the backlog. A delay that a
 	// disconnection ends is therefore measured up to this much too long.
@@ -29,15 +29,15 @@ const (
 
 var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces", state.ErrBusy)
 
-// A Gate admits writes to the own status log. It is safe for concurrent use.
-type Gate struct {
+// A Limiter admits writes to the own status log. It is safe for concurrent use.
+type Limiter struct {
 	progress func() Progress
 
-	mu      sync.Mutex
-	window  window
-	turns   turns
-	queue   []*ticket // writes that had to wait, in order of arrival; an admitted one remains until it is logged
-	refused uint64
+	mu       sync.Mutex
+	window   window
+	fairness fairness
+	queue    []*pendingWrite // writes that had to wait, in order of arrival; an admitted one remains until it is logged
+	refused  uint64
 
 	polled time.Time
 	stale  bool        // a confirmation came after the last poll
@@ -45,30 +45,30 @@ type Gate struct {
 	due    time.Time   // of the timer; zero if it is not set
 }
 
-// A ticket is a write on its way through the gate.
-type ticket struct {
+// A pendingWrite is a write on its way through the limiter.
+type pendingWrite struct {
 	Write
 	admitted time.Time     // zero while it waits
 	ready    chan struct{} // closed on admission
 }
 
 // follows reports whether the authority numbered t after u.
-func (t *ticket) follows(u *ticket) bool {
+func (t *pendingWrite) follows(u *pendingWrite) bool {
 	return u.number > 0 && u.number < t.number && u.authority == t.authority
 }
 
-// New returns a Gate. progress must not block.
-func New(progress func() Progress) *Gate {
-	return &Gate{progress: progress, window: window{small: map[string]int{}, logged: map[place]bool{}}}
+// New returns a Limiter. progress must not block.
+func New(progress func() Progress) *Limiter {
+	return &Limiter{progress: progress, window: window{small: map[string]int{}, logged: map[place]bool{}}}
 }
 
 // Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do returns state.ErrBusy.
 // commit gets the deadline of ctx but not its cancellation: a writer that hangs up would otherwise log events that are never counted.
-func (g *Gate) Do(ctx context.Context, w Write, commit func(context.Context) (state.Reply, error)) (reply state.Reply, err error) {
+func (g *Limiter) Do(ctx context.Context, w Write, commit func(context.Context) (state.Reply, error)) (reply state.Reply, err error) {
 	if err := ctx.Err(); err != nil {
 		return reply, fmt.Errorf("%w: %v", state.ErrBusy, err)
 	}
-	t := &ticket{Write: w, ready: make(chan struct{})}
+	t := &pendingWrite{Write: w, ready: make(chan struct{})}
 	if g.enter(t) {
 		select {
 		case <-t.ready:
@@ -89,7 +89,7 @@ func (g *Gate) Do(ctx context.Context, w Write, commit func(context.Context) (st
 }
 
 // enter admits t, queues it, or does neither if the queue is full. It reports whether t was queued.
-func (g *Gate) enter(t *ticket) (queued bool) {
+func (g *Limiter) enter(t *pendingWrite) (queued bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.poll()
@@ -113,27 +113,27 @@ func (g *Gate) enter(t *ticket) (queued bool) {
 	return true
 }
 
-func (g *Gate) tryAdmit(t *ticket) bool {
+func (g *Limiter) tryAdmit(t *pendingWrite) bool {
 	if !g.window.fits(t.Write) || t.number > 0 && slices.ContainsFunc(g.queue, t.follows) {
 		return false
 	}
 	g.window.count(t.Write, 1)
 	g.window.committing += t.bytes
 	t.admitted = time.Now()
-	g.turns.admitted(t.Write)
+	g.fairness.admitted(t.Write)
 	close(t.ready)
 	return true
 }
 
 // leave records the outcome of t. Only a new leaf remains in the backlog.
-func (g *Gate) leave(t *ticket, receipts []state.Receipt) {
+func (g *Limiter) leave(t *pendingWrite, receipts []state.Receipt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.queue = slices.DeleteFunc(g.queue, func(u *ticket) bool { return u == t })
+	g.queue = slices.DeleteFunc(g.queue, func(u *pendingWrite) bool { return u == t })
 	n := &g.window
 	if t.admitted.IsZero() {
 		g.refused++
-		g.turns.refused(t.Write)
+		g.fairness.refused(t.Write)
 	} else {
 		n.committing -= t.bytes
 		if len(receipts) == 0 || !n.await(flight{t.Write, place{receipts[0].Leaf, receipts[0].First}, t.admitted}) {
@@ -146,10 +146,10 @@ func (g *Gate) leave(t *ticket, receipts []state.Receipt) {
 
 // release admits the waiting writes that fit, in the order of their turns. A write that must follow earlier batches of its authority
 // gives its turn to the first of them.
-func (g *Gate) release() {
-	blocked := func(t *ticket) bool { return !t.admitted.IsZero() || !g.window.fits(t.Write) }
+func (g *Limiter) release() {
+	blocked := func(t *pendingWrite) bool { return !t.admitted.IsZero() || !g.window.fits(t.Write) }
 	next := slices.DeleteFunc(slices.Clone(g.queue), blocked)
-	g.turns.sort(next)
+	g.fairness.sort(next)
 	for _, t := range next {
 		if blocked(t) {
 			continue
@@ -165,8 +165,8 @@ func (g *Gate) release() {
 	}
 }
 
-// Confirmed tells the gate that another province has confirmed a head. The caller must hold no lock that the progress function takes.
-func (g *Gate) Confirmed() {
+// Confirmed tells the limiter that another province has confirmed a head. The caller must hold no lock that the progress function takes.
+func (g *Limiter) Confirmed() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stale = true
@@ -174,7 +174,7 @@ func (g *Gate) Confirmed() {
 }
 
 // poll reads the confirmations unless it has just done so. The caller holds mu.
-func (g *Gate) poll() {
+func (g *Limiter) poll() {
 	if now := time.Now(); now.Sub(g.polled) >= pollInterval/2 {
 		g.polled, g.stale = now, false
 		g.window.advance(g.progress(), now)
@@ -183,7 +183,7 @@ func (g *Gate) poll() {
 }
 
 // keepPolling sets the timer for the next poll, as long as a write awaits its confirmation. The caller holds mu.
-func (g *Gate) keepPolling() {
+func (g *Limiter) keepPolling() {
 	wait := quietInterval
 	if g.stale || len(g.queue) > 0 {
 		wait = pollInterval
@@ -200,7 +200,7 @@ func (g *Gate) keepPolling() {
 	}
 }
 
-func (g *Gate) tick() {
+func (g *Limiter) tick() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.due = time.Time{}
@@ -209,7 +209,7 @@ func (g *Gate) tick() {
 }
 
 // Delay returns the longest time from admission to confirmation among the recently confirmed writes.
-func (g *Gate) Delay() (longest time.Duration) {
+func (g *Limiter) Delay() (longest time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, d := range g.window.deliveries {
@@ -231,7 +231,7 @@ type Status struct {
 }
 
 // Status returns the current backlog.
-func (g *Gate) Status() Status {
+func (g *Limiter) Status() Status {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.poll()

@@ -13,14 +13,14 @@ const (
 	maxStarving = 10 * time.Second
 )
 
-// turns orders the waiting writes, so that no authority can exclude another. The zero value is ready to use.
-type turns struct {
+// fairness orders the waiting writes, so that no authority can exclude another. The zero value is ready to use.
+type fairness struct {
 	count    uint64            // admissions
 	last     map[string]uint64 // count at each authority's last admission
 	starving time.Time         // of the first refusal in rank bulkOther since its last admission
 }
 
-func (o *turns) admitted(w Write) {
+func (o *fairness) admitted(w Write) {
 	if o.last == nil || len(o.last) >= maxAuthorities {
 		o.last = map[string]uint64{}
 	}
@@ -31,7 +31,7 @@ func (o *turns) admitted(w Write) {
 	}
 }
 
-func (o *turns) refused(w Write) {
+func (o *fairness) refused(w Write) {
 	if w.rank() == bulkOther && o.starving.IsZero() {
 		o.starving = time.Now()
 	}
@@ -39,15 +39,15 @@ func (o *turns) refused(w Write) {
 
 // sort puts revocations first, unless other writes starve. It then prefers the authority that was admitted least recently, the lower
 // rank, and the earlier arrival.
-func (o *turns) sort(all []*ticket) {
+func (o *fairness) sort(all []*pendingWrite) {
 	revocationsFirst := o.starving.IsZero() || time.Since(o.starving) < maxStarving
-	class := func(t *ticket) int {
+	class := func(t *pendingWrite) int {
 		if revocationsFirst && !t.revokes {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(all, func(t, u *ticket) int {
+	slices.SortStableFunc(all, func(t, u *pendingWrite) int {
 		return cmp.Or(class(t)-class(u), cmp.Compare(o.last[t.authority], o.last[u.authority]), t.rank()-u.rank())
 	})
 }

@@ -1,6 +1,6 @@
-// Package subscriber groups addresses for the per-address limits of the federation and the HTTP interface. Access control does not
+// Package ipgroup groups addresses for the per-address limits of the federation and the HTTP interface. Access control does not
 // use it and checks the whole address.
-package subscriber
+package ipgroup
 
 import (
 	"net/netip"

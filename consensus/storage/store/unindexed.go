@@ -5,22 +5,22 @@ import (
 	"slices"
 )
 
-// offsetBits is the part of a sort key that locates a blind key.
+// offsetBits is the part of a sort key that locates an unindexed key.
 const offsetBits = 24
 
-// blindKeys collects event keys, in order to pass them to Pebble sorted. Insertion into a memtable mostly waits for memory, and
+// unindexedKeys collects event keys, in order to pass them to Pebble sorted. Insertion into a memtable mostly waits for memory, and
 // neighbouring keys visit the same nodes.
-type blindKeys struct {
+type unindexedKeys struct {
 	data  []byte   // each key after a byte with its length
 	order []uint64 // the start of a subject, then the offset in data
 }
 
-// SetBlind writes an event's key with an empty value. The key enters the batch's index only if the batch later reads or deletes events,
+// SetUnindexed writes an event's key with an empty value. The key enters the batch's index only if the batch later reads or deletes events,
 // which usually saves half of the work. The batch must not Set the same key to another value.
-func (b *Batch) SetBlind(key []byte) {
-	k := &b.blind
+func (b *Batch) SetUnindexed(key []byte) {
+	k := &b.unindexed
 	if len(k.data) >= 1<<offsetBits {
-		b.flushBlind(true)
+		b.flushUnindexed(true)
 	}
 	if cap(k.data)-len(k.data) <= len(key) { // append grows a large slice by only a quarter
 		k.data, k.order = slices.Grow(k.data, 2*len(k.data)), slices.Grow(k.order, 2*len(k.order))
@@ -33,14 +33,14 @@ func (b *Batch) SetBlind(key []byte) {
 // reveal must precede each read or deletion from lower to upper. Replicas group entries into batches differently, so a command has to
 // see the events of the entries before it.
 func (b *Batch) reveal(lower, upper []byte) {
-	if len(b.blind.order) > 0 && (len(lower) == 0 || lower[0] <= tableEvent) && (len(upper) == 0 || upper[0] >= tableEvent) {
-		b.flushBlind(true)
+	if len(b.unindexed.order) > 0 && (len(lower) == 0 || lower[0] <= tableEvent) && (len(upper) == 0 || upper[0] >= tableEvent) {
+		b.flushUnindexed(true)
 	}
 }
 
-// flushBlind adds the collected keys to Pebble's batch. Only indexed keys are visible before the commit.
-func (b *Batch) flushBlind(indexed bool) {
-	k := &b.blind
+// flushUnindexed adds the collected keys to Pebble's batch. Only indexed keys are visible before the commit.
+func (b *Batch) flushUnindexed(indexed bool) {
+	k := &b.unindexed
 	slices.Sort(k.order)
 	for _, o := range k.order {
 		record := k.data[o%(1<<offsetBits):]

@@ -12,7 +12,7 @@ import (
 func TestGate(t *testing.T) {
 	listed, addr := peer.ID("listed"), multiaddr.StringCast("/ip4/10.0.0.2/tcp/1")
 	refused := 0
-	g := NewGate(nil, func(string) { refused++ })
+	g := NewGater(nil, func(string) { refused++ })
 	if g.InterceptSecured(network.DirOutbound, listed, nil) {
 		t.Error("a gate without an admission admits somebody")
 	}
@@ -63,7 +63,7 @@ func TestDialledWhereListed(t *testing.T) {
 		{addrs("/dns/node.example/tcp/7"), "/ip4/10.0.0.9/tcp/8", false},
 		{nil, "/ip4/10.0.0.1/tcp/1", false},
 	} {
-		g := &Gate{}
+		g := &Gater{}
 		g.current.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: test.listed}}})
 		if got := g.InterceptAddrDial(id, multiaddr.StringCast(test.addr)); got != test.want {
 			t.Errorf("InterceptAddrDial(%s) of a peer listed at %v = %v, want %v", test.addr, test.listed, got, test.want)
@@ -89,7 +89,7 @@ func TestAllowedRanges(t *testing.T) {
 		{prefixes("10.0.0.0/8"), "/dns/x/tcp/1", false},
 	} {
 		addr := multiaddr.StringCast(test.addr)
-		g := &Gate{allow: test.allow, rejected: func(reason string) { refused[reason]++ }}
+		g := &Gater{allow: test.allow, rejected: func(reason string) { refused[reason]++ }}
 		g.current.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: []multiaddr.Multiaddr{addr}}}})
 		if got := g.InterceptAccept(connOf{remote: addr}); got != test.want {
 			t.Errorf("InterceptAccept(%s) within %v = %v, want %v", test.addr, test.allow, got, test.want)

@@ -8,11 +8,11 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-func TestBlindKeysKeepTheirOrderWithDeletions(t *testing.T) {
+func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 	key := func(n byte) []byte { return EventKey("310000", 1, trust.Subject{n}, "A", 1<<(8*n), 0) }
 	s, want := openAt(t, vfs.NewMem()), openAt(t, vfs.NewMem())
-	blind, plain := s.NewBatch(), want.NewBatch()
-	for b, set := range map[*Batch]func([]byte){blind: blind.SetBlind, plain: func(k []byte) { plain.Set(k, nil) }} {
+	unindexed, plain := s.NewBatch(), want.NewBatch()
+	for b, set := range map[*Batch]func([]byte){unindexed: unindexed.SetUnindexed, plain: func(k []byte) { plain.Set(k, nil) }} {
 		set(key(5))
 		set(key(1))
 		b.Delete(key(1))
@@ -26,17 +26,17 @@ func TestBlindKeysKeepTheirOrderWithDeletions(t *testing.T) {
 		}
 	}
 	if digestOf(t, s) != digestOf(t, want) {
-		t.Error("SetBlind and Set give different databases")
+		t.Error("SetUnindexed and Set give different databases")
 	}
 }
 
 // Replicas group entries into batches differently. They would disagree if a command missed the events of an earlier entry.
-func TestABatchReadsItsBlindKeys(t *testing.T) {
+func TestABatchReadsItsUnindexedKeys(t *testing.T) {
 	b := openAt(t, vfs.NewMem()).NewBatch()
 	defer b.Drop()
 	lower, upper := AuthorityEvents("310000", 1, trust.Subject{1}, "A")
 	for i, scan := range []func(lower, upper []byte, f func(key, value []byte) error) error{b.Scan, b.ScanBack} {
-		b.SetBlind(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))
+		b.SetUnindexed(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))
 		b.Delete(MetaKey("another table"))
 		seen := 0
 		if err := scan(lower, upper, func(_, _ []byte) error { seen++; return nil }); err != nil || seen != i+1 {

@@ -16,9 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A fixture is a gate before a log that 32 provinces confirm on demand.
+// A fixture is a limiter before a log that 32 provinces confirm on demand.
 type fixture struct {
-	*Gate
+	*Limiter
 	mu    sync.Mutex
 	p     Progress
 	polls int
@@ -28,7 +28,7 @@ type fixture struct {
 func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{p: Progress{Provinces: 32}}
-		f.Gate = New(func() (p Progress) {
+		f.Limiter = New(func() (p Progress) {
 			f.locked(func() { p, f.polls = f.p, f.polls+1 })
 			return p
 		})
@@ -117,7 +117,7 @@ func TestOnlyNewLeavesCount(t *testing.T) {
 	})
 }
 
-// The gate is quiet while it has nothing to learn, and still times a confirmation.
+// The limiter is quiet while it has nothing to learn, and still times a confirmation.
 func TestQuietUntilConfirmed(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		const quiet = 2*quietInterval + pollInterval/5 // ends right after a poll

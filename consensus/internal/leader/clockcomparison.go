@@ -60,8 +60,8 @@ func (k *samples) offsets(self string, members []string, now time.Time) map[stri
 	return ahead
 }
 
-// A ballot has the data that decide whose clock the cluster may use.
-type ballot struct {
+// A clockComparison has the data that decide whose clock the cluster may use.
+type clockComparison struct {
 	self   string
 	ahead  map[string]time.Duration // offsets of the voters that responded; self has 0
 	voters int                      // including those that did not respond
@@ -74,7 +74,7 @@ type ballot struct {
 
 // winner returns a voter whose clock agrees with a majority of all voters, or "". Without such a majority, or with a single voter, the
 // other provinces decide. It prefers self, to avoid needless leadership transfers.
-func (q *ballot) winner() string {
+func (q *clockComparison) winner() string {
 	ids := slices.SortedFunc(maps.Keys(q.ahead), func(a, b string) int { return cmp.Or(q.agreeing(b)-q.agreeing(a), cmp.Compare(a, b)) })
 	if _, votes := q.ahead[q.self]; votes {
 		ids = slices.Insert(ids, 0, q.self)
@@ -101,7 +101,7 @@ func (q *ballot) winner() string {
 }
 
 // agreeing counts the voters, id included, whose clocks agree with that of id.
-func (q *ballot) agreeing(id string) int {
+func (q *clockComparison) agreeing(id string) int {
 	n := 0
 	for _, ahead := range q.ahead {
 		if (ahead - q.ahead[id]).Abs() <= q.limit {
@@ -112,7 +112,7 @@ func (q *ballot) agreeing(id string) int {
 }
 
 // text lists how far each clock is ahead of this node's.
-func (q *ballot) text() string {
+func (q *clockComparison) text() string {
 	var all []string
 	for id, ahead := range q.ahead {
 		all = append(all, fmt.Sprintf("%s %+.0f s", id, ahead.Seconds()))
