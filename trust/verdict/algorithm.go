@@ -16,14 +16,14 @@ func neverAccepted(c *credential.Credential) bool {
 	return c.Sealed != nil && certs.Algorithm(c.Algorithm).Family() == ""
 }
 
-// unchecked returns the verdict on such a document. Anybody can change the name of its algorithm, so what speaks against the credential
+// unchecked returns the verdict on such a document. Anybody can change the name of its algorithm, so evidence against the credential
 // and the key that it claims still counts.
 func (j *judgement) unchecked() *Verdict {
 	v := j.withoutSigner(AlgorithmNotAccepted, "algorithm "+quote(j.cred.Algorithm))
 	if j.view == nil || j.view.National == nil {
 		return v
 	}
-	o := &outsider{judgement: j, claim: j.readClaim(), v: v}
+	o := &unlistedCredential{judgement: j, claim: j.readClaim(), v: v}
 	o.judgeRevocations()
 	for _, p := range j.view.Searched(j.cred) {
 		for a := range p.Signers(j.cred) {

@@ -91,7 +91,7 @@ func stated(q *query.Query) (names []string) {
 	return names
 }
 
-// judgeShown reports the statuses. One licence in force does not vouch for another that the clerk may be interested in.
+// judgeShown reports the statuses. One licence in force says nothing about another that the clerk may be interested in.
 func (v *Verdict) judgeShown() {
 	all, active, barred := v.Home.Licences, 0, 0
 	for _, l := range all {

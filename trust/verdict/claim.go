@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// A Claimed is who a credential says that it is from, if no trust list covers its signer. Nobody vouches for it: the signer chose the
+// A Claimed is who a credential says that it is from, if no trust list covers its signer. It is unauthenticated: the signer chose the
 // texts. They have at most 64 printable characters and may name a person, so they must not be logged.
 type Claimed struct {
 	Signed bool `json:"signed"` // the signature verifies under the carried certificate
@@ -40,7 +40,7 @@ type claim struct {
 	codes   []string         // the authorities that the credential, its identifier and leaf name
 	placed  bool             // the credential or one of the codes names a province, which need not have joined
 	homes   []trust.Province // the province that the credential names, and the homes of codes
-	owners  []trust.Province // those of homes that may speak about codes[0], the authority in whose name it was issued
+	owners  []trust.Province // those of homes that are authoritative for codes[0], the authority in whose name it was issued
 	anchors []*list.Anchored // the named anchor, and those that have one of codes in its home
 	named   []*list.Anchored // those of anchors in whose name it was issued: the named one, and those of codes[0]
 }
@@ -93,7 +93,7 @@ func (j *judgement) readClaim() claim {
 	return c
 }
 
-// homesOf returns the provinces that may speak about an authority of the credential. A code that belongs to no province is at home
+// homesOf returns the provinces that are authoritative for an authority of the credential. A code that belongs to no province is at home
 // where the credential says that it is.
 func (j *judgement) homesOf(authority string) []trust.Province {
 	if _, placed := identifier.Home(authority); !placed && listedProvince(j.view, j.cred.Province) != nil {

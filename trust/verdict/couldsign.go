@@ -200,7 +200,7 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 				}
 			}
 		}
-		for _, authority := range otherSpeakers(use, c) {
+		for _, authority := range otherAuthorities(use, c) {
 			codes := &sameKeyCodes
 			if own && authority == c.OrganizationCode() {
 				codes = &certificateCodes

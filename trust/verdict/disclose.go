@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// This file is the one rule of disclosure, for nodes, exported registries and offline packs (docs/explain/privacy.md).
+// This file is the one rule of disclosure, for nodes, exported registries and offline packs.
 
 // besideContent lists the findings of step 6 that leave no doubt about what the issuer signed. Any other finding that does not pass
 // withholds the content, so a new finding withholds it until it is added here.

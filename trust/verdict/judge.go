@@ -91,7 +91,7 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 		found = j.amongSigners(signers, search.all)
 	}
 	for _, s := range signers {
-		if !s.province.Counts() { // an anchor that speaks against the credential may have been unreadable
+		if !s.province.Counts() { // an anchor with evidence against the credential may have been unreadable
 			return j.withoutSigner(TrustListUnavailable, "province "+string(s.province.Code))
 		}
 	}

@@ -16,11 +16,11 @@ import (
 // The parties to a sealed document are the makers of its seals, its co-signers and its time stampers. This file finds their anchors in the
 // issuer's province, and translates the findings of couldSign.
 
-// partyStanding returns the best standing of a maker or a co-signer under the anchors that cover it.
+// partyStatus returns the best status of a maker or a co-signer under the anchors that cover it.
 //
 // The anchor needs its grant at the time of issue, because a seal is often older than the list. The issuer's signature covers the party's,
 // so it proves that this existed at the time of issue.
-func (j *judgement) partyStanding(issuer *signer, k credential.KeyUse) (best credential.KeyStatus, detail string) {
+func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best credential.KeyStatus, detail string) {
 	c, role, use := k.Certificate, list.RoleIssuer, j.issuersSigning(issuer)
 	use.at, use.undated, use.existed = k.At, false, min(j.issued, cmp.Or(k.Stamped, j.issued))
 	if k.Part == credential.MadeSeal {
@@ -39,8 +39,8 @@ func (j *judgement) partyStanding(issuer *signer, k credential.KeyUse) (best cre
 			}
 			s.path, s.carried = slices.Concat([]*certs.Certificate{c}, a.Path), 1
 		}
-		if standing, why := j.standingUnder(s, issuer, role, use, j.issued); !covered || standing < best {
-			best, detail, covered = standing, why, true
+		if status, why := j.statusUnder(s, issuer, role, use, j.issued); !covered || status < best {
+			best, detail, covered = status, why, true
 		}
 		if best <= credential.Unusual {
 			break
@@ -59,40 +59,40 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 			continue
 		}
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
-		if standing, _ := j.standingUnder(s, issuer, list.RoleTimeStamp, use, at); standing == credential.Good {
+		if status, _ := j.statusUnder(s, issuer, list.RoleTimeStamp, use, at); status == credential.Good {
 			return a.Certificate
 		}
 	}
 	return nil
 }
 
-// standingUnder returns the worst finding of couldSign about the party s. The events of its own and of the issuer's authority count.
-func (j *judgement) standingUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.KeyStatus, detail string) {
+// statusUnder returns the worst finding of couldSign about the party s. The events of its own and of the issuer's authority count.
+func (j *judgement) statusUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.KeyStatus, detail string) {
 	s, found := s.at(j.view.National, use.at), newVerdict(j.in)
 	j.couldSign(found, &keyUse{
 		signing: use, role: role, entry: &s.anchor.Anchor, path: s.path, carried: s.carried,
 		authorities: slices.Compact([]string{s.anchor.Authority, issuer.anchor.Authority}), granted: granted,
 	})
 	for _, r := range found.Reasons {
-		standing := credential.Good
+		status := credential.Good
 		switch {
 		case r.Finding() == CertificateUsageUnusual:
-			standing = credential.Unusual
+			status = credential.Unusual
 		case r.Finding() == CertificateMayNotSign || r.Finding() == CertificateNotInForce:
-			standing = credential.Lapsed
+			status = credential.Lapsed
 		case r.Outcome == Unknown:
-			standing = credential.Undecided
+			status = credential.Undecided
 		case r.Outcome == Failed:
-			standing = credential.Barred
+			status = credential.Barred
 		}
-		if standing > worst {
-			worst, detail = standing, strings.TrimSuffix(string(r.Finding())+": "+r.Detail, ": ")
+		if status > worst {
+			worst, detail = status, strings.TrimSuffix(string(r.Finding())+": "+r.Detail, ": ")
 		}
 	}
 	return worst, detail
 }
 
-// covering yields the anchors with a role that speak for c. It does not check that a CA has issued c.
+// covering yields the anchors with a role that cover c. It does not check that a CA has issued c.
 func covering(p *registry.Province, c *certs.Certificate, role list.Role) iter.Seq[*list.Anchored] {
 	return func(yield func(*list.Anchored) bool) {
 		for a := range p.List.Select(list.Covering(c)...).Flagged(role.Flag()).Anchors() {

@@ -64,9 +64,9 @@ func (j *judgement) statement(v *Verdict, use *keyUse, subject trust.Subject, au
 	return entries, j.signingState(entries, use.log.Now)
 }
 
-// otherSpeakers returns the authorities beside those of use that list c and may have events about it. They may be thousands, so one
+// otherAuthorities returns the authorities beside those of use that list c and may have events about it. They may be thousands, so one
 // look-up leaves out those with an overdue heartbeat. An offline pack cannot answer that look-up.
-func otherSpeakers(use *keyUse, c registry.ListedCertificate) (others []string) {
+func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []string) {
 	if !use.logOpen || len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0]) {
 		return nil
 	}

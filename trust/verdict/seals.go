@@ -17,8 +17,8 @@ func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 // judgeNamedMakers judges the makers of seals that a copy only names: that of its original, and that of a printout.
 func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	for _, seal := range j.cred.Seals {
-		standing, detail := j.partyStanding(s, credential.KeyUse{Part: credential.MadeSeal, Certificate: seal.Maker, At: seal.Made})
-		if code := standing.OfMaker(); code != "" {
+		status, detail := j.partyStatus(s, credential.KeyUse{Part: credential.MadeSeal, Certificate: seal.Maker, At: seal.Made})
+		if code := status.OfMaker(); code != "" {
 			v.report(Finding(code), detail)
 		}
 	}
@@ -42,7 +42,7 @@ func (j *judgement) stamped(s *signer) *judgement {
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
 		Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks(), RSA: s.province.Entry.MayUse(certs.RS256),
-		KeyStatus: func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStanding(s, k) },
+		KeyStatus: func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
 		TimeStamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 			return j.timeStamper(s, at, named)
 		},

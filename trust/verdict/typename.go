@@ -33,7 +33,7 @@ func TypeName(face []credential.Claim) string {
 	return ""
 }
 
-// nameByFace sets the type's name if a listed issuer vouches for the face. An issuer of one type cannot give its credentials the name of
+// nameByFace sets the type's name if a listed issuer has signed the face. An issuer of one type cannot give its credentials the name of
 // another. It must run after steps 3, 5 and 6.
 func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {

@@ -14,9 +14,9 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An outsider is a credential that no anchor covers. Absence from the lists is no evidence, so it is invalid only if something speaks
+// An unlistedCredential is a credential that no anchor covers. Absence from the lists is no evidence, so it is invalid only if something speaks
 // against it. What a home of its authority says is evidence. What another province says only casts doubt. See docs/explain/unlisted.md.
-type outsider struct {
+type unlistedCredential struct {
 	*judgement
 	claim
 	v       *Verdict
@@ -24,9 +24,9 @@ type outsider struct {
 	shared  bool   // a home lists its signer for another authority, as it would a platform's
 }
 
-// unlisted returns the verdict on an outsider. detail says why no anchor covers it.
+// unlisted returns the verdict on a credential whose signer is not listed. detail says why no anchor covers it.
 func (j *judgement) unlisted(detail string) *Verdict {
-	o := &outsider{judgement: j, claim: j.readClaim(), v: newVerdict(j.in)}
+	o := &unlistedCredential{judgement: j, claim: j.readClaim(), v: newVerdict(j.in)}
 	if o.signed == errWrongSignature {
 		return j.withoutSigner(SignatureInvalid, "under the certificate that the credential carries")
 	}
@@ -62,12 +62,12 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	return v.conclude()
 }
 
-func (o *outsider) doubt(format string, args ...any) {
+func (o *unlistedCredential) doubt(format string, args ...any) {
 	o.doubted = cmp.Or(o.doubted, fmt.Sprintf(format, args...))
 }
 
 // judgeContent reports what is wrong with a sealed document whoever sealed it. Findings that need a list are left out.
-func (o *outsider) judgeContent() {
+func (o *unlistedCredential) judgeContent() {
 	if o.cred.Sealed == nil {
 		return
 	}
@@ -81,7 +81,7 @@ func (o *outsider) judgeContent() {
 
 // judgeListedKey finds the anchors that cover the signer although the credential points elsewhere. Otherwise a thief of a key would
 // escape its anchor's withdrawal by naming another anchor, province or key.
-func (o *outsider) judgeListedKey() {
+func (o *unlistedCredential) judgeListedKey() {
 	anywhere, anyKey := *o.cred, *o.cred
 	anywhere.Province, anywhere.Anchor = "", ""
 	anyKey.Anchor, anyKey.KID = "", nil
@@ -110,7 +110,7 @@ func (o *outsider) judgeListedKey() {
 	}
 }
 
-func (o *outsider) keep(found *Verdict, wanted func(Reason) bool) {
+func (o *unlistedCredential) keep(found *Verdict, wanted func(Reason) bool) {
 	for _, r := range found.Reasons {
 		if wanted(r) {
 			o.v.once(r.Finding(), r.Detail)
@@ -120,7 +120,7 @@ func (o *outsider) keep(found *Verdict, wanted func(Reason) bool) {
 }
 
 // judgeRevocations looks up the carried certificates everywhere, and the credential and its seals under the authorities that it claims.
-func (o *outsider) judgeRevocations() {
+func (o *unlistedCredential) judgeRevocations() {
 	if o.leaf != nil {
 		nationalAlone := signing{province: new(registry.Province), at: o.issued}
 		o.judgeKey(&keyUse{signing: nationalAlone, path: o.path}, true)
@@ -155,7 +155,7 @@ func (o *outsider) judgeRevocations() {
 }
 
 // judgeRefused reports whether a home lists the signer in an entry that nodes reject.
-func (o *outsider) judgeRefused() (found bool) {
+func (o *unlistedCredential) judgeRefused() (found bool) {
 	search := signerSearch{view: o.view, cred: o.cred, budget: o.in.Budget}
 	for _, code := range o.searched() {
 		p := listedProvince(o.view, code)
@@ -180,7 +180,7 @@ func (o *outsider) judgeRefused() (found bool) {
 }
 
 // judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
-func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
+func (o *unlistedCredential) judgeEntry(code trust.Province, a *list.Anchor) {
 	p := o.view.Provinces[code]
 	replaces := func(other *list.Anchor) bool { // an operator corrects an entry by withdrawing it and listing the certificate again
 		return other.Status == list.Granted && bytes.Equal(other.Certificate, a.Certificate) && other.ID != a.ID && slices.Equal(other.Subjects, a.Subjects)
@@ -190,7 +190,7 @@ func (o *outsider) judgeEntry(code trust.Province, a *list.Anchor) {
 	}
 }
 
-// The findings of couldSign that speak against an outsider, and those that only cast doubt. The others need a listed issuer.
+// The findings of couldSign that are evidence against an unlisted signer, and those that only cast doubt. The others need a listed issuer.
 var (
 	againstKey = []Finding{
 		AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven, CertificateRevoked, CertificateRevokedUnproven, CertificateSuspended, CertificateSuspendedLater,
@@ -198,14 +198,14 @@ var (
 	doubtsKey = []Finding{KeyInDoubt, StatusInDoubt, CertificateStatusOther, CertificateSuspendedPastGrace}
 )
 
-// judgeKey translates the findings of couldSign. They cast only doubt unless their source may speak about the credential.
-func (o *outsider) judgeKey(use *keyUse, maySpeak bool) {
+// judgeKey translates the findings of couldSign. They cast only doubt unless their source is authoritative for the credential.
+func (o *unlistedCredential) judgeKey(use *keyUse, authoritative bool) {
 	found := newVerdict(o.in)
 	o.couldSign(found, use)
 	for _, r := range found.Reasons {
 		switch against := slices.Contains(againstKey, r.Finding()); {
 		case o.v.Has(r.Finding()):
-		case against && maySpeak:
+		case against && authoritative:
 			o.v.report(r.Finding(), r.Detail)
 		case against || slices.Contains(doubtsKey, r.Finding()):
 			o.doubt("%s says of its signer: %s, %s", use.province.Code, r.Finding(), r.Detail)
@@ -214,7 +214,7 @@ func (o *outsider) judgeKey(use *keyUse, maySpeak bool) {
 }
 
 // refusedCA returns a rejected anchor that issued the carried certificate and has it among its subjects.
-func (o *outsider) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
+func (o *unlistedCredential) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
 	for r := range p.List.Select(list.ByName(o.leaf.Issuer())).Refused() {
 		if r.Certificate != nil && namedAmong(o.leaf, r.Entry.Subjects) && o.in.Budget.Verify(len(o.leaf.Raw)) == nil && o.leaf.VerifiesUnder(r.Certificate) {
 			return *r, true
@@ -224,7 +224,7 @@ func (o *outsider) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
 }
 
 // judgeClaim compares who the credential says that it is from with the lists.
-func (o *outsider) judgeClaim() {
+func (o *unlistedCredential) judgeClaim() {
 	renewed := o.rooted && slices.ContainsFunc(o.named, o.belongsTo)
 	for _, a := range o.anchors {
 		// An anchor never changes its key, so no newer list can help. A certificate proves no impersonation: an authority may change its CA,
@@ -261,7 +261,7 @@ func (o *outsider) judgeClaim() {
 }
 
 // judgeLikeness casts doubt on a certificate that resembles a listed one. Anybody can choose a name, and so can any province.
-func (o *outsider) judgeLikeness() {
+func (o *unlistedCredential) judgeLikeness() {
 	if o.miscertified {
 		o.doubt("its certificate names a known CA, but no path leads through it")
 	}
@@ -290,7 +290,7 @@ func (j *judgement) fresh(code trust.Province) bool {
 }
 
 // searched returns the provinces in which the issuer would be listed: its homes, or all if the credential does not say where it is from.
-func (o *outsider) searched() (codes []trust.Province) {
+func (o *unlistedCredential) searched() (codes []trust.Province) {
 	if o.placed {
 		return o.homes
 	}
@@ -301,7 +301,7 @@ func (o *outsider) searched() (codes []trust.Province) {
 }
 
 // current reports whether no newer list can have the issuer.
-func (o *outsider) current() bool {
+func (o *unlistedCredential) current() bool {
 	return !slices.ContainsFunc(o.searched(), func(code trust.Province) bool {
 		return o.clockInDoubt || o.view.Age(code, o.in.Now).Freshness != registry.Fresh
 	})

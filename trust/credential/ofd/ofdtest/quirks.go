@@ -9,7 +9,7 @@ import (
 
 // A Quirk is a vendor's deviation from the standards that strict parsers reject or misread.
 type Quirk struct {
-	Name     string // its row in docs/evidence/conformance.md
+	Name     string // its row in the manual's table of conformance
 	Reported string // the defect that a verdict reports
 	document func(t T, a *Authority, files Files) []byte
 }
