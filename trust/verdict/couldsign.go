@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A keyUse is one signature whose key is in question.
+// A keyUse is one signature whose key couldSign judges, with the anchor and the certification path under which it was made.
 type keyUse struct {
 	signing
 	role        list.Role
@@ -27,12 +27,25 @@ type keyUse struct {
 	stated  trust.Time // an earlier time at which it must have been granted too, or 0
 }
 
-// couldSign reports in v whether a key could sign at the time of use. It is the only place of that rule: the issuer, the original behind
-// a copy, a seal's maker, a co-signer, a time stamper and an unlisted signer differ only in their keyUse, and in how the caller words
-// the findings. These belong to steps 3, 4 and 8.
+// couldSign decides whether a key could sign at the time of use, and reports its findings to v as steps 3, 4 and 8. A document can involve
+// many keys: those of its issuer, of the original behind a copy, of a seal's maker, of a co-signer and of a time-stamping authority, or
+// that of a signer whom no list has. All come here, so that a stolen key cannot stay good in one role. They differ only in their keyUse,
+// and in how the caller words the findings.
 //
-// The caller has verified the signature and those of the path. If the status log is not open, couldSign judges by the lists alone,
-// and the caller must not call the result valid.
+// A key could sign if, at that time:
+//
+//   - its anchor was granted;
+//   - the certificates of its path were within their validity and allowed this use;
+//   - no trust list reports it, or a CA that could forge its certificate, as stolen;
+//   - no certificate of its path was revoked or suspended, and the CRLs that would say so are current.
+//
+// The signer states the time of signing, and a thief can backdate it. After a theft, an earlier signature therefore passes only if a time
+// stamp or an entry in the status log proves its age. A theft also concerns the key, whatever certificate carries it, because the thief
+// would pick the certificate, authority or province that has reported nothing. So the key's other certificates and anchors are searched
+// too.
+//
+// The caller has verified the signature and those of the path. If the status log is not open, couldSign judges by the lists alone, and the
+// caller must not call the result valid.
 func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 	if use.entry != nil {
 		j.judgeEntryGrant(v, use)

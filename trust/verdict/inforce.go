@@ -21,12 +21,20 @@ type AuthorityData struct {
 	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // of asOf, at evaluatedAt; absent with asOf, and if the clock is in doubt
 }
 
-// inForce decides whether a licence of province p is in force at the requested time, and reports its findings to v as steps 7 and 8.
-// It is the only place of that rule: verdicts on files and codes call it, and so do answers about a store's record (see InForce).
+// inForce decides whether a licence of province p is in force at the requested time, and reports its findings to v as steps 7 and 8. The
+// same licence may arrive as a file, as a QR code, or as a record in a licence store (see InForce). All of them come here, so that one
+// cannot be valid while another is expired or revoked.
 //
-// A licence is in force if its dates include the time, none of its names has an adverse status, and the log would show one. The last
-// condition matters because most licences have no event at all: the authority must publish its statuses, must have sent its
-// heartbeats, and the verifier must be able to derive every subject.
+// A licence is in force if three conditions hold:
+//
+//   - Its dates include the time.
+//   - The log has no adverse status under any of its names. A licence has several, such as its identifier, its local number and the signed
+//     bytes of its file, and an authority may have revoked it under any one.
+//   - The log would show an adverse status if there were one. Most licences have no event at all, so "valid" usually rests on an absence.
+//     That means something only if the authority publishes its statuses (its coverage), its heartbeat is not overdue, and the verifier has
+//     the subject keys to look up every name.
+//
+// An adverse status counts even if the third condition fails: an incomplete log may lack events, but those that it has are genuine.
 func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	j.judgePeriod(v, l)
 	names := l.names(p, j.in.SubjectKeys)
@@ -130,8 +138,9 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 	}
 }
 
-// judgeNames judges the status under each name. Each is folded alone, so an event under one name lifts nothing under another. stated
-// is true if the authority has spoken against the licence, or for it under its own name.
+// judgeNames judges the status under each of the licence's names. The events of each name are folded separately, so a "valid" under one
+// name cannot lift a revocation under another. stated is true if the log has an adverse status under any name, or any status under the
+// licence's own name. Otherwise the caller must decide what the absence of events means.
 func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *licenceNames) (stated bool, _ error) {
 	for i, name := range append([]name{{kind: n.kind, subjects: n.own}}, n.others...) {
 		state, err := j.stateOf(log, l, name)

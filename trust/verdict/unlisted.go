@@ -14,8 +14,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-// An unlistedCredential is a credential that no anchor covers. Absence from the lists is no evidence, so it is invalid only if something speaks
-// against it. What a home of its authority says is evidence. What another province says only casts doubt. See docs/explain/unlisted.md.
+// An unlistedCredential is one whose signer no anchor covers. Many genuine issuers are not enrolled yet, so absence from the lists is no
+// evidence, and the credential is invalid only if there is evidence against it. Only a home province of the authority that it names can
+// give such evidence (see registry.View.Homes). What another province states makes it indeterminate at most, or any member could invalidate
+// the credentials of another.
 type unlistedCredential struct {
 	*judgement
 	claim
