@@ -106,8 +106,15 @@ func (r *Registry) StepDown() { r.core.StepDown() }
 // Leader returns the id and Raft address of the leader, and whether it is this node. Both strings are empty if no leader is known.
 func (r *Registry) Leader() (id, address string, self bool) { return r.core.Leader() }
 
-// Linearize waits until this node's read transactions include every write that any node acknowledged before the call. It returns ErrNoLeader if
-// the leader cannot be asked, and ErrBusy if this node does not catch up in time.
+// Linearize waits until this node's read transactions include every write that any node acknowledged before the call. A read transaction
+// opened afterwards is thus linearizable.
+//
+// Reads are normally served from the local state, which lags on a follower, and on a leader that was deposed without knowing it. Such a
+// read could call a credential valid after its revocation was acknowledged. Linearize uses Raft's ReadIndex method (Ongaro, "Consensus:
+// Bridging Theory and Practice", section 6.4): the leader names its commit index and confirms that it still leads, and this node waits
+// until it has applied that index. It relies on no lease, and so on no clock.
+//
+// It returns ErrNoLeader if the leader cannot be asked, and ErrBusy if this node does not catch up in time.
 func (r *Registry) Linearize(ctx context.Context) error {
 	reply, err := r.submit(ctx, commitIndex{})
 	if errors.Is(err, ErrUnknownOutcome) {

@@ -154,6 +154,9 @@ type commitIndex struct {
 	_ struct{} `cbor:",toarray"`
 }
 
+// readCommitIndex is the leader's side of Linearize. The commit index may name one of Raft's own entries, such as a new leader's no-op.
+// Those never reach the state machine, so on an idle cluster the caller would wait for it in vain. The reply therefore names the last entry
+// up to that index that does.
 func readCommitIndex(ctx context.Context, r *Registry, _ commitIndex) (reply state.Reply, err error) {
 	if reply.Index, err = r.core.CommitIndex(ctx); err == nil {
 		reply.Index, err = r.core.Log().LastApplicable(reply.Index, r.View().Applied)

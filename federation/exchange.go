@@ -175,8 +175,10 @@ func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s 
 	return nil
 }
 
-// linearize reports whether the view has caught up with the cluster. A node that is cut off from its cluster may lack a head that the
-// cluster has confirmed.
+// linearize reports whether this node's view includes everything that its cluster has committed. A province that recovers from a restore
+// takes our response as the highest of its heads that we hold. A node that is disconnected from its cluster may lack a head that the
+// cluster has confirmed, and the other province would then sign that sequence number again. So the response says whether this check
+// succeeded.
 func (x *exchanger) linearize(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, linearizeTimeout)
 	defer cancel()

@@ -53,8 +53,9 @@ const copyInterval = time.Minute
 // copyTimeout bounds one such search.
 const copyTimeout = 10 * time.Second
 
-// fetch fetches the missing data that a checked head pins, the trust list first, and has the head accepted. Calls for one province
-// must not overlap.
+// fetch downloads the missing data that a checked head pins, and has the registry accept the update. The trust list comes first, because it
+// names the keys that sign the leaves. Any peer may supply the data, since the head's digests authenticate it; a source that sends
+// something else is recorded as faulty, and the next is tried. Calls for one province must not overlap.
 func (f *fetcher) fetch(ctx context.Context, c *candidate) result {
 	if c.evidence {
 		return resultOf(f.accept(ctx, registry.Update{Province: c.doc.Province, Head: c.doc.Raw, Verified: c.verified}))

@@ -62,7 +62,14 @@ func resultOf(err error) result {
 	return result{wire.Retry, err}
 }
 
-// A receiver checks the heads that arrive by push or exchange and queues the new ones for the fetcher.
+// A receiver is the first step in accepting a head of another province, whether it arrives by push or by exchange. A head is small, but the
+// trust list and leaves that it pins may be large. So the receiver first checks what needs only the head and the national list: the
+// signature, and that the head succeeds the held one. It then queues the head for the fetcher, which downloads the rest and passes the
+// complete update to the registry.
+//
+// Each province has its own queue, so that a slow one delays no other. Its heads are fetched one at a time, and intermediate ones may be
+// skipped, because a head commits to the whole log. The checks here only avoid useless downloads: this node's view may lag, and the
+// cluster's leader decides.
 type receiver struct {
 	registry Viewer
 	net      *transport.Transport
@@ -142,7 +149,9 @@ func (r *receiver) drain(c *candidate) {
 	}
 }
 
-// pull fetches and accepts c. If no source has leaves that extend the held log to the pinned root, pull looks for a fork.
+// pull fetches the data that c pins and has the registry accept it. If the leaves do not extend the held log to c's root, the province may
+// have signed two logs of which neither is a prefix of the other. Heads of different sizes cannot show that by themselves, so pull then
+// searches for a leaf in which the logs differ, as a proof of equivocation.
 func (r *receiver) pull(ctx context.Context, c *candidate) result {
 	code := c.doc.Province
 	res, done := r.screen(c) // the view may have changed since c was queued
@@ -173,7 +182,9 @@ func (r *receiver) screen(c *candidate) (res result, done bool) {
 	return result{outcome: wire.Have}, !isNew
 }
 
-// check verifies the signature under the national list in force, and compares epoch, sequence and times with the held head.
+// check verifies c's signature under the national list in force, and compares its epoch, sequence and times with the held head. An older
+// head is no error, because relays deliver heads in any order. A head that contradicts the held one counts as new, so that the registry
+// gets it and stores the pair as proof of equivocation.
 func (r *receiver) check(c *candidate) (isNew bool, err error) {
 	code := c.doc.Province
 	entry, held := lookup(r.registry, code)

@@ -1,4 +1,11 @@
-// Package backup writes, verifies and unpacks backup files. Package repair restores them. See docs/operate/backup.md.
+// Package backup writes, verifies and unpacks backup files, whose format docs/formats/backup.md specifies.
+//
+// A backup holds one node's registry as of one Raft entry, a label that says which cluster and entry that is, and optionally the records of
+// use (who verified which credential). It is streamed from a Pebble checkpoint, so the node keeps accepting writes meanwhile. SM3 digests
+// detect damage. If the node has storage keys, the content is encrypted and bound to the label; nothing authenticates a plain backup.
+//
+// A backup lacks what the province published after it was made, so a node must not simply start from the unpacked state. Package repair
+// builds the data directory and marks it as recovering.
 package backup
 
 import (

@@ -1,5 +1,12 @@
-// Package datadir stores the identity of a node's data directory. It rejects a directory that belongs to another node, has another
-// format, or is missing after an interrupted restore or recovery.
+// Package datadir ties a data directory to the one node that may use it.
+//
+// Raft is safe only if a node never forgets its vote or the entries that it acknowledged. A node breaks that assumption if it starts on
+// another node's directory, or on an empty one that has replaced its own. The file identity.json therefore records the cluster, the node,
+// the format, and an incarnation: a random id that the other members remember and by which they recognize a replaced directory (see package
+// members).
+//
+// The package rejects a directory that belongs to another node, has another format, or is missing because a restore or recovery was
+// interrupted between two renames. It reads neither the state nor the Raft log.
 package datadir
 
 import (

@@ -1,5 +1,12 @@
-// Package repair works on the data directory of a stopped node: it restores a backup, recovers a cluster that lost its majority, replaces
-// a diverged state, and inspects or compacts the Raft log. docs/operate/backup.md and docs/operate/cluster.md describe the procedures.
+// Package repair works on the data directory of a stopped node, for the failures that Raft cannot mend:
+//   - Restore creates the directory from a backup, when the whole cluster is lost.
+//   - Recover turns a surviving node into a cluster of one, when the majority is lost for good.
+//   - Resync replaces a state that has diverged with that of the other nodes.
+//   - Inspect, CompactLog, EncryptLog and VerifyLog examine or rewrite the Raft log.
+//
+// The first three build their result beside the original and swap it in when it is complete. After Restore or Recover the cluster may lack
+// heads that it has published, so both mark the state as recovering: the cluster signs nothing until it has asked the other provinces (see
+// leader.Recoverer).
 package repair
 
 import (

@@ -181,7 +181,7 @@ func (r *Registry) load(s *store.Store, err error) error {
 	return r.publish()
 }
 
-// publish makes the machine's state the latest reading.
+// publish makes the machine's state the newest read transaction.
 func (r *Registry) publish() error {
 	v, err := r.store.Load().View()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// ApprovalRequired refuses events that only an approved proposal may append. See docs/decisions/0070.
+// ApprovalRequired refuses events that only an approved proposal may append.
 const ApprovalRequired trust.RefusalCode = "approval-required"
 
 // NeedsApproval reports whether e needs a second officer even as the day's only change, in a province that has this rule. A certificate

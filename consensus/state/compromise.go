@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// After a theft of a province's keys, the coordinator pins one of its earlier heads (docs/decisions/0061). A cluster then drops all later
+// After a theft of a province's keys, the coordinator pins one of its earlier heads. A cluster then drops all later
 // data. It returns to the pinned head if it has that head, and otherwise fetches it like any other.
 
 const secondsPerHour = 3600

@@ -9,7 +9,7 @@ import (
 )
 
 // The digest of an entry covers the previous digest, the command, its outcome and the resulting state. Two nodes have the same digest
-// exactly when all their decisions were the same. It depends neither on the storage layout nor on messages (docs/decisions/0018).
+// exactly when all their decisions were the same. It depends neither on the storage layout nor on messages.
 
 const (
 	// digestForm is the version of the canonical form. It may change only with the cluster version, so all nodes switch

@@ -16,7 +16,7 @@ import (
 // TestKeptLogs replays recorded logs and compares the digest of every entry. Nodes run different builds during an upgrade, and a
 // different decision would split the cluster. .ci/builds runs this test with other toolchains and settings.
 //
-// A changed decision needs a new cluster version (docs/decisions/0042). To record more logs, while this test passes:
+// A changed decision needs a new cluster version. To record more logs, while this test passes:
 // go test -tags integration ./consensus -run TestKeepLogs -keep
 func TestKeptLogs(t *testing.T) {
 	logs := consensustest.Must(consensustest.ReadLogs(consensustest.Must(os.ReadFile("testdata/logs.gz"))))

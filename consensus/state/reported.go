@@ -11,8 +11,8 @@ import (
 )
 
 // A mirror that never had a truncated leaf learns of its events from its upstream. Nothing proves such a reported event, so it has a row of
-// its own in the table of truncated events, which the next report replaces. Like any void entry, it can only leave a status in doubt
-// (docs/decisions/0107).
+// its own in the table of truncated events, which the next report replaces. Like any void entry, it can only leave a status in doubt,
+// which a lying upstream also achieves by sending nothing.
 
 // MaxReportedEvents bounds the reported events of one province. It is about as many as a cluster keeps of a log that it fetches again.
 const MaxReportedEvents = maxRecentEvents

@@ -46,7 +46,7 @@ func (s *Source) ReadTx() *ReadTx {
 	return &ReadTx{View: s.newest.view, published: s.newest.published, snapshot: s.newest}
 }
 
-// View returns the View of the latest reading.
+// View returns the View of the newest read transaction.
 func (s *Source) View() *registry.View {
 	tx := s.ReadTx()
 	defer tx.Close()

@@ -10,7 +10,7 @@ import (
 )
 
 // A new epoch may remove leaves from another province's log. Their adverse events stay in a table of their own, and readers get them
-// as void entries (docs/decisions/0059). A cluster never deletes rows, so the feed can page through them by number.
+// as void entries. A cluster never deletes rows, so the feed can page through them by number.
 
 // truncatedEvent is a row of that table.
 type truncatedEvent struct {

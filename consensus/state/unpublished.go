@@ -13,7 +13,8 @@ type unpublishedLeaf struct {
 	Verified bool
 }
 
-// saveUnpublished removes the leaves from an index on and saves them for appendUnpublished. The cluster may have published other leaves there.
+// saveUnpublished removes the leaves from an index on, and saves them for appendUnpublished. Their batches were acknowledged and must not
+// be lost. But they cannot stay, because the log that other provinces hold may have different leaves at those indexes.
 func (l *statusLog) saveUnpublished(b *store.Batch, from uint64) error {
 	if from >= l.tree.Size() {
 		return nil

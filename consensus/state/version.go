@@ -11,7 +11,7 @@ import (
 //
 // The cluster version selects everything that the nodes of a cluster must share: the commands and their effects, the calls, and the
 // formats in the data directory. Code that changes one of them must keep the old behavior until the version in force is high enough.
-// See docs/decisions/0042.
+// An operator raises it with a command in the Raft log, so all nodes switch at the same entry, and can be downgraded until then.
 const NewestClusterVersion = 1
 
 // ErrNewer is returned for data that only a later build supports.

@@ -1,11 +1,15 @@
-// Package transport provides the connections between the nodes of a cluster and Raft's transport over them. Both ends authenticate with
-// certificates, timeouts allow for slow links, and a stopping node aborts its connections.
+// Package transport provides the connections between the nodes of one cluster, and Raft's transport over them. Connections to other
+// provinces are in package federation/transport.
 //
-// It also carries request-response calls between the nodes. A Table maps kinds of calls to handlers, a Link delivers requests, and a
-// CallPort is the Link of a running cluster. Callers are already authenticated; handlers must authorize them. docs/operate/cluster.md
-// lists the calls. Their encoding is deterministic CBOR.
+// Both ends authenticate with certificates, over TLS 1.3 or a Channel that replaces it, such as TLCP; plain TCP is for nodes on one
+// machine. Timeouts apply to each piece of a write, so that a slow link is not mistaken for a dead one, and a stopping node aborts its
+// connections.
 //
-// A certificate says nothing about the node's data directory; package members checks that.
+// Nodes also call each other outside Raft, for example to forward a write to the leader (docs/formats/cluster-calls.md). A Table maps kinds
+// of calls to handlers, a Link delivers requests, and a CallPort is the Link of a running cluster. The encoding is deterministic CBOR.
+// Callers are already authenticated; handlers must authorize them.
+//
+// A certificate says nothing about whether the node still has its data directory; package members checks that.
 package transport
 
 import (

@@ -1,7 +1,12 @@
-// Package admission decides which peers may connect to a node and how much they may use.
+// Package admission decides which peers may connect to a node and how much they may use. A node's federation port is reachable from other
+// provinces, and neither a stranger nor one compromised province may exhaust it.
 //
-// A Set is derived from the accepted lists alone. The Gater enforces it on connections, Resources limits connections and memory, and
-// Budgets and StreamCounts limit streams. docs/formats/federation.md lists the limits.
+// A Set of admitted peers is derived from the accepted national list and trust lists alone, so a node needs no configuration of peers. The
+// Gater, a libp2p connection gater, enforces it on connections. Resources limits connections and memory, and Budgets and StreamCounts limit
+// streams. Streams are charged to a peer and to an Account that the peers of a province share, so naming more peers gains a province
+// nothing. docs/formats/federation.md lists the limits.
+//
+// Admission says nothing about a peer's data, whose signatures are verified regardless.
 package admission
 
 import (

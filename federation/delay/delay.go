@@ -1,5 +1,5 @@
-// Package delay has a sleep that a context can cancel, and the backoff between retries. Package node uses it too; it
-// stands here because federation may not import node.
+// Package delay has the two things that a retry loop needs: a sleep that a context can cancel, and the backoff between attempts. Package
+// node uses it too. It stands here because federation may not import node.
 package delay
 
 import (

@@ -1,7 +1,14 @@
-// Package files carries signed data to mirrors as a base and numbered deltas (docs/formats/files.md). A Publisher makes the files from a
-// registry, a Source delivers them, and a Follower has another registry accept them.
+// Package files carries signed data to mirrors as plain files, as specified in docs/formats/files.md and docs/formats/directory.md.
 //
-// A Follower trusts no Source. The registry verifies every document as if it came from a peer.
+// A mirror judges credentials like a node, but is no peer of the federation. Between it and its upstream there may be an HTTP cache, or a
+// one-way gate that only copies files. So the registry is published as a base, which lists the whole state, and numbered deltas after it.
+// Only a small pointer to the newest base ever changes its content, and a reader needs one operation: fetching a file by name.
+//
+// A Publisher makes the files from a registry, and a Writer puts them into a directory. A Source delivers them over HTTP or from a
+// directory. A Follower reads from its Sources and passes the data to another registry.
+//
+// A Follower trusts no Source: the registry verifies every signed document as if it came from a peer. A Source can still withhold data, or
+// report unsigned truncated events, which can only put a status in doubt (truncated.go).
 package files
 
 import (

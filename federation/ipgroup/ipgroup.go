@@ -1,5 +1,6 @@
-// Package ipgroup groups addresses for the per-address limits of the federation and the HTTP interface. Access control does not
-// use it and checks the whole address.
+// Package ipgroup maps an IP address to the group of addresses that share a rate or connection limit, in the federation and in the HTTP
+// interface. One IPv6 site has a whole prefix, so a limit for each single address would not limit it. Access control does not use the
+// package and checks the whole address.
 package ipgroup
 
 import (

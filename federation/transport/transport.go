@@ -1,7 +1,9 @@
-// Package transport connects a node to the admitted peers of other provinces over libp2p.
+// Package transport connects a node to the admitted peers of other provinces over libp2p. Connections within a cluster are in package
+// consensus/transport.
 //
-// It bounds every stream in time, bytes and number, records how each peer responds, and ranks peers as sources. It does not interpret
-// messages.
+// A peer may be slow, broken or hostile. The package therefore bounds every stream in time, bytes and number, with the limits of packages
+// wire and admission. It records how each peer responds and ranks the peers as sources, so that a fetch tries one that has recently failed
+// or lied only after the others. It does not interpret messages or verify their signatures.
 package transport
 
 import (

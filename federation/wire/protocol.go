@@ -1,6 +1,8 @@
-// Package wire defines the protocols and messages between provinces, as specified in docs/formats/federation.md.
+// Package wire defines the libp2p protocols between provinces and their CBOR messages, as specified in docs/formats/federation.md.
 //
-// Each message has one accepted encoding and a size limit that is checked before it is read. The package verifies no signatures.
+// The messages come from other organizations and may be hostile. Each has a size limit that is checked before it is read, and exactly one
+// accepted encoding, so that two implementations cannot read the same bytes differently. Heads, lists and leaves pass through as opaque
+// bytes: the package verifies no signatures.
 package wire
 
 import (

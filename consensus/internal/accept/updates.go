@@ -12,8 +12,11 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// AcceptUpdate verifies an update and proposes it, in several commands if it is large. An own head that the cluster has lost starts a
-// recovery first.
+// AcceptUpdate is the leader's part in accepting a head of another province. It verifies the update and proposes it; the state machine then
+// repeats the checks that depend on the state. After a long absence the leaves may not fit into one command. All but the last of them are
+// then staged first, by commands that have no effect on verdicts.
+//
+// A head of the own province that the cluster lacks shows that the cluster has lost data, and starts a recovery first.
 func (a *Verifier) AcceptUpdate(ctx context.Context, q Update) (state.Reply, error) {
 	return state.Reply{}, a.withUpdate(ctx, q, a.cfg.NoticeLost, a.acceptUpdate)
 }
@@ -59,7 +62,8 @@ func (a *Verifier) acceptUpdate(ctx context.Context, u *parsedUpdate) error {
 	return a.stillRefused(u.head)
 }
 
-// stillRefused returns the refusal for a head whose contradiction has just been recorded.
+// stillRefused returns the refusal for a head whose contradiction has just been recorded. The command that recorded it has succeeded, but
+// the sender must not be told that its head was accepted.
 func (a *Verifier) stillRefused(h *head.Document) error {
 	tx := a.cfg.Source.ReadTx()
 	defer tx.Close()
@@ -75,7 +79,12 @@ func (a *Verifier) VerifyUpdate(ctx context.Context, tx *state.ReadTx, u registr
 	return a.verifyUpdate(ctx, tx, &parsedUpdate{u, h, l})
 }
 
-// verifyUpdate defines the order of checks: head signature, succession, trust list, log root, leaf signatures.
+// verifyUpdate returns the command for u, or nil if its head is already stored. It checks the head's signature, its succession, the trust
+// list, the log's root and the signatures of the leaves, in this order. Each step authenticates the input of the next, so the expensive
+// work on leaves and certificates is done only for data to which the province has committed.
+//
+// A leaf whose signature fails does not by itself reject the head: the province's log contains it, and refusing it would also block every
+// later revocation. It is stored as unverified and does not count. checkQuota bounds how much of that a province may publish.
 func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsedUpdate) (any, error) {
 	h, l := u.head, u.list
 	p, contradiction, err := a.verifyHead(tx, u)
@@ -124,7 +133,9 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 	return c, err
 }
 
-// verifyHead checks signature and succession. If the head contradicts the accepted one, it returns the command that records both.
+// verifyHead checks the head's signature under the national list in force, and that it succeeds the accepted head. A validly signed head
+// that contradicts the accepted one proves equivocation, and that proof must outlive this leader. So verifyHead then returns no error but
+// the command that stores both heads, and stillRefused refuses the update afterwards.
 func (a *Verifier) verifyHead(tx *state.ReadTx, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
 	h := u.head
 	entry, p, err := tx.View.Member(u.Province)

@@ -1,6 +1,13 @@
-// Package backlog bounds the status events that a province has accepted and the other provinces have not yet confirmed. Nothing overtakes
-// inside the log, so this bound is the delay of a revocation. Excess writes wait before the log, revocations first, and then fail with
-// state.ErrBusy. The Limiter runs on the leader, and a ForwardLimiter on each follower. Neither stores anything. docs/explain/overload.md gives the rules.
+// Package backlog is the flow control of a province's status log. It bounds the events that the province has appended and the other
+// provinces have not yet confirmed.
+//
+// Other provinces receive the log in order, so an urgent revocation waits for everything that was appended before it. Without a bound, a
+// bulk import could delay it for as long as the import takes to replicate. Writes beyond the bound therefore wait before they enter the
+// log, where they can still be reordered: revocations go first, and authorities alternate. A write that is not admitted within a few
+// seconds fails with state.ErrBusy and can be repeated.
+//
+// The Limiter runs on the leader. A ForwardLimiter on each follower keeps waiting writes from occupying all its connections to the leader.
+// Neither stores anything on disk.
 package backlog
 
 import (

@@ -13,8 +13,12 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-// awaited describes the provinces whose answer is missing, or returns "". One confirmation publishes a batch, so every province that
-// may have given one must answer (docs/decisions/0060). highest has the heads that the peers presented.
+// awaited describes the provinces whose response is missing, or returns "". highest has the heads that the peers presented.
+//
+// A batch counts as published as soon as one other province has confirmed it. The provinces that confirm and those that a recovery hears
+// must overlap, so the recovery needs a response from every province that may have confirmed: each that was admitted at any time since the
+// last stored own head. Majorities on both sides would overlap too, but would slow down every publication to speed up a rare event at which
+// an operator is present.
 func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool, highest map[trust.Province]*head.Document) string {
 	since, then := "the beginning", (*national.Document)(nil)
 	if own := v.Provinces[v.Own]; own != nil && own.Head != nil {

@@ -23,8 +23,12 @@ const (
 	roundInterval = time.Second
 )
 
-// A Recoverer repairs a cluster that may have lost data it published: after a restore, or when a peer presents a head that the cluster
-// signed and lacks. A recovering cluster signs nothing, because it could contradict itself. It is safe for concurrent use.
+// A Recoverer drives the recovery of a cluster that may have lost data which it published; state/recovery.go describes the steps. The other
+// provinces hold copies of that data. In each round the Recoverer asks them for their heads, which also makes the federation fetch whatever
+// is missing, and it ends the recovery when nobody has anything newer. Until then the cluster signs nothing, because it could contradict a
+// head that it has forgotten.
+//
+// It is safe for concurrent use.
 type Recoverer struct {
 	cfg      replica.Config
 	source   *state.Source
@@ -40,7 +44,9 @@ func NewRecoverer(cfg replica.Config, source *state.Source, p *Proposer) *Recove
 	return &Recoverer{cfg: cfg, source: source, proposer: p}
 }
 
-// checkPeers starts a recovery if a connected peer has an own head that the state lacks. Every new leader calls it first.
+// checkPeers starts a recovery if a connected peer has a head of this province that the state lacks. Every new leader calls it before it
+// signs, because a cluster can be rolled back without a restore, for example from snapshots of its virtual machines. It is a best effort:
+// it waits only briefly, so that unreachable provinces do not delay a failover.
 func (s *Recoverer) checkPeers(ctx context.Context) {
 	if s.cfg.Federation == nil {
 		return
@@ -97,7 +103,9 @@ func (s *Recoverer) lost(v *registry.View, h *head.Document) bool {
 	return h.CheckFollows(p.Head, entry, s.cfg.Now(), v.National.Policy) == nil
 }
 
-// step performs one round of recovery and returns the time until the next.
+// step performs one round of a recovery and returns the time until the next. It asks the other provinces for their heads. If nothing
+// remains to be fetched or awaited, it commits FinishRecovery. Otherwise it commits what it waits for whenever that changes, so that an
+// operator can read it at any node.
 func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	u := *tx.View.Recovering
 	if tx.View.National == nil {
@@ -152,7 +160,12 @@ type Findings struct {
 	Stuck        bool
 }
 
-// Evaluate examines the peers' responses. A mere claim delays the cluster no more than its sender's silence would.
+// Evaluate decides from one round of responses whether the recovery may finish. It may not while a newer national list, an own head or the
+// pinned log is still to be fetched, or while a province has not responded. If two validly signed own heads contradict each other, the
+// province has already equivocated, and the result is Stuck.
+//
+// The responses are untrusted. A head that cannot be verified delays the recovery no more than its sender could by not responding, and an
+// operator ends both delays by giving up.
 func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (f Findings) {
 	if number := LaterNational(v, responses); number > 0 {
 		f.Problem = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",

@@ -12,7 +12,7 @@ import (
 
 // An Agreement compares the state digests of a cluster's nodes, because equal logs give equal states only if all programs apply them
 // alike. A node that diverges from a majority stops. Without a majority no node writes, signs or judges. A head is shown to other
-// provinces only after a majority has computed the same one. See docs/explain/consensus.md, "When nodes disagree".
+// provinces only after a majority has computed the same one.
 //
 // It is safe for concurrent use.
 type Agreement struct {

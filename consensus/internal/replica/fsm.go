@@ -68,7 +68,7 @@ func (f *FSM) fail(err error) {
 	f.core.supervisor.fail(err)
 }
 
-// publish makes the machine's state the latest reading.
+// publish makes the machine's state the newest read transaction.
 func (f *FSM) publish() {
 	v, err := f.core.store.View()
 	if err != nil {

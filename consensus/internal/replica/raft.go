@@ -142,11 +142,14 @@ func noLeader(err error) error {
 	return nil
 }
 
-// CommitIndex returns, on the leader, an index at or above every write that was acknowledged before the call.
-//
-// The order matters. The index is read before leadership is confirmed. Otherwise this process could pause in between, lose leadership,
-// and return an index that another leader has passed. A new leader does not know the commit index until it has applied an entry of its
-// own term. If the term changed, the confirmation belongs to another term.
+// CommitIndex returns, on the leader, an index at or above every write that was acknowledged before the call. It is the read index of a
+// linearizable read. Each step excludes one way in which the index could be too low:
+//  1. A new leader has all committed entries, but does not know that they are committed until an entry of its own term is. So the first
+//     call in a term waits for a barrier.
+//  2. A deposed leader may not know of its successor, which acknowledges writes meanwhile. So a majority must confirm the leadership. That
+//     happens after the index is read, so that the confirmation covers the moment of reading however long this process pauses in between.
+//  3. This node may have lost the leadership and won it again during the call. The confirmation then belongs to another term than the
+//     index, and the call fails.
 func (r *Replica) CommitIndex(ctx context.Context) (uint64, error) {
 	term := r.Raft().CurrentTerm()
 	if r.readyTerm.Load() != term {

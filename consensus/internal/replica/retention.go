@@ -11,7 +11,7 @@ import (
 )
 
 // A retention limits the bytes of the applied entries in the Raft log; Raft itself only counts them. The state machine's goroutine owns
-// it. docs/decisions/0040 gives the reasons.
+// it. Ten thousand bulk entries would be gigabytes, and bbolt's file never shrinks.
 type retention struct {
 	log   *guardedLog
 	limit int64        // bytes

@@ -15,8 +15,8 @@ import (
 )
 
 // Snapshots is Raft's snapshot store. It keeps no copies: the state is durable and records its applied index, so it is the only snapshot.
-// Taking a snapshot syncs the state, sending one streams an archive, and receiving one builds a second database. docs/decisions/0004
-// gives the reasons. Snapshots is safe for concurrent use.
+// Taking a snapshot syncs the state, sending one streams an archive, and receiving one builds a second database. Copies
+// would cost a gigabyte for ten million events, and could disagree with the state. Snapshots is safe for concurrent use.
 type Snapshots struct {
 	store      *store.Store
 	supervisor *Supervisor

@@ -1,9 +1,12 @@
-// Package audit re-verifies a node's state in the background: the national lists from the pin on, all trust lists, the heads, the
-// status batches and the data derived from them. Normally only the proposer verifies a signature. The audit detects a dishonest
-// proposer and disk corruption.
+// Package audit re-verifies a node's stored registry in the background. It is unrelated to the audit log of operators' actions.
 //
-// It reads the local database in rate-limited chunks and never modifies it. It saves its progress in a file. After a restart it resumes
-// there, so it finds an unresolved fault again first.
+// Only the leader that proposes a command verifies its signatures; the followers store what was committed. A dishonest leader or a corrupt
+// disk could thus leave data in the state that nobody signed. An Auditor therefore checks, pass after pass, the chain of national lists
+// from the configured first one on, all trust lists, the heads, the status batches and the data derived from them. It returns a Fault for
+// what does not verify.
+//
+// It reads the local database in rate-limited chunks and never modifies it. It saves its progress in a file and resumes there after a
+// restart, so restarting does not hide a fault: it is the first thing found again.
 package audit
 
 import (

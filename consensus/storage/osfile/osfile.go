@@ -1,4 +1,5 @@
-// Package osfile has the operations on files that differ between Unix and Windows: keeping a file private, and syncing a directory.
+// Package osfile has the file operations that differ between Unix and Windows, so that the code which stores keys and data is the same on
+// both: keeping a file private, and syncing a directory so that a new name in it survives a crash.
 //
 // On Unix, private means that the mode gives group and others nothing. Windows has no such mode. There it means that the access control
 // list admits only the current user, the role of the owner, the system and the administrators, who correspond to root.

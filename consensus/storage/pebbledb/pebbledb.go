@@ -1,7 +1,9 @@
 // Package pebbledb opens Pebble databases without waiting for compactions.
 //
-// pebble.Open replays the write-ahead log and flushes it. The flush may start a compaction, and pebble.Open then waits for its end.
-// docs/decisions/0057 has the measurements.
+// pebble.Open replays the write-ahead log and flushes it. The flush may start a compaction, and pebble.Open then waits for its end. Nothing
+// bounds that wait, and it is longest after a crash under load, when the cluster lacks a voter; after five million events it doubled the
+// time of a restart. Open therefore gives Pebble a scheduler that permits no compaction until the database is open. The work is postponed,
+// not saved. The package can be deleted once Pebble stops waiting, which TestWhoWaitsForACompaction detects.
 package pebbledb
 
 import (

@@ -12,7 +12,7 @@ import (
 
 // An event's key has 11 bytes for its subject, so it only names a candidate: the reader must compare the subject in the leaf. Five of
 // them are the start of the subject, which keeps scans in order. The others are from its SHA-256, because authorities choose their
-// subjects and could otherwise put any number of them under one key (docs/decisions/0037).
+// subjects and could otherwise put any number of them under one key.
 const (
 	orderedBytes = 5
 	hashedBytes  = 6

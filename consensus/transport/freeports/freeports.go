@@ -1,4 +1,8 @@
-// Package freeports allocates ports for nodes that share one machine in tests, benchmarks and the demo.
+// Package freeports allocates loopback ports for nodes that share one machine in tests, benchmarks and the demo.
+//
+// The members of a cluster must know each other's addresses before they start, so they cannot listen on port 0. A port that was merely
+// found free could be taken by another process before the node binds it. The package therefore hands out ports from blocks below the
+// ephemeral range, and reserves each block by listening on its first port. That excludes only other users of this package.
 package freeports
 
 import (

@@ -1,4 +1,6 @@
-// Package filestest has a faulty one-way gate (网闸) and hand-made bases, for tests and benchmarks of directories of signed data.
+// Package filestest supports tests and benchmarks of package files. Separate security zones are often joined only by a one-way gate (网闸), a
+// device that copies files from one directory to another. A Gate simulates one that loses, repeats, delays and truncates files. A Base
+// builds the files of a complete state by hand, without a registry.
 package filestest
 
 import (

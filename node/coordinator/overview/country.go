@@ -146,7 +146,7 @@ func headsOf(v *registry.View) (heads []*head.Document) {
 }
 
 // disconnected reports whether the head of another member is stale, and those of all other clusters, at least two, are halfway there.
-// After a cut, the heads become stale one by one, and the first must not be blamed. A single other cluster may itself be down.
+// After a disconnection, the heads become stale one by one, and the first must not be blamed. A single other cluster may itself be down.
 func disconnected(v *registry.View, now trust.Time) bool {
 	others, stale := 0, false
 	for _, p := range v.Provinces {

@@ -10,7 +10,7 @@ func (e *Event) Adverse() bool {
 func (w Why) Voids() bool { return w != Counts && w != WrongProvince && w != NotVerified }
 
 // Settles reports whether the counting entry e is the authority's later word on the subject of the void entry. It compares recorded
-// times before positions, because a new epoch may use the position of a leaf that it cut.
+// times before positions, because a new epoch may use the position of a leaf that it truncated.
 func (e *Entry) Settles(void *Entry) bool {
 	later := e.Recorded > void.Recorded || e.Recorded == void.Recorded && void.Ref.Before(e.Ref)
 	return later && e.Effective >= void.Effective

@@ -1,5 +1,6 @@
-// Package zstd replaces github.com/DataDog/zstd, the C library that Pebble uses when cgo is available. That library takes longer to
-// compile than this whole project. The replacement uses github.com/klauspost/compress, as Pebble does without cgo.
+// Package zstd stands in for github.com/DataDog/zstd, through a replace directive in go.mod. Pebble uses that C library when cgo is
+// available, and it takes longer to compile than this whole project. This package implements the few functions that Pebble calls with
+// github.com/klauspost/compress, which Pebble itself uses without cgo.
 package zstd
 
 import (
