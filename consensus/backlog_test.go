@@ -56,7 +56,7 @@ func TestBacklogLimitsWriters(t *testing.T) {
 	})
 }
 
-func TestConfirmationReachesTheGate(t *testing.T) {
+func TestConfirmationReachesTheLimiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var confirmed atomic.Uint64
 		c := startCluster(t, 1, func(cfg *Config) {

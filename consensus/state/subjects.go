@@ -13,7 +13,7 @@ import (
 )
 
 // Subjects calls f for each subject of a kind, in order and starting at from, with its counting and void events in log order. It
-// ignores staged leaves. f must not retain entries. Each event costs a random read; a Survey is faster for a kind that fills the log.
+// ignores staged leaves. f must not retain entries. Each event costs a random read; a CredentialScan is faster for a kind that fills the log.
 func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
 	truncated, err := truncatedSubjects(v, p, kind)
 	if err != nil {

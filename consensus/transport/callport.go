@@ -21,7 +21,7 @@ import (
 
 const (
 	// MaxConnsPerKind bounds the connections to one member for one kind of call; further calls wait. The bound is per kind so that writes
-	// that wait for Raft do not delay clock checks. A backlog.Relay must not be able to fill it.
+	// that wait for Raft do not delay clock checks. A backlog.ForwardLimiter must not be able to fill it.
 	MaxConnsPerKind = 128
 	// maxCallerConns bounds the connections from one member.
 	maxCallerConns = 4 * MaxConnsPerKind

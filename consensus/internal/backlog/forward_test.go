@@ -9,7 +9,7 @@ import (
 )
 
 // A small revocation passes the writes of others, but not an earlier batch of its authority.
-func TestRelayKeepsAnAuthoritysOrder(t *testing.T) {
+func TestForwardLimiterKeepsAnAuthoritysOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewForwardLimiter()
 		var leaves []func()

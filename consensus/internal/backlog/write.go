@@ -38,7 +38,7 @@ func Unsigned(authority string, events []statuslog.Event) Write {
 	return w
 }
 
-// The ranks of writes. See turns.sort for their order.
+// The ranks of writes. See fairness.sort for their order.
 const (
 	smallRevocation = iota
 	bulkRevocation

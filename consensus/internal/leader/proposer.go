@@ -42,7 +42,7 @@ type Proposer struct {
 func newProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
 	return &Proposer{
 		core: core, clocks: c, timeout: max(cfg.Timeout(), flushTimeout), large: semaphore.NewWeighted(1),
-		queue: queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, lanes: map[string]*mergeGroup{}},
+		queue: queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, groups: map[string]*mergeGroup{}},
 	}
 }
 

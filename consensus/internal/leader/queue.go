@@ -25,7 +25,7 @@ type queue struct {
 	limit      int // of queued
 
 	mu            sync.Mutex
-	lanes         map[string]*mergeGroup
+	groups        map[string]*mergeGroup
 	queued, bytes int
 }
 
@@ -88,14 +88,14 @@ func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 	if q.queued >= q.limit || q.bytes+w.size > maxQueuedBytes {
 		return nil, fmt.Errorf("%w: %d writes are waiting", state.ErrBusy, q.queued)
 	}
-	l := cmp.Or(q.lanes[spec.name], &spec)
+	l := cmp.Or(q.groups[spec.name], &spec)
 	if l.running < l.width {
 		leave, err := q.supervisor.Enter()
 		if err != nil {
 			return nil, err
 		}
 		l.running++
-		q.lanes[l.name] = l
+		q.groups[l.name] = l
 		go func() {
 			defer leave()
 			for next := q.next(l); next != nil; next = q.next(l) {
@@ -115,7 +115,7 @@ func (q *queue) next(l *mergeGroup) []*write {
 	defer q.mu.Unlock()
 	if len(l.waiting) == 0 {
 		if l.running--; l.running == 0 {
-			delete(q.lanes, l.name)
+			delete(q.groups, l.name)
 		}
 		return nil
 	}
