@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
 // No flag's help has a back quote in either language, because pflag would use the quoted text as the name of the value.
@@ -16,7 +16,7 @@ func TestHelp(t *testing.T) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if strings.Contains(f.Usage+words.ZH.Text(f.Usage), "`") {
+			if strings.Contains(f.Usage+i18n.ZH.Text(f.Usage), "`") {
 				t.Errorf("%s --%s: %s", c.CommandPath(), f.Name, f.Usage)
 			}
 		})

@@ -1,7 +1,7 @@
 // Package phrase defers the translation of a message until the reader's language is known.
 //
 // The packages below trust describe things to people, such as the changes in a list, but do not know whether the reader wants Chinese or
-// English. Such a function returns a Text, an English format with its arguments, instead of a string. Package node/base/words translates
+// English. Such a function returns a Text, an English format with its arguments, instead of a string. Package node/base/i18n translates
 // the format and then fills in the arguments, so a path or a name is never translated by accident. Anywhere else, such as in JSON, a Text
 // is its English.
 package phrase

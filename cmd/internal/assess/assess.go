@@ -13,8 +13,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/release"
-	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -129,7 +129,7 @@ func (p pending) verified(what string, data []byte, at int, verify func([]byte) 
 
 func unreadable(err error) bool { return errors.As(err, new(*fs.PathError)) }
 
-func say(err error) string { return words.ZH.Explain(err) }
+func say(err error) string { return i18n.ZH.Explain(err) }
 
 func pick[T any](condition bool, yes, no T) T {
 	if condition {

@@ -10,17 +10,17 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-type languageFlag words.Language
+type languageFlag i18n.Language
 
 func (l *languageFlag) String() string { return string(*l) }
 func (*languageFlag) Type() string     { return "string" }
 
 func (l *languageFlag) Set(value string) error {
-	if value != string(words.ZH) && value != string(words.EN) {
+	if value != string(i18n.ZH) && value != string(i18n.EN) {
 		return errors.New("want zh or en")
 	}
 	*l = languageFlag(value)
@@ -28,16 +28,16 @@ func (l *languageFlag) Set(value string) error {
 }
 
 // language returns the language of --lang, or else that of the environment.
-func language(c *cobra.Command) words.Language {
+func language(c *cobra.Command) i18n.Language {
 	if f := c.Flag("lang"); f != nil && f.Changed {
-		return words.Language(f.Value.String())
+		return i18n.Language(f.Value.String())
 	}
-	return words.Choose(os.Getenv)
+	return i18n.Choose(os.Getenv)
 }
 
 // languageOf is like language, for a command line that may be faulty. Parsing stops at the first fault, so it can miss --lang.
-func languageOf(args []string) words.Language {
-	l := languageFlag(words.Choose(os.Getenv))
+func languageOf(args []string) i18n.Language {
+	l := languageFlag(i18n.Choose(os.Getenv))
 	for i := 0; i < len(args) && args[i] != "--"; i++ {
 		if value, ok := strings.CutPrefix(args[i], "--lang="); ok {
 			_ = l.Set(value) // parsing reports a wrong value
@@ -45,7 +45,7 @@ func languageOf(args []string) words.Language {
 			_ = l.Set(args[i+1])
 		}
 	}
-	return words.Language(l)
+	return i18n.Language(l)
 }
 
 // installHelp adds --lang to root and translates the help of all its commands.
@@ -53,7 +53,7 @@ func installHelp(root *cobra.Command) {
 	root.PersistentFlags().Var(new(languageFlag), "lang", "zh or en (default: $HUTONG_LANG, or the locale)")
 	english := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		if language(c) == words.EN {
+		if language(c) == i18n.EN {
 			english(c, args)
 			return
 		}
@@ -66,10 +66,10 @@ var frame = regexp.MustCompile(`(?m)^[A-Z].*:$|\(default (.*)\)$`)
 
 // chineseHelp returns the help of c. It translates the texts of its flags and subcommands in place, before cobra lays them out.
 func chineseHelp(c *cobra.Command) string {
-	zh := words.ZH
+	zh := i18n.ZH
 	about := c.Short
 	if c.Long != "" {
-		about = strings.Join(words.Paragraphs(c.Long), "\n")
+		about = strings.Join(i18n.Paragraphs(c.Long), "\n")
 	}
 	for _, sub := range c.Commands() {
 		sub.Short = zh.Text(sub.Short)

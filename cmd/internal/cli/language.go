@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/loglimit"
-	"github.com/hutong-project/hutong/node/base/words"
 )
 
 // Stdout and Stderr return the streams for text that people read.
-func Stdout(c *cobra.Command) words.Printer { return language(c).To(c.OutOrStdout()) }
-func Stderr(c *cobra.Command) words.Printer { return language(c).To(c.ErrOrStderr()) }
+func Stdout(c *cobra.Command) i18n.Printer { return language(c).To(c.OutOrStdout()) }
+func Stderr(c *cobra.Command) i18n.Printer { return language(c).To(c.ErrOrStderr()) }
 
 // printError prints the error that ended the command line args of c. A translation is followed by its English, which is what logs, pages
 // and other provinces quote.
@@ -22,7 +22,7 @@ func printError(c *cobra.Command, args []string, err error) {
 	if english == "" {
 		return
 	}
-	text := languageOf(args).Message(english, append(typed(c, args), words.Paths(err)...)...)
+	text := languageOf(args).Message(english, append(typed(c, args), i18n.Paths(err)...)...)
 	fmt.Fprintln(c.ErrOrStderr(), "hutong:", text)
 	if text != english {
 		fmt.Fprintln(c.ErrOrStderr(), "English:", english)

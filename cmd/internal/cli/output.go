@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -16,7 +16,7 @@ import (
 const Screen = 80
 
 // Emit prints v as one JSON object with -o json. Otherwise it calls table.
-func Emit(c *cobra.Command, v any, table func(w words.Printer)) error {
+func Emit(c *cobra.Command, v any, table func(w i18n.Printer)) error {
 	if !WantsJSON(c) {
 		table(Stdout(c))
 		return nil
@@ -30,7 +30,7 @@ func Emit(c *cobra.Command, v any, table func(w words.Printer)) error {
 }
 
 // A Table prints rows in columns; the last column is wrapped so that lines fit the screen.
-// A cell is printed like an argument of words.Printer.Printf, so a string is data.
+// A cell is printed like an argument of i18n.Printer.Printf, so a string is data.
 type Table struct {
 	Unwrapped bool // the last column stays on one line, so that it can be copied
 	rows      [][]any
@@ -52,7 +52,7 @@ func (t *Table) Header(labels ...string) {
 func (t *Table) Field(label string, value any) { t.Row(phrase.Word(label), value) }
 
 // Print writes the rows to w.
-func (t *Table) Print(w words.Printer) {
+func (t *Table) Print(w i18n.Printer) {
 	var widths []int
 	rows := make([][]string, len(t.rows))
 	for n, cells := range t.rows {
@@ -88,14 +88,14 @@ func (t *Table) Print(w words.Printer) {
 }
 
 // Indented is like Printf. It wraps the text to the screen and indents every line.
-func Indented(w words.Printer, spaces int, format string, args ...any) {
+func Indented(w i18n.Printer, spaces int, format string, args ...any) {
 	for _, line := range wrap(w.Sprintf(format, args...), Screen-spaces) {
 		w.Printf("%s\n", strings.Repeat(" ", spaces)+line)
 	}
 }
 
 // Hanging is like Indented, with a hanging indent.
-func Hanging(w words.Printer, spaces int, format string, args ...any) {
+func Hanging(w i18n.Printer, spaces int, format string, args ...any) {
 	for i, line := range wrap(w.Sprintf(format, args...), Screen-spaces-4) {
 		if i > 0 {
 			line = "    " + line
@@ -105,7 +105,7 @@ func Hanging(w words.Printer, spaces int, format string, args ...any) {
 }
 
 // PreviewWriter returns the stream for previews: standard output, or standard error with -o json.
-func PreviewWriter(c *cobra.Command) words.Printer {
+func PreviewWriter(c *cobra.Command) i18n.Printer {
 	if WantsJSON(c) {
 		return Stderr(c)
 	}
@@ -117,7 +117,7 @@ func WantsJSON(c *cobra.Command) bool { return c.Flag("output").Value.String() =
 
 // Emitf is Emit for a result whose text is one format string.
 func Emitf(c *cobra.Command, v any, format string, args ...any) error {
-	return Emit(c, v, func(w words.Printer) { w.Printf(format, args...) })
+	return Emit(c, v, func(w i18n.Printer) { w.Printf(format, args...) })
 }
 
 // ResultWords are the headlines of verdicts.

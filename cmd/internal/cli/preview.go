@@ -10,12 +10,12 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // PrintPreview shows a signer what the next list changes.
-func PrintPreview(w words.Printer, p *signing.Preview) {
+func PrintPreview(w i18n.Printer, p *signing.Preview) {
 	title := phrase.New("%s, valid until %s:", p.Title, p.NextUpdate)
 	if p.Summary == nil {
 		PrintChanges(w, title, p.Changes)
@@ -46,7 +46,7 @@ func PrintPreview(w words.Printer, p *signing.Preview) {
 }
 
 // page prints a preview. If a person at a terminal will be asked to sign, it stops after each screen, so that nothing scrolls past unseen.
-func (f *SignFlags) page(c *cobra.Command, print func(words.Printer)) error {
+func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
 	w := PreviewWriter(c)
 	height := 0
 	if in, ok := c.InOrStdin().(*os.File); ok && !f.yes && term.IsTerminal(int(in.Fd())) {
@@ -60,7 +60,7 @@ func (f *SignFlags) page(c *cobra.Command, print func(words.Printer)) error {
 }
 
 // inScreens prints text, and waits for Enter between screens of height lines. It does not wait if they are too small for that.
-func inScreens(c *cobra.Command, w words.Printer, text string, height int) error {
+func inScreens(c *cobra.Command, w i18n.Printer, text string, height int) error {
 	lines, keys := slices.Collect(strings.Lines(text)), bufio.NewReader(c.InOrStdin())
 	for room := height - 2; room > 0 && len(lines) > room; { // the questions need two lines
 		w.Printf("%s", strings.Join(lines[:room], ""))

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -57,7 +57,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	add("stamper", 900, list.RoleTimeStamp, cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.TimeStamping}}, key))
 
 	preview := trusttest.Must(p.List.Preview(now, signing.DefaultDays))
-	for _, language := range []words.Language{words.EN, words.ZH} {
+	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
 		var screen strings.Builder
 		PrintPreview(language.To(&screen), preview)
 		t.Logf("\n%s", &screen)
@@ -67,7 +67,7 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	}
 	var all strings.Builder
 	preview.Summary = nil
-	PrintPreview(words.EN.To(&all), preview)
+	PrintPreview(i18n.EN.To(&all), preview)
 	if got := strings.Count(all.String(), "SM3 "); got != 204 || !strings.Contains(all.String(), "第199局") {
 		t.Errorf("the whole preview has %d fingerprints, want 204 with their subjects", got)
 	}
@@ -80,7 +80,7 @@ func TestInScreens(t *testing.T) {
 		c := &cobra.Command{}
 		c.SetContext(t.Context())
 		c.SetIn(strings.NewReader(keys))
-		err := inScreens(c, words.EN.To(&out), strings.Repeat("change\n", 10), 6)
+		err := inScreens(c, i18n.EN.To(&out), strings.Repeat("change\n", 10), 6)
 		if got := strings.Count(out.String(), "change"); got != want || (err == io.EOF) != (want < 10) {
 			t.Errorf("inScreens(%q) shows %d lines and returns %v, want %d", keys, got, err, want)
 		}

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -39,7 +39,7 @@ func (f *SignFlags) Approve(c *cobra.Command) (keyfile.Protector, error) {
 
 // Show prints the previews of the lists that are to be signed.
 func (f *SignFlags) Show(c *cobra.Command, previews ...*signing.Preview) error {
-	return f.page(c, func(w words.Printer) {
+	return f.page(c, func(w i18n.Printer) {
 		for _, p := range previews {
 			PrintPreview(w, p)
 		}
@@ -50,7 +50,7 @@ func (f *SignFlags) Show(c *cobra.Command, previews ...*signing.Preview) error {
 func (f *SignFlags) Confirm(c *cobra.Command) error { return Confirm(c, f.yes, "Sign this?") }
 
 // PrintProgress prints the count of signatures, and nextStep once there are enough.
-func PrintProgress(w words.Printer, p *signing.Progress, nextStep phrase.Text) {
+func PrintProgress(w i18n.Printer, p *signing.Progress, nextStep phrase.Text) {
 	if p.Again {
 		w.Printf("this key has already signed and counts once\n")
 	}
@@ -65,7 +65,7 @@ func PrintProgress(w words.Printer, p *signing.Progress, nextStep phrase.Text) {
 }
 
 // PrintChanges prints the changes to a list under a heading.
-func PrintChanges(w words.Printer, heading phrase.Text, changes []phrase.Text) {
+func PrintChanges(w i18n.Printer, heading phrase.Text, changes []phrase.Text) {
 	w.Printf("%s\n", heading)
 	if len(changes) == 0 {
 		w.Printf("  only the dates change\n")

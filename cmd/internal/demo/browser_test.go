@@ -17,7 +17,7 @@ import (
 
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
@@ -29,7 +29,7 @@ func serving(t *testing.T) (c Console) {
 	browsertest.Require(t)
 	lines, out := io.Pipe()
 	ctx, stop := context.WithCancel(t.Context())
-	o, done := Options{Binary: tier.Program(t), Form: JSON, Serve: true, Out: words.EN.To(out)}, make(chan error, 1)
+	o, done := Options{Binary: tier.Program(t), Form: JSON, Serve: true, Out: i18n.EN.To(out)}, make(chan error, 1)
 	go func() {
 		done <- Run(ctx, o)
 		out.Close()
@@ -72,7 +72,7 @@ func TestFirstMinute(t *testing.T) {
 	counter.Press("English")
 	counter.Wait(`document.documentElement.lang === "en"`)
 	checkLicence(t, counter, c, "demo-licence-en", "Holder … Identifier")
-	phone.Go(newStory(Options{Out: words.EN.To(io.Discard)}).inLanguage(c.Phone))
+	phone.Go(newStory(Options{Out: i18n.EN.To(io.Discard)}).inLanguage(c.Phone))
 	phone.WaitText("#copy", "Copy the code")
 	phone.Wait(`location.search === "" && document.querySelector("#counter a").search === "?lang=en"`)
 	phone.Audit("demo-phone-english")

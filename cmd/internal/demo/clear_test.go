@@ -21,7 +21,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -95,7 +95,7 @@ type recording struct {
 
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
-	o := Options{Binary: tier.Program(t), GM: gm, Out: words.EN.To(&out)}
+	o := Options{Binary: tier.Program(t), GM: gm, Out: i18n.EN.To(&out)}
 	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))} // too long for a socket
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
 	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files

@@ -22,7 +22,7 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -37,8 +37,8 @@ type Options struct {
 	GM     bool   // use TLCP, key servers, certificates and protected files, and end by tampering with the files
 	Serve  bool   // keep the nodes running until the context is done
 	Keep   string // if set, save the story's documents in this directory
-	Out    words.Printer
-	Errors words.Printer // for errors that do not end the demo; may be zero
+	Out    i18n.Printer
+	Errors i18n.Printer // for errors that do not end the demo; may be zero
 }
 
 // Run plays the story. It returns ErrDiffers if a verdict is unexpected, and another error if a step fails. It stops all nodes and removes

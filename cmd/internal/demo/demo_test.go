@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -18,7 +18,7 @@ import (
 
 func TestLinesFit80Columns(t *testing.T) {
 	var out bytes.Buffer
-	r := &report{out: words.EN.To(&out), form: Table}
+	r := &report{out: i18n.EN.To(&out), form: Table}
 	r.add(Line{Step: phrase.Word(strings.Repeat("证照", 40)), Verdict: "indeterminate", Reason: strings.Repeat("x", 60), Expected: "indeterminate", MS: 12345.6})
 	r.add(Line{Step: phrase.Word("kill -9 330000-1")})
 	for line := range strings.Lines(out.String()) {
@@ -33,12 +33,12 @@ func TestLinesFit80Columns(t *testing.T) {
 }
 
 func TestReportIsInOneLanguage(t *testing.T) {
-	for language, want := range map[words.Language]string{words.EN: "step verdict reason ms ✓ Shanghai revokes invalid expired 1.0", words.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0"} {
+	for language, want := range map[i18n.Language]string{i18n.EN: "step verdict reason ms ✓ Shanghai revokes invalid expired 1.0", i18n.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0"} {
 		var out strings.Builder
 		r := &report{out: language.To(&out), form: Table}
 		r.columnHeadings()
 		r.add(Line{Step: phrase.New("%s revokes", phrase.Word("Shanghai")), Verdict: "invalid", Reason: "expired", Expected: "invalid", MS: 1})
-		if got := words.Key(strings.ReplaceAll(out.String(), "─", "")); got != want {
+		if got := i18n.Key(strings.ReplaceAll(out.String(), "─", "")); got != want {
 			t.Errorf("%s: printed %q, want %q", language, got, want)
 		}
 	}
@@ -46,19 +46,19 @@ func TestReportIsInOneLanguage(t *testing.T) {
 
 func TestShortStoryShowsOnlyWrongLines(t *testing.T) {
 	var out strings.Builder
-	r := &report{out: words.EN.To(&out)}
+	r := &report{out: i18n.EN.To(&out)}
 	r.heading("heading")
 	r.add(Line{Step: phrase.Word("right"), Verdict: "valid", Expected: "valid"})
 	r.add(Line{Step: phrase.Word("wrong"), Verdict: "valid", Expected: "invalid"})
 	r.conclude(phrase.Word("moral"), false)
-	if got, want := words.Key(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
+	if got, want := i18n.Key(out.String()), "✗ wrong valid 0.0 expected invalid ✗ moral"; got != want {
 		t.Errorf("printed %q, want %q", got, want)
 	}
 }
 
 func TestMoralsFit80Columns(t *testing.T) {
 	for _, c := range slices.Concat(newStory(Options{}).chapters(), newStory(Options{GM: true}).chapters()) {
-		for _, language := range []words.Language{words.EN, words.ZH} {
+		for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {
 			if line := language.Sprintf("✓ %s", c.moral); !strings.HasPrefix(pad(line, 80), line) {
 				t.Errorf("a line is wider than 80 columns: %s", line)
 			}
@@ -88,7 +88,7 @@ func TestWrong(t *testing.T) {
 
 func TestReportCountsWhatDiffers(t *testing.T) {
 	var out bytes.Buffer
-	s := &story{report: &report{out: words.EN.To(&out), form: JSON}}
+	s := &story{report: &report{out: i18n.EN.To(&out), form: JSON}}
 	s.delayed(Line{Step: phrase.Word("a"), Verdict: "valid", Expected: "valid", MS: 10})
 	if err := s.outcome(); err != nil {
 		t.Errorf("outcome after an expected verdict = %v, want nil", err)

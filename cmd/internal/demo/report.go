@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -42,7 +42,7 @@ const (
 
 // A report prints lines immediately and records the wrong ones.
 type report struct {
-	out    words.Printer
+	out    i18n.Printer
 	form   Form
 	lines  int
 	wrongs []Line

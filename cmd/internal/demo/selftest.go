@@ -8,13 +8,13 @@ import (
 	"os"
 
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/crypto/knownanswers"
 )
 
 // SelfTest checks this build on this processor. It compares SM2, SM3 and SM4 with known answers, and then plays the first chapters of the
 // demo with one node per province. The nodes run in this process, because an emulated program cannot start a copy of itself.
-func SelfTest(ctx context.Context, out words.Printer) (err error) {
+func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 	for name, right := range map[string]bool{"SM2": knownanswers.SM2(), "SM3": knownanswers.SM3(), "SM4": knownanswers.SM4()} {
 		if !right {
 			return fmt.Errorf("%s gives a wrong result on this processor; do not run a node here", name)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -15,12 +15,12 @@ const (
 
 // oneLine returns t in both languages, as one line of bounded length.
 func oneLine(t phrase.Text) api.Sentence {
-	s := words.Sentence("%s", t)
+	s := i18n.Sentence("%s", t)
 	for _, text := range []*string{&s.ZH, &s.EN} {
 		if runes := []rune(*text); len(runes) > maxRunes {
 			*text = string(runes[:maxRunes]) + "…"
 		}
-		*text = words.Printable(*text)
+		*text = i18n.Printable(*text)
 	}
 	return s
 }

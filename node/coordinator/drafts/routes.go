@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -90,7 +90,7 @@ func describe(d *draft.Draft) api.NationalDraft {
 func sentences(texts []phrase.Text) []api.Sentence {
 	out := make([]api.Sentence, len(texts))
 	for i, t := range texts {
-		out[i] = words.Sentence("%s", t)
+		out[i] = i18n.Sentence("%s", t)
 	}
 	return out
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -40,12 +40,12 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 	for _, m := range members {
 		out.Members = append(out.Members, m.judged(unreliable))
 	}
-	out.Level, out.Headline, out.Summary = api.LevelOK, words.Sentence("All is well; nothing is due"), summary(&out)
+	out.Level, out.Headline, out.Summary = api.LevelOK, i18n.Sentence("All is well; nothing is due"), summary(&out)
 	if len(out.Due) > 0 {
 		out.Level, out.Headline = out.Due[0].Level, out.Due[0].Title
 	}
 	if unreliable {
-		out.Summary = words.Sentence("So it does not judge the other members, and its figures may be old. Ask another node.")
+		out.Summary = i18n.Sentence("So it does not judge the other members, and its figures may be old. Ask another node.")
 	}
 	return out
 }
@@ -101,7 +101,7 @@ func summary(c *api.Country) api.Sentence {
 			holding++
 		}
 	}
-	return words.Sentence("National list %d is held by %d of %d admitted members, with %d authorities in all.",
+	return i18n.Sentence("National list %d is held by %d of %d admitted members, with %d authorities in all.",
 		c.National.Sequence, holding, admitted, authorities)
 }
 
@@ -115,21 +115,21 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 	own := v.Provinces[v.Own]
 	switch {
 	case reason != "":
-		d.Title, d.Text = words.Sentence("This node's own data is unreliable"), words.Sentence("%s", phrase.Message(reason))
+		d.Title, d.Text = i18n.Sentence("This node's own data is unreliable"), i18n.Sentence("%s", phrase.Message(reason))
 	case v.National == nil:
 		d.Kind, d.Who, d.Command = "no-list", both(coordinator), "hutong national sign FILE --node URL"
-		d.Title = words.Sentence("This node has no national list yet")
-		d.Text = words.Sentence("It gives no verdicts until it has one.")
+		d.Title = i18n.Sentence("This node has no national list yet")
+		d.Text = i18n.Sentence("It gives no verdicts until it has one.")
 	case own != nil && own.Entry != nil && own.Entry.Status != national.Admitted:
 		d.Kind, d.Who, d.Command, d.Since = "not-admitted", both(coordinator), "", own.Entry.Since
-		d.Title, d.Text = words.Sentence("This node's member receives no data of the others"), exclusion(own.Entry).Text
+		d.Title, d.Text = i18n.Sentence("This node's member receives no data of the others"), exclusion(own.Entry).Text
 	case v.NewerList(headsOf(v)) > 0:
-		d.Title = words.Sentence("This node lacks the newest national list")
-		d.Text = words.Sentence("Many members hold national list %d.", v.NewerList(headsOf(v)))
+		d.Title = i18n.Sentence("This node lacks the newest national list")
+		d.Text = i18n.Sentence("Many members hold national list %d.", v.NewerList(headsOf(v)))
 	case disconnected(v, now):
 		d.Kind, d.Command = "disconnected", "hutong status federation --node URL"
-		d.Title = words.Sentence("This node hears no other member")
-		d.Text = words.Sentence("The fault is probably in its own network or clock.")
+		d.Title = i18n.Sentence("This node hears no other member")
+		d.Text = i18n.Sentence("The fault is probably in its own network or clock.")
 	default:
 		return api.Due{}, false
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/expiry"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -53,7 +53,7 @@ func membersDue(members []*member) (all []api.Due) {
 				d.Command = strings.Replace(d.Command, "CODE", string(d.Members[0]), 1)
 			}
 			if len(concerned) > 0 {
-				d.Title = words.Sentence("%s: %s", namesOf(concerned), t.title)
+				d.Title = i18n.Sentence("%s: %s", namesOf(concerned), t.title)
 				d.Text, d.Who = both(t.text), both(t.who)
 				all = append(all, d)
 			}
@@ -68,8 +68,8 @@ func forkDue(v *registry.View) []api.Due {
 	}
 	return []api.Due{{
 		Kind: "fork", Level: api.LevelUrgent, Who: both(signers), Command: saveProof,
-		Title: words.Sentence("The national list has forked"),
-		Text:  words.Sentence("Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
+		Title: i18n.Sentence("The national list has forked"),
+		Text:  i18n.Sentence("Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
 	}}
 }
 
@@ -81,11 +81,11 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 	if level := renewal(l.Issued, l.NextUpdate, now); level != api.LevelOK {
 		d := api.Due{
 			Kind: "national-list", Level: level, Who: both(signers), Command: "hutong national sign", Until: l.NextUpdate,
-			Title: words.Sentence("National list %d expires soon", l.Sequence),
-			Text:  words.Sentence("After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
+			Title: i18n.Sentence("National list %d expires soon", l.Sequence),
+			Text:  i18n.Sentence("After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
 		}
 		if now > l.NextUpdate {
-			d.Title = words.Sentence("National list %d has expired", l.Sequence)
+			d.Title = i18n.Sentence("National list %d has expired", l.Sequence)
 		}
 		all = append(all, d)
 	}
@@ -93,8 +93,8 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 		if now <= root.Until && root.Until < now+rootNotice {
 			all = append(all, api.Due{
 				Kind: "root", Level: api.LevelNotice, Who: both(coordinator), Until: root.Until,
-				Title: words.Sentence("The root %s expires soon", api.Sentence{ZH: "“" + root.Name + "”", EN: strconv.Quote(root.Name)}),
-				Text:  words.Sentence("The authorities below it cannot issue afterwards. List its successor before that."),
+				Title: i18n.Sentence("The root %s expires soon", api.Sentence{ZH: "“" + root.Name + "”", EN: strconv.Quote(root.Name)}),
+				Text:  i18n.Sentence("The authorities below it cannot issue afterwards. List its successor before that."),
 			})
 		}
 	}
@@ -108,11 +108,11 @@ func (c Config) draftsDue() (all []api.Due) {
 	for _, draft := range c.Drafts() {
 		d := api.Due{
 			Kind: "draft", Level: api.LevelWarning, Who: both(signers), Command: "hutong national sign --node URL", Since: draft.Issued,
-			Title: words.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
-			Text:  words.Sentence("It changes nothing."),
+			Title: i18n.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
+			Text:  i18n.Sentence("It changes nothing."),
 		}
 		if draft.Emergency {
-			d.Kind, d.Level, d.Title = "emergency", api.LevelUrgent, words.Sentence("Emergency. %s", d.Title)
+			d.Kind, d.Level, d.Title = "emergency", api.LevelUrgent, i18n.Sentence("Emergency. %s", d.Title)
 		}
 		if len(draft.Changes) > 0 {
 			d.Text = andMore(draft.Changes[0], len(draft.Changes)-1)
@@ -127,7 +127,7 @@ func andMore(first api.Sentence, more int) api.Sentence {
 	if more == 0 {
 		return first
 	}
-	return words.Sentence("%s (and %d more)", first, more)
+	return i18n.Sentence("%s (and %d more)", first, more)
 }
 
 // warningsDue returns one item for all recent warnings about changes, and marks their members.
@@ -146,7 +146,7 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		}
 		m := members[at]
 		if total == 0 {
-			d.Text = words.Sentence("%s: %s", m.Name, w.Text)
+			d.Text = i18n.Sentence("%s: %s", m.Name, w.Text)
 		}
 		total, d.Since = total+1+w.More, earlier(d.Since, w.Time)
 		if !slices.Contains(d.Members, m.Province) {
@@ -159,6 +159,6 @@ func (c Config) warningsDue(members []*member) []api.Due {
 	if total == 0 {
 		return nil
 	}
-	d.Title, d.Text = words.Sentence("%s: a recent change looks wrong", namesOf(concerned)), andMore(d.Text, total-1)
+	d.Title, d.Text = i18n.Sentence("%s: a recent change looks wrong", namesOf(concerned)), andMore(d.Text, total-1)
 	return []api.Due{d}
 }

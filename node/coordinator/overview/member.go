@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -107,10 +107,10 @@ func (m *member) examineBuild(v *registry.View) {
 // judged returns the member with the level and the word of its worst finding.
 func (m *member) judged(unreliable bool) api.Member {
 	out := m.Member
-	out.Level, out.State = api.LevelOK, words.Sentence("well")
+	out.Level, out.State = api.LevelOK, i18n.Sentence("well")
 	switch {
 	case m.Standing == registry.StandingWithdrawn:
-		out.State = words.Sentence("withdrawn")
+		out.State = i18n.Sentence("withdrawn")
 	case unreliable && len(m.findings) == 0:
 		out.Level, out.State = api.LevelUnknown, api.Sentence{ZH: "无法判断", EN: "unknown"}
 	}
@@ -132,16 +132,16 @@ func withoutBlame(members []*member) []*member {
 
 // exclusion returns the coordinator's decision about a member that is not admitted.
 func exclusion(e *national.Province) api.MemberEvidence {
-	out := api.MemberEvidence{Kind: string(e.Status), Since: e.Since, Text: words.Sentence("The coordinator has suspended it.")}
+	out := api.MemberEvidence{Kind: string(e.Status), Since: e.Since, Text: i18n.Sentence("The coordinator has suspended it.")}
 	switch {
 	case e.Status == national.Withdrawn:
-		out.Text = words.Sentence("It is withdrawn for good.")
+		out.Text = i18n.Sentence("It is withdrawn for good.")
 	case e.InCompromisedEpoch():
 		out.Kind = compromised.kind
-		out.Text = words.Sentence("Its keys were stolen, and nothing after its head %d counts.", e.Compromised.Head.Sequence)
+		out.Text = i18n.Sentence("Its keys were stolen, and nothing after its head %d counts.", e.Compromised.Head.Sequence)
 	}
 	if e.Reason != "" {
-		out.Text = words.Sentence("%s Reason: %s", out.Text, e.Reason)
+		out.Text = i18n.Sentence("%s Reason: %s", out.Text, e.Reason)
 	}
 	return out
 }
@@ -153,20 +153,20 @@ func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.
 		all = append(all, exclusion(p.Entry))
 	}
 	if e := p.Equivocation; e != nil {
-		add(equivocation.kind, words.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)))
+		add(equivocation.kind, i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)))
 	}
 	if holds == registry.ListRival {
 		ref := p.Head.NationalList
-		add(rivalList.kind, words.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()))
+		add(rivalList.kind, i18n.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()))
 	}
 	if p.Diverged {
-		add(diverged.kind, words.Sentence("Its status log at this node differs from the one that the national list names."))
+		add(diverged.kind, i18n.Sentence("Its status log at this node differs from the one that the national list names."))
 	}
 	if p.Shrunk != "" {
-		add(shrunk.kind, words.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
+		add(shrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))
 	}
 	if p.List != nil && p.List.Refused > 0 { // nothing is due, because no list can remove an anchor
-		add("refused-anchors", words.Sentence("In its trust list, %d anchors are rejected.", p.List.Refused))
+		add("refused-anchors", i18n.Sentence("In its trust list, %d anchors are rejected.", p.List.Refused))
 	}
 	return all
 }

@@ -2,11 +2,11 @@ package overview
 
 import (
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
-func both(t phrase.Text) api.Sentence { return words.Sentence(t.Format, t.Args...) }
+func both(t phrase.Text) api.Sentence { return i18n.Sentence(t.Format, t.Args...) }
 
 // namesOf names up to three members, and counts the others.
 func namesOf(members []*api.Member) api.Sentence {
@@ -16,7 +16,7 @@ func namesOf(members []*api.Member) api.Sentence {
 		names = api.Sentence{ZH: names.ZH + "、" + m.Name.ZH, EN: names.EN + ", " + m.Name.EN}
 	}
 	if len(members) > named {
-		return words.Sentence("%[1]s and %[2]d more", names, len(members)-named) // the indexes select an entry that counts members
+		return i18n.Sentence("%[1]s and %[2]d more", names, len(members)-named) // the indexes select an entry that counts members
 	}
 	return names
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -122,7 +122,7 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 		t.Errorf("GET /readyz?verbose = %q, want 330000 stale", got)
 	}
 	const chinese = "310000 自 2027-01-15T07:00:00Z 起被暂停；协调方说明的原因：trust list"
-	if got := words.ZH.Message(want[4:strings.Index(want, "\n")]); got != chinese {
+	if got := i18n.ZH.Message(want[4:strings.Index(want, "\n")]); got != chinese {
 		t.Errorf("in Chinese: %q, want %q", got, chinese)
 	}
 }

@@ -3,13 +3,13 @@ package route
 import (
 	"net/http"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
 // Translate puts texts into the language of the request's Accept-Language. The response must own them.
 func Translate(w http.ResponseWriter, r *http.Request, texts ...*string) {
 	w.Header().Set("Vary", "Accept-Language")
-	language := words.Accepted(r.Header.Get("Accept-Language"))
+	language := i18n.Accepted(r.Header.Get("Accept-Language"))
 	for _, text := range texts {
 		*text = language.Message(*text)
 	}

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
 type text struct{ key, place string }
@@ -79,7 +79,7 @@ func (x *extractor) visit(n ast.Node) bool {
 		return !slices.ContainsFunc(n.Elts, isChinese)
 	case *ast.AssignStmt:
 		if field, ok := n.Lhs[0].(*ast.SelectorExpr); ok && field.Sel.Name == "Long" {
-			x.add(n, words.Paragraphs(x.format(n.Rhs[0])), false, "")
+			x.add(n, i18n.Paragraphs(x.format(n.Rhs[0])), false, "")
 			return false
 		}
 	case *ast.CallExpr:
@@ -135,7 +135,7 @@ func (x *extractor) format(e ast.Expr) string {
 
 func (x *extractor) add(n ast.Node, parts []string, direct bool, note string) {
 	for _, part := range parts {
-		key := words.Key(part)
+		key := i18n.Key(part)
 		if !direct && !strings.Contains(key, " ") {
 			continue
 		}

@@ -1,4 +1,4 @@
-// Command missing prints the English texts of the source that lack Chinese, ready to be pasted into node/base/words/zh. It exits with 1 if
+// Command missing prints the English texts of the source that lack Chinese, ready to be pasted into node/base/i18n/zh. It exits with 1 if
 // there are any. Run it in the repository's root:
 //
 //	go run ./node/tools/missing [DIRECTORY...]
@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
 // program lists the directories whose texts need Chinese.
@@ -35,7 +35,7 @@ func main() {
 // missing returns the texts under dirs that have no entry, each once.
 func missing(root fs.FS, dirs []string) (lacking []text, err error) {
 	known := map[string]bool{}
-	names, _ := fs.Glob(root, "node/base/words/zh/*.txt") // fails only for a malformed pattern
+	names, _ := fs.Glob(root, "node/base/i18n/zh/*.txt") // fails only for a malformed pattern
 	for _, name := range names {
 		content, err := fs.ReadFile(root, name)
 		if err != nil {
@@ -43,7 +43,7 @@ func missing(root fs.FS, dirs []string) (lacking []text, err error) {
 		}
 		for line := range strings.Lines(string(content)) {
 			if en, ok := strings.CutPrefix(line, "en "); ok {
-				known[words.Key(en)] = true
+				known[i18n.Key(en)] = true
 			}
 		}
 	}

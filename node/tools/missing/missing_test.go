@@ -13,13 +13,13 @@ func TestEveryTextHasChinese(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, text := range texts {
-		t.Errorf("%s: node/base/words/zh lacks\nen %s", text.place, text.key)
+		t.Errorf("%s: node/base/i18n/zh lacks\nen %s", text.place, text.key)
 	}
 }
 
 func TestMissing(t *testing.T) {
 	texts, err := missing(fstest.MapFS{
-		"node/base/words/zh/a.txt": {Data: []byte("en no leader\nzh 没有领导节点\n")},
+		"node/base/i18n/zh/a.txt": {Data: []byte("en no leader\nzh 没有领导节点\n")},
 		"node/a.go": {Data: []byte(`package a
 func f() {
 	c.Long = "One\nparagraph.\n\nAnd another."

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
@@ -41,7 +41,7 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	w.put("chain.p7b", must(exec.Command("openssl", "crl2pkcs7", "-nocrl", "-certfile", w.Root.File, "-certfile", w.CA.File, "-outform", "DER").Output()))
 
 	_, rows := w.discover()
-	if sheet := enrol.WriteSheet(rows, words.EN); bytes.Contains(sheet, []byte(pkitest.Holder)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
+	if sheet := enrol.WriteSheet(rows, i18n.EN); bytes.Contains(sheet, []byte(pkitest.Holder)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
 		t.Error("the spreadsheet has a holder's name or an identifier")
 	}
 	_, plan, err := w.load(rows)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -101,7 +101,7 @@ func intervalText(seconds uint32) string {
 }
 
 // WriteSheet returns the CSV file of rows, in language l.
-func WriteSheet(rows []*Row, l words.Language) []byte {
+func WriteSheet(rows []*Row, l i18n.Language) []byte {
 	records := make([][]string, 1+len(rows))
 	for _, c := range columns {
 		records[0] = append(records[0], l.Pick(c.zh, c.en))

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
@@ -52,7 +52,7 @@ func save(records [][]string, comma rune) []byte {
 
 func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	want := sampleRow(t)
-	written := WriteSheet([]*Row{want}, words.ZH)
+	written := WriteSheet([]*Row{want}, i18n.ZH)
 	if !bytes.HasPrefix(written, []byte(byteOrderMark+"同意,")) || !bytes.Contains(written, []byte(",'"+allDigits+",")) {
 		t.Errorf("WriteSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
 	}
@@ -70,7 +70,7 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 		return bytes.Replace(written, []byte("2025-01-01 08:00:00"), []byte(text), 1)
 	}
 	for name, file := range map[string][]byte{
-		"as written": written, "in English": WriteSheet([]*Row{want}, words.EN), "semicolons": save(cells, ';'), "reordered and extended": save(reordered, ','),
+		"as written": written, "in English": WriteSheet([]*Row{want}, i18n.EN), "semicolons": save(cells, ';'), "reordered and extended": save(reordered, ','),
 		"GB 18030":             encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(save(cells, ','))),
 		"GB 18030 with a mark": encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(written)),
 		"Unicode text":         encoded(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(save(cells, '\t'))),
@@ -92,7 +92,7 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 }
 
 func TestDamagedCellsAreReportedByRow(t *testing.T) {
-	cells := cellsOf(t, WriteSheet([]*Row{sampleRow(t)}, words.EN))
+	cells := cellsOf(t, WriteSheet([]*Row{sampleRow(t)}, i18n.EN))
 	cells[1][slices.Index(cells[0], "remarks")] = "two\nlines"
 	for _, c := range []struct{ column, cell, says string }{
 		{"authority", "1.131E+17", "rounded"}, {"authority", "113100000000000000", "rounded"}, {"types", "1.131E+20", "rounded"},
@@ -120,7 +120,7 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 func TestNamesAreNoFormulas(t *testing.T) {
 	r := sampleRow(t)
 	for _, r.Name = range []string{"=cmd|'/c calc'!A1", "+1", "-1", "@SUM(1)", "'a", "1131E12"} {
-		file := WriteSheet([]*Row{r}, words.EN)
+		file := WriteSheet([]*Row{r}, i18n.EN)
 		cells := cellsOf(t, file)
 		rows, _, _ := ReadSheet(file)
 		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textPrefix+r.Name || rows[0].Name != r.Name {
@@ -130,7 +130,7 @@ func TestNamesAreNoFormulas(t *testing.T) {
 }
 
 func FuzzReadSheet(f *testing.F) {
-	f.Add(WriteSheet([]*Row{sampleRow(f)}, words.ZH))
+	f.Add(WriteSheet([]*Row{sampleRow(f)}, i18n.ZH))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		rows, _, _ := ReadSheet(file)
 		for _, r := range rows {

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/pkitest"
 	"github.com/hutong-project/hutong/trust"
@@ -74,7 +74,7 @@ func (w *world) discover() (*enrol.Survey, []*enrol.Row) {
 
 // load passes rows through a spreadsheet and imports it. It returns the rows that were read, and the error of saving.
 func (w *world) load(rows []*enrol.Row) ([]*enrol.Row, *province.Import, error) {
-	read, _, err := enrol.ReadSheet(enrol.WriteSheet(rows, words.ZH))
+	read, _, err := enrol.ReadSheet(enrol.WriteSheet(rows, i18n.ZH))
 	plan := must(enrol.Plan(w.p.List, must(read, err), now()))
 	return read, plan, plan.Save(now())
 }

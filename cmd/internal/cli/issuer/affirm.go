@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/status/statement"
@@ -134,7 +134,7 @@ func (s *sender) registerAll(c *cobra.Command, events []statuslog.Event, read []
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, receipt, func(w words.Printer) {
+	return cli.Emit(c, receipt, func(w i18n.Printer) {
 		w.Printf("%d registered: batch %d is at position %d of the status log of %s\n", len(events), receipt.Number, receipt.Position, receipt.Province)
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -68,7 +68,7 @@ func issuerCopy() *cobra.Command {
 		if err := writePrivate(out, file); err != nil {
 			return err
 		}
-		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w words.Printer) { w.Printf("wrote %s, valid until %s\n", out, order.Until) })
+		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w i18n.Printer) { w.Printf("wrote %s, valid until %s\n", out, order.Until) })
 	})
 }
 

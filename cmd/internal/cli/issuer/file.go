@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/tools/connector/signedranges"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
@@ -149,7 +149,7 @@ func statementsAbout(ranges []signedRange, e statuslog.Event, shown *trust.Subje
 	return all, nil
 }
 
-func printDigests(w words.Printer, digests []trust.Digest) {
+func printDigests(w i18n.Printer, digests []trust.Digest) {
 	for _, d := range digests {
 		w.Printf("digest of a signed range: %s\n", d)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/fields"
@@ -125,7 +125,7 @@ func issuerIssue() *cobra.Command {
 			}
 		}
 		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, issuance.Subject}
-		return cli.Emit(c, out, func(w words.Printer) { w.Printf("%s\n", text) })
+		return cli.Emit(c, out, func(w i18n.Printer) { w.Printf("%s\n", text) })
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -68,7 +68,7 @@ In a directory that has the keys already, the command keeps them and only writes
 			return err
 		}
 		out := issuerInitOutput{*dir, a.Province, a.Authority, a.ID, a.Digest}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s (%s), request digest\n  %s\n", a.Name, a.Authority, out.Request)
 			w.Printf("Send %s to the operator of province %s.\n", filepath.Join(*dir, authority.RequestFile), a.Province)
 			w.Printf("If the province's roots are those of licensed CAs, first send %s to such a CA, and enclose its certificate.\n", filepath.Join(*dir, authority.CSRFile))
@@ -143,7 +143,7 @@ func issuerRotate() *cobra.Command {
 			return err
 		}
 		out := issuerInitOutput{*dir, made.Province, made.Authority, made.ID, made.Digest}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("status key %s, request digest\n  %s\n", made.StatusKey.ID().Short(), out.Request)
 			w.Printf("Send %s to the operator of province %s, who lists it with `hutong province anchor import`.\n",
 				filepath.Join(*dir, authority.RequestFile), made.Province)

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 )
 
@@ -44,7 +44,7 @@ func (s *sender) resendBatches(c *cobra.Command, before uint64) error {
 		return err
 	}
 	out := resendOutput{Before: before, Last: profile.LastBatch}
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Last > out.Before {
 			w.Printf("the log lacked the batches %d to %d, and has them now\n", out.Before+1, out.Last)
 		} else {

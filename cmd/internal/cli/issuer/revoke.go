@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -197,7 +197,7 @@ func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitRe
 }
 
 func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		defer printDigests(w, out.Digests)
 		if out.Proposal != nil {
 			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n", out.Proposal.Short())

@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
@@ -71,7 +71,7 @@ type sealOutput struct {
 }
 
 func (out *sealOutput) emit(c *cobra.Command) error {
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		for _, r := range out.Receipts {
 			w.Printf("%d events: batch %d is at position %d of the status log of %s\n", r.Count, r.Number, r.Position, r.Province)
 		}

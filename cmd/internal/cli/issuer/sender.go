@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -29,7 +29,7 @@ type sender struct {
 	authority *authority.Authority // without a key directory, it has only the province, code and name
 	operator  bool                 // the cluster signs, and the authority's keys stay closed
 	opened    bool                 // authority has the protector of its keys
-	notices   words.Printer
+	notices   i18n.Printer
 
 	node       *client.Client
 	token      string
@@ -223,7 +223,7 @@ func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 }
 
 // whileBusy is client.WhileBusy with a notice at the first repetition.
-func whileBusy[T any](ctx context.Context, notices words.Printer, send func() (T, error)) (T, error) {
+func whileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T, error)) (T, error) {
 	attempts := 0
 	return client.WhileBusy(ctx, func() (T, error) {
 		if attempts++; attempts == 2 {

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -86,7 +86,7 @@ func (s *sender) show(c *cobra.Command) error {
 	return cli.Emit(c, out, out.print)
 }
 
-func (out showOutput) print(w words.Printer) {
+func (out showOutput) print(w i18n.Printer) {
 	w.Printf("authority %s in province %s\n", strings.TrimSpace(out.Authority+" "+out.Name), out.Province)
 	if k := out.Keys; k != nil {
 		w.Printf("key directory %s: id %s, status key %s, last signed batch %d, request digest\n  %s\n", k.Dir, k.ID, k.StatusKey, k.LastBatch, k.Request)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/tools/connector"
 	"github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -99,7 +99,7 @@ func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
 	if err != nil {
 		return err
 	}
-	err = cli.Emit(c, out, func(w words.Printer) { f.print(w, &out, con.ReportPath()) })
+	err = cli.Emit(c, out, func(w i18n.Printer) { f.print(w, &out, con.ReportPath()) })
 	switch {
 	case err != nil:
 		return err
@@ -111,7 +111,7 @@ func (f *syncFlags) run(c *cobra.Command, con *connector.Connector) error {
 	return nil
 }
 
-func (f *syncFlags) print(w words.Printer, out *connector.Outcome, report string) {
+func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string) {
 	if f.DryRun {
 		w.Printf("rows read: %d; statuses that would be sent: %d, listed in %s\n", out.Rows, out.Sent, report)
 		for _, status := range slices.Sorted(maps.Keys(out.Statuses)) {

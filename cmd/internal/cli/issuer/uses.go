@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -34,7 +34,7 @@ func issuerUses() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, uses, func(w words.Printer) { printUses(w, uses) })
+		return cli.Emit(c, uses, func(w i18n.Printer) { printUses(w, uses) })
 	})
 }
 
@@ -44,7 +44,7 @@ var gapCauses = map[string]string{
 	"unavailable": "no responding store has them",
 }
 
-func printUses(w words.Printer, uses api.Uses) {
+func printUses(w i18n.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
 		if u.Query != "" {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -43,7 +43,7 @@ func nationalAdmit() *cobra.Command {
 		}
 		e := &done.Entry
 		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers)}
-		return cli.Emit(c, out, func(w words.Printer) { printAdmitted(w, out) })
+		return cli.Emit(c, out, func(w i18n.Printer) { printAdmitted(w, out) })
 	}
 	return cli.Does(c, func(args []string) error {
 		request, err := keydir.Read(args[0])
@@ -56,7 +56,7 @@ func nationalAdmit() *cobra.Command {
 	})
 }
 
-func printAdmitted(w words.Printer, out admitOutput) {
+func printAdmitted(w i18n.Printer, out admitOutput) {
 	if out.Replaced {
 		w.Printf("replaced %s %s in the draft, with %d peers\n", out.Province, out.NameZH, out.Peers)
 	} else {

@@ -4,7 +4,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -21,12 +21,12 @@ func showChanges(ws *workspace) action {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, all, func(w words.Printer) { printChanges(w, all, code != "") })
+		return cli.Emit(c, all, func(w i18n.Printer) { printChanges(w, all, code != "") })
 	})}
 }
 
 // printChanges prints the warnings and then the history. The lines of an entry appear only for one member: those of 34 would fill screens.
-func printChanges(w words.Printer, all api.CountryChanges, oneMember bool) {
+func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 	w.Printf("%s\n", say(w, all.Summary))
 	if len(all.Behind) > 0 {
 		cli.Hanging(w, 0, "not fully examined yet: %s", joinCodes(all.Behind))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
@@ -138,7 +138,7 @@ func (o codeFlags) list(f *coordinator.Coordinator) error {
 	for _, o := range out.Outside {
 		t.Row(pattern.Ministries, o.Describe())
 	}
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		if t.Print(w); len(out.Grants)+len(out.Outside) == 0 {
 			w.Printf("the draft has no codes\n")
 		}

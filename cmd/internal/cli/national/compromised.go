@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -155,7 +155,7 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 		}
 		history = append(history, row)
 	}
-	return cli.Emit(c, history, func(w words.Printer) {
+	return cli.Emit(c, history, func(w i18n.Printer) {
 		for i, h := range history {
 			if i == 0 || h.TrustList != history[i-1].TrustList {
 				w.Printf("trust list %d, digest %s\n", h.TrustList.Number, h.TrustList.Digest)

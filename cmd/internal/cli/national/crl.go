@@ -5,7 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -42,7 +42,7 @@ func rootCRL(ws *workspace) action {
 			}
 			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored { return underRevoked(d, n, now) })
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("CRL of %s, made %s, with %d entries\n", out.Issuer, out.ThisUpdate, out.Entries)
 			w.Printf("in the draft: %d new, %d made worse, %d holds lifted, %d kept against this CRL\n", out.New, out.Changed, out.Lifted, out.Kept)
 			out.print(w)

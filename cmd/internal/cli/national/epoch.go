@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -60,7 +60,7 @@ func nationalNewEpoch() *cobra.Command {
 			return err
 		}
 		out := epochOutput{e.Code, e.Epoch, *e.LogState, slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed })}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s begins epoch %d in the draft, with the status log of\n", out.Province, out.Epoch)
 			w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
 			for _, h := range out.Differing {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -63,7 +63,7 @@ func currentList(ctx context.Context, f *coordinator.Coordinator, node string, c
 	return d, err
 }
 
-func (m impact) print(w words.Printer) {
+func (m impact) print(w i18n.Printer) {
 	for _, a := range m.Anchors {
 		w.Printf("%s: this affects anchor %s (%s)\n", a.Province, a.ID, a.Name)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -97,7 +97,7 @@ func nationalInit() *cobra.Command {
 				out.Keys[i].File = made.KeyFile(i)
 			}
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out.Roots)
 			w.Printf("national coordinator %s: %d of %d keys sign a list\n", o.Operator, out.Threshold, len(out.Keys))
 			if out.Centre != "" {
@@ -131,7 +131,7 @@ func nationalRotate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%d of %d keys sign national lists from the next one on\n", out.Threshold, len(out.Keys))
 			var t cli.Table
 			for _, file := range out.Added {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -105,7 +105,7 @@ func policyOf(p national.Policy, members []national.Province) policyOutput {
 	return out
 }
 
-func (p policyOutput) print(w words.Printer) {
+func (p policyOutput) print(w i18n.Printer) {
 	var t cli.Table
 	t.Header("in seconds", "head interval", "max head age", "grace")
 	t.Row(phrase.New("all members"), p.Clocks.HeadInterval, p.Clocks.MaxHeadAge, p.Clocks.Grace)

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/draft"
@@ -81,7 +81,7 @@ func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 	return doubts
 }
 
-func printRelayed(w words.Printer, out []relayedList, node string) {
+func printRelayed(w i18n.Printer, out []relayedList, node string) {
 	for _, l := range out {
 		w.Printf("digest %s\n", l.Digest)
 		switch {

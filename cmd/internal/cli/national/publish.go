@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -60,7 +60,7 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 	return cmp.Or(err, w.checkHasDraft(d))
 }
 
-func (o signOutput) print(w words.Printer) {
+func (o signOutput) print(w i18n.Printer) {
 	cli.PrintProgress(w, &o.Progress, phrase.New("give %s to the provinces", o.File))
 	if !o.Complete {
 		w.Printf("Pass %s to the next signer, who runs `hutong national sign FILE`.\n", o.File)

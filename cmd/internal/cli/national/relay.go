@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -203,7 +203,7 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 			break
 		}
 	}
-	err = cli.Emit(r.c, out, func(w words.Printer) {
+	err = cli.Emit(r.c, out, func(w i18n.Printer) {
 		if printRelayed(w, out, r.first()); file != "" {
 			w.Printf("%s has it, for a province that is new or has new keys\n", file)
 		}

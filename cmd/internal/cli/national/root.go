@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -55,7 +55,7 @@ func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutpu
 	return out
 }
 
-func printRoots(w words.Printer, roots []rootOutput) {
+func printRoots(w i18n.Printer, roots []rootOutput) {
 	for _, r := range roots {
 		w.Printf("root %s\n  SM3 fingerprint %s\n  valid from %s to %s\n", r.Subject, r.Fingerprint, r.NotBefore, r.NotAfter)
 		switch {
@@ -96,7 +96,7 @@ func rootAdd(ws *workspace) action {
 			return err
 		}
 		out := describeRoots(roots, &f.Draft)
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
 			w.Printf("Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n")
 		})
@@ -111,7 +111,7 @@ func rootReplace(ws *workspace) action {
 			return err
 		}
 		out := describeRoots([]*certs.Certificate{root}, &f.Draft)
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
 			w.Printf("Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n")
 		})
@@ -129,7 +129,7 @@ func rootList(ws *workspace) action {
 			return err
 		}
 		out := describeRoots(n.Roots, &f.Draft)
-		return cli.Emit(c, out, func(w words.Printer) { printRoots(w, out) })
+		return cli.Emit(c, out, func(w i18n.Printer) { printRoots(w, out) })
 	}
 	return action{run: func([]string) error { return ws.inDirectory(list) }}
 }

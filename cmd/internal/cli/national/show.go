@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -67,7 +67,7 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) { out.print(w, *all) })
+		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, *all) })
 	})
 }
 
@@ -129,7 +129,7 @@ func (o *showOutput) fromNode(n source, number uint64) (err error) {
 	return nil
 }
 
-func (o *showOutput) print(w words.Printer, all bool) {
+func (o *showOutput) print(w i18n.Printer, all bool) {
 	if d := o.document; d != nil {
 		w.Printf("national list %d of %s\n", d.Sequence, d.Operator)
 		w.Printf("digest %s\n", d.Digest)
@@ -154,7 +154,7 @@ func (o *showOutput) print(w words.Printer, all bool) {
 	}
 }
 
-func (o *showOutput) printSummary(w words.Printer) {
+func (o *showOutput) printSummary(w i18n.Printer) {
 	d := o.document
 	for _, k := range d.Keys {
 		if id := k.Key.ID(); slices.Contains(o.Signers, id) {

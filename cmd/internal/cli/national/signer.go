@@ -5,7 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -38,7 +38,7 @@ func signerFlag(c *cobra.Command, keys *[]national.Key) {
 	})
 }
 
-func printSigners(w words.Printer, keys []national.Key) {
+func printSigners(w i18n.Printer, keys []national.Key) {
 	for _, k := range keys {
 		w.Printf("key id %s\n", k.Key.ID())
 	}

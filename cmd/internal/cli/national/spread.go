@@ -6,7 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -40,7 +40,7 @@ func awaitSpread(ctx context.Context, country func() (api.Country, error), numbe
 	}
 }
 
-func (s spread) print(w words.Printer) {
+func (s spread) print(w i18n.Printer) {
 	if s.AlsoAt != "" {
 		w.Printf("%s has it too\n", s.AlsoAt)
 	} else if s.OnlyHere {

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -19,7 +19,7 @@ import (
 const nameColumns = 14
 
 // say returns a node's sentence for the terminal. The node may be a thief's.
-func say(w words.Printer, s api.Sentence) string { return words.Printable(w.Pick(s.ZH, s.EN)) }
+func say(w i18n.Printer, s api.Sentence) string { return i18n.Printable(w.Pick(s.ZH, s.EN)) }
 
 func nationalStatus() *cobra.Command {
 	c := cli.Command("status [CODE]", cobra.MaximumNArgs(1), "Show the state of all members and what is due, or one member with its authorities")
@@ -30,7 +30,7 @@ func nationalStatus() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.Emit(c, all, func(w words.Printer) { printCountry(w, all) })
+			return cli.Emit(c, all, func(w i18n.Printer) { printCountry(w, all) })
 		}
 		code, err := trust.ParseProvince(args[0])
 		if err != nil {
@@ -49,14 +49,14 @@ func nationalStatus() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, one, func(w words.Printer) { printMember(w, one) })
+		return cli.Emit(c, one, func(w i18n.Printer) { printMember(w, one) })
 	}))
 }
 
 // maxAuthorities ends the pages of a node that invents them.
 const maxAuthorities = 1 << 16
 
-func printCountry(w words.Printer, all api.Country) {
+func printCountry(w i18n.Printer, all api.Country) {
 	cli.Indented(w, 0, "%s", say(w, all.Headline))
 	if all.National == nil {
 		printDue(w, all.Due)
@@ -80,7 +80,7 @@ var levelWords = map[api.Level]phrase.Text{
 	api.LevelUnknown: phrase.New("NOW"), api.LevelUrgent: phrase.New("NOW"), api.LevelWarning: phrase.New("TODAY"), api.LevelNotice: phrase.New("NOTE"),
 }
 
-func printDue(w words.Printer, due []api.Due) {
+func printDue(w i18n.Printer, due []api.Due) {
 	for _, d := range due {
 		w.Printf("\n")
 		cli.Hanging(w, 0, "%s  %s", levelWords[d.Level], say(w, d.Title))
@@ -93,7 +93,7 @@ func printDue(w words.Printer, due []api.Due) {
 		}
 		w.Printf("  who acts: %s\n", say(w, d.Who))
 		if d.Command != "" {
-			w.Printf("  %s\n", words.Printable(d.Command))
+			w.Printf("  %s\n", i18n.Printable(d.Command))
 		}
 	}
 }
@@ -123,7 +123,7 @@ func ageOf(m api.Member) any {
 
 var coverageWords = map[string]phrase.Text{"log": phrase.New("status log"), "none": phrase.New("not reported")}
 
-func printMember(w words.Printer, d api.MemberDetail) {
+func printMember(w i18n.Printer, d api.MemberDetail) {
 	m := d.Member
 	w.Printf("%s %s: %s\n", m.Province, say(w, m.Name), say(w, m.State))
 	var t cli.Table
@@ -136,7 +136,7 @@ func printMember(w words.Printer, d api.MemberDetail) {
 		cli.Hanging(w, 0, "! %s", say(w, e.Text))
 	}
 	for _, r := range d.Refused {
-		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s", words.Printable(r.ID), words.Printable(r.Code), phrase.Message(words.Printable(r.Detail)))
+		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s", i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
 	}
 	if printDue(w, d.Due); len(d.Authorities) == 0 {
 		return
@@ -149,7 +149,7 @@ func printMember(w words.Printer, d api.MemberDetail) {
 		if a.Overdue {
 			coverage = phrase.New("OVERDUE")
 		}
-		t.Row(words.Printable(a.Authority), coverage, a.Until.Std().Format(time.DateOnly), words.Printable(a.Name))
+		t.Row(i18n.Printable(a.Authority), coverage, a.Until.Std().Format(time.DateOnly), i18n.Printable(a.Name))
 	}
 	t.Print(w)
 }

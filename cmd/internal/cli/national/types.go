@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -158,9 +158,9 @@ func typeList(ws *workspace) action {
 			if err != nil {
 				return err
 			}
-			return cli.Emit(c, all, func(w words.Printer) { printIssued(w, all) })
+			return cli.Emit(c, all, func(w i18n.Printer) { printIssued(w, all) })
 		}
-		return cli.Emit(c, map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)}, func(w words.Printer) {
+		return cli.Emit(c, map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)}, func(w i18n.Printer) {
 			var table cli.Table
 			for _, t := range f.Draft.Catalogue {
 				table.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
@@ -172,7 +172,7 @@ func typeList(ws *workspace) action {
 	return action{run: func([]string) error { return ws.open(list) }}
 }
 
-func typeName(w words.Printer, zh, en string, sensitive bool) phrase.Text {
+func typeName(w i18n.Printer, zh, en string, sensitive bool) phrase.Text {
 	name := phrase.New("%s", zh).Note(w.Pick("", en))
 	if sensitive {
 		return phrase.Join(name, phrase.New("sensitive"))
@@ -180,7 +180,7 @@ func typeName(w words.Printer, zh, en string, sensitive bool) phrase.Text {
 	return name
 }
 
-func printIssued(w words.Printer, all api.CredentialTypes) {
+func printIssued(w i18n.Printer, all api.CredentialTypes) {
 	issued := func(in []trust.Province) phrase.Text {
 		if len(in) == 0 || len(in) > 4 {
 			return phrase.New("issued in %d of %d", len(in), len(all.Members))

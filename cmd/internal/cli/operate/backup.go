@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/server/inforce"
@@ -90,7 +90,7 @@ func backupInspect() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s: format %d, undamaged\n", out.File, out.FormatVersion)
 			if out.StorageKey != "" {
 				w.Printf("encrypted with SM4-GCM under storage key %s, authentic\n", out.StorageKey)
@@ -196,7 +196,7 @@ and signs nothing until it has fetched its published data from the other provinc
 		}
 		held, err := inforce.Open(cfg, nil, nil)
 		out.OldAccess = err != nil || !held.Predates(out.Made)
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n", out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
 			if out.OldAccess {
 				w.Printf("WARNING: unless another node has kept its settings, access is that of %s, and tokens that were removed later work again.\n", out.Made)

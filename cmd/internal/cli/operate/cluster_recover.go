@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/consensus/repair"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -42,14 +42,14 @@ signs nothing until it has asked the other provinces what it had published.`
 			if err != nil {
 				return err
 			}
-			return cli.Emit(c, found, func(w words.Printer) { printInspection(w, found) })
+			return cli.Emit(c, found, func(w i18n.Printer) { printInspection(w, found) })
 		}
 		cli.SayDir(c, cfg.DataDir)
 		out := recoveredOutput{Kept: cfg.DataDir + ".before-recover"}
 		if out.Inspection, err = node.Recover(c.Context(), cfg, how, log); err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s continues alone from entry %d of term %d; %s\n", out.Node, out.LastIndex, out.LastTerm, afterRepair(how.NoOtherProvince))
 			w.Printf("start it with `hutong node run --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
 		})
@@ -64,7 +64,7 @@ func afterRepair(noOtherProvince bool) phrase.Text {
 	return phrase.New("it is recovering until it has asked the other provinces")
 }
 
-func printInspection(w words.Printer, f repair.Inspection) {
+func printInspection(w i18n.Printer, f repair.Inspection) {
 	w.Printf("%s: last entry is %d of term %d, newest snapshot %d, in %s\n", f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
 	var t cli.Table
 	t.Header("node", "vote", "address")
@@ -87,7 +87,7 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, done, func(w words.Printer) {
+		return cli.Emit(c, done, func(w i18n.Printer) {
 			if done.From == "" {
 				w.Printf("%s agrees with the majority, nothing was replaced; start it with `hutong node run --config %s`\n", done.Node, c.Flag("config").Value)
 				return

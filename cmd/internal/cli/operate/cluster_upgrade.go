@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/consensus"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
 func clusterUpgrade() *cobra.Command {
@@ -24,11 +24,11 @@ formats, so you can go back, until you run this command with --finalize. Take a 
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, v, func(w words.Printer) { printVersions(w, v) })
+		return cli.Emit(c, v, func(w i18n.Printer) { printVersions(w, v) })
 	})
 }
 
-func printVersions(w words.Printer, v api.Versions) {
+func printVersions(w i18n.Printer, v api.Versions) {
 	w.Printf("cluster version in force: %d\n", v.InForce)
 	for _, n := range v.Nodes {
 		if n.Newest > 0 {

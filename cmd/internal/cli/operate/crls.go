@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
@@ -22,7 +22,7 @@ func (q *statusQuery) crls(n *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return cli.Emit(q.c, state, func(w words.Printer) { printCRLs(w, state) })
+	return cli.Emit(q.c, state, func(w i18n.Printer) { printCRLs(w, state) })
 }
 
 func clusterFetchCRLs() *cobra.Command {
@@ -42,7 +42,7 @@ func clusterFetchCRLs() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := cli.Emit(c, state, func(w words.Printer) { printCRLs(w, state) }); err != nil {
+		if err := cli.Emit(c, state, func(w i18n.Printer) { printCRLs(w, state) }); err != nil {
 			return err
 		}
 		return crlsFetched(state)
@@ -76,7 +76,7 @@ func crlsFetched(state api.CRLs) error {
 	return nil
 }
 
-func printCRLs(w words.Printer, state api.CRLs) {
+func printCRLs(w i18n.Printer, state api.CRLs) {
 	if len(state.Partitions) == 0 {
 		w.Printf("The trust list names no address of a CRL.\n")
 		return

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/tools/doctor"
@@ -34,7 +34,7 @@ if it finds a problem, and 0 for warnings.`
 		if err := c.Context().Err(); err != nil {
 			return err
 		}
-		err = cli.Emit(c, report, func(w words.Printer) { printFindings(w, report) })
+		err = cli.Emit(c, report, func(w i18n.Printer) { printFindings(w, report) })
 		if err == nil && report.Problems() > 0 {
 			return cli.ResultError(cli.ExitRefused)
 		}
@@ -42,7 +42,7 @@ if it finds a problem, and 0 for warnings.`
 	})
 }
 
-func printFindings(w words.Printer, r *doctor.Report) {
+func printFindings(w i18n.Printer, r *doctor.Report) {
 	for _, target := range r.Examined {
 		w.Printf("examined %s\n", target)
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -107,7 +107,7 @@ func EvidenceCommand() *cobra.Command {
 			}
 			out.Proofs = append(out.Proofs, v)
 		}
-		err = cli.Emit(c, out, func(w words.Printer) { printProofs(w, &out) })
+		err = cli.Emit(c, out, func(w i18n.Printer) { printProofs(w, &out) })
 		return cmp.Or(err, failed)
 	})
 }
@@ -127,7 +127,7 @@ func pinnedList(file, pin string) (*national.Document, error) {
 	return n, n.CheckPinned(want)
 }
 
-func printProofs(w words.Printer, out *verifiedEvidence) {
+func printProofs(w i18n.Printer, out *verifiedEvidence) {
 	w.Printf("under national list %d, digest\n  %s\n", out.NationalList, out.Digest)
 	for i, p := range out.Proofs {
 		var who any = p.Province

@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
@@ -82,7 +82,7 @@ With another --dir it only writes the files, for a trial or a container.`
 			err = unit.setUp(&out, keys, !*noStart)
 		}
 		// The files are in place even if the service failed, and only this run can report the edited ones.
-		return cmp.Or(cli.Emit(c, out, func(w words.Printer) { out.print(w, unit != nil, err == nil) }), err)
+		return cmp.Or(cli.Emit(c, out, func(w i18n.Printer) { out.print(w, unit != nil, err == nil) }), err)
 	})
 }
 
@@ -146,7 +146,7 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 	return nil
 }
 
-func (o *installOutput) print(w words.Printer, system, complete bool) {
+func (o *installOutput) print(w i18n.Printer, system, complete bool) {
 	w.Printf("installed %s of %s in %s; its data is in %s\n", o.Name, o.Province, o.Dir, o.DataDir)
 	for _, name := range o.Removed {
 		w.Printf("removed %s, which the bundle does not have\n", name)

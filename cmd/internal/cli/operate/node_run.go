@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/node/security/access/limit"
@@ -136,7 +136,7 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 		return fmt.Errorf("checking the files that %s names: %w", file, err)
 	}
 	warnings := server.SecretWarnings(cfg)
-	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w words.Printer) {
+	return cli.Emit(c, nodeCheckOutput{file, cfg.Node, cfg.Code(), opened, warnings}, func(w i18n.Printer) {
 		w.Printf("%s can be used: node %s of %s\n", file, cfg.Node, cfg.Province)
 		for _, warning := range warnings {
 			w.Printf("warning: %s\n", phrase.Message(warning))

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/cryptfs"
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 	"github.com/hutong-project/hutong/node"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 )
 
@@ -33,7 +33,7 @@ func nodeEncrypt() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s is encrypted with SM4-GCM and authentic\n", cfg.DataDir)
 			used := cryptfs.KeyCounts{}
 			for _, part := range []cryptfs.KeyCounts{out.State, out.RaftLog, out.Records} {
@@ -93,7 +93,7 @@ func freeReserve(c *cobra.Command, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w words.Printer) {
+	return cli.Emit(c, freeReserveOutput{cfg.DataDir, freed}, func(w i18n.Printer) {
 		if freed == 0 {
 			w.Printf("%s has no reserve; free disk space in another way\n", cfg.DataDir)
 			return

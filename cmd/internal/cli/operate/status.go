@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
 )
@@ -34,7 +34,7 @@ func (q *statusQuery) nodes(addresses []string) error {
 		return showReady(q.c, addresses, q.wait)
 	}
 	all, failed := pollNodes(q.c.Context(), addresses, q.wait, askStatus)
-	err := cli.Emit(q.c, statusOutput{all}, func(w words.Printer) {
+	err := cli.Emit(q.c, statusOutput{all}, func(w i18n.Printer) {
 		for _, n := range all {
 			if n.State != nil {
 				printNode(w, n)
@@ -44,7 +44,7 @@ func (q *statusQuery) nodes(addresses []string) error {
 	return cmp.Or(err, failed)
 }
 
-func printNode(w words.Printer, n nodeStatus) {
+func printNode(w i18n.Printer, n nodeStatus) {
 	s := n.State
 	leader := phrase.New("no leader")
 	switch {
@@ -129,7 +129,7 @@ func printNode(w words.Printer, n nodeStatus) {
 	}
 }
 
-func printMirrors(w words.Printer, all []api.AdmittedMirror) {
+func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
 	for _, m := range all {
 		if problem := m.Problem(); problem != "" {
 			cli.Hanging(w, 2, "%s", phrase.Message(problem))
@@ -197,7 +197,7 @@ type nodeReady struct {
 // showReady prints each node's readiness checks. It succeeds only if all nodes are ready, so it can serve as a health check.
 func showReady(c *cobra.Command, nodes []string, wait time.Duration) error {
 	all, failed := pollNodes(c.Context(), nodes, wait, askReady)
-	err := cli.Emit(c, readyOutput{all}, func(w words.Printer) {
+	err := cli.Emit(c, readyOutput{all}, func(w i18n.Printer) {
 		for _, n := range all {
 			if n.Error == "" {
 				w.Printf("%s\n  %s\n", n.Address, phrase.Message(strings.Join(n.Checks, "\n  ")))

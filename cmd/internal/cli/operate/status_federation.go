@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -29,10 +29,10 @@ func (q *statusQuery) federation(n *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return cli.Emit(q.c, state, func(w words.Printer) { printFederation(w, &state) })
+	return cli.Emit(q.c, state, func(w i18n.Printer) { printFederation(w, &state) })
 }
 
-func printFederation(w words.Printer, s *api.FederationState) {
+func printFederation(w i18n.Printer, s *api.FederationState) {
 	if s.National == nil {
 		w.Printf("no national list yet\n")
 		return

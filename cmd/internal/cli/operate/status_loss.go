@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -67,7 +67,7 @@ func lostList(p *province.Province, state *api.NodeState) uint64 {
 	return last.Number
 }
 
-func (o lossOutput) print(w words.Printer) {
+func (o lossOutput) print(w i18n.Printer) {
 	cli.Indented(w, 0, "The recovery ended at %s: %s", o.Finished, phrase.Message(o.Why))
 	w.Printf("\n")
 	var t cli.Table

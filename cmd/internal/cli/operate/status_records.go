@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -21,7 +21,7 @@ func (q *statusQuery) records(n *client.Client) error {
 	}
 	for shown, deadline := 0, time.Now().Add(q.wait); ; {
 		state, err := n.Records(q.c.Context(), token)
-		show := func() error { return cli.Emit(q.c, state, func(w words.Printer) { printRecords(w, state) }) }
+		show := func() error { return cli.Emit(q.c, state, func(w i18n.Printer) { printRecords(w, state) }) }
 		switch {
 		case err != nil:
 			return err
@@ -43,7 +43,7 @@ func (q *statusQuery) records(n *client.Client) error {
 	}
 }
 
-func printRecords(w words.Printer, s api.RecordsState) {
+func printRecords(w i18n.Printer, s api.RecordsState) {
 	w.Printf("records of use on this node: %d of %d MiB, kept for %d days, those of queries for %d\n", s.Bytes>>20, s.MaxBytes>>20, s.KeepDays, s.KeepQueriesDays)
 	if s.CapacityDays > 0 {
 		w.Printf("at the present rate there is room for %d days of records of use\n", s.CapacityDays)

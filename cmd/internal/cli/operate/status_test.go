@@ -9,13 +9,13 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 )
 
 func TestStatusFitsTheScreen(t *testing.T) {
 	var b bytes.Buffer
-	printNode(words.EN.To(&b), nodeStatus{Address: "http://127.0.0.1:8101", State: &api.NodeState{
+	printNode(i18n.EN.To(&b), nodeStatus{Address: "http://127.0.0.1:8101", State: &api.NodeState{
 		Node: "150000-1", Province: "150000", Leader: "150000-2", Connected: 99,
 		National: &api.NationalState{Sequence: 12345, Freshness: "stale", NextUpdate: 1_800_000_000},
 		Provinces: []api.ProvinceState{

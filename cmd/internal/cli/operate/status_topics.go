@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
@@ -114,10 +114,10 @@ func (q *statusQuery) members(n *client.Client) error {
 	if err != nil {
 		return err
 	}
-	return cli.Emit(q.c, api.Cluster{Nodes: nodes}, func(w words.Printer) { printMembers(w, nodes) })
+	return cli.Emit(q.c, api.Cluster{Nodes: nodes}, func(w i18n.Printer) { printMembers(w, nodes) })
 }
 
-func printMembers(w words.Printer, nodes []api.ClusterNode) {
+func printMembers(w i18n.Printer, nodes []api.ClusterNode) {
 	var t cli.Table
 	t.Header("node", "role", "applied", "health", "address")
 	for _, n := range nodes {

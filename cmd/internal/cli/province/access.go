@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/settings"
@@ -91,7 +91,7 @@ func provinceAccessAdd() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			if out.Token != "" {
 				w.Printf("%s\n", out.Token)
 				w = cli.Stderr(c)
@@ -184,7 +184,7 @@ func provinceAccessList() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w words.Printer) {
+		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w i18n.Printer) {
 			for _, e := range entries {
 				w.Printf("%q  %s  %s  %s\n  %s\n", e.Name, e.Kind, e.Role, strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
 				if w.Printf("  %s\n", accessWords[e.State]); !e.Expires.IsZero() {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -41,7 +41,7 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 			out.StatusKeys = append(out.StatusKeys, k.Key.ID())
 		}
 	}
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		if out.Status == list.Withdrawn { // Chinese has another word for it than for a province
 			w.Printf("%s %s (%s) is withdrawn since %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
 		} else {

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/dryrun"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -86,7 +86,7 @@ func provinceAnchorDiscover() *cobra.Command {
 }
 
 // printNational names the key directory's national list, which may be older than the coordinator's.
-func printNational(w words.Printer, n dryrun.NationalName) {
+func printNational(w i18n.Printer, n dryrun.NationalName) {
 	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.", n.Sequence, n.Issued)
 }
 
@@ -102,7 +102,7 @@ func writeKeeping(path string, content []byte) (earlier string, err error) {
 	return earlier, keydir.Write(path, content)
 }
 
-func (out discoverOutput) print(w words.Printer) {
+func (out discoverOutput) print(w i18n.Printer) {
 	w.Printf("files: %d, of which licences that verify: %d\n", out.Files, out.Licences)
 	for _, s := range out.Skipped {
 		cli.Hanging(w, 2, "%d skipped, such as %q: %s", s.Files, s.Example, s.Reason)
@@ -126,7 +126,7 @@ func provinceAnchorList() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, map[string][]province.ListedAnchor{"anchors": anchors}, func(w words.Printer) {
+		return cli.Emit(c, map[string][]province.ListedAnchor{"anchors": anchors}, func(w i18n.Printer) {
 			var t cli.Table
 			t.Header("id", "stage", "expires", "name")
 			for _, a := range anchors {

@@ -14,13 +14,13 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 
 // toPublish prints the last lines of a command that has changed the draft.
-func toPublish(w words.Printer, p *province.Province) {
+func toPublish(w i18n.Printer, p *province.Province) {
 	if d, progress := p.List.BeingSigned(); d != nil && !progress.Complete && !p.List.IsDraft(d) {
 		cli.Indented(w, 0, "Trust list %d, which is being signed, lacks this change. Publishing replaces it, and its signers sign again.", d.Number)
 	}

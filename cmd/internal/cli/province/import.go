@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 )
 
@@ -90,7 +90,7 @@ func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []by
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, map[string]any{"id": k.Key.ID(), "anchor": k.Anchor, "from": k.From}, func(w words.Printer) {
+		return cli.Emit(c, map[string]any{"id": k.Key.ID(), "anchor": k.Anchor, "from": k.From}, func(w i18n.Printer) {
 			w.Printf("status key %s of anchor %s is in the draft\n", k.Key.ID().Short(), k.Anchor)
 			w.Printf("Close the old key with `hutong province key drop` once it is unused, or immediately after a theft.\n")
 			toPublish(w, p)
@@ -152,7 +152,7 @@ func emitImported(c *cobra.Command, p *province.Province, results []province.Imp
 	return emitAnchor(c, p, &results[0].Anchor)
 }
 
-func printWarnings(w words.Printer, r *province.Imported) {
+func printWarnings(w i18n.Printer, r *province.Imported) {
 	for _, warning := range slices.Concat(r.Notes, r.Warnings) {
 		cli.Hanging(w, 0, "warning: %s %s: %s", r.Anchor.ID, r.Anchor.Name, warning)
 	}

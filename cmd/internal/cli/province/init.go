@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -70,13 +70,13 @@ Without --host, three nodes run on this machine.`
 		if err != nil {
 			return cli.Usage(err, trust.UnknownProvince)
 		}
-		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.Digest, p.Nodes}, func(w words.Printer) { printProvince(w, p) })
+		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.Digest, p.Nodes}, func(w i18n.Printer) { printProvince(w, p) })
 	})
 }
 
 var errNoNodes = errors.New("--nodes: want 1 to 9 (3 or 5 survive a loss)")
 
-func printProvince(w words.Printer, p *province.Province) {
+func printProvince(w i18n.Printer, p *province.Province) {
 	in := func(name string) string { return filepath.Join(p.Dir(), name) }
 	w.Printf("%s %s, request digest\n  %s\n", p.Code, p.NameZH, p.Digest)
 	for _, n := range p.Nodes {

@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -48,7 +48,7 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w words.Printer) {
+		return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w i18n.Printer) {
 			w.Printf("national list %d, digest\n  %s\n", d.Sequence, d.Digest)
 			written.print(w)
 			if !pin.IsZero() && pin != p.Pin {

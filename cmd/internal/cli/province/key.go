@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -95,7 +95,7 @@ func keyRotate() *cobra.Command {
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			if out.File != "" {
 				w.Printf("%s key %s in %s\n", string(out.Kind), shortID(out.ID), out.File)
 			}
@@ -124,13 +124,13 @@ func shortID(id string) string {
 	return "…" + id[max(0, len(id)-11):]
 }
 
-func printKeyRequest(w words.Printer, p *province.Province) {
+func printKeyRequest(w i18n.Printer, p *province.Province) {
 	w.Printf("request digest\n  %s\n", p.Digest)
 	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n", filepath.Join(p.Dir(), province.RequestFile))
 }
 
 // printNewInterface says who must learn that the nodes have other addresses or another CA.
-func printNewInterface(w words.Printer, p *province.Province, request trust.Digest) {
+func printNewInterface(w i18n.Printer, p *province.Province, request trust.Digest) {
 	w.Printf("Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n", profile.File)
 	if request.IsZero() {
 		w.Printf("The request still names the old ones; repeat this command when its keys are here.\n")

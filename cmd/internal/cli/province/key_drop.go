@@ -10,7 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/trust"
@@ -62,7 +62,7 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}}, func(w words.Printer) {
+	return cli.Emit(c, keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}}, func(w i18n.Printer) {
 		w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.ID.Short())
 		printKeyRequest(w, p)
 		w.Printf("When that list is published, import it with `hutong province join`.\n")
@@ -82,7 +82,7 @@ func finishPeer(c *cobra.Command, p *province.Province, node string) error {
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.Request, written}, func(w words.Printer) {
+	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.Request, written}, func(w i18n.Printer) {
 		w.Printf("node %s is peer\n  %s\n", r.Node.ID, r.Node.Peer)
 		written.print(w)
 		w.Printf("When the node runs with its new bundle, run `hutong province publish`; the old peer is then rejected.\n")
@@ -112,7 +112,7 @@ func revokePairs(c *cobra.Command, p *province.Province, name, file string) erro
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, r, func(w words.Printer) {
+	return cli.Emit(c, r, func(w i18n.Printer) {
 		for _, key := range r.Keys {
 			w.Printf("revoked the key %s\n", key)
 		}
@@ -141,7 +141,7 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 		return err
 	}
 	out := statusKeyEntry(*k)
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n", k.Key.ID().Short(), statusOwner(*k), until)
 		w.Printf("Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n")
 		w.Printf("Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer show` and another key.\n")

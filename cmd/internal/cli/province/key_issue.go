@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
@@ -38,7 +38,7 @@ func keyIssue() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, map[string][]string{"written": {pair.Certificate, pair.SignKey, pair.EncryptKey}}, func(w words.Printer) {
+		return cli.Emit(c, map[string][]string{"written": {pair.Certificate, pair.SignKey, pair.EncryptKey}}, func(w i18n.Printer) {
 			w.Printf("the pair in %s has the keys %s and %s, and the CA %s\n", pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
 		})
 	})

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 )
 
@@ -62,7 +62,7 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, mirrorOutput{who.Name, who.Region, who.Address, who.SubjectKeys, written}, func(w words.Printer) {
+	return cli.Emit(c, mirrorOutput{who.Name, who.Region, who.Address, who.SubjectKeys, written}, func(w i18n.Printer) {
 		w.Printf("mirror %s is in the draft; the nodes admit it after `hutong province publish`\n", who.Name)
 		if !who.SubjectKeys {
 			w.Printf("It gets no subject keys, which OFD and PDF files need; to change that, repeat the command with --subject-keys.\n")
@@ -80,7 +80,7 @@ func removeMirror(c *cobra.Command, p *province.Province, name string, inCluster
 	if err := out.reached(inCluster(p.Code, func(m *members) error { return m.removeAccess(name) })); err != nil {
 		return err
 	}
-	return out.emit(c, func(w words.Printer) {
+	return out.emit(c, func(w i18n.Printer) {
 		w.Printf("mirror %s is removed\n", name)
 		out.printRemaining(w, "hutong province access remove "+name)
 		w.Printf("Run `hutong province publish`, so that the signed settings no longer name it.\n")

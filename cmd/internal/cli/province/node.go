@@ -11,7 +11,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust"
@@ -54,14 +54,14 @@ func (out *nodeOutput) reached(err error) error {
 }
 
 // emit prints the result. It returns exitNotYet while the cluster's part is undone.
-func (out *nodeOutput) emit(c *cobra.Command, print func(words.Printer)) error {
+func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 	if err := cli.Emit(c, out, print); err != nil || out.Cluster {
 		return err
 	}
 	return cli.ResultError(exitNotYet)
 }
 
-func (out *nodeOutput) printRemaining(w words.Printer, command string) {
+func (out *nodeOutput) printRemaining(w i18n.Printer, command string) {
 	if !out.Cluster {
 		w.Printf("Only the key directory has changed: no leader of the cluster answers. When one does, run this here or with the operator's profile:\n  %s\n", command)
 	}
@@ -106,7 +106,7 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		if err != nil {
 			return err
 		}
-		return out.emit(c, func(w words.Printer) {
+		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node add "+n.ID+" "+n.Member()+map[bool]string{true: " --read-only"}[*readOnly])
@@ -168,7 +168,7 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) })); err != nil {
 			return err
 		}
-		return out.emit(c, func(w words.Printer) {
+		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s is now at %s\n", n.ID, p.URL(n))
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node move "+n.ID+" "+n.Member())
@@ -234,7 +234,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
-		return out.emit(c, func(w words.Printer) {
+		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n", n.ID)
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node remove "+n.ID)
@@ -247,7 +247,7 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 }
 
 // printRequest prints the next step after a change of peers.
-func printRequest(w words.Printer, request trust.Digest) {
+func printRequest(w i18n.Printer, request trust.Digest) {
 	if request.IsZero() {
 		w.Printf("The national list names the old peer until a new request is admitted; the keys to sign one are not here.\n")
 		return

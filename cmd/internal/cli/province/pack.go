@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
@@ -59,7 +59,7 @@ func (r *report) checkBundles(p *province.Province) {
 }
 
 // print names the bundles, the passphrase of those that are new, and the next step.
-func (all bundles) print(w words.Printer) {
+func (all bundles) print(w i18n.Printer) {
 	for _, b := range all {
 		w.Printf("wrote %s\n", b.File)
 	}
@@ -128,7 +128,7 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, out, func(w words.Printer) {
+		return cli.Emit(c, out, func(w i18n.Printer) {
 			if out.Bundles.print(w); out.Secrets != "" {
 				w.Printf("wrote %s\n", out.Secrets)
 			}

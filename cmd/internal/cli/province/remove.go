@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -158,7 +158,7 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 
 func (r *removal) finish() error {
 	r.Nodes = r.report.Nodes
-	err := cli.Emit(r.c, r, func(w words.Printer) {
+	err := cli.Emit(r.c, r, func(w i18n.Printer) {
 		if r.report.printNodes(w); r.lockout {
 			cli.Indented(w, 0, "That was an operator's access that you need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.")
 		}

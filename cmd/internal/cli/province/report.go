@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/settings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -164,7 +164,7 @@ func (r *report) describe(d documents) {
 	r.InForce = len(r.Problems) == 0
 }
 
-func (r *report) printNodes(w words.Printer) {
+func (r *report) printNodes(w i18n.Printer) {
 	for _, n := range r.Nodes {
 		w.Printf("%s %s\n", n.Node, n.text)
 	}
@@ -176,7 +176,7 @@ func (r *report) finish(c *cobra.Command, d documents) error {
 		return err
 	}
 	r.describe(d)
-	err := cli.Emit(c, r, func(w words.Printer) {
+	err := cli.Emit(c, r, func(w i18n.Printer) {
 		if r.printNodes(w); r.InForce && d.list != nil {
 			w.Printf("In force: trust list %d, valid until %s, and province settings %d.\n", r.Number, d.list.NextUpdate, r.Settings)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -133,7 +133,7 @@ func (s *setter) done(err error, result any, rules ...phrase.Text) error {
 	if err != nil {
 		return err
 	}
-	return cli.Emit(s.c, result, func(w words.Printer) {
+	return cli.Emit(s.c, result, func(w i18n.Printer) {
 		for _, rule := range rules {
 			w.Printf("%s\n", rule)
 		}

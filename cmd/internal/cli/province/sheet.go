@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/enrol"
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/crladdress"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -74,7 +74,7 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 	if err := p.AddProfiles(profileDir, out.Tokens); err != nil {
 		return err
 	}
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		if len(out.Tokens) > 0 {
 			w.Printf("Give each authority its profile in %s.\n", profileDir)
 		}
@@ -83,7 +83,7 @@ func importSheet(c *cobra.Command, p *province.Province, file []byte, profileDir
 }
 
 // reportBadRows prints every row that has an Err, and fails if there is one.
-func reportBadRows(w words.Printer, rows []*enrol.Row) error {
+func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 	bad := 0
 	for _, r := range rows {
 		if r.Err != nil {
@@ -98,7 +98,7 @@ func reportBadRows(w words.Printer, rows []*enrol.Row) error {
 }
 
 // printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants and warnings.
-func printPlan(w words.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
+func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
 	roles, types, hosts := anchorCounts{}, anchorCounts{}, anchorCounts{}
 	noInterval := 0
 	for _, r := range plan.Results {

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/province"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -68,7 +68,7 @@ func provinceShow() *cobra.Command {
 		if out.describe(out.docs); *all && out.preview != nil {
 			out.preview.Summary = nil
 		}
-		return cli.Emit(c, out, func(w words.Printer) { out.print(w, p) })
+		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, p) })
 	})
 }
 
@@ -128,7 +128,7 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 	return nil
 }
 
-func (o *showOutput) print(w words.Printer, p *province.Province) {
+func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 	t := cli.Table{Unwrapped: true}
 	t.Field("key directory", o.Dir)
 	t.Field("province", string(p.Code)+" "+p.NameZH)
@@ -163,7 +163,7 @@ func (o *showOutput) print(w words.Printer, p *province.Province) {
 	}
 }
 
-func (o *showOutput) printRules(w words.Printer, p *province.Province) {
+func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
 	w.Printf("Rules of the draft:\n")
 	rules := []phrase.Text{review.ApprovalRule(o.ApprovalAbove)}
 	for _, t := range o.CompleteTypes {

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/dryrun"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -58,7 +58,7 @@ func provinceTry() *cobra.Command {
 		if cfg.InForce != nil && report.InForce == nil {
 			cli.Stderr(c).Printf("hutong: published list %d lacks the signatures of the current list keys, so it does not count\n", cfg.InForce.Number)
 		}
-		if err := cli.Emit(c, report, func(w words.Printer) { printDryRun(w, report, *all) }); err != nil {
+		if err := cli.Emit(c, report, func(w i18n.Printer) { printDryRun(w, report, *all) }); err != nil {
 			return err
 		}
 		switch {
@@ -121,7 +121,7 @@ var (
 	}
 )
 
-func printDryRun(w words.Printer, r *dryrun.Report, all bool) {
+func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 	if r.InForce == nil {
 		w.Printf("DRY RUN of trust list %d of %s; no list is in force\n", r.Draft, r.Province)
 	} else {
@@ -157,7 +157,7 @@ func printDryRun(w words.Printer, r *dryrun.Report, all bool) {
 }
 
 // printAlike prints groups that differ only in their authority and anchor.
-func printAlike(w words.Printer, groups []dryrun.Group, all bool) {
+func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 	first := groups[0]
 	outcome := outcomeWords[first.After]
 	if first.Before != "" && first.Before != first.After {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/assess"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/release"
-	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -49,7 +49,7 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 			err = writeAssessment(*out, report)
 		}
 		if err == nil {
-			err = cli.Emit(c, report, func(w words.Printer) { printAssessment(w, *out, report) })
+			err = cli.Emit(c, report, func(w i18n.Printer) { printAssessment(w, *out, report) })
 		}
 		switch {
 		case err != nil:
@@ -87,7 +87,7 @@ func writeAssessment(dir string, r *assess.Report) error {
 	return cmp.Or(keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()), keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n')))
 }
 
-func printAssessment(w words.Printer, dir string, r *assess.Report) {
+func printAssessment(w i18n.Printer, dir string, r *assess.Report) {
 	gaps, skipped := r.With(assess.Gap), r.With(assess.NotChecked)
 	for _, check := range gaps {
 		if check.HighRisk {

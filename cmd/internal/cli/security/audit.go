@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -89,7 +89,7 @@ func auditVerify() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := cli.Emit(c, r, func(w words.Printer) { printAuditReport(w, r) }); err != nil {
+		if err := cli.Emit(c, r, func(w i18n.Printer) { printAuditReport(w, r) }); err != nil {
 			return err
 		}
 		return auditResult(r)
@@ -103,7 +103,7 @@ func auditResult(r *auditlog.Report) error {
 	return cli.ResultError(cli.ExitIndeterminate)
 }
 
-func printAuditReport(w words.Printer, r *auditlog.Report) {
+func printAuditReport(w i18n.Printer, r *auditlog.Report) {
 	w.Printf("audit log %s: lines %d to %d, %d entries, %d segments\n", r.Log, r.Lines.From, r.Lines.To, r.Entries, r.Segments)
 	if r.Findings != nil {
 		return

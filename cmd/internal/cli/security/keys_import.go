@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 )
@@ -46,6 +46,6 @@ the key server first. Older copies of the files still open with the passphrase: 
 		if err := keydir.Import(moves, protector); err != nil {
 			return err
 		}
-		return cli.Emit(c, keysImportOutput{moves}, func(w words.Printer) { w.Printf("files moved into the key server: %d\n", len(moves)) })
+		return cli.Emit(c, keysImportOutput{moves}, func(w i18n.Printer) { w.Printf("files moved into the key server: %d\n", len(moves)) })
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -25,7 +25,7 @@ func keysReport() *cobra.Command {
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
 	show := func(r *keyclient.Report) error {
-		if err := cli.Emit(c, r, func(w words.Printer) { printKeyReport(w, r) }); err != nil || r.UsageLog.Problem == "" {
+		if err := cli.Emit(c, r, func(w i18n.Printer) { printKeyReport(w, r) }); err != nil || r.UsageLog.Problem == "" {
 			return err
 		}
 		return cli.ResultError(cli.ExitRefused)
@@ -48,7 +48,7 @@ func keysReport() *cobra.Command {
 	})
 }
 
-func printKeyReport(w words.Printer, r *keyclient.Report) {
+func printKeyReport(w i18n.Printer, r *keyclient.Report) {
 	if r.Device != "" {
 		w.Printf("Device: %q\n", r.Device)
 	}
@@ -157,7 +157,7 @@ func keysDestroy() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w words.Printer) {
+		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w i18n.Printer) {
 			w.Printf("This key server now refuses key %s. Repeat this at the other key servers, and delete all copies of the key file.\n", k.ID.Short())
 			if k.Origin.Index != 0 {
 				w.Printf("Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/base/release"
-	"github.com/hutong-project/hutong/node/base/words"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
@@ -38,7 +38,7 @@ func VerifyReleaseCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.Emit(c, releaseOutput{key.ID(), files}, func(w words.Printer) {
+		return cli.Emit(c, releaseOutput{key.ID(), files}, func(w i18n.Printer) {
 			w.Printf("these files are as key %s signed them\n", key.ID())
 			for _, name := range files {
 				w.Printf("  %s\n", name)

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/query/adapter"
 	"github.com/hutong-project/hutong/node/query/upstream"
@@ -104,7 +104,7 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 		}
 		rules = append(rules, r)
 	}
-	err := cli.Emit(c, map[string][]rule{"rules": rules}, func(w words.Printer) {
+	err := cli.Emit(c, map[string][]rule{"rules": rules}, func(w i18n.Printer) {
 		for i, r := range rules {
 			switch r.Result {
 			case "kept":

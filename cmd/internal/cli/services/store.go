@@ -14,7 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -204,7 +204,7 @@ func storeCode() *cobra.Command {
 }
 
 func emitLicences(c *cobra.Command, all []query.Found) error {
-	return cli.Emit(c, map[string][]query.Found{"licences": all}, func(w words.Printer) {
+	return cli.Emit(c, map[string][]query.Found{"licences": all}, func(w i18n.Printer) {
 		for _, l := range all {
 			w.Printf("%s  %q\n", l.Identifier, l.Name)
 		}

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 )
 
 // A progress is a status line that updates in place. It prints only to a terminal.
 type progress struct {
-	out  words.Printer // zero: no terminal
-	size int64         // total bytes; 0: unknown
+	out  i18n.Printer // zero: no terminal
+	size int64        // total bytes; 0: unknown
 	last time.Time
 }
 
@@ -21,7 +21,7 @@ const (
 	progressEvery = 200 * time.Millisecond
 )
 
-func newProgress(out words.Printer, size int64) *progress {
+func newProgress(out i18n.Printer, size int64) *progress {
 	p := &progress{size: size}
 	if f, ok := out.Out.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/osfile"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/query"
 )
@@ -150,7 +150,7 @@ var licenceStatuses = map[string]string{
 
 // emitAnswer prints an answer and returns its exit code.
 func emitAnswer(c *cobra.Command, a api.Answer) error {
-	err := cli.Emit(c, a, func(w words.Printer) {
+	err := cli.Emit(c, a, func(w i18n.Printer) {
 		w.Printf("%s: %s\n", cmp.Or(string(a.Match), a.Reason, string(a.Outcome)), w.Pick(a.ZH, a.EN))
 		if a.Status != "" {
 			w.Printf("status %s\n", statusWord(w, a.Status))

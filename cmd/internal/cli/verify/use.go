@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
@@ -168,7 +168,7 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 		out.Profile, out.HasToken, out.HasCA = new(*p), p.Token != "", p.CA != ""
 		out.Profile.Token, out.Profile.CA = "", ""
 	}
-	return cli.Emit(c, out, func(w words.Printer) {
+	return cli.Emit(c, out, func(w i18n.Printer) {
 		if p == nil {
 			w.Printf("no profile is in effect; `hutong use FILE` or `hutong use URL` remembers one\n")
 		} else {
@@ -180,7 +180,7 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 	})
 }
 
-func printProfile(w words.Printer, out useOutput) {
+func printProfile(w i18n.Printer, out useOutput) {
 	p, t := out.Profile, cli.Table{Unwrapped: true}
 	field := func(label phrase.Text, values ...string) {
 		for _, value := range values {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential"
@@ -187,7 +187,7 @@ func verifyOne(c *cobra.Command, argument string, ask judgeFunc) error {
 	if err != nil {
 		return notVerified(err)
 	}
-	if err := cli.Emit(c, v, func(w words.Printer) { printVerdict(w, v) }); err != nil {
+	if err := cli.Emit(c, v, func(w i18n.Printer) { printVerdict(w, v) }); err != nil {
 		return err
 	}
 	return cli.ResultOf(v.Result)
@@ -238,7 +238,7 @@ func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
 		}
 		out.Answers = append(out.Answers, result)
 	}
-	err := cli.Emit(c, out, func(w words.Printer) {
+	err := cli.Emit(c, out, func(w i18n.Printer) {
 		for i, result := range out.Answers {
 			if i > 0 {
 				w.Printf("\n")

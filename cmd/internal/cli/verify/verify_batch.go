@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/nodeclient"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -145,7 +145,7 @@ func (s *batchSummary) add(response *api.LineResponse) {
 }
 
 // printLine prints a result unless it is valid and has no reasons.
-func printLine(w words.Printer, response *api.LineResponse) error {
+func printLine(w i18n.Printer, response *api.LineResponse) error {
 	name := fmt.Sprint(response.Line)
 	if response.ID != "" {
 		name += " " + string(response.ID)

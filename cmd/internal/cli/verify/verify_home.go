@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
 // describeHome adds what the home province said about its code.
-func describeHome(w words.Printer, about *cli.Table, h *verdict.HomeAnswer) {
+func describeHome(w i18n.Printer, about *cli.Table, h *verdict.HomeAnswer) {
 	about.Field("basis", phrase.New("the answer of %s to query %s", w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Query))
 	if h.Match != "" {
 		about.Field("  match", string(h.Match))
@@ -34,6 +34,6 @@ func describeHome(w words.Printer, about *cli.Table, h *verdict.HomeAnswer) {
 	}
 }
 
-func statusWord(w words.Printer, status string) string {
+func statusWord(w i18n.Printer, status string) string {
 	return w.Pick(cmp.Or(licenceStatuses[status], status), status)
 }

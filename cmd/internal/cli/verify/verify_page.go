@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
@@ -59,7 +59,7 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 		}
 		out.Pages, missing = append(out.Pages, writtenPage{file, s.Omitted}), missing || file == ""
 	}
-	if err := cli.Emit(c, out, func(w words.Printer) { printPages(w, &out) }); err != nil {
+	if err := cli.Emit(c, out, func(w i18n.Printer) { printPages(w, &out) }); err != nil {
 		return err
 	}
 	if missing && out.Verdict.Result == verdict.Valid {
@@ -95,7 +95,7 @@ func writePrivate(path string, content []byte) error {
 	return cmp.Or(err, f.Close())
 }
 
-func printPages(w words.Printer, out *pagesOutput) {
+func printPages(w i18n.Printer, out *pagesOutput) {
 	printVerdict(w, out.Verdict)
 	switch {
 	case !out.Verdict.Disclosed():

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/api/client"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/phrase"
@@ -49,7 +49,7 @@ func verifyReceiptCommand() *cobra.Command {
 		if err != nil {
 			return notVerified(err)
 		}
-		if err := cli.Emit(c, out, func(w words.Printer) { printReceipt(w, l.Catalogue, out) }); err != nil {
+		if err := cli.Emit(c, out, func(w i18n.Printer) { printReceipt(w, l.Catalogue, out) }); err != nil {
 			return err
 		}
 		return cli.ResultOf(receiptOutcomes[out.Outcome].exit)
@@ -78,7 +78,7 @@ func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*nationa
 	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) { return cli.NationalListOf(c.Context(), n, query) })
 }
 
-func printReceipt(w words.Printer, types national.Catalogue, out receipt.Finding) {
+func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding) {
 	w.Printf("%s\n", receiptOutcomes[out.Outcome].word)
 	if out.Detail != "" {
 		cli.Indented(w, 2, "%s", phrase.Message(out.Detail))

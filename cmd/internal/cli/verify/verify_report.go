@@ -5,14 +5,14 @@ import (
 	"fmt"
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
 	"github.com/hutong-project/hutong/trust/credential/pdf"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-func printVerdict(w words.Printer, v *verdict.Verdict) {
+func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	w.Printf("%s\n", cli.ResultWords[v.Result])
 	for _, r := range v.Reasons {
 		cli.Indented(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
@@ -128,7 +128,7 @@ func describeFile(about *cli.Table, c *verdict.Credential) {
 }
 
 // issuerName puts the province first, because the issuer's own name may suggest another province.
-func issuerName(l words.Language, i *verdict.Issuer) string {
+func issuerName(l i18n.Language, i *verdict.Issuer) string {
 	if i.ProvinceZH == "" { // older nodes omit it
 		return string(i.Province) + ": " + i.Name
 	}
@@ -193,6 +193,6 @@ func evidence(v *verdict.Verdict) phrase.Text {
 }
 
 // typeName returns the name of a credential type, or else its code. An English reader gets both names, because the credential shows the Chinese one.
-func typeName(w words.Printer, code, zh, en string) string {
+func typeName(w i18n.Printer, code, zh, en string) string {
 	return phrase.New("%s", cmp.Or(zh, code)).Note(w.Pick("", en)).String()
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/base/words"
+	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -32,7 +32,7 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 		},
 	}
 	var b bytes.Buffer
-	printVerdict(words.EN.To(&b), v)
+	printVerdict(i18n.EN.To(&b), v)
 	clitest.CheckWidth(t, b.String())
 	for _, want := range []string{"INDETERMINATE\n", "file-status-not-stated", "presentation code", "position"} {
 		if !strings.Contains(b.String(), want) {
@@ -63,12 +63,12 @@ func TestResultsInChinese(t *testing.T) {
 		reason := verdict.Reason{Code: "file-status-not-stated", ZH: "原因", EN: "reason"}
 		reason.Advice.ZH, reason.Advice.EN = "建议", "advice"
 		var b strings.Builder
-		printVerdict(words.ZH.To(&b), &verdict.Verdict{Result: result, Reasons: []verdict.Reason{reason}})
+		printVerdict(i18n.ZH.To(&b), &verdict.Verdict{Result: result, Reasons: []verdict.Reason{reason}})
 		if start := want[0] + "\n  file-status-not-stated：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
 			t.Errorf("the verdict %s is\n%s\nwant it to start with\n%s", result, &b, start)
 		}
 		for outcome, o := range receiptOutcomes {
-			if got := words.ZH.Sprintf("%s", o.word); o.exit == result && got != want[1] {
+			if got := i18n.ZH.Sprintf("%s", o.word); o.exit == result && got != want[1] {
 				t.Errorf("a receipt that is %s = %s, want %s", outcome, got, want[1])
 			}
 		}

@@ -1,11 +1,11 @@
-// Package words translates the program's English texts into Chinese.
+// Package i18n translates the program's English texts into Chinese.
 //
 // The source has English only, and the catalogue in zh/ pairs each format string with its Chinese. Help and output look up their format
 // and are formatted afterwards (Printer), so their data is never rewritten.
 //
 // An error is formatted long before its reader is known, often on another node. Message therefore recognizes the formats in its finished
 // text. That keeps language out of replicated state. Text without an entry stays English. See docs/reference/languages.md.
-package words
+package i18n
 
 import (
 	"cmp"
