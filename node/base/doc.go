@@ -1,2 +1,4 @@
-// Package base groups what every part of a node may use: atomic files, reloading, expiry warnings, translations, log limits and systemd.
+// Package base groups the small utilities that any other part of a node may import: atomic replacement of files, reloading of changed
+// files, expiry warnings, translation, suppression of repeated log messages, the build's version and systemd notification. The package
+// itself has no code.
 package base

@@ -1,2 +1,4 @@
-// Package security groups what protects a node: its keys, access control, the audit log, signed configuration, and TLS and TLCP with their certificates.
+// Package security groups what protects a node: its private keys (keys), the authentication of API clients (access), the audit log
+// (auditlog), signed configuration (signedfile, settings), and transport security with TLS and with TLCP, the Chinese counterpart of TLS,
+// including their certificates. The package itself has no code.
 package security

@@ -1,4 +1,8 @@
-// Package atomicfile replaces files atomically. A reader sees the old or the new content, even after a crash.
+// Package atomicfile replaces a file so that a reader sees either the old or the new content, even after a crash.
+//
+// Writing a file in place can leave it truncated or half written. The package therefore writes a temporary file in the same directory,
+// syncs it, renames it over the target and syncs the directory. A crash may leave the temporary file behind; RemoveTemporary deletes it.
+// Concurrent writers are not serialized: the last rename wins.
 package atomicfile
 
 import (

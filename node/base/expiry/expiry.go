@@ -1,6 +1,8 @@
-// Package expiry reports when the lists, heads and certificates that a node depends on expire, and how to renew them.
+// Package expiry warns operators before signed data or a certificate that a node depends on expires.
 //
-// An item is due in the last third of its lifetime, and Watch then logs it daily. The package renews nothing.
+// The national list, a province's trust list, its signed head and the node's certificates all have a limited lifetime, and most are renewed
+// by a person. A Deadline describes one such item and what renews it. It is due in the last third of its lifetime. Watch logs each due item
+// once a day, and Collector exports the expiry times to Prometheus. The package renews nothing itself.
 package expiry
 
 import (

@@ -1,10 +1,11 @@
 // Package i18n translates the program's English texts into Chinese.
 //
-// The source has English only, and the catalogue in zh/ pairs each format string with its Chinese. Help and output look up their format
-// and are formatted afterwards (Printer), so their data is never rewritten.
+// As with gettext, the source has only English, and a catalogue (the files in zh/) pairs each format string with its Chinese. For help and
+// ordinary output, a Printer looks up the format first and then inserts the arguments, so data is never rewritten.
 //
-// An error is formatted long before its reader is known, often on another node. Message therefore recognizes the formats in its finished
-// text. That keeps language out of replicated state. Text without an entry stays English. See docs/reference/languages.md.
+// Errors need another mechanism, because an error is formatted long before its reader's language is known, often on another node, and may
+// be stored in replicated state. Errors therefore stay English until they are shown. Message then matches the finished text against the
+// catalogue's formats, recovers the arguments, and formats them again in Chinese. Text that matches no entry stays English.
 package i18n
 
 import (

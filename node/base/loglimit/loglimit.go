@@ -1,7 +1,9 @@
-// Package loglimit suppresses repeated warnings and errors with exponential backoff, and reports how many it omitted.
+// Package loglimit is a slog.Handler that keeps a persistent fault, such as an unreachable peer, from flooding the log.
 //
-// The first occurrence is logged immediately. Warnings about different nodes or provinces are distinct. Lower levels are never
-// suppressed.
+// The first occurrence of a warning or error is logged at once. Repeats are then dropped for a period that doubles up to 16 minutes, and
+// the next one that is logged says how many were omitted. Two records count as repeats if they have the same message and the same
+// identifying attributes, such as a node or a province; errors, numbers and times are ignored because they vary between repeats. Records
+// below the warning level are never dropped.
 package loglimit
 
 import (

@@ -1,4 +1,8 @@
-// Package release names this build and verifies the files of a release (docs/operate/release.md).
+// Package release holds the version of this build, and verifies that downloaded files belong to a release.
+//
+// A release has a file of SM3 checksums, SM3SUMS, in the format of `openssl dgst -sm3 -r`, and an SM2 signature over that file. Verify
+// checks the signature and then requires a matching checksum for every other file in the directory, so that an added file is noticed like a
+// changed one. The caller supplies the public key, and must have obtained it by another route than the files.
 package release
 
 import (

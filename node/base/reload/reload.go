@@ -1,8 +1,11 @@
-// Package reload tells a running node when to read a file again, such as a certificate or the access tokens. A Watch notices that files
-// have changed, and a Throttle keeps requests from going to the disk more than once a second.
+// Package reload tells a running node when to read a file again, so that a renewed certificate or a changed token takes effect without a
+// restart.
 //
-// The package reads no content and starts no goroutine. The owner of the files parses them, keeps the last usable content, and decides
-// when to repeat a reading that failed.
+// It polls the file system on the path of a request. A Watch compares the modification time, size and mode of some files with what it saw
+// last. A Throttle lets at most one request per second run that check, and the others continue without waiting for the disk.
+//
+// The package reads no content and starts no goroutine. The owner of the files parses them, keeps the last usable content, and decides when
+// to retry after a failure.
 package reload
 
 import (

@@ -1,7 +1,8 @@
-// Package sdnotify reports a node's state to its service manager with the sd_notify(3) protocol.
+// Package sdnotify reports a node's state to systemd with the sd_notify(3) protocol, so that systemd knows when the node has started and
+// can restart one that hangs.
 //
-// READY=1 and each periodic WATCHDOG=1 follow a successful liveness check, so a timer cannot keep a hung node alive. Without a service
-// manager the package does nothing. It does not support file descriptor passing or reloading.
+// READY=1 and each periodic WATCHDOG=1 are sent only after a liveness check has succeeded. A plain timer would go on firing in a deadlocked
+// process and keep it alive. Without a service manager the package does nothing. It does not support passing file descriptors or reloading.
 package sdnotify
 
 import (

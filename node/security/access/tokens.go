@@ -1,7 +1,12 @@
-// Package access controls access to a node's API with bearer tokens, enrolled certificates, allowed address ranges and a rate limit per address.
+// Package access decides who may call a node's HTTP API, and in which role.
 //
-// Reading and verifying need no token, because the responses reveal no stored personal data. Lists need none, because they are signed.
-// Pushing status events needs a token in addition to the batch's signature.
+// An AddressFilter admits only the configured address ranges and limits the request rate of each address. Proxies determines the client's
+// address behind a trusted reverse proxy. Tokens maps a bearer token or an enrolled certificate to a Principal, which is a name with a
+// role, such as an issuing authority or the cluster's operator. Only the digests of tokens are stored.
+//
+// Each route declares the role that it needs; this package does not. Verifying a credential and reading public data need no token, because
+// the responses reveal no stored personal data. Uploading a list needs none, because the list is signed. Submitting status events needs a
+// token in addition to the batch's signature.
 package access
 
 import (

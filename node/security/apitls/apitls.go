@@ -1,5 +1,8 @@
-// Package apitls provides the certificate with which a node serves HTTPS. It reloads the files when they change.
-// It supports the algorithms of crypto/tls; package tlcpcert serves TLCP.
+// Package apitls provides the certificate and key with which a node serves HTTPS.
+//
+// It reloads the two files when they change, so a renewal needs no restart, and it keeps the last usable pair if the new files are
+// inconsistent. An expired certificate does not prevent the start, because the node must still vote in its Raft cluster. Only the
+// algorithms of crypto/tls are supported; for SM2 certificates see package tlcpcert.
 package apitls
 
 import (

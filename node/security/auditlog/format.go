@@ -1,8 +1,13 @@
-// Package auditlog records who changed or looked up what, as a chain of SM2-signed segment files (docs/formats/audit-log.md).
+// Package auditlog is a node's tamper-evident record of who changed or looked up what. docs/formats/audit-log.md specifies the format.
 //
-// A Log writes the files and Verify checks them. Entries are encrypted to the auditors' keys, so a node cannot read its own log, and
-// verification needs only public keys. A chain cannot reveal that its end is missing; that takes a Witness from outside the directory.
-// The package detects tampering. It does not prevent it, and it cannot tell whether a running node lies.
+// An auditor must notice a removed or changed line even if the node's administrator is responsible. The log is a series of files, called
+// segments, whose lines form an SM3 hash chain, and the node regularly adds a segment signature: an SM2 signature over the current chain
+// value. Entries are encrypted to the auditors' public keys, so a node cannot read its own log, and verification needs no secret. Log
+// writes the files, Verify checks them, and Export decrypts them.
+//
+// A hash chain cannot reveal that its end was removed. That takes a Witness, which is evidence kept outside the directory that the log once
+// reached a certain line: a copy of a segment signature (a checkpoint), or the key server's high-water mark. The package detects tampering
+// but does not prevent it, and it cannot tell whether a running node records the truth.
 package auditlog
 
 import (

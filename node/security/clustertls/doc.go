@@ -1,6 +1,9 @@
-// Package clustertls issues and loads the certificates that authenticate the nodes of a cluster: X.509 with ECDSA P-256, under a CA
-// that only this cluster trusts. A certificate names the node's id (transport.NodeURI), which both ends of a connection verify.
+// Package clustertls issues and loads the certificates for mutual TLS between the nodes of one Raft cluster.
 //
-// A renewed certificate is used without a restart. Inconsistent files never replace consistent ones. A key that other users can read is
-// rejected. There is no revocation: a removed node is rejected by its id.
+// They are X.509 certificates with ECDSA P-256 keys, under a private CA that only this cluster trusts. A certificate names the node's id in
+// a URI (transport.NodeURI), and both ends of a connection verify it. There is no revocation: a node that was removed from the cluster is
+// rejected by its id.
+//
+// Renewed files take effect without a restart. If the new files are inconsistent, for example halfway through a renewal, the previous ones
+// stay in use. A key file that other users can read is rejected.
 package clustertls

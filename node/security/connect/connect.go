@@ -1,6 +1,8 @@
-// Package connect makes clients of a node's API that trust the certificates in a file, or speak TLCP (docs/secure/tlcp.md).
+// Package connect creates clients of a node's API for Hutong's own programs.
 //
-// It reads the files that the caller names, and no environment variable. It is not part of the public API.
+// Package client is the public API and does not implement TLCP (GB/T 38636), the Chinese counterpart of TLS. This package adds the
+// transport: it trusts the CA certificates in a given file, speaks TLCP if those are SM2 certificates, and can present a client
+// certificate. It reads only the files that the caller names, and no environment variable. It is not part of the public API.
 package connect
 
 import (

@@ -1,7 +1,9 @@
-// Package outbound makes the HTTP transports for servers that are not Hutong's: those of CAs, identity providers and licence stores.
+// Package outbound creates the HTTP transports with which a node calls servers that are not Hutong's: those of CAs, identity providers and
+// licence stores.
 //
-// A transport speaks HTTP/1.1, uses no proxy, asks for no compression and accepts at most 16 KiB of response headers. The caller bounds
-// the time of a request and the size of the response body. Package connect makes the clients of a node's API.
+// Such a server may be faulty or hostile, so all these calls share one conservative configuration: HTTP/1.1, no proxy, no compression, and
+// at most 16 KiB of response headers. The caller must still limit the duration of a request and the size of the response body. For clients
+// of a node's own API, see package connect.
 package outbound
 
 import (

@@ -1,7 +1,9 @@
-// Package settings defines the province settings: one signed, numbered document with the access entries and the settings that must be
-// equal on all nodes. docs/formats/settings.md specifies it.
+// Package settings signs and parses the province settings: one document with the access entries (who may call the API, in which role) and
+// the settings that must be equal on all nodes of a province. docs/formats/settings.md specifies it.
 //
-// A document authenticates itself, so anybody may deliver it. The package does not interpret Document.Shared; package config does.
+// The document is signed with the province's configuration key and checked against a Pin, so it may be delivered over any channel. It has a
+// number, by which a receiver can tell a newer document from an older one. The package neither stores nor distributes documents, and it
+// does not interpret Document.Shared; package config does.
 package settings
 
 import (

@@ -1,8 +1,12 @@
-// Package signedfile protects configuration files with an SM2 signature in their first line, which is a YAML comment. The signature also
-// covers the file's purpose, a serial number and other files, such as CA certificates. docs/secure/signed-files.md specifies it.
+// Package signedfile protects configuration files against somebody who can write them but does not have the configuration key.
 //
-// A Verifier refuses a file that is changed, unsigned, signed by another key, meant for another purpose, or older than one it has accepted.
-// Its trust comes from a Pin, which must be stored where the writers of the files cannot change it.
+// The first line of a signed file is a YAML comment with an SM2 signature, so the file stays valid YAML. Besides the content, the signature
+// covers the file's purpose, a serial number, and the digests of other files that it relies on, such as CA certificates. A Verifier refuses
+// a file that is unsigned, changed, signed by another key, meant for another purpose, or older than one that it has accepted before (a
+// rollback).
+//
+// The trust anchor is a Pin, which names the key. It must be stored where the writers of the files cannot change it, such as in the
+// service's environment.
 package signedfile
 
 import (

@@ -1,8 +1,12 @@
-// Package tlcp implements TLCP 1.1 (GB/T 38636-2020) with the suites ECC_SM4_GCM_SM3 and ECC_SM4_CBC_SM3. Its API follows crypto/tls.
+// Package tlcp implements TLCP 1.1 (GB/T 38636-2020), the Chinese protocol for transport security, with the cipher suites ECC_SM4_GCM_SM3
+// and ECC_SM4_CBC_SM3. Its API follows crypto/tls.
 //
-// A side that authenticates shows a signing and an encryption certificate. The package has no resumption, renegotiation, compression or
-// extensions, and it never falls back to TLS. The ECC suites have no forward secrecy: the server's encryption key opens recorded
-// traffic. docs/formats/tlcp.md lists the choices that the standard leaves open.
+// TLCP resembles TLS 1.1 and 1.2 with the algorithms SM2, SM3 and SM4. The main difference is that a party authenticates with two
+// certificates, one for signing and one for encryption. In the ECC suites the client encrypts the pre-master secret to the server's
+// encryption key, so there is no forward secrecy: whoever obtains that key can decrypt recorded traffic.
+//
+// The package has no session resumption, renegotiation, compression or extensions, and it never falls back to TLS. docs/formats/tlcp.md
+// lists its choices where the standard leaves them open.
 package tlcp
 
 import (

@@ -1,7 +1,11 @@
-// Package tlcpcert issues, loads and reloads the certificate pairs of TLCP: one SM2 certificate for signing and one for encryption.
+// Package tlcpcert issues, loads and reloads the certificates for TLCP (GB/T 38636). In TLCP each party has a pair of SM2 certificates, one
+// for signing and one for encryption.
 //
-// Changed files are used without a restart. Inconsistent files never replace consistent ones. The CA file also lists
-// revoked keys: see Trusted.
+// An Authority is a private CA that issues pairs. Files loads a pair, its keys and the trusted CAs, and turns them into the configuration
+// of package tlcp. Changed files take effect without a restart; if they are inconsistent, for example halfway through a renewal, the
+// previous ones stay in use.
+//
+// Revocation uses no CRL. The file of trusted CAs lists the revoked keys instead; see Trusted.
 package tlcpcert
 
 import (

@@ -1,5 +1,9 @@
-// Package tlcpnodes runs TLCP between nodes: in place of TLS within a cluster, and around libp2p between provinces. It decides which
-// certificates identify a node. docs/formats/federation.md has the rules.
+// Package tlcpnodes secures the connections between nodes with TLCP (GB/T 38636), for provinces that must use Chinese algorithms in
+// transport. It decides which certificates identify a node; docs/formats/federation.md has the rules.
+//
+// Cluster replaces TLS between the nodes of one Raft cluster. Federation runs beneath libp2p between provinces, so libp2p's own handshake
+// still takes place inside the TLCP connection. In both cases the common name of a certificate names the province and the node. Between
+// provinces, the national list in force says which provinces are admitted, and it is consulted at each handshake.
 package tlcpnodes
 
 import (

@@ -1,6 +1,8 @@
-// Package doctor examines a node and says what is wrong, who can fix it, and how (docs/operate/doctor.md).
+// Package doctor diagnoses a node for `hutong doctor`. Each Finding says what is wrong, who can fix it, and how.
 //
-// It reads the configuration, the files that it names, and the routes that need no token. It never opens the state and changes nothing.
+// It works whether or not the node runs. It checks the configuration and the files that it names, and asks the running node through the
+// routes that need no token. If the node does not respond, it examines the machine for what would keep the node from starting. It never
+// opens the node's database and changes nothing, so it is safe to run at any time.
 package doctor
 
 import (

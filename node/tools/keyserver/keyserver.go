@@ -1,8 +1,18 @@
-// Package keyserver is the key server: it uses keys for the clients of a unix socket, within the rules of package policy, and records each
-// use (docs/secure/key-holder.md).
+// Package keyserver is the key server: a process that signs and decrypts for the clients of a unix socket without revealing the private
+// keys. An intruder in a node can then use its keys only while the intrusion lasts, within the rules of package policy, and each use is
+// logged. Package keyclient is the client.
 //
-// It stores master keys and its usage log. Each request brings the key file, which binds the key to its role. No result leaves before the
-// record has admitted it. Destroy, ResetHighWaterMark and ChangePassphrase cannot be reached through the socket.
+// The server stores no client keys, only master keys, which a passphrase or a cryptographic device (GM/T 0018) protects. Each request
+// brings the key's file, which is encrypted under a master key and binds the key to its role. Secrets that are not SM2 keys are an
+// exception: the server decrypts them and hands them back.
+//
+// The server also prevents double signing. Heads, trust lists, national lists and the audit log's signatures are numbered, and two
+// different statements with one number would be equivocation. For each such series the server keeps a high-water mark, the highest number
+// that it has signed, and refuses to go back; see policy.Follows. The marks are local: key servers that share a master key do not share
+// them.
+//
+// No result is returned before the usage log (package keylog) has accepted the use. Destroy, ResetHighWaterMark and ChangePassphrase cannot
+// be reached through the socket, so a client cannot undo these protections.
 package keyserver
 
 import (

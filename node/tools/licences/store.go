@@ -1,8 +1,12 @@
-// Package licences is a small licence store (证照库), for trials and for provinces that have none. It runs outside the node.
+// Package licences is a small licence store (证照库): the system that holds a province's issued licences and that a node consults to answer
+// queries about them. It is meant for trials and for provinces that have none, and runs outside the node.
 //
-// It keeps sealed OFD files in Pebble, answers queries from their metadata, makes annotated copies, and resolves its own live codes.
-// Values are encrypted and keys
-// are keyed digests. It knows neither trust lists, rights nor revocations: the node in front of it applies those. See docs/operate/store.md.
+// It keeps sealed OFD files in Pebble, answers queries from their metadata, makes annotated copies (加注件), and issues and resolves
+// short-lived codes that stand for a holder's licences. The files are personal data, so the values in the database are encrypted and its
+// keys are keyed digests.
+//
+// It knows nothing of trust lists, revocations or who may ask what. The node in front of it enforces those, so no other client should be
+// able to query it.
 package licences
 
 import (

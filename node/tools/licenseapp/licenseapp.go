@@ -1,7 +1,10 @@
-// Package licenseapp is an adapter for license-app/v1, the interface of the licence libraries of 广州 and 深圳. It runs outside the node.
+// Package licenseapp connects a node to a licence store that offers license-app/v1, the HTTP interface of the stores of Guangzhou (广州) and
+// Shenzhen (深圳). It translates the node's adapter contract (docs/formats/adapter.md) into calls of that interface, and runs outside the
+// node.
 //
-// It was reconstructed from client software and has run only against a stand-in. docs/operate/stores.md lists what it assumes. It makes
-// no copies, because the library's files name no receiver. Its errors never quote the library.
+// The interface was reconstructed from client software, and the package has run only against a simulated store, never a real one. It makes
+// no annotated copies, because the store's files do not name a receiver. Its errors never quote the store's responses, which may contain
+// personal data.
 package licenseapp
 
 import (

@@ -1,8 +1,12 @@
-// Package login authenticates HTTP requests by an SM2 signature. The format is a profile of RFC 9421; docs/formats/signed-request.md
-// specifies it.
+// Package login authenticates an HTTP request by an SM2 signature from the key of an enrolled certificate. Unlike a bearer token, a signed
+// request is useless to somebody who intercepts it. The format is a profile of HTTP Message Signatures (RFC 9421), specified in
+// docs/formats/signed-request.md.
 //
-// A cluster accepts a signature at most once, also without a leader and across restarts. The package neither encrypts requests nor
-// authenticates responses, and it does not decide what a signer may do.
+// To prevent replays, each signature has a nonce that starts with a random challenge from one node. Only that node may accept the nonce,
+// and it remembers it in memory; other nodes ask it. A restart loses the nonces but also replaces the challenge. A cluster therefore
+// accepts a signature at most once, without a Raft write and even without a leader.
+//
+// The package neither encrypts requests nor authenticates responses, and it does not decide what a signer may do.
 package login
 
 import (

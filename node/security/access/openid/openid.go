@@ -1,8 +1,11 @@
-// Package openid authenticates people at an identity provider, with the authorization code flow of OpenID Connect Core 1.0 and PKCE
-// (RFC 7636).
+// Package openid signs people in through their organization's identity provider, with the authorization code flow of OpenID Connect Core
+// 1.0 and PKCE (RFC 7636).
 //
-// The browser keeps the encrypted state of an attempt, so another node of the cluster can finish it. The package first contacts the provider
-// when somebody signs in, so a node starts without it. It discards the provider's tokens and assigns no roles.
+// Behind a load balancer, the provider's redirect may reach another node than the one that began the attempt. The state of an attempt is
+// therefore kept by the browser, encrypted under a key that all nodes of the cluster share. The provider is first contacted when somebody
+// signs in, so a node can start while the provider is down.
+//
+// The result is the person's name and groups. The package discards the provider's tokens and assigns no roles.
 package openid
 
 import (

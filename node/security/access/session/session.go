@@ -1,8 +1,11 @@
-// Package session keeps people signed in to the console.
+// Package session keeps people signed in to the web console after they have authenticated once.
 //
-// The browser holds a session as a ticket that is encrypted with a key of the cluster. Every node can open it, even without a leader. A
-// ticket holds no access token and no role: each use looks the role up again, so removing a token ends its sessions. The package does not
-// deal with cookies. See docs/console/signin.md.
+// Nodes do not store sessions. The browser holds a ticket, which is encrypted and authenticated with SM4-GCM under a key that all nodes of
+// the cluster share, so every node can check it, even without a Raft leader. A ticket contains neither an access token nor a role. The role
+// is looked up at each use, so removing a token also ends its sessions. The only stored state is each user's latest sign-out, which
+// invalidates that user's earlier tickets.
+//
+// Putting tickets into cookies is left to the HTTP server.
 package session
 
 import (

@@ -1,8 +1,12 @@
-// Package keyclient is the client of a key server: a separate process behind a unix socket that uses keys without handing them out
-// (docs/secure/key-holder.md). Package keyserver is the server.
+// Package keyclient is the client of a key server (package keyserver): a separate process behind a unix socket that signs and decrypts
+// without revealing the private keys, so that an intruder in a node cannot copy them.
 //
-// Every call returns within its timeout. An absent, slow or wrong key server gives sm2sig.ErrUnavailable. The client verifies signatures and
-// unwrapped secrets. Decrypted messages and derived keys carry only a checksum.
+// The client keeps a File for each key, encrypted under the server's master key, and sends it with every request. Client.Open turns such a
+// file into an sm2sig.PrivateKey, which callers use like a local key. Each key has a Role that limits what the server will do with it.
+//
+// Every call has a timeout. A server that is absent, slow or gives a wrong result causes sm2sig.ErrUnavailable, and one that refuses causes
+// ErrRefused. The client verifies each signature and each unwrapped secret. It cannot verify decrypted messages and derived keys, which
+// carry only a checksum.
 package keyclient
 
 import (

@@ -1,8 +1,10 @@
-// Package keydir manages the key directory of a role (coordinator, province or authority). Only the owner can read it. It contains
-// keys, readable JSON, signed envelopes and certificates.
+// Package keydir reads and writes a key directory: the directory in which a coordinator, a province or an authority keeps its private keys,
+// together with its state as JSON, its certificates and the documents that it has signed.
 //
-// Files are replaced atomically and keep their owner and mode. New files have mode 0600 and new directories 0700. Every read is strict
-// and bounded. Package keyfile defines the format of private keys.
+// Commands change such a directory step by step and may be interrupted or run concurrently. Files are therefore replaced atomically, and
+// Lock serializes commands so that no number is assigned twice. Only the owner may read the directory: new files have mode 0600 and new
+// directories 0700, and a replaced file keeps its owner and mode. Reads are limited in size, and JSON is parsed strictly. Package keyfile
+// defines the format of the private keys.
 package keydir
 
 import (

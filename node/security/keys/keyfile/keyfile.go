@@ -1,7 +1,12 @@
-// Package keyfile stores private keys as encrypted PEM that OpenSSL and BouncyCastle can read: PKCS#8 with PBES2, 100,000 rounds of
-// PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key server, the files have the format of package keyclient instead.
+// Package keyfile stores private keys and other secrets in files. A Protector says how they are protected: by a passphrase or by a key
+// server.
 //
-// A file that other users can read is rejected. Existing files are never overwritten. Errors contain no keys or passphrases.
+// With a passphrase, a private key is encrypted PEM that OpenSSL and BouncyCastle can read: PKCS #8 with PBES2 (RFC 8018), 100,000 rounds
+// of PBKDF2-HMAC-SHA256 and AES-256-CBC. With a key server, the file has the format of package keyclient and is useless without that
+// server. Loading recognizes the format, so callers treat both alike.
+//
+// A key file that other users can read is rejected. Saving never overwrites an existing file, because a lost key cannot be recreated.
+// Errors contain neither keys nor passphrases.
 package keyfile
 
 import (

@@ -1,7 +1,12 @@
-// Package signedranges tells an authority which signed ranges of a sealed file its statements must name. See docs/integrate/files.md.
+// Package signedranges finds the digests under which an authority must state the status of a sealed PDF, or of an OFD file without an
+// identifier.
 //
-// It guards against the authority's mistakes, such as a damaged file or another's. It checks neither dates nor
-// revocations: only a verdict says whether a key could sign.
+// Such a file has no licence number, so the status log names it by the SM3 digest of the bytes that the authority signed. A file can be
+// signed several times, each time over a longer range, and anybody can truncate it to an earlier one. A revocation must therefore name
+// every range that the authority signed. A Reader verifies the signatures and returns those ranges.
+//
+// This catches the authority's own mistakes, such as a damaged file or another authority's. It is not a verification of the credential: it
+// checks neither dates nor revocations.
 package signedranges
 
 import (

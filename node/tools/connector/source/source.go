@@ -1,7 +1,10 @@
-// Package source reads an authority's statuses from PostgreSQL, MySQL or a file, as rows of text under common column names.
+// Package source reads an authority's table of licence statuses for package connector, from PostgreSQL, MySQL, or a file in CSV or JSON
+// lines.
 //
-// It changes nothing at the source, and leaves the meaning of a row to package connector. Its errors contain neither a password nor a
-// value of a row. docs/integrate/sync.md describes the columns.
+// It maps the columns to common names (see Column) and returns each row as text; interpreting the text is left to the connector. A database
+// is read with one SELECT statement in a read-only transaction, so all rows come from one snapshot and nothing is changed. A licence whose
+// row is left out would count as valid, so a read that is known to be incomplete fails with ErrIncomplete. Errors contain neither a
+// password nor a value from a row.
 package source
 
 import (

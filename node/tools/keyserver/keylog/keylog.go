@@ -1,8 +1,12 @@
-// Package keylog is a key server's key usage log. The key inventory and the high-water marks follow from it, so one write and one sync make
-// a use and its high-water mark durable together.
+// Package keylog is the key server's usage log: one line for each creation, use and destruction of a key.
 //
-// The usage log is a bounded series of files whose lines form an HMAC-SM3 chain. A changed or removed line or file is detected. Replacing
-// the whole directory by an older copy is not: that needs a check value from an earlier report.
+// The log is also the server's only mutable state about keys. The key inventory and the high-water marks (the highest number signed in each
+// series) are rebuilt from it at the start, so one write and one sync make a signature's log line and its high-water mark durable together.
+// The log is a bounded series of files. Each file begins with a snapshot of the state, so the oldest files can be deleted.
+//
+// The lines form an HMAC-SM3 chain, and a separate file records how far the chain must reach, so a changed or removed line or file is
+// detected. Replacing the whole directory by an older copy is not detected; that requires comparing the last check value with one from an
+// earlier report.
 package keylog
 
 import (

@@ -1,7 +1,11 @@
-// Package policy decides what a key of each role may sign, decrypt and derive.
+// Package policy decides what the key server may sign, decrypt or derive with a key of each role. For example, the key that signs heads
+// cannot be made to sign a trust list or a certificate, even by a client that has been taken over.
 //
-// It recognizes the kind of a statement from the signed bytes, and no message has two kinds. It does not judge whether a statement is
-// true. Its errors never quote a message.
+// The client's word is not trusted for this. The package recognizes the kind of a statement from the bytes to be signed, and no message
+// matches two kinds. For numbered statements it also extracts the number, and Follows decides whether signing it would contradict an
+// earlier signature.
+//
+// It does not judge whether a statement is true. Its errors never quote a message, because they are logged.
 package policy
 
 import (

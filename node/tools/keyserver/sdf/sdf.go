@@ -1,7 +1,9 @@
-// Package sdf uses the keys inside a GM/T 0018 device.
+// Package sdf uses keys that are kept inside a cryptographic device (an HSM) with the SDF interface of GM/T 0018.
 //
-// The vendor's library runs in child processes of the program hutong-sdf, one session each. The key server therefore stays static, and a
-// library that crashes or hangs costs one call. After any failure, a new process opens the device again.
+// That interface is a C library from the device's vendor. It is loaded by child processes of the program hutong-sdf, with one device
+// session each, and not by the key server. The key server therefore stays a static Go program, and a library that crashes or hangs costs
+// only the current call. After a failure, a new child process opens the device again. A rejected PIN is not retried, because repeated
+// attempts would lock the device.
 package sdf
 
 import (

@@ -1,4 +1,7 @@
-// Package fontfiles reads the fonts that a maker of PDF copies embeds.
+// Package fontfiles loads the fonts that are embedded in a PDF copy of a licence.
+//
+// A PDF with Chinese text must embed its glyphs to look the same everywhere. Load reads the font files that the caller names, or else looks
+// for well-known Chinese fonts on this machine. There may be none, so callers check the result with HasChinese.
 package fontfiles
 
 import (

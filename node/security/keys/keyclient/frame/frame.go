@@ -1,5 +1,8 @@
-// Package frame is the encoding between a key server and its clients, and between the key server and hutong-sdf. Frames never leave the
-// machine. A frame is a code byte, two big-endian 32-bit lengths, and the two parts. Each request gets one response.
+// Package frame encodes the messages between a key server and its clients, and between the key server and its helper process hutong-sdf.
+//
+// A frame is a code byte, two big-endian 32-bit lengths, and two parts of those lengths: a key and data. The code is the operation in a
+// request and the result in a response. Each request gets exactly one response. Frames never leave the machine, so they are neither
+// encrypted nor authenticated.
 package frame
 
 import (
