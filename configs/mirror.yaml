@@ -1,4 +1,4 @@
-# The node.yaml of a mirror; see docs/operate/mirror.md. Only nationalPin and one of mirror.upstreams and mirror.home are required.
+# The node.yaml of a mirror; see docs/operate/mirrors.md. Only nationalPin and one of mirror.upstreams and mirror.home are required.
 #
 # Beside it lie, all optional:
 #   national.json, settings.json     the pinned national list, and the province's signed settings
@@ -14,7 +14,7 @@ mirror:
     - https://node-1.js.example:8100
     - https://node-2.js.example:8100
   # upstreams: [/gate/in]    # followed all at once: nodes, mirrors, or directories with their files; default: home
-  # publish: /gate/out       # keep this directory filled, for a one-way gate: docs/operate/gate.md
+  # publish: /gate/out       # keep this directory filled, for a one-way gate: docs/operate/mirrors.md
   # publishRateKiB: 1024     # a second, for the copies that repair lost files
 
 api:

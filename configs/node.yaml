@@ -26,16 +26,16 @@ cluster:
 federation:
   listen: 10.31.0.1:7200             # for other provinces; default: the cluster's port + 100
   # via: {"10.33.0.1:7200": "10.31.0.9:9331"}   # listed address: the port of the local gateway that forwards to it
-  # directory: /gate/in              # also follow these files, from a gate or a memory stick: docs/operate/gate.md
+  # directory: /gate/in              # also follow these files, from a gate or a memory stick: docs/operate/mirrors.md
 
 api:
   listen: 10.31.0.1:8100             # default: the cluster's port + 1000
-  # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/operate/upgrades.md)
+  # drain: 5s                        # behind a load balancer: fail /readyz for this long before stopping (docs/operate/nodes.md)
   # url: https://n1.hutong.example   # in the address list; default: the host of the cluster address, with this port
-  # region: "310100"                 # where the node stands; default: the province (docs/integrate/nearest.md)
+  # region: "310100"                 # where the node stands; default: the province (docs/integrate/http.md)
   # monitor: 127.0.0.1:8102          # plain HTTP for probes and Prometheus; loopback only
 
-# tlcp:                              # docs/secure/tlcp.md
+# tlcp:                              # docs/operate/assessment.md
 #   connections: [cluster, federation, api]   # these speak only TLCP
 #   console: 10.31.0.1:8200          # a second listener, for browsers
 #   requireClientCertificate: [api, console]  # api implies console
@@ -48,13 +48,13 @@ api:
 # records:
 #   maxMiB: 32768                    # default: a quarter of the disk; beyond it the largest province loses its oldest records
 
-# audit:                             # docs/secure/audit.md
+# audit:                             # docs/operate/assessment.md
 #   dir: data-audit                  # default: dataDir with -audit appended
 #   checkpoint: data-audit.checkpoint   # witnesses the end of the log; best on another volume
 
 # keys:                              # default: HUTONG_PASSPHRASE or HUTONG_KEY_SERVER, else these two paths where they exist
 #   passphraseFile: /run/hutong/passphrase   # mode 0600, never beside the keys
-#   server: /run/hutong-keys/socket  # docs/secure/key-holder.md
+#   server: /run/hutong-keys/socket  # docs/operate/assessment.md
 
 log:
   level: info

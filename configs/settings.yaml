@@ -5,9 +5,9 @@ api:
   rate: {perSecond: 200, burst: 400} # by client address, IPv6 by /56; default: no limit
   followers: [10.31.8.0/24]          # may read the files for mirrors without a token; default: loopback and private ranges; []: nobody
   trustedProxies: [10.31.0.250/32]   # front ends that set X-Forwarded-For and X-Forwarded-Proto
-  machineTokensOnly: true            # people must sign in with SM2 certificates: docs/secure/login.md
+  machineTokensOnly: true            # people must sign in with SM2 certificates: docs/operate/assessment.md
   sharing: {publicURL: "https://hutong.example"} # serve GB/T 36906 and CertShare: docs/integrate/sharing.md
-  oidc:                              # single sign-on: docs/console/signin.md
+  oidc:                              # single sign-on: docs/operate/routine.md
     issuer: https://id.example
     clientID: hutong
     redirectURL: https://hutong.example/v1/session/oidc/callback
@@ -19,7 +19,7 @@ cluster:
 federation:
   allow: [10.0.0.0/8]                # ranges for inbound and outbound connections; default: all
 
-records:                             # records of use: docs/integrate/records.md
+records:                             # records of use: docs/integrate/services.md
   off: false                         # true keeps none
   keep: 4320h                        # of verdicts: 180 days
   keepQueries: 26304h              # of queries, with the fields and copies given out: three years
@@ -38,7 +38,7 @@ services:                            # answers about this province's credentials
       operations: [search, info, copy]   # also status, compare, identity
       types: [11990000000000001G001]     # default: all
       law: 个人信息保护法第三十四条
-  codes:                             # what the province's own codes release (docs/integrate/codes.md); default: the status and a masked name
+  codes:                             # what the province's own codes release (docs/integrate/services.md); default: the status and a masked name
     - pattern: app
       types: [11990000000000001G001]     # closed types that the code opens
       fields: [certificateHolderName]    # in full
@@ -49,7 +49,7 @@ stores:                              # docs/operate/stores.md. A licence belongs
   - {name: housing, types: ["11100000MB03271699001"], dialect: gbt36906, address: "https://titles.example/license/national", tlcp: true}
   - {name: library, patterns: [app-code], localNumbers: true, allIdentifiers: true, maxCalls: 512, dialect: adapter, address: "https://adapter.example"}
 
-objections:                          # docs/integrate/objections.md
+objections:                          # docs/integrate/services.md
   acceptDays: 2                      # working days to accept or refuse
   decideDays: 5                      # working days from acceptance to the decision
   checkingDays: 10                   # the same for a hard case
@@ -58,10 +58,10 @@ objections:                          # docs/integrate/objections.md
   keepDays: 180                      # after the last step
   quota: 10000                       # stored objections per filing province; one filer may use half
 
-crls:                                # that the trust list names, fetched from public and private addresses: docs/operate/crls.md
+crls:                                # that the trust list names, fetched from public and private addresses: docs/operate/enrol.md
   interval: 1m                       # between two fetches of an address; 1s to 24h
   allow: [100.64.0.0/10]             # further ranges
 
-audit:                               # docs/secure/audit.md
+audit:                               # docs/operate/assessment.md
   # readers: [MFkwEwYH...]           # SM2 public keys that can decrypt the entries; default: the key directory's auditor key
   keepDays: 180                      # 180 to 3650

@@ -42,7 +42,7 @@ func (c *Cluster) Remove(ctx context.Context, id string, force bool) error {
 	return c.of.write(ctx, members.Remove{ID: id, Force: force})
 }
 
-// Move changes a node's address. Call it before the node starts at the new address. For a cluster without a leader see docs/operate/cluster.md.
+// Move changes a node's address. Call it before the node starts at the new address. For a cluster without a leader see docs/operate/nodes.md.
 func (c *Cluster) Move(ctx context.Context, id, address string) error {
 	return c.of.write(ctx, members.Move{ID: id, Address: address})
 }

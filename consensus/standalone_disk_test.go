@@ -110,7 +110,7 @@ func (fs tightFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
-	const leastRoom = 32 << 20 // as docs/explain/consensus.md promises
+	const leastRoom = 32 << 20
 	w := newWorld(t)
 	var free atomic.Uint64
 	free.Store(2 * leastRoom)

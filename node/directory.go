@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// directoryFeature follows federation.directory, beside the peers (docs/operate/gate.md).
+// directoryFeature follows federation.directory, beside the peers (docs/operate/mirrors.md).
 func directoryFeature() feature.Feature {
 	var d directory
 	return feature.Feature{

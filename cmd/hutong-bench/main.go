@@ -1,7 +1,7 @@
-// Command hutong-bench measures Hutong on this machine. docs/evidence/performance.md explains the figures. It is separate from hutong because it
+// Command hutong-bench measures Hutong on this machine. docs/evidence/speed.md explains the figures. It is separate from hutong because it
 // also builds hostile inputs, which provinces do not need.
 //
-// It measures whole nodes. A measurement of one package is a testing.B beside that package: see docs/develop/testing.md.
+// It measures whole nodes. A measurement of one package is a testing.B beside that package: see CONTRIBUTING.md.
 package main
 
 import (

@@ -17,7 +17,7 @@ func soakCommand() *cobra.Command {
 		Short: "A year of dates under load, with faults, upgrades and renewals",
 		Long: `Starts provinces of three nodes as child processes and moves their clock a day at a time. It fails on a wrong
 verdict, on an expiry, and on a resource that grows too much. A failed run leaves its logs and profiles in the
-temporary directory (TMPDIR). See docs/evidence/soak.md.`,
+temporary directory (TMPDIR). See docs/evidence/faults.md.`,
 	}
 	o := soak.Options{Progress: progress}
 	c.Flags().IntVar(&o.Provinces, "provinces", 5, "number of provinces, 3 to 5")

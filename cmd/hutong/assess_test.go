@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-const assessmentPage = "../../docs/secure/assessment.md"
+const assessmentPage = "../../docs/operate/assessment.md"
 
 // TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {

@@ -8,13 +8,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
 const (
-	firstDay   = "../../docs/start/first-day.md"
-	operations = "../../docs/operate/operations.md"
+	firstDayPage = "../../docs/first-day.md"
+	installPage  = "../../docs/operate/install.md"
+	routinePage  = "../../docs/operate/routine.md"
+	backupPage   = "../../docs/operate/backup.md"
+	nodesPage    = "../../docs/operate/nodes.md"
+	filesPage    = "../../docs/issue/files.md"
 )
 
 // commandsOn returns the commands in a text that begin with a prefix, once for each person who types them.
@@ -29,8 +32,8 @@ func commandsOn(text, prefix string) (all []string) {
 
 // Each role's journey stays short, and consists of lines of the first day, which TestJourneys runs.
 func TestJourneysAreShort(t *testing.T) {
-	day := string(trusttest.Must(os.ReadFile(firstDay)))
-	install, _, _ := strings.Cut(string(trusttest.Must(os.ReadFile(operations))), "\n## Changing a setting")
+	day := string(trusttest.Must(os.ReadFile(firstDayPage)))
+	install, _, _ := strings.Cut(string(trusttest.Must(os.ReadFile(installPage))), "\n## Changing a setting")
 	for _, journey := range []struct {
 		role            string
 		lines           []string
@@ -63,9 +66,8 @@ func TestAssessmentNamesWhatExists(t *testing.T) {
 		t.Fatalf("found only %d settings", len(settings))
 	}
 	for _, m := range settings {
-		err := new(config.Config).Override([]byte(strings.Replace(m[1], ".", ": {", 1) + ": null}"))
-		if err != nil && strings.Contains(err.Error(), "there is no setting") {
-			t.Errorf("%s does not exist: %v", m[0], err)
+		if !isSetting(m[1]) {
+			t.Errorf("there is no setting %s", m[0])
 		}
 	}
 }

@@ -31,8 +31,6 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-const maintenance = "../../docs/operate/maintenance.md"
-
 // TestJourneys plays the first day and the routine work as the manual has them: with a root and CAs of OpenSSL's, CRLs in slapd, and
 // statuses in PostgreSQL and MariaDB. TestJourneysAreShort ties the page on installing to the same lines.
 func TestJourneys(t *testing.T) {
@@ -129,7 +127,7 @@ func (s *stage) awaitNodes(string) {
 
 func (j *journey) firstDay() {
 	n := len(j.pki.Authorities)
-	page := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600", fmt.Sprint(" ", 3*n)).Replace(string(trusttest.Must(os.ReadFile(firstDay))))
+	page := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600", fmt.Sprint(" ", 3*n)).Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
 	query := regexp.MustCompile("`(SELECT .*) licences`").FindStringSubmatch(page)[1]
 	prepare := func(who string, i int) {
 		j.put(who, "database.url", []byte(j.databases[i%2].Address))
@@ -218,15 +216,15 @@ func (j *journey) seeOverdue() {
 // routine plays the routine work up to the loss of all data. operator saves the backup and then takes the hall's token away.
 func (j *journey) routine(operator, laptopFlags string) {
 	j.steps["yaml"] = func(text string) { j.put("workstation", "settings.yaml", asOnWindows(text)) }
-	j.play("workstation", section(j.T, operations, "Changing a setting"))
-	j.play("workstation", section(j.T, maintenance, "Each month"))
+	j.play("workstation", section(j.T, installPage, "Changing a setting"))
+	j.play("workstation", section(j.T, routinePage, "Each month"))
 
 	lost := j.person("machine 3")
 	j.must(lost.job.Process.Kill())
 	<-lost.job.ended
 	delete(j.people, lost.name)
 	j.line("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"), "310000-3  vote  …unhealthy…\n")
-	j.play("workstation", section(j.T, maintenance, "A machine is lost"))
+	j.play("workstation", section(j.T, nodesPage, "A machine is lost"))
 	if !within(3*time.Minute, func() bool {
 		out, _ := j.run(j.person("workstation"), "hutong status members")
 		return regexp.MustCompile(`310000-4  (vote|leader) `).MatchString(out)
@@ -234,12 +232,12 @@ func (j *journey) routine(operator, laptopFlags string) {
 		j.Fatal("the new node gets no vote")
 	}
 
-	j.play("workstation", section(j.T, maintenance, "Tokens"))
+	j.play("workstation", section(j.T, routinePage, "Tokens"))
 	j.checkToken(accepted)
 	j.line("workstation", "hutong province access add laptop --operator "+laptopFlags, "")
-	j.play("workstation", section(j.T, maintenance, "A workstation without a network"))
-	j.play(operator, section(j.T, maintenance, "Each day"))
-	j.play(operator, section(j.T, maintenance, "Taking a token away"))
+	j.play("workstation", section(j.T, routinePage, "A workstation without a network"))
+	j.play(operator, section(j.T, backupPage, "Each day"))
+	j.play(operator, section(j.T, routinePage, "Taking a token away"))
 	j.checkToken(refused)
 }
 
@@ -272,7 +270,7 @@ func (j *journey) restore(suffix string, restored func(string)) {
 		}
 	}
 	j.steps["restored"] = restored
-	j.play("workstation", section(j.T, maintenance, "All data is lost"))
+	j.play("workstation", section(j.T, backupPage, "All data is lost"))
 	j.checkToken(refused)
 	j.line("workstation", "hutong use ./hutong.profile", "")
 	j.expect(j.person("workstation"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1, "  credential-revoked: …\n")

@@ -1,5 +1,5 @@
 // Command hutong (互通) verifies electronic credentials across provinces and runs a province's nodes. See `hutong help`,
-// docs/quickstart.md and docs/reference/cli.md. The commands are in cmd/internal/cli.
+// docs/first-day.md and docs/reference/settings.md. The commands are in cmd/internal/cli.
 package main
 
 import (

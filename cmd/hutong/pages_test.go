@@ -1,103 +1,299 @@
+//go:build integration
+
 package main
 
 import (
-	"flag"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var writePages = flag.Bool("pages", false, "write the reference of all commands, in both languages")
+// The pages on which several people type at their own terminals. TestJourneys and TestPDFPage run them.
+var journeyPages = []string{firstDayPage, installPage, routinePage, backupPage, nodesPage, filesPage}
 
-// A commandPage is the reference of all commands in one language. The texts of the commands come from their help.
-type commandPage struct{ language, path, top, flagsHeader string }
-
-var commandPages = []commandPage{{
-	"en", "../../docs/reference/commands.md", `# All commands
-
-[中文](../zh-CN/reference/commands.md)
-
-You want a command's flags or an example, and have no terminal at hand. This page repeats the help of each command.
-[The command line](cli.md) explains exit codes, passphrases and the jobs that take several commands.
-
-The examples share their files. Shanghai's first node is at port 8101 and Zhejiang's at 8301. A variable stands for a value that
-you have, or that an earlier command printed. All commands accept these flags:
-`, "| flag | meaning |",
-}, {
-	"zh", "../../docs/zh-CN/reference/commands.md", `# 全部命令
-
-[English](../../reference/commands.md)
-
-你想查某条命令的选项或示例，而手边没有终端。本页收录每条命令的帮助。退出码、密钥口令以及需要多条命令才能完成的工作见[命令行](cli.md)。
-
-各示例共用同一批文件。上海第一个节点的端口是 8101，浙江的是 8301。变量代表你已有的值，或此前某条命令输出的值。所有命令都接受以下选项：
-`, "| 选项 | 含义 |",
-}}
-
-// The pages are not in git: the manual's build runs this test with -pages (docs/site/hooks.py). They are made from the printed help, so a
-// change of its layout must not lose a flag.
-func TestCommandPages(t *testing.T) {
-	for _, page := range commandPages {
-		text := page.top + "\n<!-- Do not edit. The manual's build writes this page from the help. -->\n"
-		for _, c := range allCommands(rootCommand()) {
-			section := page.section(t, c)
-			c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-				if !f.Hidden && !strings.Contains(section, "--"+f.Name+"` |") {
-					t.Errorf("%s: %s has no row for --%s", page.path, c.CommandPath(), f.Name)
-				}
-			})
-			text += section
-		}
-		if *writePages {
-			if err := os.WriteFile(page.path, []byte(text), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
+// TestPages runs the commands of every other page that users read, and compares their output with the page's. It also runs the scenarios
+// in testdata/pages, which have the form of a page but are too rare for the manual. CONTRIBUTING.md has the rules for authors.
+func TestPages(t *testing.T) {
+	t.Parallel()
+	files := trusttest.Must(filepath.Glob("testdata/pages/*.txt"))
+	for _, dir := range strings.Fields("verify issue operate coordinate integrate secure reference") {
+		files = append(files, trusttest.Must(filepath.Glob("../../docs/"+dir+"/*.md"))...)
 	}
+	t.Run("README", func(t *testing.T) {
+		t.Parallel()
+		playPage(t, withSetup(section(t, "../../README.md", "One check")), english)
+	})
+	for _, file := range files {
+		page := string(trusttest.Must(os.ReadFile(file)))
+		if !strings.Contains(page, "```sh\n") || slices.Contains(journeyPages, file) {
+			continue
+		}
+		t.Run(filepath.Base(filepath.Dir(file))+"/"+filepath.Base(file), func(t *testing.T) {
+			t.Parallel()
+			playPage(t, withSetup(page), withExistingRoot)
+		})
+	}
+}
+
+// section returns the part of a page under a heading.
+func section(t *testing.T, page, heading string) string {
+	t.Helper()
+	_, text, found := strings.Cut(string(trusttest.Must(os.ReadFile(page))), "\n## "+heading)
+	if text, _, _ = strings.Cut(text, "\n## "); !found {
+		t.Fatalf("%s has no section %q", page, heading)
+	}
+	return text
 }
 
 var (
-	usageHeading = regexp.MustCompile(`\n.*\n  hutong\b`)
-	flagLine     = regexp.MustCompile(`(?m)^ +((?:-\w, )?--([\w-]+))(?: \w+(?:\[=\S+\])?)?  +(.*)`)
-	markup       = strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;")
+	setupNote  = regexp.MustCompile(`(?m)^<!-- setup: ([\w-]+) -->$`)
+	hiddenLine = regexp.MustCompile(`(?m)^<!-- test: (.*) -->$`)
 )
 
-func (p commandPage) section(t *testing.T, c *cobra.Command) string {
-	var b strings.Builder
-	help := p.help(t, c)
-	if c.HasParent() {
-		level := "###"
-		if c.Parent() == c.Root() {
-			level = "##"
-		}
-		fmt.Fprintf(&b, "\n%s %s\n\n%s\n", level, c.CommandPath(), markup.Replace(strings.TrimSpace(usageHeading.Split(help, 2)[0])))
-	}
-	if !isGroup(c) {
-		examples := strings.ReplaceAll(strings.TrimSpace(c.Example), "\n  ", "\n")
-		fmt.Fprintf(&b, "\n`%s %s`\n\n```sh\n%s\n```\n", c.Parent().CommandPath(), c.Use, examples)
-	}
-	header := "\n" + p.flagsHeader + "\n|---|---|\n"
-	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
-		if c.LocalFlags().Lookup(m[2]) != nil { // not the inherited flags, and not --help
-			fmt.Fprintf(&b, "%s| `%s` | %s |\n", header, m[1], markup.Replace(m[3]))
-			header = ""
-		}
-	}
-	return b.String()
+// withSetup expands the comments by which a page gets into the situation that it describes: a file of testdata/pages/setup, or one command.
+func withSetup(page string) string {
+	page = setupNote.ReplaceAllStringFunc(page, func(note string) string {
+		return withSetup(string(trusttest.Must(os.ReadFile("testdata/pages/setup/" + setupNote.FindStringSubmatch(note)[1] + ".txt"))))
+	})
+	return hiddenLine.ReplaceAllString(page, "```sh\n$1\n```")
 }
 
-func (p commandPage) help(t *testing.T, c *cobra.Command) string {
-	var out strings.Builder
-	root := rootCommand()
-	root.SetOut(&out)
-	root.SetArgs(append(strings.Fields(c.CommandPath())[1:], "--lang", p.language, "--help"))
-	if err := root.Execute(); err != nil {
-		t.Fatalf("%s has no help: %v", c.CommandPath(), err)
+// withExistingRoot puts root.pem into the working directory, as the state would publish it.
+func withExistingRoot(env *testscript.Env) error {
+	now := trust.TimeOf(time.Now())
+	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "ROOTCA", CA: true, PathLen: -1, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certs.MaxValidity / 2),
+	}, trusttest.Must(sm2sig.Generate(rand.Reader))))
+	return errors.Join(keydir.WriteCertificate(filepath.Join(env.WorkDir, "root.pem"), root), english(env))
+}
+
+// playPage runs the commands of a page on free ports, and compares their output with the page's.
+func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
+	script, shown, err := scriptOf(onFreePorts(t, page))
+	if err != nil {
+		t.Fatal(err)
 	}
-	return out.String()
+	if len(shown) == 0 {
+		t.Fatal("the page shows no output of its commands")
+	}
+	file := filepath.Join(t.TempDir(), "page.txtar")
+	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	commands := scriptCommands()
+	var again []string // the last command, if it only reads from a node
+	eventually, code := commands["eventually"], commands["code"]
+	commands["eventually"] = func(ts *testscript.TestScript, neg bool, args []string) {
+		again = args
+		eventually(ts, neg, args)
+	}
+	commands["code"] = func(ts *testscript.TestScript, neg bool, args []string) {
+		again = nil
+		code(ts, neg, args)
+	}
+	commands["shows"] = func(ts *testscript.TestScript, neg bool, args []string) {
+		want := shown[number(ts, args[0])]
+		printed := func() string { return ts.ReadFile("stdout") + ts.ReadFile("stderr") }
+		met := within(3*time.Minute, func() bool {
+			if matches(want, printed()) || again == nil {
+				return true
+			}
+			eventually(ts, neg, again)
+			return false
+		})
+		if got := printed(); !met || !matches(want, got) {
+			ts.Fatalf("the page shows\n%s\nthe command printed\n%s", want, got)
+		}
+		pattern := patternOf(want)
+		for i, value := range pattern.FindStringSubmatch(printed()) {
+			if name := pattern.SubexpNames()[i]; name != "" {
+				ts.Setenv(name, value)
+			}
+		}
+	}
+	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: setup})
+}
+
+var (
+	pageBlock  = regexp.MustCompile("(?ms)^```([\\w ./-]*)\n(.*?)^```$|^<!-- then: (\\w+) -->$")
+	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
+	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
+	background = regexp.MustCompile(`^(hutong .*) &$`)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|national (types --node|status|show))( |$)`)
+	onFiles    = regexp.MustCompile(`^(cat|cd|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
+	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
+	variable   = regexp.MustCompile(`\$[A-Z_]+`)
+	pagePort   = regexp.MustCompile(`\b(7[13579]00|8[13579]0[1-3])\b`)
+	captured   = regexp.MustCompile(`^export (\w+)=\$\((hutong .*)\)$`)
+)
+
+// scriptOf turns the page's sh blocks into a test script, and returns the text blocks that show their output. A
+// command in a form that it does not know is an error, so that no such block goes untested. A block with a file name after its language
+// becomes that file. Other blocks only illustrate.
+func scriptOf(page string) (script string, shown []string, err error) {
+	var b, files strings.Builder
+	var jobs []bool // of the background: whether each still runs
+	for _, block := range pageBlock.FindAllStringSubmatch(page, -1) {
+		switch language, text := block[1], block[2]; language {
+		case "text":
+			fmt.Fprintf(&b, "shows %d\n", len(shown))
+			shown = append(shown, text)
+		case "sh":
+			for line := range strings.Lines(text) {
+				if err := scriptLine(&b, strings.TrimSpace(line), &jobs); err != nil {
+					return "", nil, err
+				}
+			}
+		default:
+			if _, name, named := strings.Cut(language, " "); named {
+				fmt.Fprintf(&b, "cp $WORK/.blocks/%d %s\n", files.Len(), name)
+				fmt.Fprintf(&files, "-- .blocks/%d --\n%s", files.Len(), text)
+			}
+		}
+	}
+	for n, runs := range slices.Backward(jobs) {
+		if runs {
+			fmt.Fprintf(&b, "kill -INT job%d\n", n+1)
+		}
+	}
+	return b.String() + "wait\n" + files.String(), shown, nil
+}
+
+// private is the line after which > writes files that only their owner can read.
+const private = "umask 077"
+
+func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
+	code := "0"
+	if m := exitNote.FindStringSubmatch(line); m != nil {
+		line, code = m[1], m[2]
+	}
+	if m := assignment.FindStringSubmatch(line); m != nil {
+		fmt.Fprintf(b, "env '%s=%s'\n", m[1], strings.Trim(m[2], "'"))
+		return nil
+	}
+	if m := captured.FindStringSubmatch(line); m != nil {
+		fmt.Fprintf(b, "exec %s\nsetenv %s\n", m[2], m[1])
+		return nil
+	}
+	if m := background.FindStringSubmatch(line); m != nil {
+		*jobs = append(*jobs, true)
+		fmt.Fprintf(b, "exec %s &job%d&\n", m[1], len(*jobs))
+		return nil
+	}
+	if job, found := strings.CutPrefix(line, "kill %"); found {
+		if n, _ := strconv.Atoi(job); n >= 1 && n <= len(*jobs) {
+			(*jobs)[n-1] = false
+			fmt.Fprintf(b, "kill -INT job%d\nwait job%[1]d\n", n)
+			return nil
+		}
+	}
+	if m := intoFile.FindStringSubmatch(line); m != nil {
+		fmt.Fprintf(b, "exec %s\ncp stdout %s\n", m[1], m[2])
+		if strings.Contains(b.String(), "# "+private) {
+			fmt.Fprintf(b, "chmod 600 %s\n", m[2])
+		}
+		return nil
+	}
+	if line == private {
+		fmt.Fprintf(b, "# %s\n", line)
+		return nil
+	}
+	if strings.HasPrefix(line, "curl ") {
+		fmt.Fprintf(b, "need curl\ncode %s sh -c '%s'\n", code, strings.ReplaceAll(line, "'", "''"))
+		return nil
+	}
+	if dir, found := strings.CutPrefix(line, "cd "); found && onFiles.MatchString(line) {
+		fmt.Fprintf(b, "cd %s\n", dir)
+		return nil
+	}
+	plain := variable.ReplaceAllString(line, "")
+	if !onFiles.MatchString(line) && (!strings.HasPrefix(line, "hutong ") || strings.ContainsAny(plain, "$&|;<>\"\\`")) {
+		return fmt.Errorf("the page has the command %q, which this test cannot run", line)
+	}
+	if readOnly.MatchString(line) {
+		// Changes from another province take a moment to arrive.
+		fmt.Fprintf(b, "eventually %s %s\n", code, line)
+		return nil
+	}
+	fmt.Fprintf(b, "code %s %s\n", code, line)
+	return nil
+}
+
+// matches reports whether the lines that the page shows are those printed. In a line, … stands for anything; alone on
+// a line, for any number of lines. A command may print more after the last line shown, and before the first.
+func matches(shown, printed string) bool { return patternOf(shown).MatchString(printed) }
+
+// shownVariable matches a quoted $NAME, which stands for a digest or key id that later commands use.
+var shownVariable = regexp.MustCompile(`\\\$([A-Z_]+)`)
+
+func patternOf(shown string) *regexp.Regexp {
+	var pattern strings.Builder
+	pattern.WriteString(`(?m)^`)
+	for line := range strings.Lines(shown) {
+		if line = strings.TrimSuffix(line, "\n"); line == "…" {
+			pattern.WriteString(`(.*\n)*?`)
+			continue
+		}
+		parts := strings.Split(line, "…")
+		for i := range parts {
+			parts[i] = shownVariable.ReplaceAllString(regexp.QuoteMeta(parts[i]), "(?P<$1>[0-9a-f]{12,})")
+		}
+		pattern.WriteString(strings.Join(parts, ".*") + "\n")
+	}
+	return regexp.MustCompile(pattern.String())
+}
+
+// onFreePorts replaces the page's ports by free ones.
+func onFreePorts(t *testing.T, text string) string {
+	t.Helper()
+	bases := map[int]int{} // by the page's base port
+	return pagePort.ReplaceAllStringFunc(text, func(digits string) string {
+		port, _ := strconv.Atoi(digits)
+		base := 7000 + port%1000/100*100
+		if bases[base] == 0 {
+			bases[base] = freeBase(t.Fatalf, 3)
+		}
+		return strconv.Itoa(port - base + bases[base])
+	})
+}
+
+func TestPageIsRead(t *testing.T) {
+	page := "x\n```sh\nexport A='b c'\nhutong verify f --node u # exit code 1\n```\n```text\nINVALID …\n…\n  8 status\n```\n"
+	script, shown, err := scriptOf(page)
+	want := "env 'A=b c'\neventually 1 hutong verify f --node u\nshows 0\nwait\n"
+	if err != nil || script != want || len(shown) != 1 {
+		t.Errorf("scriptOf() = %q, %q, %v, want %q", script, shown, err, want)
+	}
+	for _, bad := range []string{"```sh\nrm -rf x\n```\n", "```sh\nhutong a | b\n```\n"} {
+		if _, _, err := scriptOf(bad); err == nil {
+			t.Errorf("scriptOf(%q) = nil, want an error", bad)
+		}
+	}
+	if !matches(shown[0], "INVALID 无效\n  a\n  b\n  8 status\nmore\n") {
+		t.Error("matches() = false for what the page shows")
+	}
+	for _, printed := range []string{"VALID 有效\n  8 status\n", "INVALID 无效\n", "INVALID 无效\n  8 status failed\n", ""} {
+		if matches(shown[0], printed) {
+			t.Errorf("matches(%q, %q) = true, want false", shown[0], printed)
+		}
+	}
+	if within(time.Millisecond, func() bool { return false }) {
+		t.Error("within() = true for what never happens")
+	}
 }

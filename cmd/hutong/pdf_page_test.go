@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The codes of docs/operate/pdf.md, and the company's code in the patent office's certificate of 2023.
+// The codes of docs/issue/files.md, and the company's code in the patent office's certificate of 2023.
 const (
 	bureauCode  = "11310000700000001N"
 	officeCode  = "1110000070000001XW"
@@ -28,7 +28,7 @@ const (
 	companyCode = "91110000700000036K"
 )
 
-// TestPDFPage plays docs/operate/pdf.md after step 1 of the first day.
+// TestPDFPage plays docs/issue/files.md after step 1 of the first day.
 func TestPDFPage(t *testing.T) {
 	t.Parallel()
 	s := newStage(t)
@@ -61,8 +61,8 @@ func TestPDFPage(t *testing.T) {
 			})
 		},
 	}
-	s.play("", section(t, firstDay, "1. "))
-	s.play("workstation", string(trusttest.Must(os.ReadFile("../../docs/operate/pdf.md"))))
+	s.play("", section(t, firstDayPage, "1. "))
+	s.play("workstation", string(trusttest.Must(os.ReadFile(filesPage))))
 }
 
 // pdfSamples returns the files that the page's reader has, by path. The central offices' certificates have the habits of the real ones.

@@ -124,22 +124,12 @@ func (s *stage) carry(p *person, name string) {
 	}
 }
 
-// section returns the part of a page under a heading.
-func section(t *testing.T, page, heading string) string {
-	t.Helper()
-	_, text, found := strings.Cut(string(trusttest.Must(os.ReadFile(page))), "\n## "+heading)
-	if text, _, _ = strings.Cut(text, "\n## "); !found {
-		t.Fatalf("%s has no section %q", page, heading)
-	}
-	return text
-}
-
 // play runs the blocks of a text. who types the commands that name nobody. A text block is the output of the command before it.
 func (s *stage) play(who, text string) {
 	blocks := pageBlock.FindAllStringSubmatch(s.addresses.Replace(text), -1)
 	for i, block := range blocks {
 		switch language, content := block[1], block[2]; language {
-		case "text":
+		case "text", "bash":
 		case "sh":
 			lines, shown := strings.Split(strings.TrimSpace(content), "\n"), ""
 			for n, line := range lines {

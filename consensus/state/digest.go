@@ -53,7 +53,7 @@ const (
 	byDecision          // through a note in the entry's digest
 )
 
-// covered lists the tables by the first byte of their keys (see docs/explain/consensus.md). A write to an unlisted table stops the node, so the
+// covered lists the tables by the first byte of their keys (see consensus/storage/store/keys.go). A write to an unlisted table stops the node, so the
 // first test of a new command reveals missing coverage.
 var covered = [256]covering{
 	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary, 'h': bySummary, 'w': bySummary, 'q': bySummary,

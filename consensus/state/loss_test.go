@@ -16,10 +16,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// A new table or space of notes fails this test until docs/explain/consensus.md says what a restore does to it.
+// A new table or space of notes fails this test until consensus/DESIGN.md says what a restore does to it.
 func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 	read := func(path string) string { return string(trusttest.Must(os.ReadFile(path))) }
-	_, section, _ := strings.Cut(read("../../docs/explain/consensus.md"), "\n## What a restore does to each table\n")
+	_, section, _ := strings.Cut(read("../DESIGN.md"), "\n## What a restore does to each table\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	kinds := regexp.MustCompile(`(?m)^\t(table\w+) += '`).FindAllStringSubmatch(read("../storage/store/keys.go"), -1)
 	_, spaces, _ := strings.Cut(read("notes.go"), "const (\n\tCounters")

@@ -76,7 +76,7 @@ services:
     secrets: [{source: guangdong, target: /run/hutong/passphrase}]
     networks: {guangdong: {ipv4_address: "${HUTONG_NET}.44.13"}, between: {ipv4_address: "${HUTONG_NET}.0.33"}}
 
-  mirror: # of 浙江; see docs/operate/mirror.md
+  mirror: # of 浙江; see docs/operate/mirrors.md
     <<: *node
     volumes: ["${HUTONG_FOLDER}/mirror:/etc/hutong:ro", "mirror:/var/lib/hutong"]
     secrets: [{source: mirror, target: /run/hutong/passphrase}]

@@ -1,4 +1,4 @@
-# Gives 上海 a PostgreSQL for its records of use (docs/operate/records.md). After `up.sh DIR`, in this directory:
+# Gives 上海 a PostgreSQL for its records of use (docs/operate/routine.md). After `up.sh DIR`, in this directory:
 #
 #   set -a; . DIR/compose.env; HUTONG_POSTGRES_PASSWORD=$(od -An -N16 -tx4 /dev/urandom | tr -d ' '); set +a
 #   echo 'records: {postgres: "postgres://hutong@postgres/records"}' >>DIR/shanghai/settings.yaml

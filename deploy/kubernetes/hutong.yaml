@@ -1,4 +1,4 @@
-# One province's cluster. docs/operate/kubernetes.md has the steps. Set the image, the disk and the addresses of the Services hutong-N, then
+# One province's cluster. docs/operate/install.md has the steps. Set the image, the disk and the addresses of the Services hutong-N, then
 # check the file and create its Secrets with `hutong province pack --kubernetes`. The passphrase has a Secret of its own.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -42,7 +42,7 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-            # KEY:SERIAL for signed files (docs/secure/signed-files.md). It is no Secret, so that their writers cannot change it.
+            # KEY:SERIAL for signed files (docs/operate/assessment.md). It is no Secret, so that their writers cannot change it.
             - {name: HUTONG_CONFIG_PIN, value: ""}
             # Below the pod's limit. It also bounds the files that are judged at a time, on a machine of many cores.
             - {name: GOMEMLIMIT, value: 3584MiB}

@@ -1,4 +1,4 @@
-# The mirror pudong. docs/operate/kubernetes.md has the steps. Set the image, and replace pudong with the name of your mirror.
+# The mirror pudong. docs/operate/install.md has the steps. Set the image, and replace pudong with the name of your mirror.
 # `hutong province pack` writes its Secret. The passphrase has a Secret of its own.
 apiVersion: apps/v1
 kind: Deployment

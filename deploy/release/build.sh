@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes all files of a release from the commit HEAD, the same bytes each time (docs/develop/release.md). Needs Go, git, OpenSSL 3,
+# Makes all files of a release from the commit HEAD, the same bytes each time (CONTRIBUTING.md). Needs Go, git, OpenSSL 3,
 # and Debian's mkdocs and mkdocs-material.
 #
 #   deploy/release/build.sh [DIR]    DIR (default: dist) must not exist

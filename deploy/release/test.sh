@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a release of HEAD and tests it (docs/operate/release.md). Needs root on Debian for amd64, and installs debootstrap.
+# Builds a release of HEAD and tests it (docs/operate/install.md). Needs root on Debian for amd64, and installs debootstrap.
 # Without a Docker engine it says so and tests only the files.
 #
 # RELEASE_ROOT names a directory in which to keep the results of debootstrap between runs.

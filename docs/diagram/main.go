@@ -19,7 +19,7 @@ import (
 const (
 	module = "github.com/hutong-project/hutong/"
 	image  = "../images/groups.svg"
-	page   = "../explain/architecture.md"
+	page   = "../architecture.md"
 )
 
 var colours = map[string]string{"cmd": "#f3f3f3", "node": "#e3eefb", "consensus": "#fdeedc", "federation": "#f0e6f8", "trust": "#e3f4e6"}

@@ -1,4 +1,4 @@
-"""Makes a site of pages that are written for a plain Markdown viewer. docs/develop/manual.md says what each part does."""
+"""Makes a site of pages that are written for a plain Markdown viewer. CONTRIBUTING.md has the rules for authors."""
 
 import fnmatch
 import html
@@ -7,7 +7,6 @@ import logging
 import posixpath
 import re
 import shutil
-import subprocess
 from pathlib import Path
 
 from mkdocs.structure.nav import Navigation
@@ -29,12 +28,6 @@ def on_config(config):
     sources.clear()
     config.mdx_configs["toc"]["slugify"] = anchor
     config.theme.static_templates.clear()  # the page for 404 and the sitemap need the address of a server
-
-
-def on_pre_build(config):
-    """Writes reference/commands.md in both languages from the program's help. Git ignores the two pages."""
-    log.info("Compiling hutong for the reference of its commands")
-    subprocess.run(["go", "test", "-count=1", "./cmd/hutong", "-run", "^TestCommandPages$", "-pages"], cwd=ROOT, check=True)
 
 
 def anchor(heading, _separator):

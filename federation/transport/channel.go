@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const remedyMixed = "either both nodes have federation in tlcp.connections (or a gateway) or neither; see docs/secure/tlcp.md"
+const remedyMixed = "either both nodes have federation in tlcp.connections (or a gateway) or neither; see docs/operate/assessment.md"
 
 // A wrapper puts the Channel between TCP and libp2p's upgrader, and thus outside Noise.
 type wrapper struct {

@@ -50,7 +50,7 @@ type RootEnd struct {
 
 // A Due is one thing that somebody must do.
 type Due struct {
-	Kind    string           `json:"kind"` // for programs; docs/coordinate/status.md lists the kinds
+	Kind    string           `json:"kind"` // for programs; docs/coordinate/routine.md lists the kinds
 	Level   Level            `json:"level"`
 	Members []trust.Province `json:"members,omitzero"` // those concerned
 	Title   Sentence         `json:"title"`

@@ -39,7 +39,7 @@ func (p *CRLPartition) Gap() (symptom, remedy phrase.Text, ok bool) {
 	case p.Health != CRLPartial || slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Pending }):
 		return symptom, remedy, false
 	case slices.ContainsFunc(p.Addresses, func(a CRLAddress) bool { return a.Error != "" }):
-		remedy = phrase.New("Mend the address that fails, then run `hutong cluster fetch-crls`. Another address does not replace it (docs/operate/crls.md).")
+		remedy = phrase.New("Mend the address that fails, then run `hutong cluster fetch-crls`. Another address does not replace it (docs/operate/enrol.md).")
 	case len(p.Unlisted) > 0:
 		remedy = phrase.New("Add %s with `hutong province anchor change --add-crl`. If no node can fetch it, ask the CA for the address of its delta CRL.", strings.Join(p.Unlisted, " "))
 	default:

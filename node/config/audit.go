@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// Audit configures the audit log, which an audit key switches on; see docs/secure/audit.md.
+// Audit configures the audit log, which an audit key switches on; see docs/operate/assessment.md.
 type Audit struct {
 	Readers      []string `yaml:"readers,omitempty" scope:"shared"`  // SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
 	Dir          string   `yaml:"dir,omitempty"`                     // default: dataDir with -audit appended, so that it outlasts a restore

@@ -116,7 +116,7 @@ type Federation struct {
 	TLCP *TLCP `yaml:"-"`
 	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
 	Via map[string]string `yaml:"via,omitempty"`
-	// Directory has files of signed data that the node follows beside its peers; see docs/operate/gate.md.
+	// Directory has files of signed data that the node follows beside its peers; see docs/operate/mirrors.md.
 	Directory string `yaml:"directory,omitempty"`
 }
 
@@ -188,7 +188,7 @@ type Verify struct {
 // Tables returns TablesMiB in bytes.
 func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
 
-// Records configures records of use; see docs/integrate/records.md.
+// Records configures records of use; see docs/integrate/services.md.
 type Records struct {
 	Off    bool     `yaml:"off,omitempty" scope:"shared"`  // create, store and send none; must be the same on all nodes
 	Keep   Duration `yaml:"keep,omitempty" scope:"shared"` // retention of the records of verdicts; default 4320h (180 days)
@@ -203,7 +203,7 @@ type Records struct {
 // Bytes returns MaxMiB in bytes.
 func (r Records) Bytes() int64 { return int64(r.MaxMiB) << 20 }
 
-// CRLs configures fetching the CRLs that the own trust list names; see docs/operate/crls.md.
+// CRLs configures fetching the CRLs that the own trust list names; see docs/operate/enrol.md.
 type CRLs struct {
 	Interval Duration `yaml:"interval,omitempty"` // between two fetches of an address; default 1m
 	Allow    []string `yaml:"allow,omitempty"`    // address ranges beside the public and the private ones

@@ -27,7 +27,7 @@ const maxUpstreams = 16
 // maxPublishRate bounds mirror.publishRateKiB.
 const maxPublishRate = 1 << 20
 
-// Mirror makes a configuration that of a mirror (docs/operate/mirror.md). A mirror uses the other sections like a node, except those
+// Mirror makes a configuration that of a mirror (docs/operate/mirrors.md). A mirror uses the other sections like a node, except those
 // for signing, Raft and the federation.
 type Mirror struct {
 	// Upstreams are the addresses of nodes or mirrors, or directories with their files. The mirror follows all at once. The default is Home.
@@ -44,7 +44,7 @@ type Mirror struct {
 	TokenFile string `yaml:"-"`
 	// ReportEvery is the interval between reports to Home and between deliveries of records of use.
 	ReportEvery Duration `yaml:"-"`
-	// Publish is a directory that the mirror keeps filled with its files, for a one-way gate (docs/operate/gate.md).
+	// Publish is a directory that the mirror keeps filled with its files, for a one-way gate (docs/operate/mirrors.md).
 	Publish string `yaml:"publish,omitempty"`
 	// PublishRateKiB bounds the copies in it, per second; default 1024.
 	PublishRateKiB int `yaml:"publishRateKiB,omitempty"`

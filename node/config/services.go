@@ -27,7 +27,7 @@ type Services struct {
 	Codes []CodeRelease `yaml:"codes,omitempty"` // for patterns that differ from the default: the status and a masked name
 }
 
-// A CodeRelease says what a requester learns by presenting a code of one of the province's patterns; see docs/integrate/codes.md.
+// A CodeRelease says what a requester learns by presenting a code of one of the province's patterns; see docs/integrate/services.md.
 type CodeRelease struct {
 	Pattern    string   `yaml:"pattern"`              // its id in the trust list
 	Types      []string `yaml:"types,omitempty"`      // closed types that the code opens to every requester

@@ -15,7 +15,7 @@ type file struct {
 	TLCP   tlcpSection `yaml:"tlcp"`
 }
 
-// tlcpSection says which connections speak TLCP, and how; see docs/secure/tlcp.md.
+// tlcpSection says which connections speak TLCP, and how; see docs/operate/assessment.md.
 type tlcpSection struct {
 	Connections []Connection `yaml:"connections"` // of cluster, federation and api; a store has its own setting
 	Console     string       `yaml:"console"`     // host:port for browsers, if the API speaks TLCP

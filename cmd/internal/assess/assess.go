@@ -1,4 +1,4 @@
-// Package assess collects evidence about one node for level 3 of GB/T 39786-2021 (docs/secure/assessment.md).
+// Package assess collects evidence about one node for level 3 of GB/T 39786-2021 (docs/operate/assessment.md).
 //
 // It reads the node's files, asks its key server and probes its ports. It tampers only with copies, and writes only below TMPDIR. The node
 // and the key server log the probes like any other request. A report has no secrets, no personal data, and neither a score nor a verdict.

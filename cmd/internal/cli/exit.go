@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// The exit codes. docs/reference/cli.md lists them.
+// The exit codes. docs/reference/settings.md lists them.
 const (
 	ExitDone          = 0 // done, or valid
 	ExitRefused       = 1 // rejected, or invalid

@@ -38,7 +38,7 @@ func TestExitCodes(t *testing.T) {
 		{fmt.Errorf("signing: %w", trust.Refuse(trust.UnknownKey, "none")), 1, "signing: unknown-key: none"},
 		{problem(403), 1, "Refused"},
 		{problem(409), 1, "Refused"},
-		{problem(401), 1, "docs/secure/login.md"},
+		{problem(401), 1, "docs/operate/assessment.md"},
 		{&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}, 1, "hutong province access add"},
 		{problem(429), 3, "Refused"},
 		{problem(500), 3, "Refused"},

@@ -129,13 +129,13 @@ func remedy(err error) error {
 	case isAlert && alert.Internal():
 		return errors.New("the server cannot use its keys: try another node, and check its key server")
 	case errors.Is(err, tlcp.ErrTwoOwners):
-		return errors.New("docs/secure/peers.md says which certificates form a pair")
+		return errors.New("docs/operate/assessment.md says which certificates form a pair")
 	case errors.Is(err, tlcp.ErrHandshake):
 		return errors.New("check --cacert, --tlcp-cert and the node's api.allow")
 	case network != nil && network.Op == "dial" && network.Net != "unix" && !errors.As(err, new(*net.DNSError)):
 		return errors.New("is a node running there? `hutong use` shows the remembered addresses, and `hutong node run` starts a node")
 	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
-		return errors.New("see docs/secure/login.md")
+		return errors.New("see docs/operate/assessment.md")
 	case problem != nil && problem.Status == http.StatusUnauthorized,
 		refusal != nil && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
 		return errors.New("a new token works once the province's operator has run `hutong province publish`; a removed one never works again, so ask for another (`hutong province access add`)")

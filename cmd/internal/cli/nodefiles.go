@@ -67,7 +67,7 @@ func WithNodeData(c *cobra.Command, unlock func(*cobra.Command, *config.Config) 
 			return err
 		}
 		if cfg.Mirror != nil {
-			return errors.New("this command is not for a mirror, which can fetch its data again (docs/operate/mirror.md)")
+			return errors.New("this command is not for a mirror, which can fetch its data again (docs/operate/mirrors.md)")
 		}
 		if cfg.Dir != config.InstallDir {
 			err = keydir.CheckUser(cfg.DataDir)

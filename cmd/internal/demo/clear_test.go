@@ -38,7 +38,7 @@ var (
 	keepCaptures = flag.String("capture.keep", "", "directory in which to leave gm.pcapng and plain.pcapng")
 )
 
-// TestNothingInClear checks docs/demo-gm.md. It needs Linux, tshark, unshare and ip.
+// TestNothingInClear checks docs/demo.md. It needs Linux, tshark, unshare and ip.
 func TestNothingInClear(t *testing.T) {
 	tier.Need(t, "tshark")
 	tier.Need(t, "ip")

@@ -4,7 +4,7 @@
 // The demo uses the same functions as the commands. Each node is a separate process with its own data directory, and all requests use
 // HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
 // With Options.Serve, package phone plays the holder's phone.
-// Options.GM adds all that the cryptography assessment (密评) requires: see docs/demo-gm.md.
+// Options.GM adds all that the cryptography assessment (密评) requires: see docs/demo.md.
 package demo
 
 import (

@@ -1,5 +1,5 @@
 // Package dryrun judges sample credentials under a trust list that nobody has signed, and under the list in force, and reports the
-// difference (docs/operate/dry-run.md).
+// difference (docs/operate/enrol.md).
 //
 // It runs the real steps of a verdict, but it reads no status: it supposes that nothing is revoked and that all data is fresh. Its outcomes
 // are therefore no verdicts, and have other names. No verdict, and nothing of a credential's holder, leaves the package. It needs no key,

@@ -34,7 +34,7 @@ func TestArchitecture(t *testing.T) {
 		}
 	})
 	t.Run("every group has its sentence and is on the map", func(t *testing.T) { checkGroups(t, program) })
-	page, err := os.ReadFile("docs/develop/journeys.md")
+	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func TestArchitecture(t *testing.T) {
 
 // checkGroups checks the groups of the program: the directories of the two top levels that have packages below them.
 func checkGroups(t *testing.T, program *reach) {
-	page, err := os.ReadFile("docs/explain/architecture.md")
+	page, err := os.ReadFile("docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,8 +60,8 @@ func checkGroups(t *testing.T, program *reach) {
 		}
 	}
 	for dir := range groups {
-		if !strings.Contains(string(page), "["+dir+"](../../"+dir+")") {
-			t.Errorf("docs/explain/architecture.md has no row for %s", dir)
+		if !strings.Contains(string(page), "["+dir+"](../"+dir+")") {
+			t.Errorf("docs/architecture.md has no row for %s", dir)
 		}
 		if p, err := build.ImportDir(dir, 0); err != nil || p.Doc == "" {
 			t.Errorf("%s has no package comment that says what belongs there: add a doc.go", dir)
@@ -72,12 +72,12 @@ func checkGroups(t *testing.T, program *reach) {
 		rows = append(rows, m[1])
 	}
 	if !slices.Equal(rows, nodeOrder) {
-		t.Errorf("docs/explain/architecture.md lists the directories of node as %q, want %q", rows, nodeOrder)
+		t.Errorf("docs/architecture.md lists the directories of node as %q, want %q", rows, nodeOrder)
 	}
 }
 
 // journeyStep matches a list item such as "  - [`Type.method`](../package/file.go)".
-var journeyStep = regexp.MustCompile("(?m)^( *)- \\[`([\\w.]+)`\\]\\(\\.\\./\\.\\.(/.+?\\.go)\\)")
+var journeyStep = regexp.MustCompile("(?m)^( *)- \\[`([\\w.]+)`\\]\\(\\.\\.(/.+?\\.go)\\)")
 
 // checkJourney checks that each function is declared in the linked file, and that its parent in the list calls it.
 func checkJourney(t *testing.T, program *reach, section string) {

@@ -14,14 +14,14 @@ import (
 
 var stamp = flag.Bool("stamp", false, "record that docs/zh-CN translates the current English pages")
 
-// englishOnly lists the pages for developers and evaluators. All others in docs and docs/console need a translation.
-var englishOnly = strings.Fields(`acceptance anchors-in-memory architecture conformance consensus contributor costs dependencies first-change known-keys model performance
-	reliability soak testing`)
+// englishOnly lists the pages beside the manual's index that only contributors read.
+var englishOnly = []string{"architecture", "dependencies"}
 
 var (
 	stampLine      = regexp.MustCompile(`(?m)^<!-- en \w+ -->\n`)
+	testComment    = regexp.MustCompile(`(?m)^<!-- (setup|test|then): .* -->\n`)
 	bilingualTable = regexp.MustCompile(`(?m)^\|.*\| 中文 \| English \|.*\n(\|.*\n)+`)
-	codeBlock      = regexp.MustCompile("(?s)```(\\w*)\n(.*?)```")
+	codeBlock      = regexp.MustCompile("(?s)```([\\w ./-]*)\n(.*?)```")
 	codeComment    = regexp.MustCompile(`(?m)(^| )# .*`)
 	codeSpan       = regexp.MustCompile("`[^`]+`")
 	rowOrItem      = regexp.MustCompile(`(?m)^ *(\||- |\d+\. )`)
@@ -32,16 +32,13 @@ var (
 func TestChinesePages(t *testing.T) {
 	t.Chdir(repository)
 	pages, _ := filepath.Glob("docs/*.md")
-	for _, dir := range strings.Fields("start console coordinate operate secure integrate reference explain") {
+	for _, dir := range strings.Fields("verify issue operate coordinate integrate secure reference") {
 		more, _ := filepath.Glob("docs/" + dir + "/*.md")
 		pages = append(pages, more...)
 	}
 	for _, source := range pages {
 		name := strings.TrimPrefix(source, "docs/")
 		if slices.Contains(englishOnly, strings.TrimSuffix(filepath.Base(name), ".md")) {
-			continue
-		}
-		if name == "reference/commands.md" { // the manual's build generates both languages
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
@@ -52,6 +49,7 @@ func TestChinesePages(t *testing.T) {
 			}
 			for i, en := range english {
 				en = bilingualTable.ReplaceAllString(en, "") // the Chinese page links to it
+				en = testComment.ReplaceAllString(en, "")
 				title, body, _ := strings.Cut(chinese[i], "\n")
 				if *stamp {
 					chinese[i] = title + "\n" + stampOf(en) + stampLine.ReplaceAllString(body, "")

@@ -118,11 +118,11 @@ func checkFile(t *testing.T, path string) error {
 	layer, _, _ := strings.Cut(dir, "/")
 	allowed, known := layers[layer]
 	if !known {
-		t.Errorf("%s: %q is not a known top-level directory; see docs/explain/architecture.md", path, layer)
+		t.Errorf("%s: %q is not a known top-level directory; see docs/architecture.md", path, layer)
 		return nil
 	}
 	if layer == "node" && nodeRank(dir) < 0 {
-		t.Errorf("%s: its directory is not in nodeOrder; see docs/explain/architecture.md", path)
+		t.Errorf("%s: its directory is not in nodeOrder; see docs/architecture.md", path)
 	}
 	for _, imp := range parsed.Imports {
 		name, err := strconv.Unquote(imp.Path.Value)
@@ -138,7 +138,7 @@ func checkFile(t *testing.T, path string) error {
 				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
 			}
 			if layer == "node" && target == "node" && !strings.HasSuffix(path, "_test.go") && nodeRank(rest) < nodeRank(dir) {
-				t.Errorf("%s imports %s, which stands above it; see docs/explain/architecture.md", path, name)
+				t.Errorf("%s imports %s, which stands above it; see docs/architecture.md", path, name)
 			}
 			continue
 		}
@@ -197,14 +197,14 @@ func TestWhatShips(t *testing.T) {
 	}
 }
 
-// TestDirectDependenciesAreDocumented checks that docs/develop/dependencies.md lists each direct dependency with its version.
+// TestDirectDependenciesAreDocumented checks that docs/dependencies.md lists each direct dependency with its version.
 func TestDirectDependenciesAreDocumented(t *testing.T) {
 	t.Chdir(repository)
 	mod, err := os.ReadFile("go.mod")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("docs/develop/dependencies.md")
+	page, err := os.ReadFile("docs/dependencies.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +218,7 @@ func TestDirectDependenciesAreDocumented(t *testing.T) {
 			line = "| " + d[1] + " (pinned commit) |"
 		}
 		if !strings.Contains(string(page), line) {
-			t.Errorf("docs/develop/dependencies.md has no line that starts %q", line)
+			t.Errorf("docs/dependencies.md has no line that starts %q", line)
 		}
 	}
 }

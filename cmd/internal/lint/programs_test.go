@@ -41,7 +41,7 @@ func TestFewHeavyPrograms(t *testing.T) {
 		t.Fatalf("heavy programs %q, light programs %q: the test looks for the wrong thing", heavy, light)
 	}
 	if len(heavy) > maxHeavyPrograms || len(light) > maxLightPrograms {
-		t.Errorf("go test ./... links %d heavy and %d light programs, want at most %d and %d; see docs/develop/testing.md. The heavy ones: %q",
+		t.Errorf("go test ./... links %d heavy and %d light programs, want at most %d and %d; see CONTRIBUTING.md. The heavy ones: %q",
 			len(heavy), len(light), maxHeavyPrograms, maxLightPrograms, heavy)
 	}
 }

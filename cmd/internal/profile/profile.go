@@ -1,5 +1,5 @@
 // Package profile reads and writes profiles. A profile is one file with what a command needs to reach a province's nodes: their addresses,
-// their CA, and a token or a certificate (docs/reference/cli.md).
+// their CA, and a token or a certificate (docs/reference/settings.md).
 //
 // All of it is meant for the profile's own nodes alone: see Profile.Owns. The package opens no connection.
 package profile

@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/reference/cli.md lists them.
+// Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/reference/settings.md lists them.
 const (
 	ExitStorage   = 74 // a write or sync failed; the content of the disk is unknown until the node restarts
 	ExitDiskFull  = 75 // the disk is full
@@ -32,11 +32,11 @@ const (
 		"with an empty directory and a new id"
 	remedyNoFiles = "the disk is not at fault: restart the node (systemd does so) and raise the limit of open files: LimitNOFILE in the " +
 		"unit, `ulimit -n` elsewhere, or fs.file-max if the error says \"in system\"; no acknowledged write is lost"
-	remedyDamaged = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/cluster.md, \"A node whose data is lost\"); " +
+	remedyDamaged = "check the disk (dmesg, smartctl), wipe this node and join it under a new id (docs/operate/nodes.md, \"A node whose data is lost\"); " +
 		"nothing is lost while a majority of the nodes have their data"
 )
 
-const remedyNewer = "install the release that the other nodes run and start the node again; its data is intact (docs/operate/upgrades.md)"
+const remedyNewer = "install the release that the other nodes run and start the node again; its data is intact (docs/operate/nodes.md)"
 
 // A StopError is the reason why a node stopped permanently or could not start.
 type StopError struct {

@@ -39,7 +39,7 @@ unattended() {
     cp node-keyserver/keyserver.json keys/node-1.tar .'
   secret='a \ $keyserver %s'
   # The page's commands for a node.
-  sed -n '/^install -d/,/^```/p' "$here/../../docs/secure/key-holder.md" | sed '$d' | put "$1" keyserver.sh
+  sed -n '/^install -d/,/^```/p' "$here/../../docs/operate/assessment.md" | sed '$d' | put "$1" keyserver.sh
   on "$1" "unset HUTONG_PASSPHRASE; bash -e keyserver.sh <<<'$secret'"
   starts_alone "$1"
   on "$1" 'systemctl kill -s KILL hutong-keys'
@@ -53,7 +53,7 @@ unattended() {
 # verified_start installs the check before each start with the page's commands, and then changes the program.
 verified_start() {
   put "$1" release.pem <release.pem
-  grep '^install -D .*\(hutong-release\|hutong-verif\)' "$here/../../docs/secure/assessment.md" | put "$1" verify.sh
+  grep '^install -D .*\(hutong-release\|hutong-verif\)' "$here/../../docs/operate/assessment.md" | put "$1" verify.sh
   on "$1" 'bash -e verify.sh'
   starts_alone "$1"
   expect 0 WARNING on "$1" 'dpkg -i next/*_amd64.deb'

@@ -39,11 +39,11 @@ test_first_hour() {
   say "the restored and updated nodes judge another province's credentials, serve the console and are monitored"
 }
 
-# install_packages checks the release with the commands of docs/operate/release.md first.
+# install_packages checks the release with the commands of docs/operate/install.md first.
 install_packages() {
   local name
   put workstation release.pem <release.pem
-  sed -n '/^openssl dgst/,/^```/p' "$here/../../docs/operate/release.md" | sed '$d' | put workstation check.sh
+  sed -n '/^openssl dgst/,/^```/p' "$here/../../docs/operate/install.md" | sed '$d' | put workstation check.sh
   expect 0 "Verified OK" on workstation bash -e check.sh
   for name in "${machines[@]}"; do on "$name" 'dpkg -i release/*_amd64.deb'; done
 }

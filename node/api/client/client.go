@@ -1,4 +1,4 @@
-// Package client calls the HTTP API of nodes and mirrors (docs/reference/http-api.md). It is part of the public API (docs/integrate/go.md); the commands use it too.
+// Package client calls the HTTP API of nodes and mirrors (docs/integrate/http.md). It is part of the public API (docs/integrate/clients.md); the commands use it too.
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
 // [ErrResponse] if the server is not a node of this version, and otherwise comes from the connection or the context. A call takes at most
@@ -76,7 +76,7 @@ type Client struct {
 // mix the two, or if cfg is malformed.
 //
 // With one address and no discovery, every call goes there once. Otherwise a call goes to the nearest fresh address that may have it, and
-// to the next if that fails or says that it is not fresh, and a repetition is safe (docs/integrate/nearest.md).
+// to the next if that fails or says that it is not fresh, and a repetition is safe (docs/integrate/http.md).
 func New(addresses string, cfg Config) (*Client, error) {
 	given, err := parseAddresses(addresses)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// A Freshness is the consistency that a lookup demands (docs/reference/http-api.md). The zero value equals Local.
+// A Freshness is the consistency that a lookup demands (docs/integrate/http.md). The zero value equals Local.
 type Freshness struct {
 	query url.Values
 }

@@ -112,7 +112,7 @@ type operation func(*exchange) (any, error)
 
 // An entry is a row in a dialect's table of operations.
 type entry struct {
-	// reportsStatus is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/model.md). Operations that hand out
+	// reportsStatus is true if the answer confirms that a licence is in force; TestModel must then ask it (docs/evidence/correctness.md). Operations that hand out
 	// fields or copies only relay a query, and queries are a status endpoint of their own.
 	reportsStatus bool
 	run           operation

@@ -10,7 +10,7 @@ import (
 // A Code names a kind of tampering.
 type Code string
 
-// The codes. docs/secure/audit.md explains them.
+// The codes. docs/operate/assessment.md explains them.
 const (
 	LineRemoved        Code = "line-removed"
 	LineChanged        Code = "line-changed"

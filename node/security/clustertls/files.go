@@ -119,7 +119,7 @@ func (f *Files) Deadlines() []expiry.Deadline {
 		"`hutong province key rotate certificates` issues new ones, which nodes load without a restart")}
 	// Only the CA that expires last matters: the others are being replaced.
 	last := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-	return append(all, f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/operate/cluster.md describes how to replace it"))
+	return append(all, f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/operate/nodes.md describes how to replace it"))
 }
 
 func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {

@@ -134,7 +134,7 @@ func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 		add(slices.MinFunc(certificatesOf(c.identity), byEnd), "certificate pair of "+f.cfg.Setting, "`hutong province key rotate certificates` issues new ones, which nodes load without a restart")
 	}
 	if len(c.Roots) > 0 { // the other CAs are being replaced
-		add(slices.MaxFunc(c.Roots, byEnd), "trusted CA of "+f.cfg.Setting, "docs/secure/tlcp.md describes how to replace it")
+		add(slices.MaxFunc(c.Roots, byEnd), "trusted CA of "+f.cfg.Setting, "docs/operate/assessment.md describes how to replace it")
 	}
 	return all
 }

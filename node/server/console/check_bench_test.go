@@ -49,7 +49,7 @@ func reportTimes(b *testing.B, milliseconds []float64) {
 	b.ReportMetric(milliseconds[len(milliseconds)-1], "max-ms")
 }
 
-// BenchmarkCheck measures the check page against a real node on loopback. docs/develop/console.md has the command and the goals.
+// BenchmarkCheck measures the check page against a real node on loopback. CONTRIBUTING.md has the command and the goals.
 func BenchmarkCheck(b *testing.B) {
 	c := newCounter(b)
 	url := browsertest.URL(c.node, "")

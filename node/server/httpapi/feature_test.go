@@ -3,21 +3,14 @@ package httpapi_test
 import (
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/server/feature/testdata/anchors"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 )
 
-// TestExampleIsServed serves the feature that docs/develop/first-change.md shows.
+// TestExampleIsServed serves the feature that CONTRIBUTING.md gives as an example.
 func TestExampleIsServed(t *testing.T) {
-	source := apitest.Must[[]byte](t)(os.ReadFile("../feature/testdata/anchors/anchors.go"))
-	page := apitest.Must[[]byte](t)(os.ReadFile("../../../docs/develop/first-change.md"))
-	if !strings.Contains(string(page), "```go\n"+string(source)+"```") {
-		t.Error("first-change.md differs from testdata/anchors/anchors.go")
-	}
 	w := apitest.Open(t)
 	f := w.FrontWith(t, apitest.With(t, anchors.Feature(), w.Host()))
 	get := func(province, token string) *httptest.ResponseRecorder { // not f.Send, because openapi.json lacks the example

@@ -57,7 +57,7 @@ type EndpointClass int
 // The classes of endpoints.
 const (
 	OtherEndpoint  EndpointClass = iota + 1
-	StatusEndpoint               // TestModel must ask it (docs/evidence/model.md)
+	StatusEndpoint               // TestModel must ask it (docs/evidence/correctness.md)
 )
 
 // Check returns an error if rt leaves a decision open. No decision has a default, because a wrong one would not show.

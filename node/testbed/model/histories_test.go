@@ -34,7 +34,7 @@ var requiredCases = map[string][]model.Answer{
 	numberOnly: either, ofdTwoKeys: either, ofdStranger: either, pdfTwoKeys: either, pdfStranger: {model.Unknown, model.Invalid},
 }
 
-// TestModel drives a federation through random histories, and checks every endpoint against the model after each step. See docs/evidence/model.md.
+// TestModel drives a federation through random histories, and checks every endpoint against the model after each step. See docs/evidence/correctness.md.
 func TestModel(t *testing.T) {
 	checkOnce(t)
 	counts, start := new(outcomes), time.Now()

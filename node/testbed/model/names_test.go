@@ -116,7 +116,7 @@ func (w *world) linked(file *licence) bool {
 }
 
 // relate completes a draft about a licence with several names. It leaves out the statuses whose reach depends on earlier events: see
-// "Limits" in docs/evidence/model.md.
+// "Limits" in docs/evidence/correctness.md.
 func (w *world) relate(d *draft) {
 	switch l, f := d.licence, &d.fact; {
 	case l.shows != nil:

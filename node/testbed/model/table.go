@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A Row is what an authority's own table says about a licence: see docs/integrate/sync.md.
+// A Row is what an authority's own table says about a licence: see docs/issue/database.md.
 type Row struct {
 	Status  string // a status, another word, or empty if the row was deleted
 	Changed int64

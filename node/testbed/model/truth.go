@@ -2,7 +2,7 @@
 //
 // It is written from docs/formats, and imports nothing of the product. It has no keys, encodings or logs: a history
 // is a list of facts. This file judges a credential from a set of facts. knowledge.go decides which facts a node must know.
-// Times are seconds since 1970. Nothing here is safe for concurrent use. See docs/evidence/model.md.
+// Times are seconds since 1970. Nothing here is safe for concurrent use. See docs/evidence/correctness.md.
 package model
 
 import (

@@ -25,7 +25,7 @@ import (
 )
 
 // TestRollingUpgrade upgrades from this build to a made-up next release, and from the last release to this build. See
-// docs/operate/upgrades.md.
+// docs/operate/nodes.md.
 func TestRollingUpgrade(t *testing.T) {
 	this := tier.Program(t)
 	t.Run("to the next release", func(t *testing.T) { rollUpgrade(t, this, buildNextRelease(t), true) })

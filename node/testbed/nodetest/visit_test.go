@@ -36,7 +36,7 @@ const (
 	ground  = "姓名中有一个错别字"
 )
 
-// whoLearnsWhat checks docs/explain/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
+// whoLearnsWhat checks docs/secure/privacy.md. 上海 asks 广东. 浙江 relays everyone's lists and logs.
 // With a program the nodes are processes, and it searches their memory too (Linux).
 func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	dir := t.TempDir()

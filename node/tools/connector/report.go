@@ -17,7 +17,7 @@ const ReportFile = "report.csv"
 // dryRunFile is the report of a dry run. It also has a line without a problem for each event that would be sent.
 const dryRunFile = "dry-run.csv"
 
-// A Problem says why a row needs a person. docs/integrate/sync.md explains each.
+// A Problem says why a row needs a person. docs/issue/database.md explains each.
 type Problem uint8
 
 // The flaws of a row come first, from the mildest to the worst. Those from Future on leave its status unknown.

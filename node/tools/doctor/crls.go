@@ -10,7 +10,7 @@ import (
 // maxCRLFindings limits the addresses in a report. One server that is down can have hundreds.
 const maxCRLFindings = 5
 
-var mendCRL = advice{operator, "Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change` (docs/operate/crls.md)."}
+var mendCRL = advice{operator, "Check the network from the leader to the CA's server, then run `hutong cluster fetch-crls`. If the address is wrong, correct it with `hutong province anchor change` (docs/operate/enrol.md)."}
 
 // crls reports the CRLs with a gap, and the addresses that fail or whose CRL is overdue, the worst first.
 func (r *Report) crls(all api.CRLs) {

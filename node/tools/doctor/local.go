@@ -57,7 +57,7 @@ func (r *Report) configuration(o Options) *config.Config {
 			advice{operator, "Pass --passphrase-file. In /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended."})
 	}
 	for _, warning := range server.SecretWarnings(cfg) {
-		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/secure/key-holder.md, and pack the node's files again."})
+		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/operate/assessment.md, and pack the node's files again."})
 	}
 	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
 		r.add(Problem, "release", err.Error(),

@@ -7,7 +7,7 @@ import (
 )
 
 var (
-	mendMirror   = advice{operator, "Look up the symptom in docs/operate/mirror.md, \"When something is wrong\". `journalctl -u hutong -n 50` has the details."}
+	mendMirror   = advice{operator, "Look up the symptom in docs/operate/mirrors.md, \"When something is wrong\". `journalctl -u hutong -n 50` has the details."}
 	mendUpstream = advice{operator, "The mirror gets no data. Check its upstream, the link to it, and the national digest."}
 )
 

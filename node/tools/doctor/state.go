@@ -32,11 +32,11 @@ var forCheck = map[string]advice{
 	"caught-up":     wait,
 	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches two of them (docs/operate/backup.md)."},
 	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
-	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/cluster.md)."},
+	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/nodes.md)."},
 	"national-list": publishNational,
 	"federation":    {administrator, "Check the link to other provinces and the firewall. `hutong status federation` shows the last errors."},
 	"disk":          {administrator, "Check the data disk with `df -h` and `dmesg`."},
-	"membership":    {operator, "Run `hutong status members` against another node. Replace a removed node under a new id (docs/operate/cluster.md)."},
+	"membership":    {operator, "Run `hutong status members` against another node. Replace a removed node under a new id (docs/operate/nodes.md)."},
 }
 
 var forDeadline = map[expiry.Kind]advice{
@@ -45,7 +45,7 @@ var forDeadline = map[expiry.Kind]advice{
 	expiry.Head:               signHeads,
 	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor import`, signs and publishes."},
 	expiry.ClusterCertificate: {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
-	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/cluster.md describes."},
+	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/nodes.md describes."},
 	expiry.APICertificate:     {operator, "Run `hutong province key rotate certificates` and install the bundles. Renew a certificate of your own in nodes/NAME of the key directory."},
 	expiry.TLCPCertificate:    {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
 }

@@ -4,5 +4,5 @@ package chaos
 
 import "testing"
 
-// TestOneHistory is one short run under faults. See docs/evidence/reliability.md.
+// TestOneHistory is one short run under faults. See docs/evidence/faults.md.
 func TestOneHistory(t *testing.T) { runSeeds(t, 1) }

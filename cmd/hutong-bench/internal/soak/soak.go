@@ -1,5 +1,5 @@
 // Package soak runs a federation of real processes through many days of dates, under load, with faults, upgrades and renewals. It checks
-// that each verdict is right, that the nodes announce each expiry in time, and that their resources stay bounded. See docs/evidence/soak.md.
+// that each verdict is right, that the nodes announce each expiry in time, and that their resources stay bounded. See docs/evidence/faults.md.
 package soak
 
 import (

@@ -19,7 +19,7 @@ import (
 // MaxSealList is the size limit of a list of ended seals, in bytes: about half a million rows.
 const MaxSealList = 64 << 20
 
-// An EndedSeal is one row of the national status system's list of ended seals (docs/operate/seals.md).
+// An EndedSeal is one row of the national status system's list of ended seals (docs/issue/revoke.md).
 type EndedSeal struct {
 	Row   int // from 1, without a header line
 	Event statuslog.Event

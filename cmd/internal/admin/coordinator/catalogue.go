@@ -50,7 +50,7 @@ var yesOrNo = map[string]bool{"yes": true, "y": true, "true": true, "1": true, "
 // maxFaults is the number of faulty rows that ReadTypes reports.
 const maxFaults = 10
 
-// ReadTypes parses a CSV file of credential types (docs/coordinate/types.md). An empty or absent optional cell keeps the value that the
+// ReadTypes parses a CSV file of credential types (docs/coordinate/routine.md). An empty or absent optional cell keeps the value that the
 // type has in known, so that a ministry's plain table never removes the mark "sensitive". The error names the first faulty rows.
 func ReadTypes(file []byte, known national.Catalogue) (entries []national.CredentialType, _ error) {
 	rows, err := sheet.Read(file, typeColumns, 2*national.MaxCatalogue)

@@ -1,5 +1,5 @@
 // Package enrol turns a province's existing licences and CA certificates into a spreadsheet of anchors, and reads that spreadsheet back
-// after a person has corrected it. See docs/operate/enrolment.md.
+// after a person has corrected it. See docs/operate/enrol.md.
 //
 // A sample proves only that a key signed it. The package proposes consent only where a CA certified the code of a state organ, and it
 // lists nothing: package province checks every row again. The spreadsheet has no data about holders, and no file names.

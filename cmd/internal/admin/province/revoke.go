@@ -108,7 +108,7 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	for _, p := range pairs {
 		for _, c := range p.Leaves() {
 			if c.CA {
-				return r, errors.New("a CA cannot be revoked; docs/secure/tlcp.md describes how to replace it")
+				return r, errors.New("a CA cannot be revoked; docs/operate/assessment.md describes how to replace it")
 			}
 			if !slices.Contains(r.Keys, c.SigningKey()) {
 				r.Keys = append(r.Keys, c.SigningKey())

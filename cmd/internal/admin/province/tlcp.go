@@ -62,7 +62,7 @@ func (p *Province) SetPlainHTTP(on bool) error {
 	})
 }
 
-// SetSignedConfiguration chooses whether each node.yaml is signed; see docs/secure/signed-files.md. Call Pack afterwards.
+// SetSignedConfiguration chooses whether each node.yaml is signed; see docs/operate/assessment.md. Call Pack afterwards.
 func (p *Province) SetSignedConfiguration(on bool) error {
 	return p.change(func(s *State) error {
 		s.SignedConfiguration = on

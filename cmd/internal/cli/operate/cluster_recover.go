@@ -24,7 +24,7 @@ func clusterRecover() *cobra.Command {
 	var how repair.RecoverOptions
 	c := cli.Command("recover (--inspect | --lost ID,ID…)", cobra.NoArgs,
 		"After the permanent loss of a majority: inspect a stopped node, or continue with it alone")
-	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/cluster.md. The node must be stopped.
+	c.Long = `Recovers a cluster that has permanently lost most of its nodes; see docs/operate/nodes.md. The node must be stopped.
 
 --inspect shows the end of the node's log. Choose the node with the highest term and, among those, the highest index.
 
@@ -78,7 +78,7 @@ func clusterResync() *cobra.Command {
 	var from string
 	c := cli.Command("resync [--from ID]", cobra.NoArgs, "Replace a stopped node's state with the majority's; the node keeps its vote")
 	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or a cluster whose nodes
-disagree without a majority; see docs/operate/cluster.md. This node must be stopped and the others must be running. First install the
+disagree without a majority; see docs/operate/nodes.md. This node must be stopped and the others must be running. First install the
 version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
 node named by --from. The node keeps its Raft log, its vote and its id.`
 	c.Flags().StringVar(&from, "from", "", "id of the node with the correct state, if no majority agrees")

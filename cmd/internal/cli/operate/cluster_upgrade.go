@@ -14,7 +14,7 @@ func clusterUpgrade() *cobra.Command {
 	var finalize bool
 	c := cli.Command("upgrade", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
 	c.Long = `Shows the cluster version in force and the newest one that each node supports. A new release keeps the old rules and data
-formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/operate/upgrades.md.`
+formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/operate/nodes.md.`
 	c.Flags().BoolVar(&finalize, "finalize", false, "put the new cluster version in force; older releases cannot run afterwards")
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		if finalize {

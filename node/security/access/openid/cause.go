@@ -9,7 +9,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access/session"
 )
 
-// A Cause is one word for why a sign-in failed. The log shows it, the sign-in page has a text for each, and docs/console/signin.md has
+// A Cause is one word for why a sign-in failed. The log shows it, the sign-in page has a text for each, and docs/operate/routine.md has
 // the remedies.
 type Cause string
 

@@ -77,7 +77,7 @@ func (p postgres) explain(refused *pgconn.PgError) error {
 	case refused.Routine == "check_enable_rls":
 		return fmt.Errorf("%w: row-level security may hide rows from this account; give it BYPASSRLS: %w", ErrIncomplete, refused)
 	case refused.Code == notInRepertoire || refused.Code == untranslatable:
-		return fmt.Errorf("the database has the encoding %s, and a value cannot be sent as UTF-8; convert its column in the query, as docs/integrate/sync.md shows",
+		return fmt.Errorf("the database has the encoding %s, and a value cannot be sent as UTF-8; convert its column in the query, as docs/issue/database.md shows",
 			p.conn.ParameterStatus("server_encoding"))
 	}
 	return withoutValues(refused.Code, refused)

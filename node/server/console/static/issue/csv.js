@@ -1,4 +1,4 @@
-// Reads files of events (docs/integrate/sync.md) and names their faults by line and column. The node checks each event again.
+// Reads files of events (docs/issue/database.md) and names their faults by line and column. The node checks each event again.
 
 import { t } from "../lib/text.js";
 import { reasonFault, statuses } from "./words.js";

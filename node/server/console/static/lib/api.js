@@ -1,4 +1,4 @@
-// Calls the node's HTTP API (docs/reference/http-api.md). A proxy may serve the node under a path, so addresses are relative to the page.
+// Calls the node's HTTP API (docs/integrate/http.md). A proxy may serve the node under a path, so addresses are relative to the page.
 
 import { language } from "./text.js";
 

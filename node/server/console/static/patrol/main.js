@@ -1,4 +1,4 @@
-// The offline page (docs/console/patrol.md).
+// The offline page (docs/verify/offline.md).
 
 import { offerCamera } from "../lib/camera.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";

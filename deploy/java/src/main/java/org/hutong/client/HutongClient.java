@@ -15,14 +15,14 @@ import org.hutong.client.Request.Again;
 import org.hutong.client.Request.Grade;
 
 /**
- * Calls the nodes and mirrors of one province (docs/reference/http-api.md). It is safe for concurrent use.
+ * Calls the nodes and mirrors of one province (docs/integrate/http.md). It is safe for concurrent use.
  *
  * <p>An error response throws ProblemException. Any IOException means "unknown", never "invalid". Every call may be repeated with the
  * same arguments, except verify with a purpose: the home may have spent the code. While the node responds with busy, a push waits for
  * Retry-After and tries up to 15 times, about a minute.
  *
  * <p>With several addresses, a call goes to the nearest fresh one, and to the next if that fails and a repetition is safe
- * (docs/integrate/nearest.md). A client with a token then uses only nodes.
+ * (docs/integrate/http.md). A client with a token then uses only nodes.
  */
 public final class HutongClient implements AutoCloseable {
     private static final int PROBE_TIMEOUT_MILLIS = 500;

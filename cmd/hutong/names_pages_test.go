@@ -1,0 +1,148 @@
+package main
+
+import (
+	"cmp"
+	"go/scanner"
+	"go/token"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// Every flag, setting, route, reason and metric that a page names exists. TestTextsNameWhatExists checks whole command lines.
+func TestPagesNameWhatExists(t *testing.T) {
+	known, pages := readNames(t)
+	for name, page := range pages {
+		for _, fault := range known.faults(page) {
+			t.Errorf("%s: %s", name, fault)
+		}
+	}
+	if len(pages) < 50 {
+		t.Errorf("found %d pages, want at least 50", len(pages))
+	}
+	for text, want := range map[string]int{
+		"`--dry-run`, `api.allow`, `dataDir`, `POST /v1/verify`, `/v1/verify/pages/2`, `no-code`, `node.yaml`": 0,
+		"`--wet-run`": 1, "`api.disallow`": 1, "`api.dataDir`": 1, "`dataFolder`": 1, "`DELETE /v1/verify`": 1, "curl $NODE/v1/verity": 1,
+		"`credential-misplaced`": 1, "`hutong_nothing_total`": 1,
+	} {
+		if got := known.faults(text); len(got) != want {
+			t.Errorf("faults(%q) = %q, want %d", text, got, want)
+		}
+	}
+}
+
+// names has what the product defines. Comments and tests define nothing.
+type names struct {
+	words  map[string]bool // Go's identifiers and short strings, the names in its tags, file names, and the words of other source files
+	routes []string        // as "METHOD /path"
+}
+
+var (
+	sourceWord = regexp.MustCompile(`-*\w+(?:-\w+)*`)
+	routeName  = regexp.MustCompile(`(?:(GET|POST|PUT|PATCH|DELETE) )?(/v1/[\w/{}$.-]*[\w}/])`)
+	codeSpan   = regexp.MustCompile("`([^`\n]+)`")
+	// A flag; a reason or another code; a metric; a setting or a member of JSON.
+	singleName = regexp.MustCompile(`^(--[a-z][\w-]*|[a-z]+(-[a-z]+)+$|hutong_\w+[a-z]$|[a-z]+([A-Z]\w*)+$)`)
+	dottedName = regexp.MustCompile(`^[a-z]\w*(\.[a-z]\w*)+$`)
+	fileName   = regexp.MustCompile(`\.(go|js|json|md|pem|yaml|yml|txt|csv|log|tar|token|secret|profile|url|sql|sh|py|xml|html|backup|ofd|pdf|passphrase|csr|sock)$`)
+)
+
+func readNames(t *testing.T) (known names, pages map[string]string) {
+	known, pages = names{words: map[string]bool{}}, map[string]string{}
+	for _, c := range allCommands(rootCommand()) {
+		c.InitDefaultHelpFlag()
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) { known.words["--"+f.Name] = true })
+	}
+	repository := os.DirFS("../..")
+	err := fs.WalkDir(repository, ".", func(file string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() && slices.Contains([]string{".git", "testdata", "bin", "findings"}, entry.Name()) {
+			return cmp.Or(err, fs.SkipDir)
+		}
+		extension := path.Ext(file)
+		known.words[strings.TrimSuffix(entry.Name(), extension)] = true
+		text := func() []byte { return trusttest.Must(fs.ReadFile(repository, file)) }
+		switch {
+		case entry.IsDir() || file == "CHANGELOG.md" || strings.HasSuffix(file, "_test.go"):
+		case extension == ".md":
+			pages[file] = string(text())
+		case extension == ".go":
+			known.addGo(text(), strings.HasPrefix(file, "cmd/hutong-bench/"))
+		case strings.HasPrefix(file, ".ci/") || slices.Contains(strings.Fields(".js .html .java .py .sh .yml .yaml .service"), extension):
+			known.addWords(string(text()))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return known, pages
+}
+
+func (n *names) addWords(text string) {
+	for _, word := range sourceWord.FindAllString(text, -1) {
+		n.words[word] = true
+	}
+}
+
+// addGo adds a Go file. With hasFlags, a string may also be the name of a flag.
+func (n *names) addGo(text []byte, hasFlags bool) {
+	var s scanner.Scanner
+	s.Init(token.NewFileSet().AddFile("", -1, len(text)), text, nil, 0)
+	for _, kind, literal := s.Scan(); kind != token.EOF; _, kind, literal = s.Scan() {
+		switch literal = strings.Trim(literal, "\"`"); {
+		case kind != token.IDENT && kind != token.STRING:
+		case routeName.FindString(literal) == literal:
+			n.routes = append(n.routes, literal)
+		case !strings.Contains(literal, " ") || strings.Contains(literal, `:"`):
+			n.addWords(literal)
+			n.words["--"+literal] = n.words["--"+literal] || hasFlags
+		}
+	}
+}
+
+// faults describes the names in a page that the product lacks.
+func (n *names) faults(page string) (faults []string) {
+	for _, m := range routeName.FindAllStringSubmatch(page, -1) {
+		if !slices.ContainsFunc(n.routes, func(route string) bool { return servesRoute(route, m[1], m[2]) }) {
+			faults = append(faults, "there is no route "+m[0])
+		}
+	}
+	for _, m := range codeSpan.FindAllStringSubmatch(page, -1) {
+		if name := singleName.FindString(m[1]); name != "" && !n.words[name] && !n.words[strings.TrimPrefix(name, "hutong_")] {
+			faults = append(faults, "nothing is named "+name)
+		}
+		if name := m[1]; dottedName.MatchString(name) && !fileName.MatchString(name) && isSetting(name[:strings.Index(name, ".")]) && !isSetting(name) {
+			faults = append(faults, "there is no setting "+name)
+		}
+	}
+	return faults
+}
+
+// servesRoute reports whether a route of the product has this method, if one is given, and this path, or lies below it if it ends with "/".
+func servesRoute(route, method, path string) bool {
+	ownMethod, pattern, found := strings.Cut(route, " ")
+	if !found || method != "" && method != ownMethod {
+		return false
+	}
+	if strings.HasSuffix(path, "/") {
+		return strings.HasPrefix(pattern, path)
+	}
+	return slices.EqualFunc(strings.Split(pattern, "/"), strings.Split(path, "/"), func(own, named string) bool {
+		return own == named || strings.HasPrefix(own, "{")
+	})
+}
+
+func isSetting(path string) bool {
+	depth := strings.Count(path, ".")
+	err := new(config.Config).Override([]byte(strings.ReplaceAll(path, ".", ": {") + ": null" + strings.Repeat("}", depth)))
+	return err == nil || !strings.Contains(err.Error(), "there is no setting")
+}
