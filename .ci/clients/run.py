@@ -104,6 +104,7 @@ with tempfile.TemporaryDirectory() as work:
     run("javac", "--release", "8", "-encoding", "UTF-8", "-cp", "hutong-client.jar:" + BOUNCYCASTLE, "-d", "tests",
         *(ROOT / "deploy/java/src/test").rglob("*.java"))
     java("NearestTest")
+    java("UploadTest")
     with_an_own_key()
     with running("demo --serve --json") as process:
         against_the_demo(process)

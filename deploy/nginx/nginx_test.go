@@ -21,6 +21,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -29,6 +30,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/node/testbed/servers"
 	"github.com/hutong-project/hutong/trust/credential/qrcode"
@@ -198,6 +200,25 @@ func TestBehindNginx(t *testing.T) {
 			}
 		})
 	}
+
+	t.Run("slow uploads", func(t *testing.T) {
+		file, lines := photo(code), new(sync.WaitGroup)
+		over := func(kbits int) *client.Client {
+			line := root.from(workstation)
+			transport := line.Transport.(*http.Transport)
+			transport.DialContext = memnet.Slow(transport.DialContext, kbits)
+			return trusttest.Must(client.New(root.URL, client.Config{HTTP: line}))
+		}
+		lines.Go(func() { // about 35 s, which is more than any limit of a whole request
+			if v, err := over(1000).VerifyAs(signing, client.ByCertificate, verdict.Request{Credential: file}); err != nil || v.Result != verdict.Valid {
+				t.Errorf("VerifyAs(a photo at 1 Mbit/s) = %+v, %v, want valid", v, err)
+			}
+		})
+		if _, err := over(24).Verify(ctx, verdict.Request{Credential: file}); !errors.Is(err, api.ErrStalled) {
+			t.Errorf("Verify(a photo at 24 kbit/s) = %v, want %v", err, api.ErrStalled)
+		}
+		lines.Wait()
+	})
 
 	// Far more than the sockets between nginx and a node hold.
 	const lines = 30_000

@@ -12,14 +12,11 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/credential/photo"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
-
-// MaxFile is the size limit, in bytes, of a file to verify, including any wrapping. The OFD format itself allows more.
-const MaxFile = photo.MaxBytes
 
 // maxFiles limits the files judged at a time. It leaves one core for cheaper requests.
 func maxFiles() int { return limit.Files(runtime.GOMAXPROCS(0) - 1) }
@@ -62,7 +59,7 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 		most := int64(maxFormValue)
 		var value strings.Builder
 		if part.FormName() == "credential" {
-			most = MaxFile
+			most = api.MaxFile
 			value.Grow(len(body)) // allocate once: the quota covers only one copy of the body
 		}
 		size, err := io.Copy(&value, io.LimitReader(part, most+1))

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/verify"
@@ -108,7 +109,7 @@ func TestVerifyForm(t *testing.T) {
 		{"text with a line's end", []part{{name: "credential", value: good + "\r\n"}}, verdict.Valid, ""},
 		{"a picture", []part{{name: "credential", file: "code.png", value: drawn}}, verdict.Valid, ""},
 		{"a file without a signature", []part{{name: "credential", file: "a.ofd", value: string(ofdtest.Document().Zip(t))}}, verdict.NotRead, verdict.Unsigned},
-		{"a large credential", []part{{name: "credential", value: strings.Repeat("P", verify.MaxFile+1)}}, verdict.NotRead, verdict.TooLarge},
+		{"a large credential", []part{{name: "credential", value: strings.Repeat("P", api.MaxFile+1)}}, verdict.NotRead, verdict.TooLarge},
 		{"before it was issued", []part{{name: "validAt", value: "2020-01-01T00:00:00Z"}, credential}, verdict.Invalid, verdict.NotYetValid},
 	} {
 		kind, body := form(t, c.parts...)

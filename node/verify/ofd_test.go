@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
-	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -31,7 +31,7 @@ func TestVerifyOFD(t *testing.T) {
 		{"by an authority that nobody lists", file, verdict.IssuerNotEnrolled},
 		{"the same in base64", base64.StdEncoding.EncodeToString([]byte(file)), verdict.IssuerNotEnrolled},
 		{"cut off", file[:len(file)-1], verdict.Malformed},
-		{"too large", strings.Repeat("P", verify.MaxFile+1), verdict.TooLarge},
+		{"too large", strings.Repeat("P", api.MaxFile+1), verdict.TooLarge},
 		{"unsigned", string(ofdtest.Document().Zip(t)), verdict.Unsigned},
 	} {
 		var v verdict.Verdict

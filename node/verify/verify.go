@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
@@ -212,18 +213,18 @@ func (h *Handler) readRequest(c *route.Call) (verdict.Request, error) {
 		}
 		return readVerify(contentType, query, body.Bytes())
 	}
-	body, err := c.ReadBody(h.VerifyBodies, MaxFile+MaxFormFrame)
-	if err == nil {
-		err = c.Claim.Add(len(body)) // the body and the request's copy of it coexist during parsing
+	body, err := c.ReadBody(h.VerifyBodies, api.MaxFile+MaxFormFrame)
+	if err == nil && h.mayRelay(c.R) {
+		c.R.Body, err = keptBody{c.R.Body, body}, c.Claim.Add(len(body)) // it stays beside the request's copy
 	}
 	if err != nil {
 		return verdict.Request{}, err
 	}
-	if h.mayRelay(c.R) {
-		c.R.Body = keptBody{c.R.Body, body}
-	} else {
-		defer c.Claim.Drop(len(body))
+	copied, err := c.Claim.Copy(len(body))
+	if err != nil {
+		return verdict.Request{}, err
 	}
+	defer copied()
 	return readVerify(contentType, query, body)
 }
 

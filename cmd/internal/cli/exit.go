@@ -58,7 +58,7 @@ func ExitCode(err error) int {
 	case errors.As(err, &result):
 		return int(result)
 	case errors.As(err, &problem):
-		if problem.Status >= 500 || problem.Status == http.StatusTooManyRequests {
+		if problem.Status >= 500 || problem.Status == http.StatusTooManyRequests || problem.Status == http.StatusRequestTimeout {
 			return ExitCouldNotRun
 		}
 		return ExitRefused

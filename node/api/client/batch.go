@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// partBytes is the usual limit of one request of a batch. Behind a proxy the node reads a request whole, within ten seconds.
+	// partBytes is the usual limit of one request of a batch. Behind a proxy the node reads a request whole.
 	partBytes = 512 << 10
 	// maxBatchLine limits a line in either direction, in bytes. The node skips no longer one.
 	maxBatchLine = 8 << 20

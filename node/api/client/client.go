@@ -2,7 +2,8 @@
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
 // [ErrResponse] if the server is not a node of this version, and otherwise comes from the connection or the context. A call takes at most
-// 30 seconds and reads at most 64 MiB unless its comment says otherwise.
+// 30 seconds and reads at most 64 MiB unless its comment says otherwise. With a body of more than [api.UploadChunk], each address has
+// those seconds, and the time in which the body moves does not count. If it stops moving, the error wraps [api.ErrStalled].
 //
 // The package reads no file and no environment variable, and has no settings outside [Config]. It trusts the node: it verifies neither
 // verdicts nor the signed files that it downloads. Package [github.com/hutong-project/hutong/trust/offline] verifies without a node.
@@ -46,10 +47,15 @@ func (e *ProblemError) Error() string {
 	return fmt.Sprintf("%s (%d %s)", text, e.Status, e.Code)
 }
 
+// Is makes the problem api.UploadStalled match api.ErrStalled.
+func (e *ProblemError) Is(target error) bool {
+	return target == api.ErrStalled && e.Code == api.UploadStalled
+}
+
 // Config holds what a Client needs besides the address. The zero value is usable.
 type Config struct {
 	// HTTP sends the requests, and so decides about CAs, client certificates and proxies. Nil selects a client with NewTransport. A
-	// Timeout other than zero replaces the time limits of all calls, also of streams and downloads. Redirects are never followed.
+	// Timeout other than zero replaces the time limits of all calls, also of streams, uploads and downloads. Redirects are never followed.
 	HTTP *http.Client
 	// Signer signs the calls that pass ByCertificate as their token. It is optional.
 	Signer *api.Signer
@@ -121,7 +127,7 @@ func (c *Client) Close() {
 	c.http.CloseIdleConnections()
 }
 
-// Verify returns the verdict on one credential.
+// Verify returns the verdict on one credential. One of more than api.MaxFile bytes is not sent: the error is the refusal trust.TooLarge.
 func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdict, error) {
 	return c.VerifyAs(ctx, "", in)
 }
@@ -129,15 +135,22 @@ func (c *Client) Verify(ctx context.Context, in verdict.Request) (*verdict.Verdi
 // VerifyAs is like Verify, in the name of a requester. With in.Purpose, the node sends a province's own code to its home. The home may spend
 // the code, so do not repeat the call after an error: ask the holder for a fresh code.
 func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request) (*verdict.Verdict, error) {
-	out, err := callFor(ctx, c, verifyRequest("/v1/verify", token, in), verdictQuality)
-	return &out, err
+	return callVerify(ctx, c, verifyRequest("/v1/verify", token, in), in, verdictQuality)
 }
 
 // ShowPage verifies a credential and returns its fields and the page of this number, from 1. Each call leaves the record of a disclosure.
 // token names a requester in that record, and may be empty.
 func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request, number int) (*disclosure.Showing, error) {
 	r := verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in)
-	out, err := callFor(ctx, c, r, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })
+	return callVerify(ctx, c, r, in, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })
+}
+
+// callVerify is callFor for a request that carries in.
+func callVerify[T any](ctx context.Context, c *Client, r request, in verdict.Request, qualityOf func(*T) quality) (*T, error) {
+	if len(in.Credential) > api.MaxFile {
+		return new(T), trust.Refuse(trust.TooLarge, "the file has %d bytes, and a node takes at most %d", len(in.Credential), api.MaxFile)
+	}
+	out, err := callFor(ctx, c, r, qualityOf)
 	return &out, err
 }
 

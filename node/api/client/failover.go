@@ -61,17 +61,19 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 		return ErrNoNode
 	}
 	if c.book.single() || r.to == firstNode && r.token == "" {
+		ctx, upload := c.watchUpload(ctx, r)
+		defer upload.Stop()
 		if err := try(ctx, c.book.first()); !errors.Is(err, errLacking) {
 			return err
 		}
 		return nil
 	}
-	if limit := c.timeLimit(r); limit > 0 {
+	if limit := c.timeLimit(r); limit > 0 && !r.large() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
-	f := &failover{book: c.book, request: r, search: search{to: r.to, start: time.Now(), probeTimeout: c.book.probeTimeout}}
+	f := &failover{client: c, book: c.book, request: r, search: search{to: r.to, start: time.Now(), probeTimeout: c.book.probeTimeout}}
 	if r.token != "" && r.to == anywhere {
 		f.to = anyNode
 	}
@@ -84,6 +86,7 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 // A failover is one call of a client with several addresses.
 type failover struct {
 	search
+	client  *Client
 	book    *book
 	request request
 
@@ -168,6 +171,8 @@ func (f *failover) concernsAddress(p api.Problem) bool {
 
 // watched runs one attempt, and ends it if the address hangs. unsent means that it failed before there was a connection.
 func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent bool, err error) {
+	ctx, upload := f.client.watchUpload(ctx, f.request)
+	defer upload.Stop()
 	ctx, abandon := context.WithCancelCause(ctx)
 	var dialled, connected atomic.Bool // a transport that reports neither proves nothing
 	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -179,7 +184,8 @@ func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent
 	timer := time.AfterFunc(f.probeTimeout, func() {
 		defer close(watching)
 		f.watch(ctx, a, func(cause error) {
-			if (f.request.again != ifUnsent || isUnsent()) && f.book.hasOther(&f.search, a) {
+			// An upload that fills the line delays the probes too, and would be no faster to another address.
+			if !upload.Moving() && (f.request.again != ifUnsent || isUnsent()) && f.book.hasOther(&f.search, a) {
 				abandon(cause)
 			}
 		})

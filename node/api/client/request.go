@@ -124,6 +124,17 @@ func (r request) encoded() (request, error) {
 	return r, err
 }
 
+// large reports whether the time limit of r applies to each attempt, and leaves out the time in which the body moves.
+func (r request) large() bool { return r.body != nil && r.body.Size() > api.UploadChunk }
+
+// watchUpload returns the context of one attempt. Any other request than a large one has its time limit from Client.do and Client.send.
+func (c *Client) watchUpload(ctx context.Context, r request) (context.Context, *api.Upload) {
+	if !r.large() {
+		return api.WatchUpload(ctx, 0)
+	}
+	return api.WatchUpload(ctx, c.timeLimit(r))
+}
+
 // content returns a new reader of the body, which is nil if there is none.
 func (r request) content() io.Reader {
 	if r.body == nil {
@@ -168,6 +179,9 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
 			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d", a.base, resp.StatusCode)
 		}
+		if resp.StatusCode == http.StatusRequestTimeout {
+			return nil, statusError{fmt.Errorf("calling %s: %w", a.base, api.ErrStalled), resp.StatusCode}
+		}
 		if resp.StatusCode == http.StatusBadRequest && a.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) { // Go and nginx
 			return nil, statusError{fmt.Errorf("calling %s: %w: it speaks HTTPS; write https:// in its address", a.base, ErrResponse), resp.StatusCode}
 		}
@@ -195,7 +209,9 @@ func (c *Client) send(ctx context.Context, a *address, r request) (*http.Respons
 		return nil, err
 	}
 	client := c.http
-	client.Timeout = c.timeLimit(r)
+	if !api.TrackUpload(req) {
+		client.Timeout = c.timeLimit(r)
+	}
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, fmt.Errorf("calling a node: %w", err)

@@ -57,6 +57,7 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 		return nil, errUnsent
 	}
 	req.Header, req.GetBody = r.header, nil // with GetBody the transport could repeat the request
+	api.TrackUpload(req)
 	resp, err := n.Transport.RoundTrip(req)
 	if err != nil && !connected.Load() {
 		return nil, fmt.Errorf("%w: %w", errUnsent, err)

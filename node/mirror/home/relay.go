@@ -1,7 +1,6 @@
 package home
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -21,7 +20,7 @@ import (
 )
 
 const (
-	// relayWithin leaves time to answer the client within route.WriteTimeout.
+	// relayWithin leaves time to answer a client that waits for route.WriteTimeout. The time in which a file moves to the node is added.
 	relayWithin = route.WriteTimeout - 3*time.Second
 	// maxAnswer bounds a relayed answer, in bytes. It passes through without being held.
 	maxAnswer = 64 << 20
@@ -69,7 +68,7 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 		case "GET /v1/session":
 			rt.Handle = l.session
 		case receipt:
-			rt.Policy, rt.Handle = officesOnly, l.passing(shared.VerifyBodies, verify.MaxFile+verify.MaxFormFrame)
+			rt.Policy, rt.Handle = officesOnly, l.passing(shared.VerifyBodies, api.MaxFile+verify.MaxFormFrame)
 		default:
 			rt.Handle = l.passing(shared.TokenBodies, route.MaxSmallBody)
 		}
@@ -137,14 +136,15 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 	case c.R.Header.Get(access.RelayHeader) != "": // it would hide the client from the node's address filter, and could loop
 		return errSecondHop
 	}
-	ctx, cancel := context.WithTimeout(c.R.Context(), relayWithin)
-	defer cancel()
+	ctx, upload := api.WatchUpload(c.R.Context(), relayWithin)
+	defer upload.Stop()
 	r, failure := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}, errUnreachable
 	for node := range l.nodes.inTurn {
 		if failure == errUnanswered { // the loop has come this far, so the next request prefers this node
 			break
 		}
 		resp, err := node.send(ctx, r)
+		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout)) // a file may have taken longer
 		if err == nil {
 			defer resp.Body.Close()
 			return use(resp)

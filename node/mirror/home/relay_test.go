@@ -10,12 +10,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/httpapi"
 	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
@@ -102,6 +104,25 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 	w := send(front(t, node), http.MethodPost, "https://mirror/v1/queries", api.SessionHeader, "user", "Cookie", "other=1; __Host-hutong-session-320000=ticket",
 		"X-Forwarded-For", "127.0.0.1", "X-Forwarded-Proto", "https")
 	want(t, "the node's answer", w, http.StatusForbidden, query)
+}
+
+func TestRelayOfAFileOnASlowLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		node := network.Server(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			n, _ := io.Copy(io.Discard, r.Body)
+			fmt.Fprint(w, n)
+		}))
+		node.Start()
+		defer node.Close()
+		link := &http.Transport{DialContext: memnet.Slow(network.DialContext, 1000)}
+		node.Client().Transport = link
+		r, w := httptest.NewRequest(http.MethodPost, "https://mirror/v1/verify/receipt", bytes.NewReader(make([]byte, 8<<20))), httptest.NewRecorder()
+		r.Header.Set("Authorization", "Bearer ht_office")
+		front(t, &fakeNode{Server: node}).ServeHTTP(w, r)
+		want(t, "a file that takes a minute", w, http.StatusOK, fmt.Sprint(8<<20))
+		time.Sleep(time.Second) // the link's last pause
+	})
 }
 
 func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/query/sharing/dialect"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/fields"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -55,6 +56,8 @@ func (x *exchange) open(hasFile bool) error {
 		return refuse(query.Malformed, fmt.Sprintf("请求过大 more than %d bytes", limit))
 	} else if errors.Is(err, login.ErrBody) {
 		return &refusal{codes: dialect.BadToken, detail: "请求体与签名不符 the body does not match Content-Digest"}
+	} else if errors.Is(err, route.ErrStalled) {
+		return errStalled
 	} else if err != nil {
 		return err
 	}

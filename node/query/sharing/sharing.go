@@ -36,6 +36,7 @@ const DefaultPrefix = "/license/national"
 
 const (
 	defaultPurpose = "政务服务事项办理"
+	jsonType       = "application/json;charset=UTF-8"
 	answerWithin   = 8 * time.Second // clients give up after 10 to 15 s
 )
 
@@ -161,22 +162,25 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Serve(w, r, Resources{ReadBody: func(limit int64) ([]byte, error) { return io.ReadAll(http.MaxBytesReader(w, r.Body, limit)) }})
 }
 
-// Serve answers one request. Refusals of operations have the HTTP status 200, as clients expect.
+// Serve answers one request. Refusals of operations have the HTTP status 200, as clients expect. A stalled upload has 408.
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resources) {
-	ctx, cancel := context.WithTimeout(r.Context(), answerWithin)
-	defer cancel()
 	w.Header().Set("Cache-Control", "no-store")
 	d, name, run := h.route(r)
 	if resources.Auditor == nil {
 		resources.Auditor = noAuditor{}
 	}
-	x := &exchange{cfg: &h.cfg, links: h.links, r: r.WithContext(ctx), resources: resources, dialect: d}
-	if run == nil {
+	x := &exchange{cfg: &h.cfg, links: h.links, r: r, resources: resources, dialect: d}
+	var err error
+	if run != nil {
+		err = x.open(path.Base(name) == "verifyfile")
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), answerWithin) // only now, because a file may take minutes to arrive
+	defer cancel()
+	if x.r = r.WithContext(ctx); run == nil {
 		x.serveLink(w)
 		return
 	}
 	var data any
-	err := x.open(path.Base(name) == "verifyfile")
 	if err == nil {
 		data, err = run(x)
 		x.in.Note("unknown-member", err == nil && len(x.data) > 0)
@@ -187,6 +191,10 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	code := codeOf(d, err)
 	resources.Auditor.Concluded(name, code.Number)
 	h.requests.WithLabelValues(x.client.Name, name, strconv.Itoa(code.Number)).Inc()
+	if errors.Is(err, errStalled) {
+		w.Header().Set("Content-Type", jsonType)
+		w.WriteHeader(http.StatusRequestTimeout)
+	}
 	h.write(w, d, name, code, data)
 }
 
@@ -219,7 +227,7 @@ func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation stri
 	} else if code.Number != 0 && h.cfg.Settings.Errors == "message" {
 		m.Head.Status, m.Head.Message = "1", strconv.Itoa(code.Number)
 	}
-	w.Header().Set("Content-Type", "application/json;charset=UTF-8")
+	w.Header().Set("Content-Type", jsonType)
 	_ = json.NewEncoder(w).Encode(m) // fails only if the client has gone
 }
 
@@ -230,6 +238,8 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string { return codeOf(dialect.National, r).Words }
+
+var errStalled = refuse(query.TryLater, "上传停滞，请检查网络后重试 the upload has stalled")
 
 func refuse(outcome query.Outcome, detail string) error {
 	return &refusal{cmp.Or(dialect.Outcomes[outcome], dialect.Outcomes[query.TryLater]), detail}

@@ -203,10 +203,10 @@ func TestOneByteASecond(t *testing.T) {
 	for _, c := range []struct{ name, atOnce, slowly, want string }{
 		{"header", "", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\n\r\n", ""},
 		{"more headers", "POST /v1/verify HTTP/1.1\r\nHost: x\r\n", strings.Repeat("A: b\r\n", 100), ""},
-		{"body", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
-		{"body in chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n", strings.Repeat("1\r\n0\r\n", 200), "400"},
-		{"batch", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
-		{"list", "POST /v1/trust-lists HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "400"},
+		{"body", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "408"},
+		{"body in chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n", strings.Repeat("1\r\n0\r\n", 200), "408"},
+		{"batch", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "408"},
+		{"list", "POST /v1/trust-lists HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "408"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

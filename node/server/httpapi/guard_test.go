@@ -148,9 +148,9 @@ func TestErrors(t *testing.T) {
 func TestSlow(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct{ name, sent, want string }{
-		{"stops in the middle", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\nHT1:", "malformed"},
-		{"stops between chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nHT1:\r\n", "malformed"},
-		{"a batch that stops", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01", "malformed"},
+		{"stops in the middle", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\nHT1:", "upload-stalled"},
+		{"stops between chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nHT1:\r\n", "upload-stalled"},
+		{"a batch that stops", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01", "upload-stalled"},
 		{"a header that stops", "POST /v1/verify HTTP/1.1\r\nHost:", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -170,7 +170,7 @@ func TestSlow(t *testing.T) {
 					t.Fatalf("no answer: %v", err)
 				}
 				defer resp.Body.Close()
-				apitest.WantProblem(t, resp, http.StatusBadRequest, c.want)
+				apitest.WantProblem(t, resp, http.StatusRequestTimeout, c.want)
 			})
 		})
 	}

@@ -83,7 +83,7 @@ func sharingPaths() object {
 			"responses": object{"200": object{
 				"description": "Success if head.status is 0, otherwise a refusal",
 				"content":     message("status! message!", object{"description": "Unless refused or encrypted: " + d.returns}),
-			}},
+			}, "408": object{"description": "The upload has stalled", "content": message("status! message!", object{})}},
 		})
 	}
 	add("get", "/CertShare/zzgxpt/download", "凭链接下载加注件", "Fetch a copy through a single-use link", object{

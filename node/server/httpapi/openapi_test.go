@@ -348,6 +348,9 @@ func responses(r route.Route, content object) object {
 	} else {
 		all["200"] = object{"description": "OK", "content": content}
 	}
+	if r.In != nil || r.Media != "" {
+		all["408"] = object{"description": api.UploadStalled + ": 64 KiB of the body took more than 10 s", "content": all["default"].(object)["content"]}
+	}
 	if r.Header == "If-None-Match" {
 		all["304"] = object{"description": "Not Modified"}
 	}

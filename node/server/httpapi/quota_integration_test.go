@@ -14,7 +14,6 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
-	"github.com/hutong-project/hutong/node/verify"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -64,13 +63,13 @@ func TestFloodOfBodies(t *testing.T) {
 		size int
 		in   *route.BodyQuota
 	}{
-		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, verify.MaxFile, f.Shared.VerifyBodies},
+		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, api.MaxFile, f.Shared.VerifyBodies},
 		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodies},
 		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}, statuslog.MaxBatchBytes, f.Shared.TokenBodies},
 	}
 	others := func(t *testing.T) {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: strings.Repeat("x", verify.MaxFile)}), &v)
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: strings.Repeat("x", api.MaxFile)}), &v)
 		var accepted api.ListAccepted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(next)}), &accepted)

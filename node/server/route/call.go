@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"mime"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus"
@@ -22,7 +23,7 @@ const MaxSmallBody = 64 << 10
 
 // Time limits of a request. Reading and proposing together fit into WriteTimeout.
 const (
-	ReadTimeout    = 10 * time.Second // for header and body together
+	ReadTimeout    = 10 * time.Second // for the header and the first api.UploadChunk of the body, and then for each further chunk
 	WriteTimeout   = 30 * time.Second
 	ProposeTimeout = 10 * time.Second // for the cluster to commit a write
 	MaxWaiting     = 10 * time.Second // for a turn in a queue
@@ -45,7 +46,8 @@ type Call struct {
 }
 
 // ReadBody reads a body of at most limit bytes and charges it to quota. It returns consensus.ErrBusy if the quota is exhausted.
-// quota may be nil if limit is small or only operators can reach the route. A handler calls ReadBody at most once.
+// quota may be nil if limit is small or only operators can reach the route; the whole body must then arrive within ReadTimeout. A handler
+// calls ReadBody at most once, and before it takes a slot or starts a timeout, because a large body may take minutes.
 func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 	// Many clients read no answer until they have sent everything, so a body that is a little too long is still read.
 	if c.R.ContentLength > 2*limit {
@@ -56,7 +58,14 @@ func (c *Call) ReadBody(quota *BodyQuota, limit int64) ([]byte, error) {
 		return body, ReadError(err)
 	}
 	c.Claim = quota.Claim(c.R)
-	return c.Claim.read(c.W, c.R, limit)
+	body, err := c.Claim.read(c.W, c.R, limit)
+	if err == nil && len(body) >= api.UploadChunk { // the caller may have lost its access since the policy was checked
+		err = c.AccessCheck()()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return body, nil
 }
 
 // ReadJSON is ReadBody followed by strict decoding into v.
@@ -83,7 +92,10 @@ func ReadError(err error) error {
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge || err == nil || errors.Is(err, login.ErrBody) {
 		return err
 	}
-	return trust.Refuse(trust.Malformed, "the body was truncated or arrived too slowly")
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return ErrStalled
+	}
+	return trust.Refuse(trust.Malformed, "the body was truncated")
 }
 
 // MediaType returns the media type of the request, without parameters.

@@ -31,6 +31,7 @@ var (
 	errOnlyUses          = Forbidden("This requires the access token of an authority or an operator")
 	errUsesForbidden     = Forbidden("This requires the access token of an authority or of the holder platform")
 	ErrMethod            = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
+	ErrStalled           = NewProblem(http.StatusRequestTimeout, api.UploadStalled, "The upload has stalled; check the network and try again", "")
 	ErrNoSubjectKey      = NewProblem(http.StatusConflict, "no-subject-key", "The province keeps no statuses by identifier: its trust list names no subject key", "")
 	ErrSubjectKeyMissing = Unavailable("subject-key-missing", "This node does not have the province's subject keys yet")
 	errUnknownOutcome    = Unavailable("unknown-outcome", "The request may or may not have taken effect; send it again unchanged")

@@ -6,13 +6,15 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 )
 
 // Memory quotas for bodies in flight, separate so that one kind cannot crowd out another: requests with a token, signed lists, and
-// files to verify. One address may use a quarter of each, which fits the largest body of the kind while its buffer grows.
+// files to verify. One address may use a quarter of each, which fits the largest body of the kind, and two of the largest files.
 const (
 	maxTokenBodies  = 64 << 20
 	maxListBodies   = 128 << 20
@@ -24,17 +26,28 @@ const initialCapacity = 4 << 10
 
 // A BodyQuota limits the memory of bodies in flight, in total and per address. It counts allocated bytes, which are less than four
 // times the bytes received. The announced length does not count, so announcing much and sending little blocks no one.
+//
+// A body that keeps moving may take longer than ReadTimeout, but from then on it keeps its memory only while no other address needs it.
+// So slow senders, however many, can deny memory to others for no longer than a sender that stalls.
 type BodyQuota struct {
 	limit, limitPerAddress int
 
-	mu     sync.Mutex
-	used   int
-	shares map[netip.Prefix]int
+	mu      sync.Mutex
+	used    int
+	shares  map[netip.Prefix]int
+	uploads map[*Claim]upload // the bodies that have earned time and are still arriving
 }
+
+type upload struct {
+	control *http.ResponseController
+	begun   time.Time
+}
+
+var errEvicted = fmt.Errorf("%w: other requests needed the memory of this slow upload", consensus.ErrBusy)
 
 // NewBodyQuota returns an unused quota. The limits are in bytes.
 func NewBodyQuota(limit, limitPerAddress int) *BodyQuota {
-	return &BodyQuota{limit: limit, limitPerAddress: limitPerAddress, shares: map[netip.Prefix]int{}}
+	return &BodyQuota{limit: limit, limitPerAddress: limitPerAddress, shares: map[netip.Prefix]int{}, uploads: map[*Claim]upload{}}
 }
 
 // QuotaWithinMemory returns a quota of most bytes, of which one address may use a quarter. Where memory is short, the total shrinks to a
@@ -62,7 +75,9 @@ func (b *BodyQuota) Claim(r *http.Request) *Claim {
 type Claim struct {
 	quota *BodyQuota
 	from  netip.Prefix
-	used  int
+
+	used    int // guarded by quota.mu, like evicted
+	evicted bool
 }
 
 // Add reserves n more bytes before they are allocated. It returns consensus.ErrBusy if that would exceed a limit.
@@ -70,39 +85,97 @@ func (c *Claim) Add(n int) error {
 	b := c.quota
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.used+n > b.limit {
-		return fmt.Errorf("%w: the bodies of other requests fill %d bytes", consensus.ErrBusy, b.limit)
-	}
 	if b.shares[c.from]+n > b.limitPerAddress {
 		return fmt.Errorf("%w: other bodies from this address fill its %d bytes", consensus.ErrBusy, b.limitPerAddress)
 	}
-	b.used += n
+	if err := c.reserve(n); err != nil {
+		return err
+	}
 	b.shares[c.from] += n
 	c.used += n
 	return nil
 }
 
-// Drop returns n bytes that are no longer referenced.
-func (c *Claim) Drop(n int) {
+// Copy reserves n bytes for the time in which a buffer and its copy coexist. They count only towards the total, so the caller must not
+// wait for anything before it calls done. It fails like Add.
+func (c *Claim) Copy(n int) (done func(), _ error) {
 	b := c.quota
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.used -= n
-	c.used -= n
-	if b.shares[c.from] -= n; b.shares[c.from] == 0 {
-		delete(b.shares, c.from)
+	if err := c.reserve(n); err != nil {
+		return nil, err
 	}
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.used -= n
+	}, nil
+}
+
+// reserve adds n bytes to the total, and evicts slow uploads if necessary. The caller holds mu.
+func (c *Claim) reserve(n int) error {
+	b := c.quota
+	if c.evicted {
+		return errEvicted
+	}
+	for b.used+n > b.limit {
+		victim := b.victim(c.from)
+		if victim == nil {
+			return fmt.Errorf("%w: the bodies of other requests fill %d bytes", consensus.ErrBusy, b.limit)
+		}
+		_ = b.uploads[victim].control.SetReadDeadline(time.Now()) // its read returns at once, and frees the buffer
+		delete(b.uploads, victim)
+		victim.evicted = true
+		victim.release()
+	}
+	b.used += n
+	return nil
+}
+
+// victim returns the upload to evict for a request from an address, or nil. Of the uploads of other addresses that have lasted longer
+// than ReadTimeout, it is one of the address with the largest share. The caller holds mu.
+func (b *BodyQuota) victim(from netip.Prefix) (victim *Claim) {
+	for c, u := range b.uploads {
+		if c.from != from && time.Since(u.begun) > ReadTimeout && (victim == nil || b.shares[c.from] > b.shares[victim.from]) {
+			victim = c
+		}
+	}
+	return victim
 }
 
 // Release returns all bytes of the claim.
-func (c *Claim) Release() { c.Drop(c.used) }
+func (c *Claim) Release() {
+	c.quota.mu.Lock()
+	defer c.quota.mu.Unlock()
+	c.release()
+}
 
+// release is Release for a caller that holds mu.
+func (c *Claim) release() {
+	b := c.quota
+	b.used -= c.used
+	if b.shares[c.from] -= c.used; b.shares[c.from] == 0 {
+		delete(b.shares, c.from)
+	}
+	c.used = 0
+}
+
+// read reads a body. The server's deadlines apply to the first api.UploadChunk, and each chunk renews them.
 func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, err error) {
 	if r.ContentLength >= 0 {
 		limit = min(limit, r.ContentLength) // net/http never delivers more
 	}
-	in := http.MaxBytesReader(w, r.Body, limit)
-	for {
+	in, u := http.MaxBytesReader(w, r.Body, limit), upload{http.NewResponseController(w), time.Now()}
+	defer func() {
+		if c.endUpload() {
+			body, err = nil, errEvicted
+		}
+	}()
+	for earned := 0; ; {
+		if chunks := len(body) / api.UploadChunk; chunks > earned {
+			earned = chunks
+			c.extend(u)
+		}
 		if len(body) == cap(body) {
 			if body, err = c.grow(body, int(limit)+1); err != nil { // one extra byte to detect the end
 				return nil, err
@@ -119,17 +192,39 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 	}
 }
 
+// extend gives an upload the time for another chunk, and so lets others evict it. Setting a deadline does not block. The lock keeps it
+// from overwriting the deadline of an eviction.
+func (c *Claim) extend(u upload) {
+	c.quota.mu.Lock()
+	defer c.quota.mu.Unlock()
+	if !c.evicted {
+		c.quota.uploads[c] = u
+		_ = u.control.SetReadDeadline(time.Now().Add(ReadTimeout)) // both fail only without a real connection
+		_ = u.control.SetWriteDeadline(time.Now().Add(WriteTimeout))
+	}
+}
+
+// endUpload makes the claim safe from eviction, and reports whether that came too late.
+func (c *Claim) endUpload() (evicted bool) {
+	c.quota.mu.Lock()
+	defer c.quota.mu.Unlock()
+	delete(c.quota.uploads, c)
+	return c.evicted
+}
+
 // grow copies body to a buffer of twice the capacity, or of limit bytes if that is little more. Both buffers count during the copy.
 func (c *Claim) grow(body []byte, limit int) ([]byte, error) {
 	capacity := max(2*cap(body), initialCapacity)
 	if limit < 2*capacity {
 		capacity = limit
 	}
-	if err := c.Add(capacity); err != nil {
+	if err := c.Add(capacity - cap(body)); err != nil {
 		return nil, err
 	}
-	grown := make([]byte, len(body), capacity)
-	copy(grown, body)
-	c.Drop(cap(body))
-	return grown, nil
+	copied, err := c.Copy(cap(body))
+	if err != nil {
+		return nil, err
+	}
+	defer copied()
+	return append(make([]byte, 0, capacity), body...), nil
 }

@@ -27,6 +27,8 @@ func Outcome(err error) error {
 		return &ExpectedError{Number: problem.Expected}
 	case problem.Code == string(api.Replayed): // the first copy may have been accepted
 		return err
+	case errors.Is(err, api.ErrStalled): // the node has not seen the batch, so it may be sent again
+		return err
 	case problem.Status == http.StatusUnauthorized:
 		return trust.Refuse("unauthorized", "%s", problem.Error())
 	case problem.Status >= 400 && problem.Status < 500 && problem.Status != http.StatusTooManyRequests:

@@ -33,6 +33,7 @@ final class AddressBook {
     }
 
     final int probeTimeout; // milliseconds
+    int readMillis = Exchange.READ_MILLIS; // only tests change it, before the first call
     final Workers workers = new Workers();
     private final String region;
     private final Fence fence;

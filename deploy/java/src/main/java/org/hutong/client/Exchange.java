@@ -14,18 +14,22 @@ import java.util.concurrent.Callable;
 final class Exchange implements Callable<Json> {
     static final int CONNECT_MILLIS = 5_000;
     static final int READ_MILLIS = 35_000; // the node responds within 30 s
+    static final int CHUNK = 64 << 10; // bytes; a node allows 10 s for each
+    private static final int MAX_TRANSIT_MILLIS = 60_000; // the buffers of sockets and proxies hold a few MiB
 
     private final HttpURLConnection connection;
     private final Request request;
     private boolean sent; // guarded by this, like abandoned
     private boolean abandoned;
+    private volatile int written; // bytes of a large body
+    volatile long movingUntil; // until when a large body may still be on its way, by AddressBook.now
     long tripMillis; // without the handshakes; set by call
 
     Exchange(String base, Request request, int readMillis) throws IOException {
         this.request = request;
         connection = (HttpURLConnection) URI.create(base + request.path).toURL().openConnection();
         connection.setConnectTimeout(CONNECT_MILLIS);
-        connection.setReadTimeout(readMillis + 1000 * request.waitSeconds);
+        connection.setReadTimeout(readMillis + 1000 * request.waitSeconds + (request.large() ? transitMillis(request.body.length) : 0));
         connection.setInstanceFollowRedirects(false); // a redirect could send the token elsewhere
         connection.setRequestProperty("Accept", "application/json");
         if (request.token != null) {
@@ -37,7 +41,8 @@ final class Exchange implements Callable<Json> {
         if (request.body != null) {
             connection.setDoOutput(true);
             connection.setRequestProperty("Content-Type", request.type);
-            if (request.again == Request.Again.IF_UNSENT) { // otherwise the JDK repeats a POST whose response is lost
+            // Without streaming, the JDK repeats a POST whose response is lost, and hides the progress of the body.
+            if (request.again == Request.Again.IF_UNSENT || request.large()) {
                 connection.setFixedLengthStreamingMode(request.body.length);
             }
         }
@@ -51,7 +56,9 @@ final class Exchange implements Callable<Json> {
             throw new IOException("the request was abandoned");
         }
         long start = System.nanoTime();
-        if (request.body != null) {
+        if (request.large()) {
+            upload();
+        } else if (request.body != null) {
             try (OutputStream out = connection.getOutputStream()) {
                 out.write(request.body);
             }
@@ -59,6 +66,32 @@ final class Exchange implements Callable<Json> {
         Json response = response();
         tripMillis = (System.nanoTime() - start) / 1_000_000;
         return response;
+    }
+
+    private void upload() throws IOException {
+        OutputStream out = connection.getOutputStream();
+        try {
+            while (written < request.body.length) {
+                int n = Math.min(CHUNK / 4, request.body.length - written);
+                out.write(request.body, written, n);
+                written += n;
+                movingUntil = AddressBook.now() + transitMillis(written);
+            }
+            out.close();
+        } catch (IOException e) { // the JDK does not show a response that comes before the end of the body, such as a 408
+            connection.disconnect();
+            throw new IOException("the upload stalled or was cut off after " + written + " of " + request.body.length + " bytes", e);
+        }
+    }
+
+    /** A write only shows that bytes have entered the buffers of the network. This is the time allowed for them to drain. */
+    private static int transitMillis(int bytes) {
+        return (int) Math.min(1000L * bytes / CHUNK, MAX_TRANSIT_MILLIS);
+    }
+
+    /** Reports whether only a part of a large body has been sent. */
+    boolean partlySent() {
+        return written > 0 && written < request.body.length;
     }
 
     private synchronized boolean begin() {

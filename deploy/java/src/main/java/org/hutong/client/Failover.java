@@ -11,7 +11,7 @@ import org.hutong.client.Address.Health;
 import org.hutong.client.Request.Again;
 import org.hutong.client.Request.Grade;
 
-/** One call of a client with several addresses (docs/integrate/http.md). */
+/** One call of a client with several addresses, or with a large body (docs/integrate/http.md). */
 final class Failover {
     /** The problems with which an address says that it did nothing, and that another one may not have. */
     private static final List<String> NO_EFFECT =
@@ -20,7 +20,8 @@ final class Failover {
     private final AddressBook book;
     private final Request request;
     private final AddressBook.Search search = new AddressBook.Search();
-    private final long deadline;
+    private final long limitMillis;
+    private long deadline; // an upload postpones it while it moves
     private long probeTimeout;
 
     private Json fallback; // the best response so far
@@ -34,7 +35,8 @@ final class Failover {
         this.book = book;
         this.request = request;
         search.anywhere = request.anywhere && request.token == null;
-        deadline = search.start + Exchange.READ_MILLIS + 1000L * request.waitSeconds;
+        limitMillis = book.readMillis + 1000L * request.waitSeconds;
+        deadline = search.start + limitMillis;
         probeTimeout = book.probeTimeout;
     }
 
@@ -48,7 +50,7 @@ final class Failover {
                 return result(refusal != null ? refusal : failure != null ? failure : none);
             }
             search.tried.add(a);
-            Exchange exchange = new Exchange(a.base, request, Exchange.READ_MILLIS);
+            Exchange exchange = new Exchange(a.base, request, book.readMillis);
             try {
                 if (settles(a, watched(a, exchange))) {
                     return fallback;
@@ -119,7 +121,7 @@ final class Failover {
     }
 
     /** Tells a slow response from a dead address by probes. So a large file or a long poll is not sent twice. */
-    private Json watched(Address a, Exchange exchange) throws IOException, InterruptedException {
+    Json watched(Address a, Exchange exchange) throws IOException, InterruptedException {
         CompletableFuture<Json> done = new CompletableFuture<>();
         book.workers.start(exchange, (response, error) -> {
             if (error == null) {
@@ -128,27 +130,38 @@ final class Failover {
                 done.completeExceptionally(error);
             }
         });
-        long halfTime = (AddressBook.now() + deadline + 1000L * request.waitSeconds) / 2;
+        long start = AddressBook.now();
         try {
-            for (long pause = probeTimeout; AddressBook.now() < deadline; pause = Math.min(2 * pause, 8 * probeTimeout)) {
+            for (long pause = probeTimeout; AddressBook.now() < deadlineOf(exchange); pause = Math.min(2 * pause, 8 * probeTimeout)) {
                 try {
                     return done.get(pause, TimeUnit.MILLISECONDS);
                 } catch (ExecutionException e) {
                     throw (IOException) e.getCause();
                 } catch (TimeoutException e) {
+                    // An upload that fills the line delays the probes too, and would be no faster to another address.
+                    if (book.only() != null || AddressBook.now() < exchange.movingUntil) {
+                        continue;
+                    }
                     boolean silent = !book.responds(a, probeTimeout);
-                    if (!done.isDone() && (silent || AddressBook.now() > halfTime) && book.hasOther(search, a) && mayLeave(exchange)) {
+                    long halfTime = (Math.max(start, exchange.movingUntil) + deadlineOf(exchange) + 1000L * request.waitSeconds) / 2;
+                    boolean waiting = !done.isDone() && AddressBook.now() >= exchange.movingUntil; // the probe took time
+                    if (waiting && (silent || AddressBook.now() > halfTime) && book.hasOther(search, a) && mayLeave(exchange)) {
                         giveAnotherTurn(a, silent);
                         break;
                     }
                 }
             }
-            throw new IOException("no response from " + a.base);
+            throw new IOException(exchange.partlySent() ? "the upload to " + a.base + " has stalled" : "no response from " + a.base);
         } finally {
+            deadline = deadlineOf(exchange);
             if (!done.isDone()) {
                 book.workers.abandon(exchange);
             }
         }
+    }
+
+    private long deadlineOf(Exchange exchange) {
+        return Math.max(deadline, exchange.movingUntil + limitMillis);
     }
 
     private boolean mayLeave(Exchange exchange) {

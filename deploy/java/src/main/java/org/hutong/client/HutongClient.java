@@ -21,10 +21,15 @@ import org.hutong.client.Request.Grade;
  * same arguments, except verify with a purpose: the home may have spent the code. While the node responds with busy, a push waits for
  * Retry-After and tries up to 15 times, about a minute.
  *
+ * <p>A file may take any time while it moves. If it stalls, the call throws an IOException that says so, or the problem upload-stalled.
+ *
  * <p>With several addresses, a call goes to the nearest fresh one, and to the next if that fails and a repetition is safe
  * (docs/integrate/http.md). A client with a token then uses only nodes.
  */
 public final class HutongClient implements AutoCloseable {
+    /** The size in bytes of the largest file that a node verifies. A larger one is not sent, and throws the problem too-large. */
+    public static final int MAX_FILE = 16 << 20;
+
     private static final int PROBE_TIMEOUT_MILLIS = 500;
     private static final int BUSY_ATTEMPTS = 15;
     private static final int MAX_PAUSE_SECONDS = 10;
@@ -71,6 +76,9 @@ public final class HutongClient implements AutoCloseable {
 
     /** Verifies with parameters such as validAt and disclose. */
     public Verdict verify(byte[] credential, Map<String, String> parameters) throws IOException {
+        if (credential.length > MAX_FILE) {
+            throw new ProblemException(413, new Json(Json.map("code", "too-large", "detail", "at most " + MAX_FILE + " bytes")), 0);
+        }
         Request r = new Request("/v1/verify" + query(parameters), "result").post("application/octet-stream", credential);
         if (!parameters.containsKey("purpose")) { // otherwise the home may spend a live code
             r.again = Again.HARMLESS;
@@ -116,7 +124,7 @@ public final class HutongClient implements AutoCloseable {
         return new FeedPage(call(r));
     }
 
-    /** Ends the threads of a client with several addresses, and waits for them. A connection that is being opened delays that by up to 5 s. */
+    /** Ends the threads for several addresses and for large files, and waits for them. A connection that is being opened delays that by up to 5 s. */
     @Override
     public void close() {
         try {
@@ -159,11 +167,13 @@ public final class HutongClient implements AutoCloseable {
 
     private Json call(Request r) throws IOException {
         r.token = token;
-        if (book.only() != null && !(token != null && book.only().untrusted)) { // Failover finds no node for that token
-            return new Exchange(book.only().base, r, Exchange.READ_MILLIS).call();
-        }
+        Address only = book.only();
         try {
-            return new Failover(book, r).run();
+            if (only == null || token != null && only.untrusted) { // Failover finds no node for that token
+                return new Failover(book, r).run();
+            }
+            Exchange exchange = new Exchange(only.base, r, book.readMillis);
+            return r.large() ? new Failover(book, r).watched(only, exchange) : exchange.call(); // a write to a socket has no timeout
         } catch (InterruptedException e) {
             throw interrupted();
         }

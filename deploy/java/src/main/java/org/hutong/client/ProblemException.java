@@ -25,6 +25,6 @@ public final class ProblemException extends IOException {
 
     /** Reports whether the same request may succeed later. */
     public boolean temporary() {
-        return status == 429 || status >= 500;
+        return status == 408 || status == 429 || status >= 500;
     }
 }

@@ -31,6 +31,11 @@ final class Request {
         this.required = required;
     }
 
+    /** Reports whether the call's time limit leaves out the time in which the body moves. */
+    boolean large() {
+        return body != null && body.length > Exchange.CHUNK;
+    }
+
     Request post(String type, byte[] body) {
         this.type = type;
         this.body = body;

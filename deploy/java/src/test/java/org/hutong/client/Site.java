@@ -6,12 +6,14 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpHandler;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
+import java.io.InputStream;
 import java.net.InetSocketAddress;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 
 /** A node or mirror on a real socket. It misbehaves on demand. */
 final class Site {
@@ -30,19 +32,29 @@ final class Site {
     final AtomicInteger probes = new AtomicInteger();
     volatile HttpHandler handler = VALID;
     volatile boolean hung; // probes hang too
+    volatile int pauseMillis; // after each chunk of a body
     private final Map<Object, Object> list;
     private final HttpServer server = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
 
     Site(boolean mirror, String region, boolean fresh) throws IOException {
         list = Json.map("self", Json.map("mirror", mirror, "region", region, "fresh", fresh));
         server.createContext("/", exchange -> {
-            Exchange.readAll(exchange.getRequestBody(), Integer.MAX_VALUE);
+            read(exchange.getRequestBody());
             boolean probe = exchange.getRequestURI().getPath().equals("/v1/addresses");
             (probe ? probes : calls).incrementAndGet();
             (hung ? HANGS : probe ? says(200, Json.write(list)) : handler).handle(exchange);
         });
         server.start();
         url = "http://127.0.0.1:" + server.getAddress().getPort();
+    }
+
+    private void read(InputStream body) throws IOException {
+        byte[] buffer = new byte[8192];
+        for (int total = 0, n = body.read(buffer); n >= 0; total += n, n = body.read(buffer)) {
+            if (total % Exchange.CHUNK + n >= Exchange.CHUNK) {
+                LockSupport.parkNanos(pauseMillis * 1_000_000L);
+            }
+        }
     }
 
     Site does(HttpHandler handler) {

@@ -1,0 +1,112 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func fileOf(size int) verdict.Request {
+	return verdict.Request{Credential: "%PDF-" + strings.Repeat("x", size-5)}
+}
+
+func openWith(t *testing.T, dial memnet.DialFunc, addresses string) *Client {
+	c := trusttest.Must(New(addresses, Config{HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}}}))
+	t.Cleanup(c.Close)
+	return c
+}
+
+// The first node answers no probe in time, as on a line that the upload fills.
+func TestMovingUploadIsNotAbandoned(t *testing.T) {
+	for name, c := range map[string]struct {
+		kbits  int
+		answer time.Duration // after the last byte
+	}{"a slow line": {1000, 0}, "buffers that drain slowly": {1_000_000, 45 * time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			inFakeTime(t, func(t *testing.T) {
+				first, second := newNode(t), newNode(t)
+				first.does(func(w http.ResponseWriter, r *http.Request) { time.Sleep(c.answer); judges(verdict.Valid)(w, r) })
+				client := openWith(t, memnet.Slow(network.DialContext, c.kbits), first.URL+","+second.URL)
+				settle(t, client)
+				first.with(func() { first.delay = 3 * time.Second })
+				if v, err := client.Verify(t.Context(), fileOf(api.MaxFile)); err != nil || v.Result != verdict.Valid || second.called() > 0 {
+					t.Errorf("Verify() = %s, %v with %d calls of the second node, want valid from the first", v.Result, err, second.called())
+				}
+				time.Sleep(time.Minute) // the last probe ends
+			})
+		})
+	}
+}
+
+// A deadLine takes some bytes, and then blocks until it is closed.
+type deadLine struct {
+	net.Conn
+	left   int
+	closed context.Context
+	close  func()
+}
+
+func (c *deadLine) Write(b []byte) (int, error) {
+	if c.left -= len(b); c.left < 0 {
+		<-c.closed.Done()
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *deadLine) Close() error {
+	c.close()
+	return c.Conn.Close()
+}
+
+func TestStalledUpload(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		dead, good := newNode(t), newNode(t)
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+			conn, err := network.Dial(ctx, address)
+			if err != nil || !strings.HasSuffix(dead.URL, address) {
+				return conn, err
+			}
+			line := &deadLine{Conn: conn, left: 512 << 10}
+			line.closed, line.close = context.WithCancel(context.Background())
+			return line, nil
+		}
+		for name, address := range map[string]string{
+			"no byte moves": dead.URL, "the node's 408": newNode(t).does(refuses(408, api.UploadStalled)).URL, "a proxy's 408": newNode(t).does(says(408, "<html>")).URL,
+		} {
+			if v, err := openWith(t, dial, address).Verify(t.Context(), fileOf(1<<20)); !errors.Is(err, api.ErrStalled) || v.Result != "" {
+				t.Errorf("%s: Verify() = %q, %v, want %v", name, v.Result, err, api.ErrStalled)
+			}
+		}
+		if _, err := openWith(t, dial, newNode(t).does(hangs).URL).Verify(t.Context(), fileOf(1<<20)); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Verify() without a response = %v, want %v", err, context.DeadlineExceeded)
+		}
+		c := openWith(t, dial, dead.URL+","+good.URL)
+		settle(t, c)
+		before := dead.called()
+		if v, err := c.Verify(t.Context(), fileOf(1<<20)); err != nil || v.Result != verdict.Valid {
+			t.Errorf("Verify() with a second address = %q, %v, want valid", v.Result, err)
+		}
+		if time.Sleep(time.Second); dead.called() != before+1 {
+			t.Errorf("the first address got %d uploads, want 1", dead.called()-before)
+		}
+	})
+}
+
+func TestFileOverTheLimitIsNotSent(t *testing.T) {
+	node := newNode(t)
+	_, err := open(t, Config{}, node).Verify(t.Context(), fileOf(api.MaxFile+1))
+	if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.TooLarge || node.contacts() > 0 {
+		t.Errorf("Verify() = %v after %d requests, want too-large and none", err, node.contacts())
+	}
+}

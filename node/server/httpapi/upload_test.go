@@ -1,0 +1,185 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/query/sharing"
+	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// An uploadServer runs in fake time, and has the sharing interfaces.
+type uploadServer struct {
+	*apitest.Front
+	listener net.Listener
+	senders  sync.WaitGroup
+}
+
+func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
+	w := apitest.Open(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
+		s.Front = w.FrontWith(t, func(c *apitest.Config) {
+			h := sharing.New(sharing.Config{Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true }})
+			c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(h, f.Verifying) }
+		})
+		ended := make(chan error)
+		go func() { ended <- s.Serve(s.listener) }()
+		test(t, s)
+		s.senders.Wait()
+		if err := errors.Join(s.Shutdown(context.Background()), <-ended); err != nil {
+			t.Error(err)
+		}
+		if used, addresses := s.Shared.VerifyBodies.Used(); used != 0 || addresses != 0 {
+			t.Errorf("%d bytes of %d addresses are held at the end, want none", used, addresses)
+		}
+		time.Sleep(time.Minute) // for the last pause of a slow connection
+	})
+}
+
+func (s *uploadServer) dial(host byte) net.Conn {
+	return memnet.DialUnbuffered(s.listener, net.IPv4(192, 0, 2, host))
+}
+
+func (s *uploadServer) line(host byte, kbits int) *http.Client {
+	dial := func(context.Context, string, string) (net.Conn, error) { return s.dial(host), nil }
+	return &http.Client{Transport: &http.Transport{DialContext: memnet.Slow(dial, kbits), DisableKeepAlives: true}}
+}
+
+// verify sends a broken ZIP file, and fails unless the node judges it.
+func (s *uploadServer) verify(host byte, kbits, size int) error {
+	c := trusttest.Must(client.New("http://node", client.Config{HTTP: s.line(host, kbits)}))
+	v, err := c.Verify(context.Background(), verdict.Request{Credential: "PK\x03\x04" + strings.Repeat("x", size-4)})
+	if err == nil && (v.Result != verdict.NotRead || v.Has(verdict.TooLarge)) {
+		return fmt.Errorf("the verdict is %s %v", v.Result, v.Reasons)
+	}
+	return err
+}
+
+// post announces a body, sends its first bytes at once and then a piece every nine seconds. It returns the status and the response.
+func (s *uploadServer) post(conn net.Conn, path string, announced, atOnce, piece int) (int, string) {
+	defer conn.Close()
+	s.senders.Go(func() {
+		_, err := fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: node\r\nContent-Length: %d\r\n\r\n", path, announced)
+		for n := atOnce; err == nil && n > 0 && announced > 0; n = piece {
+			_, err = conn.Write(zeros[:min(n, announced)])
+			announced -= n
+			time.Sleep(9 * time.Second)
+		}
+	})
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(body)
+}
+
+var zeros = make([]byte, api.MaxFile)
+
+func TestSlowUploadGetsItsVerdict(t *testing.T) {
+	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+		var all sync.WaitGroup
+		for _, c := range []struct {
+			host        byte
+			kbits, size int
+		}{{1, 1000, api.MaxFile}, {1, 1000, api.MaxFile}, {2, 64, 1 << 20}} {
+			all.Go(func() {
+				if err := s.verify(c.host, c.kbits, c.size); err != nil {
+					t.Errorf("verifying %+v: %v", c, err)
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
+	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+		body := `{"head":{"accessToken":"T"},"data":{"certificate":"UEsDBAAA` + strings.Repeat("AAAA", 1<<20) + `"}}`
+		resp := trusttest.Must(s.line(1, 1000).Post("http://node/license/national/verifyfile", route.JSONType, strings.NewReader(body)))
+		defer resp.Body.Close()
+		if got := string(trusttest.Must(io.ReadAll(resp.Body))); !strings.Contains(got, "[not-read ") || strings.Contains(got, string(verdict.TooCostly)) {
+			t.Errorf("verifyfile = %s, want the verdict not-read", got)
+		}
+	})
+}
+
+func TestStalledUpload(t *testing.T) {
+	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+		for path, want := range map[string]string{
+			"/v1/verify": api.UploadStalled, "/v1/verify/receipt": api.UploadStalled, "/v1/trust-lists": api.UploadStalled,
+			"/license/national/verifyfile": `"status":"2","message":"服务超时：上传停滞`,
+		} {
+			for _, piece := range []int{0, api.UploadChunk / 4} {
+				if status, got := s.post(s.dial(1), path, 1<<20, 512<<10, piece); status != http.StatusRequestTimeout || !strings.Contains(got, want) {
+					t.Errorf("%s in pieces of %d bytes = %d %s, want 408 with %s", path, piece, status, got, want)
+				}
+			}
+		}
+		if err := s.verify(1, 16, 1<<20); !errors.Is(err, api.ErrStalled) {
+			t.Errorf("verifying at 16 kbit/s: %v, want %v", err, api.ErrStalled)
+		}
+	})
+}
+
+// TestSlowSendersYield fills the memory for files with uploads from many addresses at the lowest rate. An upload of ordinary size that
+// began before them survives, and the largest file gets through.
+func TestSlowSendersYield(t *testing.T) {
+	const senders, size = 19, 8<<20 - 1 // the buffer has one more byte
+	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+		var all sync.WaitGroup
+		all.Go(func() {
+			if err := s.verify(100, 64, 1<<20); err != nil {
+				t.Errorf("an ordinary file on a slow line: %v", err)
+			}
+		})
+		synctest.Wait()
+		statuses := make(chan int, senders)
+		for host := range byte(senders) {
+			all.Go(func() {
+				status, _ := s.post(s.dial(host), "/v1/verify", size, size-20*api.UploadChunk, api.UploadChunk)
+				statuses <- status
+			})
+			synctest.Wait()
+		}
+		if err := s.verify(101, 1_000_000, api.MaxFile); !client.IsBusy(err) {
+			t.Errorf("the largest file beside new uploads that fill the memory: %v, want busy", err)
+		}
+		if err := s.verify(101, 1000, 1000); err != nil {
+			t.Errorf("a small request beside them: %v", err)
+		}
+		time.Sleep(route.ReadTimeout)
+		if err := s.verify(101, 1000, api.MaxFile); err != nil {
+			t.Errorf("the largest file beside slow uploads: %v", err)
+		}
+		// The largest file and its copy need 32 MiB, of which 7 or 8 were free. The other senders have not finished yet.
+		synctest.Wait()
+		if evicted := len(statuses); evicted < 3 || evicted > 4 {
+			t.Errorf("%d slow senders were evicted, want only the 3 or 4 that were in the way", evicted)
+		}
+		for range len(statuses) {
+			if status := <-statuses; status != http.StatusServiceUnavailable {
+				t.Errorf("an evicted sender got the status %d, want 503", status)
+			}
+		}
+		all.Wait()
+	})
+}
