@@ -1,7 +1,6 @@
-// Command hutong-bench measures Hutong on this machine. docs/evidence/speed.md explains the figures. It is separate from hutong because it
-// also builds hostile inputs, which provinces do not need.
-//
-// It measures whole nodes. A measurement of one package is a testing.B beside that package: see CONTRIBUTING.md.
+// Command hutong-bench measures whole nodes on this machine, and runs them under injected faults. docs/evidence/speed.md explains the figures.
+// It is separate from hutong because it also builds hostile input, which a province's machines should not carry. A measurement of one package
+// is an ordinary benchmark beside that package.
 package main
 
 import (

@@ -1,7 +1,8 @@
 //go:build linux
 
-// Command hutong-sdf loads a vendor's GM/T 0018 library and serves one session of the device to the key server that started it.
-// It is a separate program because loading a library needs dynamic linking. Package sdf defines the requests.
+// Command hutong-sdf connects the key server to a hardware security module. Such a device comes with a vendor's C library for GM/T 0018 (the
+// SDF interface). Loading it needs dynamic linking, which hutong avoids, so the key server starts this program as a child process for one
+// session of the device. Package sdf defines the requests between the two.
 package main
 
 import (

@@ -1,6 +1,7 @@
-// Command hutong-wasm is the verdict code of the console's offline page, compiled to WebAssembly.
+// Command hutong-wasm is the verdict code compiled to WebAssembly. The console's offline page runs it, so a phone without a network applies
+// the same rules as a node.
 //
-// The result is not in the repository (decision 0072). To build a program that contains it, as a release does, run
+// The compiled file is not in the repository, because nobody could review it. To build a program that embeds it, as a release does, run
 //
 //	go generate ./cmd/hutong-wasm
 //	go build -tags verifier ./cmd/hutong

@@ -1,5 +1,8 @@
-// Command hutong (互通) verifies electronic credentials across provinces and runs a province's nodes. See `hutong help`,
-// docs/first-day.md and docs/reference/settings.md. The commands are in cmd/internal/cli.
+// Command hutong runs a province's node or mirror, and has the commands of all roles: clerk, issuing authority, operator and national
+// coordinator. It is one program so that a release is one file to check and install.
+//
+// This package only assembles the commands of cmd/internal/cli. Its tests run the built program: scripts in testdata, and the pages of the
+// manual.
 package main
 
 import (

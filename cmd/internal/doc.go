@@ -1,2 +1,3 @@
-// Package internal groups what only the programs need: the commands of each role, their work with offline keys, and the demo.
+// Package internal groups what only the programs need. cli parses command lines and prints. admin does the work on key directories, without
+// printing or using the network, so that the commands, the demo and the tests share it.
 package internal

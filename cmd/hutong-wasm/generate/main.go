@@ -1,5 +1,5 @@
-// Command generate builds hutong-wasm and writes it, with Go's JavaScript support file, to where the build tag verifier embeds them.
-// The same source and release of Go give the same bytes on every machine.
+// Command generate compiles hutong-wasm and writes it, with Go's JavaScript support file, into the console's directory, from where the build
+// tag "verifier" embeds both. The same source and release of Go give the same bytes on every machine, so a release stays reproducible.
 package main
 
 import (

@@ -1,7 +1,10 @@
-// Package assess collects evidence about one node for level 3 of GB/T 39786-2021 (docs/operate/assessment.md).
+// Package assess collects evidence for the cryptography assessment (密评) that a government system must pass, at level 3 of GB/T 39786-2021. For
+// one node it reads the files, queries the key server, probes the ports, and shows that tampering is detected. docs/operate/assessment.md
+// explains the report.
 //
-// It reads the node's files, asks its key server and probes its ports. It tampers only with copies, and writes only below TMPDIR. The node
-// and the key server log the probes like any other request. A report has no secrets, no personal data, and neither a score nor a verdict.
+// It is meant to run against a node in production, so it tampers only with copies and writes only below TMPDIR. The node and the key server
+// log the probes like any other request. A report has no secrets and no personal data. It gives no score, because that is the assessor's
+// decision.
 package assess
 
 import (

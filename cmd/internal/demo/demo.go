@@ -1,10 +1,9 @@
-// Package demo runs a whole federation for about a minute: a national coordinator that signs with two of three keys, three provinces of
-// three nodes each, their issuing authorities, a licence store, a mirror, and a few credentials.
+// Package demo shows a newcomer a whole federation without any set-up: a national coordinator, three provinces of three nodes each, their
+// issuing authorities, a licence store, a mirror and a few credentials.
 //
-// The demo uses the same functions as the commands. Each node is a separate process with its own data directory, and all requests use
-// HTTP on loopback. All files are in one temporary directory. The demo picks free ports, so several demos can run at once.
-// With Options.Serve, package phone plays the holder's phone.
-// Options.GM adds all that the cryptography assessment (密评) requires: see docs/demo.md.
+// So that it shows the real system, it creates keys and lists with the code of the commands, and runs each node as a process of its own. All
+// files are in one temporary directory and all ports are free ones on loopback, so several demos can run at once. With Options.Serve it keeps
+// running, and package phone plays the holder's phone. Options.GM adds what the cryptography assessment (密评) requires.
 package demo
 
 import (

@@ -1,9 +1,9 @@
-// Package dryrun judges sample credentials under a trust list that nobody has signed, and under the list in force, and reports the
-// difference (docs/operate/enrol.md).
+// Package dryrun shows an operator what a change of the trust list would do before it is signed. It judges sample credentials under the draft
+// and under the list in force, and reports the difference.
 //
-// It runs the real steps of a verdict, but it reads no status: it supposes that nothing is revoked and that all data is fresh. Its outcomes
-// are therefore no verdicts, and have other names. No verdict, and nothing of a credential's holder, leaves the package. It needs no key,
-// writes nothing and uses no network.
+// It runs the real steps of a verdict, but supposes that nothing is revoked and that all data is fresh. Its outcomes are therefore not
+// verdicts, and have other names so that nobody mistakes them for one. Nothing about a credential's holder leaves the package. It needs no
+// key, writes nothing and uses no network.
 package dryrun
 
 import (

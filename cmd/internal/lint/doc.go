@@ -1,3 +1,3 @@
-// Package lint has the tests of the repository as a whole: the direction of imports, what may run in the state machine, links
-// in the pages, and their translations. They run in the repository's root.
+// Package lint has tests of rules that span the repository and that no compiler checks: imports run in one direction, the Raft state machine
+// calls only deterministic code, the pages link to what exists, and their translations are current.
 package lint

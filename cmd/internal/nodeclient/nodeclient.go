@@ -1,7 +1,8 @@
-// Package nodeclient gives a command the client that its flags, its environment and its profile describe: whom to trust, and which TLCP
-// certificate to present.
+// Package nodeclient builds the HTTP client with which a command reaches a node. Flags, the environment and the user's profile decide which
+// CAs it trusts and which TLCP certificate it presents.
 //
-// Its settings hold for the whole process, which is why only commands may import it. Its functions are safe for concurrent use.
+// These choices are stored for the whole process, which is why only commands may import the package. Its functions are safe for concurrent
+// use.
 package nodeclient
 
 import (

@@ -1,7 +1,8 @@
-// Package profile reads and writes profiles. A profile is one file with what a command needs to reach a province's nodes: their addresses,
-// their CA, and a token or a certificate (docs/reference/settings.md).
+// Package profile reads and writes profiles, which spare a user the same flags on every command. A profile is one file with a province's node
+// addresses, their CA, and a token or a certificate (docs/formats/profile.md).
 //
-// All of it is meant for the profile's own nodes alone: see Profile.Owns. The package opens no connection.
+// A command may be pointed at any other address, and must not send the token there. Profile.Owns tells whether an address belongs to the
+// profile. The package opens no connection.
 package profile
 
 import (

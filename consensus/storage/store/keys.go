@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The first byte of a key says which table it belongs to. docs/architecture.md lists the values.
+// The first byte of a key says which table it belongs to. A province takes six bytes, and a number eight, big-endian.
 const (
 	tableMeta         = 'm'
 	tableNational     = 'n' // sequence → national list

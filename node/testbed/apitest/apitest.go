@@ -1,7 +1,8 @@
-// Package apitest serves the HTTP API of a sample province to tests, and checks every response against openapi.json.
+// Package apitest lets a test call the HTTP API of one province without a cluster or a socket. It checks every response against openapi.json,
+// so each test of a route also tests that route's documentation.
 //
-// A test calls Open and then World.Front or World.FrontWith. Its package needs a TestMain that calls Main. The test must be in an external
-// test package if apitest imports the package under test.
+// A test calls Open, and then World.Front, or World.FrontWith to add features. Its package needs a TestMain that calls Main. If apitest
+// imports the package under test, the test must be in an external test package.
 package apitest
 
 import (

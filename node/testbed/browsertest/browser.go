@@ -1,7 +1,8 @@
-// Package browsertest tests the console in a real browser, against real nodes.
+// Package browsertest drives the web console in a real browser against real nodes. Government offices run old browsers, so the same tests run
+// in today's Chromium, Chromium 87 and Firefox, chosen by the flag -browser.
 //
-// Its callers have the build tag e2e. With -pictures DIR, Page.Audit also saves a screenshot of each state.
-// The flag -browser chooses today's Chromium, Chromium 87 or Firefox. The same tests run in all three.
+// Page.Audit checks a screen for script errors, contrast, width and use by keyboard; with -pictures DIR it also saves a screenshot. Callers
+// have the build tag e2e.
 package browsertest
 
 import (

@@ -1,7 +1,8 @@
-// Package builder compiles the verifier of the console's offline page when a node first asks for it (decision 0072).
+// Package builder compiles the WebAssembly verifier of the console's offline page on demand. A release embeds that file, but a program from
+// `go run` lacks it, so the demo and the browser tests build it when the page is first opened.
 //
-// It runs the Go tool in the working directory, which must be in a clone of the repository. Only the demo and the browser tests use it.
-// A node never does: it only fetches the result over loopback.
+// It runs the Go tool in the working directory, which must be in a clone of the repository. A node never runs a compiler: it only fetches the
+// result from this package over loopback.
 package builder
 
 import (

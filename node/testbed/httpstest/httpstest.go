@@ -1,4 +1,4 @@
-// Package httpstest makes self-signed HTTPS certificates for tests.
+// Package httpstest makes self-signed certificates for tests that need an HTTPS listener but no CA.
 package httpstest
 
 import (

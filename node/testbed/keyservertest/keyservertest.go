@@ -1,4 +1,5 @@
-// Package keyservertest runs a real key server inside a test's process.
+// Package keyservertest runs a real key server inside a test's process, for tests of nodes and commands whose private keys are not in their
+// own files.
 package keyservertest
 
 import (

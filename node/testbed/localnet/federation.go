@@ -1,8 +1,8 @@
-// Package localnet runs the nodes of a federation on one machine, inside this process or as child processes. The demo, the tests, the
-// benchmarks and the fault injection runs all use it.
+// Package localnet starts, watches and stops the nodes of a federation on one machine, inside this process or as child processes. The demo,
+// the tests and the benchmarks all use it.
 //
-// It does not create keys or lists: the caller supplies each node's configuration. An unexpected exit is reported with the end of the
-// node's log. On Linux, child processes do not outlive this process, even if it is killed.
+// The caller supplies each node's configuration and keys. If a node exits unexpectedly, the error contains the end of its log. On Linux a
+// child process does not outlive this process, even if that is killed, so a failed test leaves no node running.
 package localnet
 
 import (

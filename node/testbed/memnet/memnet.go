@@ -1,9 +1,8 @@
-// Package memnet is a network in memory, for tests in a testing/synctest bubble. A goroutine that waits on a real socket would stop the
-// bubble's clock.
+// Package memnet is a network in memory, for tests that run in fake time with testing/synctest. The fake clock advances only while all
+// goroutines of the test (its bubble) wait for each other, so a goroutine that waits on a real socket would stop it.
 //
-// Connections behave like TCP without delay or loss, and a write never blocks, except after DialUnbuffered. An address is an IP address and
-// a port: there are no names.
-// All methods are safe for concurrent use. A Network must not be shared between bubbles.
+// Connections behave like TCP without delay or loss, and a write never blocks, except after DialUnbuffered. An address is an IP address and a
+// port; there are no names. All methods are safe for concurrent use. A Network must not be shared between bubbles.
 package memnet
 
 import (

@@ -1,8 +1,11 @@
-// Package model states what a federation may answer about a credential after any history. TestModel compares real nodes with it.
+// Package model is the reference model: a second, much smaller statement of what a federation may answer about a credential. TestModel applies
+// a random history of revocations, key thefts, restores and network faults to real nodes and to the model, and compares every answer. That
+// finds faults in combinations for which nobody would write a test.
 //
-// It is written from docs/formats, and imports nothing of the product. It has no keys, encodings or logs: a history
-// is a list of facts. This file judges a credential from a set of facts. knowledge.go decides which facts a node must know.
-// Times are seconds since 1970. Nothing here is safe for concurrent use. See docs/evidence/correctness.md.
+// The model must not share the product's mistakes, so it is written from docs/formats and imports nothing of the product. It has no keys,
+// encodings or logs: a history is a list of facts, such as "revoked at this time". This file judges a credential from a set of facts. Since
+// news takes time to spread, knowledge.go decides which facts a node must already know, and which it may know. Times are seconds since 1970.
+// Nothing here is safe for concurrent use.
 package model
 
 import (

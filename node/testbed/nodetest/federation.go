@@ -1,8 +1,8 @@
-// Package nodetest gives a trusttest.World real nodes, for tests, benchmarks and fault injection runs.
+// Package nodetest runs a federation of real nodes, with Raft, libp2p and state on disk, for tests and benchmarks. A Plan describes the
+// provinces. The package takes keys and lists from a trusttest.World, writes each node's files, and starts the nodes with package localnet.
 //
-// It writes key and configuration files below the plan's directory, and runs the nodes with package localnet. The nodes use Raft and
-// libp2p, and keep their state on disk. A test calls Run: its nodes then run in fake time on a network in memory, so that neither the load
-// of the machine nor the hour can change a result. Plan.Sockets is for what only real sockets can show.
+// A test calls Run. Its nodes then run in fake time on a network in memory, so that neither the load of the machine nor the hour can change a
+// result. Plan.Sockets is for what only real sockets can show.
 package nodetest
 
 import (

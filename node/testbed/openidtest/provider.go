@@ -1,5 +1,5 @@
-// Package openidtest runs an OpenID Connect provider on loopback. It checks the client's secret and PKCE, and redeems each code once.
-// It asks for no password: the test says who signs in.
+// Package openidtest is a stand-in for a province's OpenID Connect provider, for tests of signing in to the console. Like a real one it checks
+// the client's secret and PKCE (RFC 7636), and redeems each code once. It asks for no password: the test says who signs in.
 package openidtest
 
 import (

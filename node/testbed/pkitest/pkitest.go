@@ -1,5 +1,6 @@
-// Package pkitest makes what a province has before it meets Hutong: a root, a licensed CA, a seal maker, authorities, and licences that
-// were sealed last year. OpenSSL 3 makes every key, certificate and CRL, so tests meet X.509 that this project did not write.
+// Package pkitest makes what a province has before it installs Hutong: a root, a licensed CA, a maker of electronic seals, issuing
+// authorities, and licences that were sealed last year. OpenSSL 3 makes every key, certificate and CRL, so that tests meet X.509 that this
+// project did not write.
 package pkitest
 
 import (

@@ -1,7 +1,6 @@
-// Package sample runs one province of a trusttest.World on a single-node registry, for tests and benchmarks that need no cluster.
-//
-// Lists, batches and heads pass through package consensus as in production, with a real Raft log and real files. There is no federation
-// and no HTTP server.
+// Package sample gives tests and benchmarks one province with lists and statuses, at less cost than a cluster. Its registry has a single node,
+// but lists, batches and heads pass through package consensus as in production, with a real Raft log and real files. There is no exchange with
+// other provinces and no HTTP server.
 package sample
 
 import (

@@ -1,5 +1,5 @@
-// Package servers starts the programs that a province already runs, for tests and benchmarks: Debian's LDAP, database and web servers.
-// Each listens on a free port of 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
+// Package servers starts the programs that a province already runs, so that tests meet the real ones: Debian's OpenLDAP, PostgreSQL, MariaDB
+// and nginx. Each listens on a free port of 127.0.0.1 and keeps its files in a temporary directory, which Close removes.
 package servers
 
 import (

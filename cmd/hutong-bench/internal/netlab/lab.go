@@ -1,9 +1,8 @@
-// Package netlab simulates faulty machines for real processes: network namespaces joined by links that can be slow, lossy or cut, and
-// small disks.
+// Package netlab gives test processes a bad network and small disks, because loopback has no delay or loss and so hides faults that a link
+// between provinces would show. Each process runs in a Linux network namespace, and a test can slow, degrade or cut the links between them.
 //
 // Each namespace has a loopback device and one TUN device. This process forwards the packets between the TUN devices, so it needs neither
-// netem, which many kernels lack, nor a firewall. The namespaces are anonymous and disappear with their processes. The package requires
-// root on Linux.
+// netem, which many kernels lack, nor a firewall. The namespaces are anonymous and disappear with their processes. The package requires root.
 package netlab
 
 import (

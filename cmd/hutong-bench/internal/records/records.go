@@ -1,4 +1,5 @@
-// Package records is `hutong-bench records`: it measures what a node keeps of each check.
+// Package records is `hutong-bench records`. A node writes a record of use, and possibly an audit entry, for each check of a credential. This
+// package measures what that costs in time and in disk space, so that an operator can size a machine.
 package records
 
 import (

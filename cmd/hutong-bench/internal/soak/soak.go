@@ -1,5 +1,6 @@
-// Package soak runs a federation of real processes through many days of dates, under load, with faults, upgrades and renewals. It checks
-// that each verdict is right, that the nodes announce each expiry in time, and that their resources stay bounded. See docs/evidence/faults.md.
+// Package soak finds faults that appear only with time: an expiry that nobody was warned of, or memory and disk that grow without bound. It
+// runs a federation of real processes under load and advances their clocks day by day, with faults, upgrades and renewals on the way. It
+// checks every verdict, every warning and the nodes' use of resources. docs/evidence/faults.md has the results.
 package soak
 
 import (

@@ -1,4 +1,4 @@
-// Package authority manages the key directory of an issuing authority.
+// Package authority manages the key directory of an issuing authority that signs its own credentials and status batches.
 //
 //	keys/credential.pem   signs credentials
 //	keys/status.pem       signs status batches; later keys are keys/status-KEYID.pem
@@ -8,8 +8,9 @@
 //	outbox/               a batch, or events for the cluster to sign, without a receipt yet
 //	batches/              the accepted batches, to send again if the cluster loses them
 //
-// No two batches get the same number. A batch with an unknown outcome is sent again, byte for byte, before the next one. The package
-// prints nothing and does not use the network: Push passes the bytes to its caller.
+// A cluster accepts an authority's batches only with consecutive numbers, so that none can be replayed or omitted. The package therefore never
+// gives two batches one number: it stores a batch before sending it, and repeats one with an unknown outcome, byte for byte, before the next.
+// It prints nothing and does not use the network; Push passes the bytes to its caller.
 package authority
 
 import (

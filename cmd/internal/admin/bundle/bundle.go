@@ -1,9 +1,9 @@
-// Package bundle defines the one file from which a node or a mirror is installed: a flat tar archive with the content of its directory
-// and a signed manifest. It also encrypts the secrets in it, and adapts it to containers and Kubernetes.
+// Package bundle defines the one file that an operator carries to a machine to install a node or a mirror. It is a flat tar archive with the
+// node's configuration, its encrypted keys and a signed manifest of all files. Packages, containers and Kubernetes all use this file.
 //
-// The manifest names the keys that signed it, so Read proves only that the bundle is complete and unchanged. The first installation
-// trusts the bundle because its passphrase or key server decrypts a binding that names the signer;
-// later ones also compare the signers with the installed settingsKey.
+// The manifest itself names the keys that signed it, so Read proves only that the bundle is complete and unchanged, not who made it. The first
+// installation trusts the bundle because its passphrase, which travels separately, or the key server decrypts a value that names the signer.
+// Later installations also compare the signers with the settingsKey that is already installed.
 package bundle
 
 import (

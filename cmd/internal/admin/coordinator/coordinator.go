@@ -1,4 +1,5 @@
-// Package coordinator manages the key directory of the national coordinator.
+// Package coordinator manages the key directory of the national coordinator, who admits provinces by publishing the national list. Several
+// people must sign each list, often on different days, so the directory keeps the list between the steps.
 //
 //	keys/national-1.pem …       sign national lists; each belongs to a different person, who may keep it elsewhere
 //	keys/national-1.memory/     what that key has signed; see package signer
@@ -9,8 +10,9 @@
 //	discarded/                  the lists that must never be published
 //	published/                  the published lists
 //
-// Keys are never overwritten, and every completed list follows the last published one. Changes to the draft fail with
-// signing.ErrPending while a list is being signed. The package prints nothing and does not use the network.
+// Keys are never overwritten, and every completed list is the successor of the last published one. A change of the draft would invalidate the
+// signatures collected so far, so it fails with signing.ErrPending while a list is being signed. The package prints nothing and does not use
+// the network.
 package coordinator
 
 import (

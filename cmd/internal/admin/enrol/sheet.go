@@ -1,8 +1,9 @@
-// Package enrol turns a province's existing licences and CA certificates into a spreadsheet of anchors, and reads that spreadsheet back
-// after a person has corrected it. See docs/operate/enrol.md.
+// Package enrol helps an operator to list hundreds of issuing authorities whose certificates nobody has collected. It extracts the signers'
+// certificates from sample licences, writes them as a spreadsheet of proposed anchors, and reads that back after a person has corrected it.
 //
-// A sample proves only that a key signed it. The package proposes consent only where a CA certified the code of a state organ, and it
-// lists nothing: package province checks every row again. The spreadsheet has no data about holders, and no file names.
+// A sample proves only that some key signed it. The package therefore fills in the column "consent" only where a CA has certified the signer
+// as a state organ, and it adds nothing to a trust list itself: package province checks every row again. The spreadsheet has no data about
+// holders and no file names, since those often are a person's name.
 package enrol
 
 import (

@@ -1,8 +1,8 @@
-// Package founding creates a federation on one machine, where one program holds all keys and carries the files from
-// role to role. The demo and the soak use it. Tests that need no key files start from a World instead: see package nodetest.
+// Package founding sets up a federation on one machine for the demo and the soak test. One program plays all roles and passes the files
+// between their key directories, using the same code as the commands. Tests that need no key files use package nodetest instead.
 //
-// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList; Deliver to each province; Install and
-// start the nodes; then CreateAuthority, Grant and PublishList in each province. The package starts no node.
+// The order is: CreateCoordinator; CreateProvince and AdmitProvince for each province; SignList; Deliver to each province; Install and start
+// the nodes; then CreateAuthority, Grant and PublishList in each province. The package starts no node.
 package founding
 
 import (

@@ -1,4 +1,5 @@
-// Package province manages the key directory of a province's operator.
+// Package province manages the key directory of a province's operator. From it the operator signs the province's trust list and settings, and
+// makes the bundles that install its nodes.
 //
 //	province.json        the State: code, nodes, keys, choices
 //	settings.yaml        the operator's settings; with access.yaml, the draft of the signed province settings
@@ -20,11 +21,12 @@
 //	certificates/        the authorities' certificates
 //	tlcp-issued/         a copy of each TLCP pair that the province has issued
 //
-// The directory may hold other files too. No node runs from it: bundles and certificates follow from the State, so Pack completes any
-// interrupted change.
+// The directory may hold other files too. No node runs from it. Bundles and certificates are derived from province.json, so after an
+// interrupted command Pack can always make them again.
 //
-// Keys are never overwritten, and every list keeps the history of the last published one. The draft may change while a list is being
-// signed; the next signature then starts a new list. The package prints nothing and does not use the network.
+// Keys are never overwritten, and a new trust list keeps the history of the last published one, because old credentials are judged by it. The
+// draft may change while a list is being signed; the next signature then starts a new list. The package prints nothing and does not use the
+// network.
 package province
 
 import (

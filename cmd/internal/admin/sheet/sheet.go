@@ -1,4 +1,5 @@
-// Package sheet reads CSV files as spreadsheet programs save them: in UTF-8, UTF-16 or GB 18030, with columns in any order.
+// Package sheet reads CSV files that a person has edited in a spreadsheet program. Such programs save UTF-8, UTF-16 or, in China, GB 18030,
+// and people reorder columns. The package therefore detects the encoding and finds columns by their headings.
 package sheet
 
 import (

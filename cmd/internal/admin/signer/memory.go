@@ -1,8 +1,8 @@
-// Package signer keeps one key of the national list from causing a fork, whatever a node shows to its owner.
-// docs/formats/national-drafts.md has the rules and their proof.
+// Package signer prevents a signer of the national list from signing two different lists with one number, which would fork the federation.
+// Signers fetch drafts from a node that they need not trust, and a hostile node could show each of them another draft.
 //
-// Each key has a memory beside its file. Every signature is in it before it leaves the machine. The package prints nothing and does not
-// use the network.
+// Beside each key file the package therefore stores what that key has signed, and it writes each signature there before the signature leaves
+// the machine. docs/formats/national-drafts.md has the rules and their proof. The package prints nothing and does not use the network.
 package signer
 
 import (

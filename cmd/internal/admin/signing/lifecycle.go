@@ -1,10 +1,11 @@
-// Package signing implements the life cycle of documents that several people sign with offline keys:
+// Package signing collects the signatures of several people on one document, possibly on different machines and days. The national list and
+// the trust list both pass through these steps:
 //
 //	draft → Preview → Sign (once per key) → pending → ToPublish, Published
 //	                                                → Discard
 //
-// The first signature freezes the content until the document is published or discarded. Each owner keeps its own draft and
-// describes its document with Rules. The national list and the trust list are such documents. The package does not use the network.
+// All signatures must cover the same bytes, so the first one freezes the content until the document is published or discarded. The caller
+// keeps the draft, and describes its kind of document with Rules. The package does not use the network.
 package signing
 
 import (

@@ -1,6 +1,6 @@
-// Package capture summarizes the TCP connections of a packet capture by protocol and algorithm. The program tshark reads the file.
-//
-// A summary has no addresses, names or content. Nothing is decrypted, and no signature is verified.
+// Package capture shows an assessor which protocols and cipher suites a node really uses. It has the program tshark read a packet capture, and
+// counts the TCP connections by protocol and algorithm. It decrypts nothing and verifies no signature. A summary has no addresses, names or
+// content, so it can be handed over.
 package capture
 
 import (

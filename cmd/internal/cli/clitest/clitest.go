@@ -1,4 +1,4 @@
-// Package clitest helps the tests of single commands. The tests of the whole program are in cmd/hutong.
+// Package clitest runs a single command inside a test, without building the program. The tests of the whole program are in cmd/hutong.
 package clitest
 
 import (

@@ -1,2 +1,3 @@
-// Package province has `hutong province`, the commands that change a province's key directory. The work is done by admin/province.
+// Package province has `hutong province`, the commands with which an operator founds a province, edits its trust list and settings, and
+// publishes them. This package prints, asks for confirmation and talks to nodes; admin/province changes the key directory.
 package province

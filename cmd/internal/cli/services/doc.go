@@ -1,2 +1,3 @@
-// Package services has the commands that serve beside a node: store and adapter.
+// Package services has the commands for a province's licence store, the system from which a node fetches credentials when another province
+// queries them. `hutong store` is a small such store, and `hutong adapter` concerns a store with an interface of its own.
 package services

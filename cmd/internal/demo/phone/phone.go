@@ -1,8 +1,8 @@
-// Package phone serves the demo's page that plays the holder's phone: a live code, and the buttons that agree to a request or refuse it.
-// Beside the phone, the page offers the sample files and the clerk's token.
+// Package phone serves the demo's stand-in for a citizen's app. The page shows a live code, lets the holder agree to a request for a copy or
+// refuse it, and offers the sample files and the clerk's token.
 //
-// A real holder platform authenticates the holder. This page does not, so it listens on loopback only, below a random path that
-// other users and other sites cannot guess. No node serves it.
+// A real app authenticates the holder. This page does not, so it listens on loopback only, below a random path that other users and other
+// sites cannot guess. No node serves it.
 package phone
 
 import (

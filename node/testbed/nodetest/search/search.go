@@ -1,4 +1,5 @@
-// Package search lets tests look for secrets in bytes, files and memory, in their usual encodings. It decrypts nothing.
+// Package search lets a test show that a secret does not leak. It looks for the secret in bytes, files or a process's memory, also in the
+// usual encodings such as hex and base64. It decrypts nothing.
 package search
 
 import (
