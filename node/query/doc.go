@@ -1,6 +1,6 @@
-// Package query groups the features that need an answer from a credential's home province, the one that issued it. A verdict
-// needs only data that every node replicates. A credential's fields, a copy of it or an identity check are personal data, which
-// stays in the home province's licence store. A query for them takes this path:
+// Package query groups the features that need an answer from a credential's home province, the one that issued it. Verifying a
+// signed credential needs only data that every node replicates. A credential's fields, a copy of it or an identity check are
+// personal data, which stays in the home province's licence store. A query for them takes this path:
 //
 //   - A client calls a node of its own province, in Hutong's API (package queries) or in GB/T 36906 (package sharing). The node
 //     authenticates the client as the requester.

@@ -1,12 +1,13 @@
-// Package client calls the HTTP API of nodes and mirrors (docs/integrate/http.md). It is part of the public API (docs/integrate/clients.md); the commands use it too.
+// Package client calls the HTTP API of nodes and mirrors. It is part of the public Go API, and the hutong commands use it too.
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
 // [ErrResponse] if the server is not a node of this version, and otherwise comes from the connection or the context. A call takes at most
 // 30 seconds and reads at most 64 MiB unless its comment says otherwise. With a body of more than [api.UploadChunk], each address has
 // those seconds, and the time in which the body moves does not count. If it stops moving, the error wraps [api.ErrStalled].
 //
-// The package reads no file and no environment variable, and has no settings outside [Config]. It trusts the node: it verifies neither
-// verdicts nor the signed files that it downloads. Package [github.com/hutong-project/hutong/trust/offline] verifies without a node.
+// The package reads no file and no environment variable, and has no settings outside [Config]. It trusts the server that it
+// calls: it verifies neither verdicts nor the signed files that it downloads. To verify without trusting a node, use package
+// [github.com/hutong-project/hutong/trust/offline].
 package client
 
 import (

@@ -31,7 +31,7 @@ type scan struct {
 	lists    [3]trust.Digest // national list, applied trust list, published trust list
 	log      registry.LogInfo
 	head     []byte     // the newest head whose log the sets cover
-	rest     time.Time  // no new scan before
+	pauseEnd time.Time  // no new scan before
 	pending  bool       // an event was not effective yet, so the sets may shrink without a change of the log
 	lifetime trust.Time // seconds for which a pack can make a credential valid
 	due      trust.Time // when the next end that the log states comes within lifetime; 0: never
@@ -59,7 +59,7 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 		last.head = published.Head.Raw
 		return last, nil
 	}
-	if reusable && m.cfg.Clock().Before(last.rest) {
+	if reusable && m.cfg.Clock().Before(last.pauseEnd) {
 		return last, nil
 	}
 	s := m.unfinished[p.Code]
@@ -76,7 +76,7 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 		switch err := s.read(r, p.Code, now, m.budget); {
 		case errors.Is(err, budget.ErrSpent):
 			m.unfinished[p.Code] = s
-			if reusable && m.cfg.Clock().Before(last.rest.Add(maxScanPause)) {
+			if reusable && m.cfg.Clock().Before(last.pauseEnd.Add(maxScanPause)) {
 				return last, nil
 			}
 			return nil, fmt.Errorf("%w: the log is long; ask again to continue", state.ErrBusy)
@@ -89,7 +89,7 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 	if s.whole, err = layersOf(s.sets, s.crls, nil); err != nil {
 		return nil, err
 	}
-	s.rest = m.cfg.Clock().Add(min(time.Duration(s.events)*scanPausePerEvent, maxScanPause))
+	s.pauseEnd = m.cfg.Clock().Add(min(time.Duration(s.events)*scanPausePerEvent, maxScanPause))
 	m.scans[p.Code], s.credentials, s.history = s, nil, pack.History{}
 	return s, nil
 }

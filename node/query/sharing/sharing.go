@@ -3,7 +3,7 @@
 // changed.
 //
 // Deployed clients deviate from the specifications, so requests are read leniently (package dialect). Each is then translated
-// into newly built queries, and nothing of its raw text is passed on. The lenient parsing therefore ends here, and other
+// into newly built queries, and the request itself is never passed on. The lenient parsing therefore ends here, and other
 // provinces see only the strict format. The package decides no rights, which is the home province's task, and stores no
 // credential.
 package sharing

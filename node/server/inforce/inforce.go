@@ -3,7 +3,8 @@
 //
 // Settings arrive by several paths and in any order, so the rule for merging them does not depend on order. In force are the
 // document with the highest number that has been seen under the pinned key, and all removals of tokens that have been seen. Both
-// are kept in a file that a restore does not replace, so restoring an old backup does not bring a removed token back.
+// are kept in a file that a restore does not replace, so restoring an old backup on this machine does not bring a removed token
+// back.
 //
 // The package uses no network: packages settingsync and home bring the changes.
 package inforce

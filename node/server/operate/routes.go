@@ -3,8 +3,8 @@
 // mirror serves the subset that applies to it.
 //
 // Readiness says whether this server's verdicts can be relied on, for example that it has caught up and that its clock is
-// plausible. A problem that all nodes share, such as old data of another province, is only a warning. Otherwise a load balancer
-// would take every node out of service at once.
+// plausible. Old data of another province is only a warning: all nodes would have that problem together, and a load balancer
+// would take them all out of service.
 package operate
 
 import (
