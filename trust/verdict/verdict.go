@@ -151,8 +151,7 @@ type Verdict struct {
 	document *Document
 }
 
-// A Reason reports one Finding: why a step failed, was undecided, or passed with a note. Code, Outcome and Advice are shared by all
-// findings that call for the same action. ZH and EN say which finding it is.
+// A Reason reports one finding: why a step failed, was undecided, or passed with a note.
 type Reason struct {
 	Code    Code    `json:"code"`
 	Step    Step    `json:"step"`
