@@ -7,7 +7,10 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // TestPage checks what needs no listed seal. The script page.txtar and the console's tests draw real pages.
@@ -23,8 +26,8 @@ func TestPage(t *testing.T) {
 		var shown disclosure.Showing
 		response := f.Send(post("/pages/1", body))
 		apitest.Read(t, response, &shown)
-		if v := shown.Verdict; v.Disclosed() != want || want && v.Credential.Face == nil || shown.SVG != "" || shown.Pages != 0 {
-			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.Disclosed(), shown.Pages, want)
+		if v := shown.Verdict; v.Disclosed() != want || want && v.Credential.Face == nil || shown.Pages != nil || shown.PageCount != 0 {
+			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.Disclosed(), shown.PageCount, want)
 		}
 		if got := response.Header().Get("Cache-Control"); got != "no-store" {
 			t.Errorf("%.4q: Cache-Control = %q, want no-store", body, got)
@@ -33,7 +36,34 @@ func TestPage(t *testing.T) {
 	if got := f.Send(post("?disclose=true", code)).Header().Get("Cache-Control"); got != "no-store" {
 		t.Errorf("disclose: Cache-Control = %q, want no-store", got)
 	}
-	for _, number := range []string{"0", "-1", "65536", "x"} {
+	for _, number := range []string{"0", "-1", "65536", "x", "1?receipt=1", "1?ifSmall="} {
 		apitest.WantProblem(t, f.Send(post("/pages/"+number, code)).Result(), http.StatusBadRequest, "malformed")
+	}
+}
+
+func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	code, _ := apitest.Issue(t, w.Own)
+	for _, r := range []struct {
+		query string
+		keys  []*sm2sig.PrivateKey
+		want  bool
+	}{
+		{"?receipt=true&acceptStale=true", []*sm2sig.PrivateKey{w.HeadKey()}, true},
+		{"?receipt=false", []*sm2sig.PrivateKey{w.HeadKey()}, false},
+		{"?receipt=true", nil, false},
+	} {
+		*f.Verifying.Parts().Keys = r.keys
+		var shown disclosure.Showing
+		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath + "/pages/1" + r.query, Kind: apitest.TextType, Body: code}), &shown)
+		if shown.Verdict.Result != verdict.Valid || (shown.Receipt != nil) != r.want {
+			t.Fatalf("%s with %d keys: %s with the receipt %v, want valid, and a receipt: %v", r.query, len(r.keys), shown.Verdict.Result, shown.Receipt, r.want)
+		}
+		if r.want {
+			if d, err := receipt.Read(shown.Receipt.PNG, nil); err != nil || d.Result != verdict.Valid || d.Credential != shown.Verdict.Credential.Digest {
+				t.Errorf("the receipt is %+v, %v, want that of the verdict", d, err)
+			}
+		}
 	}
 }

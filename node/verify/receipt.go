@@ -83,7 +83,7 @@ var errNoNational = route.Unavailable("not-ready", "No national list has been ac
 
 // checkReceipt says whether a receipt of any province is genuine.
 func (h *Handler) checkReceipt(c *route.Call) error {
-	in, err := h.readRequest(c)
+	in, err := h.readRequest(c, c.R.URL.RawQuery)
 	if err != nil {
 		return err
 	}

@@ -59,9 +59,7 @@ func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err
 	case *uint64:
 		*field, err = route.ParseIndex(value)
 	case *bool:
-		if *field = value == "true"; !*field && value != "false" {
-			err = trust.Refuse(trust.Malformed, "%s: want true or false", p.name)
-		}
+		*field, err = parseBool(p.name, value)
 	case *trust.Time:
 		if *field, err = trust.ParseTime(value); err != nil {
 			err = trust.Refuse(trust.Malformed, "%s: want a time such as 2026-01-31T08:00:00Z", p.name)
@@ -70,6 +68,13 @@ func (p parameter) set(in verdict.Request, value string) (_ verdict.Request, err
 		err = fmt.Errorf("parameter %s has the unsupported type %T", p.name, field)
 	}
 	return in, err
+}
+
+func parseBool(name, value string) (bool, error) {
+	if value != "true" && value != "false" {
+		return false, trust.Refuse(trust.Malformed, "%s: want true or false", name)
+	}
+	return value == "true", nil
 }
 
 var errParameters = trust.Refuse(trust.Malformed, "query parameters are allowed only if the body is the bare credential")

@@ -1,5 +1,5 @@
-// Package verify serves the routes that verify credentials: a single one, a stream of many, or one with a signed receipt or a
-// picture of its page. It parses the request and takes a consistent view of the registry. Package verdict decides the result.
+// Package verify serves the routes that verify credentials: a single one, a stream of many, or one with a signed receipt or
+// pictures of its pages. It parses the request and takes a consistent view of the registry. Package verdict decides the result.
 //
 // Anybody may call these routes, and files cost far more to verify than the text of a QR code. So each kind of work has its own
 // bound: text never waits behind files, and one client address cannot take all slots.
@@ -97,7 +97,7 @@ func (h *Handler) Routes() []route.Route {
 		},
 		{
 			Pattern: "POST /v1/verify/pages/{number}", Policy: route.Anyone, Audit: route.AuditVerdicts, Class: route.StatusEndpoint, Handle: h.page,
-			ZH: "核验一份证照并显示其字段和一页版面", EN: "Verify one credential and show its fields and one page", URLQuery: query,
+			ZH: "核验一份证照并显示其字段和版面", EN: "Verify one credential and show its fields and pages", URLQuery: query + " receipt ifSmall",
 			Media: "application/ofd application/pdf text/plain application/octet-stream multipart/form-data", In: verdict.Request{}, Out: disclosure.Showing{},
 		},
 		{

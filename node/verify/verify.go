@@ -96,7 +96,7 @@ func inquiryOf(in verdict.Request, err error) (inquiry, error) {
 
 // answer reads a request about one credential and returns the verdict.
 func (h *Handler) answer(c *route.Call) (*verdict.Verdict, error) {
-	q, err := inquiryOf(h.readRequest(c))
+	q, err := inquiryOf(h.readRequest(c, c.R.URL.RawQuery))
 	if err != nil {
 		return nil, err
 	}
@@ -198,9 +198,10 @@ func (h *Handler) awaitFileSlot(r *http.Request) error {
 
 var smallBodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-// readRequest reads and parses the request. Small bodies use pooled buffers and bypass the quota, so that files cannot crowd them out.
-func (h *Handler) readRequest(c *route.Call) (verdict.Request, error) {
-	contentType, query := c.R.Header.Get("Content-Type"), c.R.URL.RawQuery
+// readRequest reads and parses the request, whose URL query is given. Small bodies use pooled buffers and bypass the quota, so that
+// files cannot crowd them out.
+func (h *Handler) readRequest(c *route.Call, query string) (verdict.Request, error) {
+	contentType := c.R.Header.Get("Content-Type")
 	if c.R.ContentLength >= 0 && c.R.ContentLength <= route.MaxSmallBody {
 		body := smallBodies.Get().(*bytes.Buffer)
 		body.Reset()

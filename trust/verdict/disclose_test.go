@@ -3,6 +3,7 @@ package verdict_test
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -52,12 +54,12 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 			r.after(w)
 		}
 		v := w.judge()
-		shown := disclosure.Show(v, 1)
-		got := []bool{bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)), v.Disclosed(), shown.Pages > 0, disclosure.RecordOf(v) != nil}
+		shown := disclosure.Show(v, 1, 0)
+		got := []bool{bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)), v.Disclosed(), len(shown.Pages) > 0, disclosure.RecordOf(v) != nil}
 		if slices.Contains(got, !r.want) {
 			t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
 		}
-		if v.Withhold(); v.Disclosed() || bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1))), []byte(name)) || v.Document() != nil {
+		if v.Withhold(); v.Disclosed() || bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) || v.Document() != nil {
 			t.Errorf("%s: Withhold leaves a disclosure", r.name)
 		}
 	}
@@ -95,8 +97,48 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 		if r.spent {
 			_ = w.q.Budget.Take(1, w.q.Budget.Left())
 		}
-		if s := disclosure.Show(v, r.page); s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
+		if s := disclosure.Show(v, r.page, 0).Pages[0]; s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
 			t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid", r.page, s.Omitted, v.Result, r.want)
+		}
+	}
+}
+
+func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
+	w := newWorld(t)
+	w.sealed(plain)
+	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+	file := ofdtest.Files(specimen.Document("ZZBS", licenceID)).WithSecondPage().Sign(t, signing).Zip(t)
+	// show leaves so much work for drawing, unless that is 0, and returns how much was used.
+	show := func(number, maxBytes int, work budget.Work) ([]disclosure.ShownPage, budget.Work) {
+		b := budget.New(verdict.MaxWork, nil)
+		w.c, w.q.Disclose, w.q.Budget = must(formats.Read(string(file), nil)), true, b
+		v := w.judge()
+		if work > 0 {
+			_ = b.Take(1, b.Left()-work)
+		}
+		before := b.Left()
+		return disclosure.Show(v, number, maxBytes).Pages, before - b.Left()
+	}
+	first, work := show(1, 0, 0)
+	second, _ := show(2, 0, 0)
+	both := slices.Concat(first, second)
+	if len(both) != 2 || both[0].SVG == "" || both[1].SVG == "" {
+		t.Fatalf("alone, the two pages are %.200v", both)
+	}
+	size := both[0].Size() + both[1].Size()
+	for _, r := range []struct {
+		name             string
+		number, maxBytes int
+		work             budget.Work
+		want             []disclosure.ShownPage
+	}{
+		{"both fit", 1, size, 0, both},
+		{"one byte is missing", 1, size - 1, 0, first},
+		{"from the second", 2, size, 0, second},
+		{"the first spends the work", 1, size, work + 1, first},
+	} {
+		if got, _ := show(r.number, r.maxBytes, r.work); !reflect.DeepEqual(got, r.want) {
+			t.Errorf("%s: %d pages, want %d that equal those drawn alone", r.name, len(got), len(r.want))
 		}
 	}
 }
@@ -116,7 +158,7 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 		w := newWorld(t)
 		w.pdfWorld()
 		w.c, w.q.Disclose = must(formats.Read(string(r.file), nil)), true
-		if s := disclosure.Show(w.judge(), 1); !bytes.Equal(s.PDF, r.want) || len(s.Omitted) != r.omitted {
+		if s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]; !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
 			t.Errorf("%s: %d bytes and the omissions %v, want %d bytes and %d", r.name, len(s.PDF), s.Omitted, len(r.want), r.omitted)
 		}
 	}

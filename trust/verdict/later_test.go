@@ -92,8 +92,9 @@ func TestLaterSignatures(t *testing.T) {
 			once := ofdtest.Files(specimen.Document("ZZBS", id)).Sign(t, signing(policeHolder(), issued))
 			twice := once.Sign(t, signing(w.furtherKey(row.authority), row.at))
 			row.change(w)
-			asIssued, shown := disclosure.Show(w.present(once.Zip(t)), 1), disclosure.Show(w.present(twice.Zip(t)), 1)
-			if v := shown.Verdict; v.Result != verdict.Valid || v.Has(verdict.LaterSignature) == row.counts {
+			asIssued, v := disclosure.Show(w.present(once.Zip(t)), 1, 0).Pages[0], w.present(twice.Zip(t))
+			shown := disclosure.Show(v, 1, 0).Pages[0]
+			if v.Result != verdict.Valid || v.Has(verdict.LaterSignature) == row.counts {
 				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.counts)
 			}
 			named := len(shown.Omitted) == 1 && shown.Omitted[0].Code == "later-signature"
@@ -114,7 +115,7 @@ func TestLaterSignatures(t *testing.T) {
 				want, sealed = verdict.Valid, twice
 			}
 			v := w.present(twice)
-			if shown := disclosure.Show(v, 1).PDF; v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
+			if shown := disclosure.Show(v, 1, 0).Pages[0].PDF; v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
 				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d", v.Result, v.Reasons, len(shown), want, len(sealed))
 			}
 		})

@@ -139,11 +139,17 @@ func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request)
 	return callVerify(ctx, c, verifyRequest("/v1/verify", token, in), in, verdictQuality)
 }
 
-// ShowPage verifies a credential and returns its fields and the page of this number, from 1. Each call leaves the record of a disclosure.
-// token names a requester in that record, and may be empty.
+// ShowPage verifies a credential and returns its fields and the page of this number, from 1, with as many following pages as the
+// node sends at once. Each call leaves the record of a disclosure. token names a requester in that record, and may be empty.
 func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request, number int) (*disclosure.Showing, error) {
 	r := verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in)
-	return callVerify(ctx, c, r, in, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })
+	out, err := callVerify(ctx, c, r, in, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })
+	for i, page := range out.Pages {
+		if page.PDF == nil && page.PDFBytes > 0 && page.PDFBytes <= len(in.Credential) { // a node does not send a bare PDF back
+			out.Pages[i].PDF = []byte(in.Credential[:page.PDFBytes])
+		}
+	}
+	return out, err
 }
 
 // callVerify is callFor for a request that carries in.

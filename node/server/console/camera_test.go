@@ -32,6 +32,14 @@ const cameraScript = `{
 		mostOpen = Math.max(mostOpen, ++open);
 		return realFetch(path, init).finally(() => open--);
 	};
+	const realOpen = XMLHttpRequest.prototype.open;
+	XMLHttpRequest.prototype.open = function (method, path) {
+		this.send = (body) => {
+			sent.push({ path: path.slice(6).split("?")[0], body });
+			XMLHttpRequest.prototype.send.call(this, body);
+		};
+		realOpen.call(this, method, path);
+	};
 	if (devices) devices.getUserMedia = (wanted) => start.call(devices, wanted).then((stream) => (tracks.push(...stream.getTracks()), stream));
 }`
 

@@ -77,7 +77,7 @@ func newCounter(t testing.TB) *counter {
 }
 
 // counterScript makes timers fire only when the test calls elapse(ms). Between hold() and release() it delays the node's real
-// responses to verifications.
+// responses to verifications, and the uploads of files.
 const counterScript = `{
 	let now = 0, ids = 0, gate;
 	const timers = new Map(), realFetch = fetch;
@@ -90,6 +90,8 @@ const counterScript = `{
 	window.hold = () => void (gate = new Promise((resolve) => (window.release = resolve)));
 	window.pass = () => (gate = null);
 	window.fetch = async (path, init) => (await Promise.all([realFetch(path, init), path.startsWith("../v1/verify") && gate]))[0];
+	const realSend = XMLHttpRequest.prototype.send;
+	XMLHttpRequest.prototype.send = function (body) { Promise.resolve(gate).then(() => realSend.call(this, body)); };
 	const realURL = URL.createObjectURL;
 	URL.createObjectURL = (blob) => realURL((window.lastBlob = blob));
 	HTMLAnchorElement.prototype.click = () => {}; // saves no downloads

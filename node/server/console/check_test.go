@@ -326,7 +326,7 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 
 	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: base64.StdEncoding.EncodeToString(file)}))
 	v.Result, v.Reasons = verdict.Invalid, []verdict.Reason{verdict.CredentialRevoked.Reason()}
-	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(v))))
+	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(map[string]any{"verdict": v}))))
 	p.Upload("#files", counterFile(t, dir, "revoked.pdf", file))
 	p.WaitText(".verdict.no", "系统显示文件已被吊销")
 	p.Wait(`!document.querySelector(".verdict .face").textContent.includes("证照")`)

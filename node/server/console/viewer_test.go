@@ -18,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -32,6 +33,10 @@ type gallery struct {
 	licence, altered string
 	pdf              []byte
 	longerPDF        string // pdf with later bytes
+
+	unsealed ofdtest.Files // the content of licence
+	sealOFD  func(ofdtest.Files) ofdtest.Files
+	sealPDF  func(pdfbuild.File) []byte
 }
 
 func newGallery(t testing.TB) *gallery {
@@ -57,14 +62,21 @@ func newGallery(t testing.TB) *gallery {
 		Version: 4, Maker: ofdtest.Holder{Certificate: maker.Certificate, Key: maker.Key}, Signers: [][]byte{signer.Certificate.Raw},
 		Created: now, From: now, Until: now + 86400, Picture: trusttest.Must(specimen.Seal("上海市公安局")),
 	}
-	files := ofdtest.Files(specimen.Document(
+	g, dir := &gallery{node: f.Nodes()[0], police: police}, t.TempDir()
+	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {
+		return files.Sign(t, ofdtest.Signing{Stamps: []string{specimen.Stamp}, Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now}})
+	}
+	g.sealPDF = func(file pdfbuild.File) []byte {
+		return pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: now}}).Data
+	}
+	g.unsealed = ofdtest.Files(specimen.Document(
 		"证照名称", "机动车驾驶证", "证照标识", trusttest.Must(identifier.NewLicence(driving, police.Code, "1", 1)).Text(), "持证主体", counterHolder,
 		"准驾车型", "C1E", "备注", counterMarkup, "证照有效期截止日期", "长期", "证照颁发机构", "上海市公安局",
-	)).WithSecondPage().Sign(t, ofdtest.Signing{Stamps: []string{specimen.Stamp}, Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now}})
-	g, dir := &gallery{node: f.Nodes()[0], police: police}, t.TempDir()
+	)).WithSecondPage()
+	files := g.sealOFD(g.unsealed)
 	g.licence = counterFile(t, dir, "licence.ofd", files.Zip(t))
 	g.altered = counterFile(t, dir, "altered.ofd", files.With(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t))
-	g.pdf = pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: now}}).Data
+	g.pdf = g.sealPDF(pdftest.Document())
 	g.longerPDF = counterFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))
 	if err := f.WaitLists(t.Context(), g.node); err != nil {
 		t.Fatal(err)

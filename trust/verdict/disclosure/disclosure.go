@@ -5,6 +5,7 @@
 package disclosure
 
 import (
+	"encoding/base64"
 	"errors"
 
 	"github.com/hutong-project/hutong/trust"
@@ -14,15 +15,40 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// A Showing is a verdict with one page of the credential. It is personal data. Its JSON form is part of the HTTP API.
+// A Showing is a verdict with pages of the credential. It is personal data. Its JSON form is part of the HTTP API.
 //
-// It has only the verdict if that disclosed nothing, or if the credential is a code, which has fields and no page.
+// It has no pages if the verdict disclosed nothing, or if the credential is a code, which has fields and no page.
 type Showing struct {
-	Verdict *verdict.Verdict `json:"verdict"`          // its credential.face has the signed fields
-	Pages   int              `json:"pages,omitzero"`   // of an OFD file
-	SVG     string           `json:"svg,omitzero"`     // the page of an OFD file; absent if it cannot be drawn
-	PDF     []byte           `json:"pdf,omitzero"`     // the revision of a PDF that the issuer signed, with all its pages
-	Omitted []draw.Omission  `json:"omitted,omitzero"` // what the file has and the page lacks
+	Verdict   *verdict.Verdict `json:"verdict"`            // its credential.face has the signed fields
+	PageCount int              `json:"pageCount,omitzero"` // of the file; a PDF counts as one page; absent if the file cannot be opened
+	Pages     []ShownPage      `json:"pages,omitzero"`     // consecutive, from the one that was asked for
+	Receipt   *SignedReceipt   `json:"receipt,omitzero"`   // a node adds it on request, if it can sign
+}
+
+// A SignedReceipt is a node's receipt for the verdict of a Showing.
+type SignedReceipt struct {
+	Province trust.Province `json:"province"` // of the node that signed
+	Node     string         `json:"node"`
+	Envelope string         `json:"envelope"` // as text to save in a file
+	PNG      []byte         `json:"png"`      // the envelope as a QR code
+}
+
+// A ShownPage is one page of an OFD file, or a whole PDF. If it cannot be drawn, it has only Number and Omitted.
+type ShownPage struct {
+	Number   int             `json:"number"`            // from 1
+	SVG      string          `json:"svg,omitzero"`      // of an OFD file
+	PDF      []byte          `json:"pdf,omitzero"`      // the revision that the issuer signed
+	PDFBytes int             `json:"pdfBytes,omitzero"` // the length of that revision; a node sends no PDF to a client whose file begins with it
+	Omitted  []draw.Omission `json:"omitted,omitzero"`  // what the file has and the page lacks
+}
+
+// Size returns the number of bytes of p in JSON, approximately.
+func (p ShownPage) Size() int {
+	size := len(p.SVG) + base64.StdEncoding.EncodedLen(len(p.PDF))
+	for _, o := range p.Omitted {
+		size += len(o.Code) + len(o.ZH) + len(o.EN)
+	}
+	return size
 }
 
 // The omissions of a whole page or file.
@@ -33,41 +59,65 @@ var (
 	laterBytes = draw.Omission{Code: "later-changes", ZH: "这是签章时的版本。签章之后的改动未予显示。", EN: "This is the version that was sealed. Later changes are not shown."}
 )
 
-// Show returns v with the page of this number, from 1. v must come straight from verdict.Judge. Drawing spends what is left of the
-// verdict's budget, and never changes the verdict: a page that cannot be drawn is an omission.
-func Show(v *verdict.Verdict, number int) *Showing {
+// Show returns v with the page of this number, from 1, and with as many following pages as keep the Size of all within maxBytes.
+// v must come straight from verdict.Judge. Drawing spends what is left of the verdict's budget, and never changes the verdict: a page
+// that cannot be drawn is an omission.
+func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
 	s, file := &Showing{Verdict: v}, v.Document()
-	switch {
-	case file == nil:
-	case file.Format == pdf.Format:
-		if s.PDF = file.File.Revision; file.File.Partial {
-			s.Omitted = []draw.Omission{laterBytes}
+	if file == nil {
+		return s
+	}
+	count, pageAt, err := open(v, file)
+	if err != nil {
+		s.Pages = []ShownPage{undrawn(number, err)}
+		return s
+	}
+	if s.PageCount = count; number < 1 || number > count {
+		s.Pages = []ShownPage{{Number: number, Omitted: []draw.Omission{noSuchPage}}}
+		return s
+	}
+	for n, size := number, 0; n <= count && size <= maxBytes; n++ {
+		page, err := pageAt(n)
+		if err != nil {
+			page = undrawn(n, err)
 		}
-	default:
-		if err := s.draw(file, number); errors.Is(err, budget.ErrSpent) || isTooLarge(err) {
-			s.Omitted = []draw.Omission{tooCostly}
-		} else if err != nil {
-			s.Omitted = []draw.Omission{notDrawn}
+		// If earlier pages have spent the budget, this one may still be drawn by a call of its own.
+		if size += page.Size(); n > number && (size > maxBytes || file.Budget.Err() != nil) {
+			break
 		}
+		s.Pages = append(s.Pages, page)
 	}
 	return s
 }
 
-func (s *Showing) draw(file *verdict.Document, number int) error {
-	document, err := draw.Open(file.Credential, s.Verdict, file.Budget)
+// open returns the number of the file's pages, and a function that makes one of them.
+func open(v *verdict.Verdict, file *verdict.Document) (count int, pageAt func(int) (ShownPage, error), _ error) {
+	if file.Format == pdf.Format {
+		whole := ShownPage{Number: 1, PDF: file.File.Revision, PDFBytes: len(file.File.Revision)}
+		if file.File.Partial {
+			whole.Omitted = []draw.Omission{laterBytes}
+		}
+		return 1, func(int) (ShownPage, error) { return whole, nil }, nil
+	}
+	document, err := draw.Open(file.Credential, v, file.Budget)
 	if err != nil {
-		return err
+		return 0, nil, err
 	}
-	if s.Pages = document.Pages(); number < 1 || number > s.Pages {
-		s.Omitted = []draw.Omission{noSuchPage}
-		return nil
+	return document.Pages(), func(number int) (ShownPage, error) {
+		page, err := document.Page(number)
+		if err != nil {
+			return ShownPage{}, err
+		}
+		return ShownPage{Number: number, SVG: string(page.SVG()), Omitted: page.Omitted}, nil
+	}, nil
+}
+
+// undrawn returns the page that stands for an error from drawing.
+func undrawn(number int, err error) ShownPage {
+	if errors.Is(err, budget.ErrSpent) || isTooLarge(err) {
+		return ShownPage{Number: number, Omitted: []draw.Omission{tooCostly}}
 	}
-	page, err := document.Page(number)
-	if err != nil {
-		return err
-	}
-	s.SVG, s.Omitted = string(page.SVG()), page.Omitted
-	return nil
+	return ShownPage{Number: number, Omitted: []draw.Omission{notDrawn}}
 }
 
 func isTooLarge(err error) bool {

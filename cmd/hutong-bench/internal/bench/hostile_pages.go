@@ -33,12 +33,12 @@ func showing(thousands int) func(*hostileRun) attack {
 			switch {
 			case err != nil:
 				return "", err
-			case shown.SVG != "":
-				return fmt.Sprintf("drawn, %d MB", len(shown.SVG)/1e6), nil
-			case len(shown.Omitted) > 0:
-				return shown.Omitted[0].Code, nil
+			case len(shown.Pages) == 0:
+				return "", fmt.Errorf("the page was withheld: %v", shown.Verdict.Reasons)
+			case shown.Pages[0].SVG == "":
+				return shown.Pages[0].Omitted[0].Code, nil
 			}
-			return "", fmt.Errorf("the page was withheld: %v", shown.Verdict.Reasons)
+			return fmt.Sprintf("drawn, %d MB", len(shown.Pages[0].SVG)/1e6), nil
 		}}
 	}
 }

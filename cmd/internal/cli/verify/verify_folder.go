@@ -92,7 +92,7 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 		if records.Judged(v, ""); page == 0 {
 			return &disclosure.Showing{Verdict: v}, records.err()
 		}
-		return disclosure.Show(v, page), records.err()
+		return disclosure.Show(v, page, 0), records.err()
 	}, func() { _ = held.Close() }, nil // nothing was written
 }
 

@@ -45,19 +45,21 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 		return err
 	}
 	out, missing := pagesOutput{Pages: []writtenPage{}}, false
-	for number, pages := 1, 1; number <= pages; number++ {
-		s, err := show(c.Context(), number)
+	for count := 1; len(out.Pages) < count; {
+		s, err := show(c.Context(), len(out.Pages)+1)
 		if err != nil {
 			return notVerified(err)
 		}
-		if out.Verdict, pages = s.Verdict, s.Pages; s.SVG == "" && s.PDF == nil && s.Omitted == nil {
+		if out.Verdict, count = s.Verdict, s.PageCount; len(s.Pages) == 0 {
 			break
 		}
-		file, err := writePage(path, number, s)
-		if err != nil {
-			return err
+		for _, page := range s.Pages {
+			file, err := writePage(path, page)
+			if err != nil {
+				return err
+			}
+			out.Pages, missing = append(out.Pages, writtenPage{file, page.Omitted}), missing || file == ""
 		}
-		out.Pages, missing = append(out.Pages, writtenPage{file, s.Omitted}), missing || file == ""
 	}
 	if err := cli.Emit(c, out, func(w i18n.Printer) { printPages(w, &out) }); err != nil {
 		return err
@@ -68,17 +70,17 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 	return cli.ResultOf(out.Verdict.Result)
 }
 
-// writePage returns the name of the file that it wrote, or "" if s has nothing to write.
-func writePage(path string, number int, s *disclosure.Showing) (string, error) {
+// writePage returns the name of the file that it wrote, or "" if page has nothing to write.
+func writePage(path string, page disclosure.ShownPage) (string, error) {
 	extension := filepath.Ext(path)
-	stem, content := strings.TrimSuffix(path, extension), []byte(s.SVG)
+	stem, content := strings.TrimSuffix(path, extension), []byte(page.SVG)
 	switch {
-	case s.PDF != nil:
-		path, content = stem+".sealed.pdf", s.PDF // not stem.pdf, which may be the file that was verified
-	case s.SVG == "":
+	case page.PDF != nil:
+		path, content = stem+".sealed.pdf", page.PDF // not stem.pdf, which may be the file that was verified
+	case page.SVG == "":
 		return "", nil
-	case number > 1:
-		path = fmt.Sprintf("%s-%d%s", stem, number, extension)
+	case page.Number > 1:
+		path = fmt.Sprintf("%s-%d%s", stem, page.Number, extension)
 	}
 	return path, writePrivate(path, content)
 }

@@ -8,6 +8,7 @@ import { verify, verifyLines } from "./verify.js";
 
 const maxRequest = 60_000; // bytes; the node gives precedence to bodies below 64 KiB
 const shownValid = 6;
+const unchecked = { kind: "unread", word: t("还没有核验", "Not checked yet") }; // the face of a row whose upload was interrupted
 const columns = t(["结果", "文件", "证照类型", "省份", "原因", "现在请"], ["Result", "File", "Type", "Province", "Reason", "Do this now"]);
 
 // Returns the lines of a text file that has several credentials, and null for any other file.
@@ -40,7 +41,7 @@ export async function jobsOf(files) {
 }
 
 function rowOf(name, v) {
-  const [face, [reason]] = [faceOf(v), findings(v)];
+  const [face, [reason]] = [v.interrupted ? unchecked : faceOf(v), findings(v)];
   const remarks = [reason && textOf(reason), disputeOf(v)].filter(Boolean).join(t("。", " "));
   const cells = [face.word, name, typeOf(v), provinceOf(v), remarks, reason ? textOf(reason.advice) : ""];
   const quiet = face === faces.valid && !remarks;
@@ -60,31 +61,42 @@ function toCSV(rows) {
 export class Batch {
   element = h("section.sheet.batch", { "aria-live": "off" });
   #rows = null;
-  #stopped = false;
+  #results = new Map(); // the rows of each job
+  #stopped = new AbortController();
 
+  /** Runs jobs. The rows of a job replace those of its earlier run. */
   async run(jobs) {
+    this.#rows = null;
     const total = jobs.reduce((sum, job) => sum + job.names.length, 0);
     const title = t(`正在核验 ${total} 份…`, `Checking ${total} items…`);
     const progress = h("progress", { max: total, value: 0, "aria-label": title });
     fill(this.element, h("div.pad", h("h1", title), progress));
-    const queue = jobs.entries(); // shared by the workers
-    const results = [];
+    for (const job of jobs) this.#results.set(job, []); // keeps their order
+    const queue = jobs.values(); // shared by the workers
+    const { signal } = this.#stopped;
     const work = async () => {
-      for (const [i, { names, file, texts }] of queue) {
-        if (this.#stopped) return;
-        const verdicts = file ? (await judgeSmallFirst(file, verify)).slice(0, 1) : await verifyLines(texts);
-        results[i] = verdicts.map((v, line) => rowOf(names[line], v));
-        progress.value += names.length;
+      for (const job of queue) {
+        if (signal.aborted) return;
+        let counted = 0;
+        const onProgress = (share) => {
+          progress.value += (share - counted) * job.names.length;
+          counted = share;
+        };
+        const judge = (copy) => verify(copy, { signal, onProgress });
+        const verdicts = job.file ? (await judgeSmallFirst(job.file, judge)).slice(0, 1) : await verifyLines(job.texts);
+        this.#results.set(job, verdicts.map((v, line) => rowOf(job.names[line], v)));
+        onProgress(1);
       }
     };
     await Promise.all([work(), work()]);
-    this.#rows = results.flat().sort((a, b) => a.rank - b.rank);
+    if (signal.aborted) return;
+    this.#rows = [...this.#results.values()].flat().sort((a, b) => a.rank - b.rank);
     this.#render(shownValid);
   }
 
-  /** Starts no further job. */
+  /** Ends the uploads, and starts no further job. */
   stop() {
-    this.#stopped = true;
+    this.#stopped.abort();
   }
 
   /** Prints all rows. It does nothing while jobs are running. */
@@ -100,11 +112,13 @@ export class Batch {
     const open = rows.length - count(faces.valid);
     const shown = rows.slice(0, rows.filter((row) => !row.quiet).length + maxQuiet);
     const more = rows.length - shown.length;
-    const totals = [faces.valid, faces.invalid, faces.indeterminate, faces["not-read"]];
+    const totals = [faces.valid, faces.invalid, faces.indeterminate, faces["not-read"], ...(count(unchecked) > 0 ? [unchecked] : [])];
+    const again = [...this.#results].filter(([, own]) => own.some((row) => row.face === unchecked)).map(([job]) => job);
     fill(this.element,
       h("div.head",
-        h("h1", { role: "alert" }, t(`共 ${rows.length} 份，${open} 份需要处理`, `${rows.length} checked, ${open} to attend to`)),
+        h("h1", { role: "alert" }, t(`共 ${rows.length} 份，${open} 份需要处理`, `${rows.length} in all, ${open} to attend to`)),
         h("div.buttons",
+          again.length > 0 && button(t("再试一次", "Try again"), () => this.run(again)),
           button(t("导出表格", "Export the table"), () => download(t("核验结果.csv", "results.csv"), "text/csv", toCSV(rows))),
           button(t("打印清单", "Print the list"), () => this.print(), "F8"))),
       h("div.pad", h("div.sum", totals.map((face) => h("div", sign(face.kind), face.word, h("b", count(face)))))),

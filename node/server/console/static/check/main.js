@@ -6,14 +6,14 @@ import { isSystemFile, judgeSmallFirst, listenForDrops } from "../lib/files.js";
 import { listenForScans } from "../lib/scanner.js";
 import { canSignIn, node, startShell, watchNode } from "../lib/shell.js";
 import { clock, t } from "../lib/text.js";
-import { textOf } from "../lib/verdict.js";
+import { sentenceOf, textOf } from "../lib/verdict.js";
 import { listenForPaging } from "../lib/viewer.js";
 import { Batch, jobsOf } from "./batch.js";
 import { choices, officeHeaders, sendHome, signIn } from "./code.js";
 import { record, startWorkstation } from "./workstation.js";
 import { tidyFollowUps } from "./onward.js";
 import { Result } from "./result.js";
-import { pending, sight, verify } from "./verify.js";
+import { pending, sight, verify, verifyAndShow } from "./verify.js";
 
 const resultLifetime = 60_000;
 const busyAfter = 1000;
@@ -27,6 +27,7 @@ let lost = false;
 
 function show(next) {
   clearTimeout(timer);
+  view?.upload?.abort(); // It would take the line from the next file.
   view = next;
   shownAt = Date.now();
   fill($("#result"), view.element);
@@ -60,14 +61,22 @@ async function check(source, { inputMethod } = {}) {
     const ahead = earlier.filter((request) => pending.has(request)).length;
     fill($("h1", reading.element), ahead > 0 ? t(`排队中，前面还有 ${ahead} 个`, `Queued behind ${ahead}`) : t("排队中，请稍候", "Queued, please wait"));
   }, busyAfter);
-  const [v, credential] = await judgeSmallFirst(source, verify);
+  const options = watchUpload(reading);
+  let shown;
+  const [v, credential] = await judgeSmallFirst(source, async (copy) => {
+    // The fields of a code, scanned or photographed, are disclosed only on F2, because sending it again costs little.
+    if (!(copy instanceof Blob) || copy.type.startsWith("image/")) return verify(copy, options);
+    shown = await verifyAndShow(copy, { ...options, session: await officeHeaders() }); // The record names the office.
+    return shown.verdict;
+  });
   const served = v.candidates?.filter((c) => c.served) ?? [];
   const headers = served.length > 0 && (await officeHeaders());
   if (view !== reading) return;
+  if (v.interrupted) return showInterrupted(source, v);
   if (v.reasons[0]?.code === "is-a-receipt") return showReceiptCheck(credential, v);
   if (headers && v.reasons[0].code !== "code-ambiguous") return askHome(credential, served[0], headers);
   if (headers) return showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, headers)) }));
-  showResult(new Result(credential, v));
+  showResult(new Result(credential, v, { shown }));
   if (served.length > 0) view.element.append(notice("open", canSignIn() ? textOf(signIn().reasons[0].advice)
     : t("本镜像节点不能核验这种码，请使用本省节点的核验页。", "This mirror cannot check such a code. Use the check page of a node.")));
   if (inputMethod && v.result === "not-read") {
@@ -76,6 +85,27 @@ async function check(source, { inputMethod } = {}) {
   }
   record(v);
   if (v.local || lost) watchNode();
+}
+
+// Returns the options of a request whose progress is shown in a message, and which ends when that is replaced.
+function watchUpload(message) {
+  const title = t("正在上传并核验…", "Sending and checking…");
+  const bar = h("progress", { "aria-label": title, "aria-live": "off" });
+  message.upload = new AbortController();
+  const onProgress = (share) => {
+    bar.value = share;
+    if (view !== message || bar.isConnected) return;
+    clearTimeout(timer);
+    fill($("h1", message.element), title).after(bar);
+  };
+  return { signal: message.upload.signal, onProgress };
+}
+
+// This is no result, so it has no colour, no tone and no entry in the list of checks.
+function showInterrupted(source, { reasons: [reason] }) {
+  const again = button(t("再试一次", "Try again"), () => showReading() && check(source));
+  showMessage(t("还没有核验", "Not checked yet"), [sentenceOf(reason), t("", " "), textOf(reason.advice)], again);
+  watchNode();
 }
 
 function showResult(result) {

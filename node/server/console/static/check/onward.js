@@ -53,7 +53,8 @@ export function onwardFrom(v, credential) {
     return v.result === "valid" && !v.home && !isFile(v) && searchInstead(t("此证照不带证照标识，不能由此调取加注件或提出异议。", "It carries no identifier, so no copy or objection can start here."));
   }
   return followUpButtons(v.result === "valid", async () => {
-    const shown = await post("../v1/verify?disclose=true", credential, await officeHeaders()).catch(() => null); // The identifier is personal data.
+    const shown = v.credential.disclosed ? v // The identifier is personal data.
+      : await post("../v1/verify?disclose=true", credential, { session: await officeHeaders() }).catch(() => null);
     const { identifier, face = [] } = shown?.credential ?? {};
     if (!identifier) return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
     return { identifier, province: v.issuer.province, typeName: typeOf(v), holder: holderIn(face), purpose: workstationPurpose() };

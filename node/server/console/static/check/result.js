@@ -4,7 +4,7 @@ import { $, button, download, fill, h, notice } from "../lib/dom.js";
 import { canSignIn, onMirror } from "../lib/shell.js";
 import { t } from "../lib/text.js";
 import { renderVerdict } from "../lib/verdict.js";
-import { Viewer } from "../lib/viewer.js";
+import { answers, Viewer } from "../lib/viewer.js";
 import { officeHeaders } from "./code.js";
 import { onwardFrom } from "./onward.js";
 import { renderShown } from "./shown.js";
@@ -16,13 +16,18 @@ export class Result {
   #credential;
   #verdict;
   #signed;
+  #shown;
   #extra;
   /** Shows the page and the signed fields. */
   viewer;
 
-  /** For a code that has been sent home, credential is null and signed is the response with its receipt. extra is shown below the advice. */
-  constructor(credential, verdict, { signed, extra } = {}) {
-    this.#signed = signed;
+  /**
+   * For a code that has been sent home, credential is null and signed is the response with its receipt. For a file, shown is the response
+   * with its first pages and its receipt, which wait here for F2 and F8. extra is shown below the advice.
+   */
+  constructor(credential, verdict, { signed, shown, extra } = {}) {
+    this.#signed = shown?.receipt ? { ...shown.receipt, verdict } : signed;
+    this.#shown = shown;
     this.#extra = verdict.home ? renderShown(verdict.home) : extra;
     this.#credential = credential;
     this.#verdict = verdict;
@@ -31,9 +36,8 @@ export class Result {
 
   #render(...notices) {
     const v = this.#verdict;
-    const load = async (number) => post(`../v1/verify/pages/${number}`, this.#credential, await officeHeaders()); // The record names the office.
-    this.viewer = new Viewer(v, load, (changed) => {
-      this.#verdict = changed;
+    this.viewer = new Viewer(v, (number) => this.#load(number), (changed) => {
+      this.#replace(changed);
       this.#render();
     });
     const receipt = this.#hasReceipt() && button(t("打印回执", "Print a receipt"), () => this.print(), "F8");
@@ -43,12 +47,27 @@ export class Result {
     fill(this.element, renderVerdict(v, { actions, extra: this.#extra }), notices);
   }
 
+  async #load(number) {
+    const file = this.#credential;
+    if (this.#shown && answers(this.#shown, number)) return { ...this.#shown, file };
+    return { ...(await post(`../v1/verify/pages/${number}`, file, { session: await officeHeaders() })), file }; // The record names the office.
+  }
+
+  // What came with one verdict must not be shown for a later one.
+  #replace(verdict) {
+    if (verdict !== this.#verdict) this.#signed = this.#shown = null;
+    this.#verdict = verdict;
+  }
+
   // A mirror has only the receipts that a node sent with the verdict on a code.
   #hasReceipt() {
     return !this.#verdict.local && (!onMirror() || Boolean(this.#signed));
   }
 
-  /** Shows the receipt, or prints it if it is shown. The node signs only its own findings, so it judges again for the same moment. */
+  /**
+   * Shows the receipt, or prints it if it is shown. The node signs only its own findings, so if no receipt came with the verdict, it
+   * judges again for the same moment.
+   */
   async print() {
     if ($(".receipt", this.element)) return window.print();
     if (!this.#hasReceipt()) return;
@@ -56,7 +75,7 @@ export class Result {
       const signed = this.#signed ?? (await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential));
       if (!signed.envelope) throw new Error("no receipt");
       const { renderReceipt } = await import("./receipt.js");
-      this.#verdict = signed.verdict;
+      this.#replace(signed.verdict);
       fill(this.element, renderReceipt(signed, () => this.closeReceipt()));
       $(".first", this.element).focus({ preventScroll: true });
     } catch {

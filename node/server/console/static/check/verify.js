@@ -1,6 +1,7 @@
 // Asks the node for verdicts. A failed request gives a verdict too, which is never valid and has local: true.
 
 import { APIError, api, deadline } from "../lib/api.js";
+import { uploader } from "./upload.js";
 
 const maxFile = 16 << 20; // httpapi.MaxFile
 const timeout = 30_000;
@@ -14,8 +15,14 @@ export function localVerdict(result, code, message, advice) {
   return { local: true, result, evaluatedAt: Date.now(), reasons: [{ code, ...message, advice }] };
 }
 
+// Says nothing about the credential, so whoever gets it offers another try and shows no result.
+const interrupted = () => ({ interrupted: true, ...localVerdict("indeterminate", "interrupted",
+  { zh: "网络线路太慢或已中断，没有传完", en: "The line is too slow or has dropped, so the transfer did not finish." },
+  { zh: "这与证照是否有效无关。请再试一次；仍然不行，请告诉值班人员。", en: "This says nothing about the licence. Try again. If it keeps failing, tell the engineer on duty." }) });
+
 /** Returns the verdict for a request that failed with an HTTP status, or with 0 if no response came. */
 function unanswered(status) {
+  if (status === 408) return interrupted();
   const message = status
     ? { zh: `核验服务没有给出结果（${status}）`, en: `The service gave no result (${status}).` }
     : { zh: "刚才的证照没有送到核验服务", en: "The credential did not reach the service." };
@@ -45,11 +52,15 @@ async function whileBusy(request) {
   }
 }
 
-/** Posts a credential, which is text or a Blob, and returns the response. session has further headers. It throws an APIError. */
-export function post(path, body, session) {
+/**
+ * Posts a credential, which is text or a Blob, and returns the response. session has further headers. signal and onProgress apply to a
+ * Blob, as in uploader. It throws an APIError.
+ */
+export function post(path, body, { session, signal, onProgress } = {}) {
   const [, kind] = /\.(zip|eml|json|pdf|html?)$/i.exec(body.name ?? "") ?? []; // decides which program shows the file to the clerk
   const address = kind ? `${path}${path.includes("?") ? "&" : "?"}as=${kind}` : path;
-  return whileBusy(() => api(address, { method: "POST", headers: { ...headers, ...session }, body, timeout }));
+  const transport = body instanceof Blob ? { send: uploader(timeout, onProgress), signal } : { timeout };
+  return whileBusy(() => api(address, { method: "POST", headers: { ...headers, ...session }, body, ...transport }));
 }
 
 /** Asks whether a camera's frame shows a code. It throws an APIError. */
@@ -58,20 +69,30 @@ export const sight = (body) => api("../v1/verify/frame", { method: "POST", body,
 /** The requests of this page that the node has not answered yet. */
 export const pending = new Set();
 
-/** Returns the verdict on a credential. */
-export async function verify(credential) {
-  if (credential.size === 0 || credential.size > maxFile) return unusableFile();
-  const request = post("../v1/verify", credential);
+// Returns the body of the response, or else { verdict } with a local verdict.
+async function judge(path, credential, options) {
+  if (credential.size === 0 || credential.size > maxFile) return { verdict: unusableFile() };
+  const request = post(path, credential, options);
   pending.add(request);
   try {
-    const v = await request;
-    return v?.reasons ? v : unanswered(0);
-  } catch (error) {
-    return unanswered(error.status);
+    const response = await request;
+    if (response?.verdict?.reasons) return response;
+    return { verdict: response?.reasons ? response : unanswered(0) };
+  } catch ({ status }) {
+    return { verdict: !status && credential instanceof Blob ? interrupted() : unanswered(status) };
   } finally {
     pending.delete(request);
   }
 }
+
+/** Returns the verdict on a credential, and discloses nothing. The options are those of post. */
+export const verify = async (credential, options) => (await judge("../v1/verify", credential, options)).verdict;
+
+/**
+ * Like verify, but returns { verdict, pages?, receipt?, … } as POST /v1/verify/pages/1 does, so that the file need not be sent again.
+ * The node records that as a disclosure.
+ */
+export const verifyAndShow = (file, options) => judge("../v1/verify/pages/1?receipt=true&ifSmall=true", file, options);
 
 /** Returns one verdict for each text, in order, from one request. */
 export async function verifyLines(texts) {

@@ -6,6 +6,7 @@ import { t } from "./text.js";
 const [longSide, shortSide] = [4096, 3072]; // photo.MaxPixels
 const smallSide = 1400; // The reader finds most codes at this size, in a ninth of the bytes.
 const [tinyFile, smallFile] = [256 << 10, 4 << 20];
+const largestFile = 32 << 20; // formats.MaxFile
 
 // Resolves to null if the image is empty.
 function toJPEG(image, width, height) {
@@ -24,10 +25,19 @@ export function smallJPEG(image, width, height) {
   return toJPEG(image, (width * smallSide) / long, (height * smallSide) / long);
 }
 
-// Yields what to verify, the smallest first. The last is the input itself, unless that is an image that nodes would not take.
+/**
+ * Resolves to a copy of a File in memory, so that what is shown later is what was judged, whatever happens on the disk. A file that
+ * cannot be read becomes empty. Text, and a file that is too large to be judged, stay as they are.
+ */
+export async function inMemory(input) {
+  if (!(input instanceof File) || input.size > largestFile) return input;
+  return new File([await input.arrayBuffer().catch(() => "")], input.name, { type: input.type });
+}
+
+// Yields what to verify, the smallest first. The last has the bytes of the input, unless that is an image that nodes would not take.
 async function* copiesOf(input) {
   const image = input.type?.startsWith("image/") && (await createImageBitmap(input).catch(() => null));
-  if (!image) return yield input; // If it is a damaged image, the verdict will say so.
+  if (!image) return yield await inMemory(input); // If it is a damaged image, the verdict will say so.
   try {
     const { width, height } = image;
     const [long, short] = [Math.max(width, height), Math.min(width, height)];

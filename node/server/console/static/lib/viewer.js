@@ -29,10 +29,14 @@ function sheet(blob, render) {
   return Object.assign(h("hutong-sheet", render(address)), { address });
 }
 
-function pdfPanel(base64) {
-  const text = atob(base64);
-  const bytes = new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
-  const blob = new Blob([bytes], { type: "application/pdf" });
+// Returns the signed revision. If the file that was judged begins with it, a node sends only its length.
+function signedRevision({ pdf, pdfBytes }, file) {
+  if (!pdf) return file.slice(0, pdfBytes, "application/pdf");
+  const text = atob(pdf);
+  return new Blob([new Uint8Array(text.length).map((_, i) => text.charCodeAt(i))], { type: "application/pdf" });
+}
+
+function pdfPanel(blob) {
   const frame = (src) => h("iframe", { src: `${src}#navpanes=0&view=FitH`, title: t("签章时的文件", "The file as it was sealed"), tabindex: -1 });
   return [
     navigator.mimeTypes?.["application/pdf"]
@@ -43,7 +47,7 @@ function pdfPanel(base64) {
 }
 
 // An <img> runs no script and loads nothing, whatever the SVG says.
-function pagePanel({ svg, pages }, number, turn) {
+function pagePanel(svg, pages, number, turn) {
   const alt = t(`证照第 ${number} 页，共 ${pages} 页`, `Page ${number} of ${pages} of the licence`);
   const page = svg && sheet(new Blob([svg], { type: "image/svg+xml" }), (src) => h("img", { src, alt }));
   const zoom = button(t("放大", "Zoom in"), () => {
@@ -63,13 +67,19 @@ function fields({ face = [], copy }) {
     h("dl", all.map(fieldRow)));
 }
 
+const pageOf = (shown, number) => shown.pages?.find((page) => page.number === number);
+
+/** Reports whether a response of POST /v1/verify/pages has all there is to show for the page of this number. */
+export const answers = (shown, number) => !shown.pageCount || Boolean(pageOf(shown, number));
+
 function render(shown, number, turn) {
-  const panel = shown.pdf ? pdfPanel(shown.pdf) : shown.pages && pagePanel(shown, number, turn);
+  const page = pageOf(shown, number) ?? {};
+  const panel = page.pdfBytes ? pdfPanel(signedRevision(page, shown.file)) : shown.pageCount && pagePanel(page.svg, shown.pageCount, number, turn);
   const signed = fields(shown.verdict.credential);
   return [
-    shown.omitted && notice("open", h("strong", t("未能完整显示。", "Not everything is shown. ")), shown.omitted.map(textOf).join(t("", " "))),
+    page.omitted && notice("open", h("strong", t("未能完整显示。", "Not everything is shown. ")), page.omitted.map(textOf).join(t("", " "))),
     h("div.both", panel && h("div.paper", panel), signed),
-    !panel && !signed && !shown.omitted && h("p", t("证照中没有可显示的字段，请查验实体证照。", "It has no fields to show. Ask for the paper or card.")),
+    !panel && !signed && !page.omitted && h("p", t("证照中没有可显示的字段，请查验实体证照。", "It has no fields to show. Ask for the paper or card.")),
     h("p.small.muted", t("只显示签发机关签名的内容。本次查看已留记录，内容随结果一起收起。",
       "Only what the issuer signed is shown. This view is on record, and leaves with the result.")),
   ];
@@ -83,13 +93,13 @@ export class Viewer {
   #load;
   #onChange;
   #element = null;
-  #pages = []; // promises, by number; each page is disclosed once while the viewer is open
+  #pages = []; // responses or their promises, by page number; each page is disclosed once while the viewer is open
   #number = 0;
   #count = 1;
 
   /**
-   * load(number) returns a response of POST /v1/verify/pages/{number}. That judges again: if the result differs, nothing is shown, and
-   * onChange gets the new verdict. The element sends a "viewed" event for each page.
+   * load(number) returns a response of POST /v1/verify/pages/{number}, with the Blob that was sent as file. If that has judged again and
+   * the result differs, nothing is shown, and onChange gets the new verdict. The element sends a "viewed" event for each page.
    */
   constructor(verdict, load, onChange) {
     [this.#verdict, this.#load, this.#onChange] = [verdict, load, onChange];
@@ -138,7 +148,8 @@ export class Viewer {
       delete v.credential?.copy?.cause;
       return this.#onChange(v);
     }
-    this.#count = shown.pages ?? 1;
+    for (const page of shown.pages ?? []) pages[page.number] ??= shown;
+    this.#count = shown.pageCount ?? 1;
     fill(element, render(shown, number, (to) => this.#show(to)));
     element.dispatchEvent(new Event("viewed", { bubbles: true }));
   }

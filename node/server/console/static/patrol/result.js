@@ -2,7 +2,7 @@
 
 import { api } from "../lib/api.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
-import { judgeSmallFirst } from "../lib/files.js";
+import { inMemory, judgeSmallFirst } from "../lib/files.js";
 import { t } from "../lib/text.js";
 import { renderVerdict } from "../lib/verdict.js";
 import { listenForPaging, Viewer } from "../lib/viewer.js";
@@ -78,7 +78,11 @@ const askNode = (path, body) => api(path, { method: "POST", body, headers: { "Co
 
 // The node also shows the page then, and keeps that record.
 function showOnline(blob, v) {
-  viewer = new Viewer(v, (number) => askNode(`../v1/verify/pages/${number}`, blob), (changed) => showOnline(blob, changed));
+  const load = async (number) => {
+    const file = await inMemory(blob);
+    return { ...(await askNode(`../v1/verify/pages/${number}`, file)), file };
+  };
+  viewer = new Viewer(v, load, (changed) => showOnline(blob, changed));
   showVerdict(v, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
 }
 

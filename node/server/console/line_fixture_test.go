@@ -1,0 +1,108 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A line is a TCP relay between a browser and a node. It counts what crosses it, and can be slow or stall.
+type line struct {
+	address string
+
+	mu       sync.Mutex
+	changed  *sync.Cond
+	bitRate  float64      // per second in each direction, for all connections together; 0 is unlimited
+	free     [2]time.Time // when each direction has carried all that it was given
+	stallAt  int          // a request stalls after about so many bytes
+	crossed  int          // bytes, in both directions
+	requests int          // for verdicts
+}
+
+const never = math.MaxInt
+
+func newLine(t testing.TB, node string) *line {
+	listener := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
+	l := &line{address: listener.Addr().String(), stallAt: never}
+	l.changed = sync.NewCond(&l.mu)
+	var carriers sync.WaitGroup
+	carriers.Go(func() {
+		for {
+			near, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			far, err := net.Dial("tcp", node)
+			if err != nil {
+				_ = near.Close()
+				continue
+			}
+			_ = near.(*net.TCPConn).SetReadBuffer(64 << 10) // or this machine would take a whole file at once
+			context.AfterFunc(t.Context(), func() { _ = near.Close() })
+			carriers.Go(func() { l.carry(0, near, far) })
+			carriers.Go(func() { l.carry(1, far, near) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		l.set(0, never)
+		carriers.Wait()
+	})
+	return l
+}
+
+func (l *line) set(bitRate float64, stallAt int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.bitRate, l.stallAt = bitRate, stallAt
+	l.changed.Broadcast()
+}
+
+// take returns the counts and resets them.
+func (l *line) take() (crossed, requests int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	crossed, requests, l.crossed, l.requests = l.crossed, l.requests, 0, 0
+	return crossed, requests
+}
+
+// carry copies one direction of a connection. Direction 0 leads to the node.
+func (l *line) carry(direction int, from, to net.Conn) {
+	defer to.Close()
+	buffer := make([]byte, 16<<10)
+	for carried := 0; ; {
+		n, err := from.Read(buffer)
+		if err != nil {
+			return
+		}
+		l.mu.Lock()
+		if bytes.HasPrefix(buffer[:n], []byte("POST /v1/verify")) {
+			l.requests, carried = l.requests+1, 0
+		}
+		for carried += n; direction == 0 && carried > l.stallAt; {
+			l.changed.Wait()
+		}
+		l.crossed += n
+		due := &l.free[direction]
+		if l.bitRate > 0 {
+			if earliest := time.Now().Add(-50 * time.Millisecond); due.Before(earliest) { // makes up for sleeping too long
+				*due = earliest
+			}
+			*due = due.Add(time.Duration(float64(8*n) / l.bitRate * float64(time.Second)))
+		}
+		transit := time.Until(*due)
+		l.mu.Unlock()
+		time.Sleep(transit)
+		if _, err := to.Write(buffer[:n]); err != nil {
+			return
+		}
+	}
+}

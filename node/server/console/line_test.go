@@ -1,0 +1,220 @@
+//go:build e2e
+
+package console_test
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
+	"github.com/hutong-project/hutong/node/testbed/browsertest"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/costly"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// largePDF returns a sealed PDF of 1.3 MB, the size of a patent certificate.
+func (g *gallery) largePDF() []byte {
+	return g.sealPDF(pdfbuild.New(pdfbuild.Page{Lines: []string{"certificate"}, Padding: 1_300_000}))
+}
+
+// threePages returns a sealed OFD file of three pages and 1.3 MB.
+func (g *gallery) threePages(t testing.TB) []byte {
+	const root, third = "Doc_0/Document.xml", `<ofd:Page ID="9100" BaseLoc="Pages/Page_2/Content.xml"/></ofd:Pages>`
+	files := g.unsealed.With(root, bytes.Replace(g.unsealed.Data(root), []byte("</ofd:Pages>"), []byte(third), 1))
+	return g.sealOFD(files.With("Doc_0/Pages/Page_2/Content.xml", files.Data(ofdbuild.PageFile)).With("Doc_0/font.bin", apitest.Noise(1_300_000))).Zip(t)
+}
+
+// openBehind opens the check page through a new line.
+func (g *gallery) openBehind(t testing.TB, before ...chromedp.Action) (*browsertest.Page, *line) {
+	l := newLine(t, g.node.API())
+	p := browsertest.Open(t, "http://"+l.address+"/console/", before...)
+	p.WaitText(".wait", "请扫描")
+	l.take()
+	return p, l
+}
+
+// checkViewAndPrint does what a clerk does with a file. Its pages count from 1; a PDF has 0.
+func checkViewAndPrint(p *browsertest.Page, path string, pages int) {
+	p.Upload("#files", path)
+	p.WaitText(".verdict", "打印回执")
+	p.Keys(kb.F2)
+	p.Wait(`document.querySelector(".viewer .paper")`)
+	for number := 1; number <= pages; number++ {
+		p.Wait(fmt.Sprintf(`document.querySelector(".viewer img[alt*='第 %d 页']")?.naturalWidth`, number))
+		p.Keys(kb.PageDown)
+	}
+	p.Keys(kb.F8)
+	p.Wait(`document.querySelector(".receipt img")?.naturalWidth`)
+}
+
+// TestFileCrossesOnce counts the bytes on the line for the verdict, every page and the receipt.
+func TestFileCrossesOnce(t *testing.T) {
+	g := newGallery(t)
+	pdf := g.largePDF()
+	for _, r := range []struct {
+		name     string
+		file     []byte
+		pages    int
+		requests int
+	}{
+		{"bare.pdf", pdf, 0, 1},
+		{"three.ofd", g.threePages(t), 3, 1},
+		{"pdf-in-base64.txt", []byte(base64.StdEncoding.EncodeToString(pdf)), 0, 1},
+		{"beyond-the-budget.ofd", g.sealOFD(costly.Page(t, 0, 3<<20).With("Doc_0/font.bin", apitest.Noise(300_000))).Zip(t), 1, 2},
+	} {
+		t.Run(r.name, func(t *testing.T) {
+			p, l := g.openBehind(t)
+			checkViewAndPrint(p, counterFile(t, t.TempDir(), r.name, r.file), r.pages)
+			crossed, requests := l.take()
+			limit := r.requests * len(r.file) * 11 / 10
+			if r.name != "bare.pdf" {
+				in := verdict.Request{Credential: string(r.file)}
+				for _, page := range trusttest.Must(g.node.Client.ShowPage(t.Context(), "", in, 1)).Pages {
+					limit += page.Size()
+				}
+			}
+			t.Logf("%d bytes crossed for a file of %d: %.2f times", crossed, len(r.file), float64(crossed)/float64(len(r.file)))
+			if requests != r.requests || crossed < len(r.file) || crossed > limit {
+				t.Errorf("%d requests with %d bytes, want %d with %d to %d", requests, crossed, r.requests, len(r.file), limit)
+			}
+		})
+	}
+}
+
+func TestWhatIsShownIsWhatWasJudged(t *testing.T) {
+	g := newGallery(t)
+	p, _ := g.openBehind(t, browsertest.Script(counterScript+`Object.defineProperty(navigator, "mimeTypes", { value: {} });`))
+	p.Upload("#files", g.longerPDF)
+	p.WaitText(".verdict.open", "查看文件")
+	if err := os.WriteFile(g.longerPDF, bytes.Repeat([]byte("forged"), len(g.pdf)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p.Keys(kb.F2)
+	p.Press("保存已签章的内容")
+	p.Wait("window.lastBlob")
+	var saved []int
+	p.Eval(`lastBlob.arrayBuffer().then((buffer) => [...new Uint8Array(buffer)])`, &saved)
+	if !slices.EqualFunc(saved, g.pdf, func(a int, b byte) bool { return a == int(b) }) {
+		t.Errorf("the page shows %d bytes that are not the signed revision of %d", len(saved), len(g.pdf))
+	}
+
+	// The fields have come with the verdict, and wait for F2.
+	p.Upload("#files", g.licence)
+	p.WaitText(".verdict.ok", "查看证照")
+	var all string
+	if p.Eval(`document.body.outerHTML + JSON.stringify([localStorage, sessionStorage])`, &all); strings.Contains(all, counterHolder) {
+		t.Error("before F2, the page or its storage has the name")
+	}
+}
+
+func TestBadLine(t *testing.T) {
+	g := newGallery(t)
+	dir := t.TempDir()
+	large := counterFile(t, dir, "large.ofd", g.threePages(t))
+	run := func(name string, test func(*testing.T, *browsertest.Page, *line)) {
+		t.Run(name, func(t *testing.T) {
+			p, l := g.openBehind(t, browsertest.Script(counterScript))
+			test(t, p, l)
+		})
+	}
+	// Progress that is reported late starts the timer again, so time passes until the page has given up.
+	const givenUp = `(elapse(100_000), audit.find("button", "再试一次"))`
+	wantNoResult := func(p *browsertest.Page) {
+		p.WaitText(".wait", "网络线路")
+		p.Wait(`!document.querySelector(".verdict, .log li")`)
+	}
+	run("stalled", func(_ *testing.T, p *browsertest.Page, l *line) {
+		l.set(0, 100_000)
+		p.Upload("#files", large)
+		p.Wait(`document.querySelector(".wait progress")?.value > 0`)
+		p.Audit("check-uploading")
+		p.Wait(givenUp)
+		wantNoResult(p)
+		p.Audit("check-stalled")
+		l.set(0, never)
+		p.Press("再试一次")
+		p.WaitText(".verdict.ok", "有效")
+	})
+	run("408", func(_ *testing.T, p *browsertest.Page, _ *line) {
+		restore := p.Intercept("*/v1/verify*", 408, "{}")
+		p.Upload("#files", g.licence)
+		wantNoResult(p)
+		restore()
+		p.Press("再试一次")
+		p.WaitText(".verdict.ok", "有效")
+	})
+	run("several", func(t *testing.T, p *browsertest.Page, l *line) {
+		l.set(0, 500_000)
+		p.Upload("#files", large, g.altered)
+		p.Wait(`document.querySelector(".batch progress")?.value > 1 && (await import("./check/verify.js")).pending.size === 1`)
+		p.Wait(givenUp)
+		p.WaitText("tr.unread", "还没有核验")
+		p.WaitText("tr.unread", "网络线路")
+		p.Wait(`document.querySelectorAll("tbody tr").length === 2 && document.querySelector("tr.no")`)
+		p.Audit("check-batch-stalled")
+		l.set(0, never)
+		p.Press("再试一次")
+		p.WaitText("h1", "共 2 份，1 份需要处理")
+		if _, requests := l.take(); requests != 3 {
+			t.Errorf("%d requests, want 3: only the stalled file is sent again", requests)
+		}
+	})
+	run("slow", func(t *testing.T, p *browsertest.Page, l *line) {
+		l.set(0, 100_000)
+		p.Upload("#files", counterFile(t, dir, "largest.bin", apitest.Noise(api.MaxFile)))
+		p.Eval("window.reached = 0", nil)
+		for step := 1; step <= 5; step++ { // together longer than the page waits in silence
+			l.set(0, step*2<<20)
+			p.Wait(`document.querySelector(".wait progress")?.value > reached`)
+			p.Eval(`reached = document.querySelector(".wait progress").value; elapse(29_000)`, nil)
+		}
+		l.set(0, never)
+		p.WaitText(".verdict.unread", "没有读到")
+	})
+	run("oversized", func(t *testing.T, p *browsertest.Page, l *line) {
+		p.Upload("#files", counterFile(t, dir, "oversized.pdf", make([]byte, api.MaxFile+1)))
+		p.WaitText(".verdict.unread", "大于 16 MB")
+		if _, requests := l.take(); requests != 0 {
+			t.Errorf("%d requests, want none", requests)
+		}
+	})
+}
+
+// BenchmarkLine measures the verdict, the view and the receipt of a PDF of 1.3 MB on a slow line, and the verdicts on two such files.
+// Run it with: go test -tags e2e ./node/server/console -run '^$' -bench Line -benchtime 3x
+func BenchmarkLine(b *testing.B) {
+	g, dir := newGallery(b), b.TempDir()
+	file := g.largePDF()
+	first, second := counterFile(b, dir, "1.pdf", file), counterFile(b, dir, "2.pdf", file)
+	for _, megabits := range []float64{1, 2, 10} {
+		measure := func(name string, files int, work func(*browsertest.Page)) {
+			b.Run(fmt.Sprintf("%s/%vMbit", name, megabits), func(b *testing.B) {
+				p, l := g.openBehind(b)
+				l.set(megabits*1e6, never)
+				for b.Loop() {
+					work(p)
+					p.Keys(kb.Escape + kb.Escape)
+				}
+				crossed, _ := l.take()
+				b.ReportMetric(float64(crossed)/float64(b.N*files*len(file)), "crossings")
+			})
+		}
+		measure("one", 1, func(p *browsertest.Page) { checkViewAndPrint(p, first, 0) })
+		measure("two", 2, func(p *browsertest.Page) {
+			p.Upload("#files", first, second)
+			p.Wait(`document.querySelectorAll("tr.open").length === 2 && !audit.find("td", "没有给出结果")`) // their issuer states no status
+		})
+	}
+}
