@@ -30,8 +30,8 @@ const (
 // A counter is a real node, and codes that get each kind of verdict from it.
 type counter struct {
 	*nodetest.Federation
-	node                                      *nodetest.Node
-	valid, revoked, undecided, warned, forged string
+	node                                          *nodetest.Node
+	valid, revoked, indeterminate, warned, forged string
 }
 
 func newCounter(t testing.TB) *counter {
@@ -68,7 +68,7 @@ func newCounter(t testing.TB) *counter {
 	for !strings.Contains(c.valid, "  ") { // the page must not join spaces
 		c.valid = police.Encode(claims(police))
 	}
-	c.revoked, c.undecided = withStatus(statuslog.StatusRevoked), withStatus(statuslog.StatusOther)
+	c.revoked, c.indeterminate = withStatus(statuslog.StatusRevoked), withStatus(statuslog.StatusOther)
 	c.warned, c.forged = housing.Encode(claims(housing)), trusttest.Must(qrcode.Encode(claims(police), trusttest.NewKey(), nil))
 	if err := f.WaitLists(t.Context(), c.node); err != nil {
 		t.Fatal(err)

@@ -54,12 +54,13 @@ func TestCheck(t *testing.T) {
 }
 
 func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
+	p.WaitText(".log", "离线核验")
 	p.Audit("check-waiting")
 	for _, row := range []struct{ state, code, selector, text string }{
 		{"forged", c.forged, ".verdict.no .say", "系统没能确认"},
 		{"unread", c.valid[:200], ".verdict.unread", "没有读到证照"},
 		{"note", c.warned, ".verdict.ok .why", counterMarkup},
-		{"undecided", c.undecided, ".verdict.open .do", "不要当作有效"},
+		{"indeterminate", c.indeterminate, ".verdict.open .do", "不要当作有效"},
 		{"invalid", c.revoked, ".verdict.no .facts", "状态生效时间"},
 		{"valid", c.valid, ".verdict.ok .facts", "机动车驾驶证"},
 	} {
@@ -100,9 +101,13 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	p.Press("标准版")
 	p.Press("English")
 	p.WaitText(".log", "9 today")
-	counterPaste(p, c.undecided)
-	p.WaitText(".word", "Undecided")
-	p.Audit("check-undecided-en")
+	p.WaitText(".log li", "Shanghai")
+	if history := p.Text(".log ol"); strings.Contains(history, "上海") {
+		t.Errorf("after the switch to English, the history is %q", history)
+	}
+	counterPaste(p, c.indeterminate)
+	p.WaitText(".word", "Indeterminate")
+	p.Audit("check-indeterminate-en")
 }
 
 // testLeftovers checks that a result survives neither a camera that returns no photo nor the device's sleep.
@@ -279,7 +284,7 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	p.Press("导出表格")
 	p.Wait(`(await lastBlob.text()).includes("\"'=request.json\"")`)
 
-	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.undecided+"\r\n"+request)) // two requests
+	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.indeterminate+"\r\n"+request)) // two requests
 	counterFile(t, dir, "empty.ofd", nil)
 	counterFile(t, dir, ".DS_Store", []byte("ignored"))
 	if browsertest.In(browsertest.Chromium87) {

@@ -15,6 +15,17 @@ import (
 // countSent counts the requests that can send a code home.
 const countSent = `window.sent = 0; const own = fetch; window.fetch = (path, init) => (sent += init?.body instanceof FormData, own(path, init))`
 
+// endSession signs out without telling the page.
+const endSession = `fetch("../v1/session").then((r) => r.json())
+	.then(({ user }) => fetch("../v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } })).then((r) => r.status)`
+
+// wantFormInSight requires that the sign-in form needs no scrolling on a laptop.
+func wantFormInSight(p *browsertest.Page) {
+	p.Resize(browsertest.Laptop)
+	p.Wait(`scrollY === 0 && document.querySelector(".sign-in form").getBoundingClientRect().bottom <= innerHeight`)
+	p.Resize(browsertest.Desktop)
+}
+
 func TestAProvincesOwnCode(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
 		{Province: "310000"}, {Province: "330000", Codes: true}, {Province: "440000", Store: "gbt36906", Codes: true},
@@ -33,13 +44,29 @@ func TestAProvincesOwnCode(t *testing.T) {
 	code := trusttest.Must(v.store.Show(nodetest.Patterns("440000")[0], id))
 	counterPaste(p, code)
 	see("用办事单位的账号登录", "signed-out", 0)
-
-	p.Go(browsertest.URL(v.here, "signin.html"))
-	p.SignIn(f.Requesters["310000"].Token)
-	p.Press("开始工作")
-	p.Wait(`!location.pathname.endsWith("signin.html") && document.readyState === "complete"`)
-	p.WaitText("#result", "结果会显示在这里")
+	if text := p.Text("#result"); strings.Contains(text, "联网") || strings.Contains(text, "实体") {
+		t.Errorf("the result is %q, want no advice to go online or to ask for paper", text)
+	}
+	wantFormInSight(p)
+	p.Press("English")
+	p.WaitText("#result", "The result appears here")
 	counterPaste(p, code)
+	see("Sign in for your office", "signed-out-en", 0)
+	wantFormInSight(p)
+	p.Press("中文")
+	p.WaitText("#result", "结果会显示在这里")
+
+	// The next person's scan lands in the token's field, so the sign-in must not bring up the first person's result.
+	token := f.Requesters["310000"].Token
+	counterPaste(p, code)
+	p.Fill("#signin-token", code)
+	p.SignIn(token)
+	p.WaitText("#result", "结果会显示在这里")
+	p.Wait(`sent === 0`)
+	p.Eval(endSession, nil)
+
+	counterPaste(p, code)
+	p.SignIn(token)
 	see("所示证照目前有效", "valid", 1)
 	if text := p.Text("#result"); !strings.Contains(text, "示**") || strings.Contains(text, citizen) {
 		t.Errorf("the result is %q, want the masked name", text)
@@ -51,7 +78,10 @@ func TestAProvincesOwnCode(t *testing.T) {
 
 	counterPaste(p, trusttest.Must(v.store.Show(nodetest.Patterns("440000")[1], id)))
 	see("没有送往任何省份", "ambiguous", 2)
+	p.Eval(endSession, nil)
 	p.Press("广东")
-	see("所示证照目前有效", "chosen", 3)
+	see("用办事单位的账号登录", "session-ended", 3)
+	p.SignIn(token)
+	see("所示证照目前有效", "chosen", 4)
 	p.Wait(fmt.Sprintf(`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`, code))
 }

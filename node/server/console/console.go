@@ -75,6 +75,9 @@ func NewWithBuilder(port string) *Handler {
 		}
 		return nil
 	})
+	if !HasVerifier() && h.builder == 0 {
+		h.hideOfflineLinks()
+	}
 	return h
 }
 

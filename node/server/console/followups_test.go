@@ -102,7 +102,9 @@ func (v *visit) copyFromFile(token, bare string) {
 	p.WaitText(".follow-up", "不属于上面的结果")
 	v.consent(true)
 	v.seeFollowUp("已收到加注件", "received")
+	p.WaitText(".follow-up", "请现在保存")
 	p.Press("保存 PDF")
+	p.Wait(`!document.querySelector(".follow-up").innerText.includes("请现在保存")`)
 	p.Wait(`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 )
 
@@ -23,9 +24,19 @@ const (
 	maxBuilt     = 32 << 20         // bytes; the program has about 3 MB
 )
 
-// noVerifier is the response for the verifier's files if there are none. patrol/main.js says the same.
+// noVerifier is the response for the verifier's files if there are none. It is for operators; patrol/main.js has the words for clerks.
 const noVerifier = "本程序不含离线核验程序。This build has no offline verifier.\n" +
 	"go generate ./cmd/hutong-wasm\ngo build -tags verifier ./cmd/hutong"
+
+// hideOfflineLinks keeps the check page from offering the offline page. The page cannot ask for the verifier to find out, because in the
+// demo that request starts a build.
+func (h *Handler) hideOfflineLinks() {
+	const sheet = "check/check.css"
+	h.files[Path+sheet] = sync.OnceValue(func() file {
+		plain, _ := static.ReadFile("static/" + sheet) // embedded
+		return newFile(append(plain, `a[href="patrol.html"] { display: none !important; }`+"\n"...))
+	})
+}
 
 // HasVerifier reports whether this program contains the verifier.
 func HasVerifier() bool { return len(embeddedProgram) > 0 }

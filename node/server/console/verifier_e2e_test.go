@@ -3,6 +3,7 @@
 package console_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/node/server/console"
@@ -14,9 +15,15 @@ func TestPatrolWithoutVerifier(t *testing.T) {
 	browsertest.Require(t)
 	t.Setenv(console.BuilderVariable, "")
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})
-	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], "patrol.html"))
-	for _, want := range []string{"不含离线核验程序", generateCommand, buildCommand} {
-		p.WaitText("#result", want)
+	p := browsertest.Open(t, browsertest.URL(f.Nodes()[0], ""))
+	p.WaitText(".log", "设置与帮助")
+	if strings.Contains(p.Text("body"), "离线核验") {
+		t.Error("the check page offers the offline page")
+	}
+	p.Go(browsertest.URL(f.Nodes()[0], "patrol.html"))
+	p.WaitText("#result", "不含离线核验程序")
+	if text := p.Text("body"); strings.Contains(text, generateCommand) || !strings.Contains(text, "请使用核验页") {
+		t.Errorf("the offline page says %q, want advice for a clerk and no commands", text)
 	}
 	p.Audit("patrol-no-verifier")
 }

@@ -71,6 +71,7 @@ func newGallery(t testing.TB) *gallery {
 	}
 	g.unsealed = ofdtest.Files(specimen.Document(
 		"证照名称", "机动车驾驶证", "证照标识", trusttest.Must(identifier.NewLicence(driving, police.Code, "1", 1)).Text(), "持证主体", counterHolder,
+		"初次领证日期", "20150618", "档案编号", "20160719", "审验日期", "20150231",
 		"准驾车型", "C1E", "备注", counterMarkup, "证照有效期截止日期", "长期", "证照颁发机构", "上海市公安局",
 	)).WithSecondPage()
 	files := g.sealOFD(g.unsealed)
@@ -112,6 +113,12 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	p.Wait(pageDrawn)
 	p.WaitText(".viewer .signed", counterHolder)
 	p.WaitText(".viewer .signed", counterMarkup)
+	for _, want := range []string{"2015年6月18日", "20160719", "20150231"} { // a date, a number, and a day that does not exist
+		p.WaitText(".viewer .signed", want)
+	}
+	if advice := p.Text(".do"); strings.Contains(advice, "查看证照") || !strings.Contains(advice, "核对") {
+		t.Errorf("with the licence shown, the page advises %q", advice)
+	}
 	p.Wait(`!document.querySelector(".viewer .notice")`)
 	p.Audit(prefix + "-page")
 	p.Press("放大")

@@ -25,6 +25,9 @@ var (
 	Phone   = Size{"phone", 390, 844}
 )
 
+// Laptop is the smallest screen that is common at counters.
+var Laptop = Size{"laptop", 1366, 768}
+
 // Resize changes the size of the screen.
 func (p *Page) Resize(s Size) {
 	p.t.Helper()

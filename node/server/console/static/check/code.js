@@ -5,10 +5,18 @@ import { button, h } from "../lib/dom.js";
 import { workstationPurpose, setting, t } from "../lib/text.js";
 import { localVerdict } from "./verify.js";
 
-/** Returns the verdict on a code that cannot be sent because no office is signed in. */
+/** Returns the verdict on a code that cannot be sent because no office is signed in. The caller shows the sign-in form with it. */
 export const signIn = () => localVerdict("indeterminate", "sign-in",
   { zh: "这种码要以本单位的身份向发码省核验，现在没有登录或登录已过期", en: "This code must be checked with its home in your office's name, and no office is signed in." },
-  { zh: "请点右上角，用办事单位的账号登录。然后再扫一次，此码还没有被用掉。", en: "Sign in for your office at the top right. Then scan again: the code is not spent." });
+  { zh: "请用办事单位的账号登录，之后自动核验，不用再扫。请勿打开、拍照或转发此码。", en: "Sign in for your office; the code is then checked without another scan. Do not open, photograph or forward it." });
+
+/** Returns the verdict on a code at a mirror that has no home node to send it through. */
+export const needsNode = () => localVerdict("indeterminate", "needs-node",
+  { zh: "这种码要向发码省核验，本镜像节点不能办理", en: "This code must be checked with its home, and this mirror cannot ask it." },
+  { zh: "请使用本省节点的核验页。请勿打开、拍照或转发此码。", en: "Use the check page of a node. Do not open, photograph or forward the code." });
+
+/** Returns the headers of a request in a user's session. */
+export const headersOf = (user) => ({ "Hutong-Session": user.id });
 
 const lost = () => localVerdict("indeterminate", "unanswered",
   { zh: "没有收到发码省的答复", en: "No answer came from the code's home." },
@@ -17,7 +25,7 @@ const lost = () => localVerdict("indeterminate", "unanswered",
 /** Returns the clerk's session headers, or null unless an office is signed in. */
 export async function officeHeaders() {
   const { user } = await api("../v1/session", { timeout: 5000 }).catch(() => ({}));
-  return ["requester", "authority"].includes(user?.role) ? { "Hutong-Session": user.id } : null;
+  return ["requester", "authority"].includes(user?.role) ? headersOf(user) : null;
 }
 
 /**

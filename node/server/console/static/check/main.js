@@ -9,7 +9,7 @@ import { clock, t } from "../lib/text.js";
 import { sentenceOf, textOf } from "../lib/verdict.js";
 import { listenForPaging } from "../lib/viewer.js";
 import { Batch, jobsOf } from "./batch.js";
-import { choices, officeHeaders, sendHome, signIn } from "./code.js";
+import { choices, needsNode, officeHeaders, sendHome, signIn } from "./code.js";
 import { record, startWorkstation } from "./workstation.js";
 import { tidyFollowUps } from "./onward.js";
 import { Result } from "./result.js";
@@ -74,11 +74,13 @@ async function check(source, { inputMethod } = {}) {
   if (view !== reading) return;
   if (v.interrupted) return showInterrupted(source, v);
   if (v.reasons[0]?.code === "is-a-receipt") return showReceiptCheck(credential, v);
-  if (headers && v.reasons[0].code !== "code-ambiguous") return askHome(credential, served[0], headers);
-  if (headers) return showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, headers)) }));
-  showResult(new Result(credential, v, { shown }));
-  if (served.length > 0) view.element.append(notice("open", canSignIn() ? textOf(signIn().reasons[0].advice)
-    : t("本镜像节点不能核验这种码，请使用本省节点的核验页。", "This mirror cannot check such a code. Use the check page of a node.")));
+  if (served.length > 0 && canSignIn()) {
+    const proceed = (session) => v.reasons[0].code === "code-ambiguous"
+      ? showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, session)) }))
+      : askHome(credential, served[0], session);
+    return headers ? proceed(headers) : offerSignIn(proceed);
+  }
+  showResult(served.length > 0 ? new Result(null, needsNode()) : new Result(credential, v, { shown }));
   if (inputMethod && v.result === "not-read") {
     view.element.append(notice("open", h("strong", t("输入法处于中文状态，扫码可能出错。", "An input method is on and may garble scans. ")),
       t("请按 Shift 切换到英文，再扫一次。", "Press Shift to switch to English, and scan again.")));
@@ -126,11 +128,30 @@ async function showReceiptCheck(receipt, v) {
   if (view === reading) showResult(element ? { element } : new Result(receipt, v));
 }
 
+// Calls proceed(headers) once an office has signed in, if the result is still shown. The form leaves the focus to the next scan.
+async function offerSignIn(proceed) {
+  const before = view;
+  let result;
+  const onDone = (headers) => {
+    if (view !== result) return;
+    field.focus();
+    return headers ? proceed(headers) : showWaiting();
+  };
+  const extra = await import("./office.js").then(({ signInForCode }) => signInForCode(onDone))
+    .catch(() => notice("open", t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly.")));
+  if (view !== before) return;
+  extra.addEventListener("input", keepResult); // The rest of a token must not be taken for a scan.
+  result = new Result(null, signIn(), { extra });
+  showResult(result);
+  $(".verdict", result.element).classList.add("compact");
+}
+
 // Replacing the view removes the other choices, so one scan goes to one province. The result does not keep the code.
 async function askHome(code, home, headers) {
   const asking = showMessage(t(`正在向${home.provinceZh}核验…`, `Asking ${home.provinceEn}…`), home.name);
   const signed = await sendHome(code, home, headers);
   if (view !== asking) return;
+  if (signed.verdict.reasons[0]?.code === "sign-in") return offerSignIn((session) => askHome(code, home, session)); // The code was not sent.
   showResult(new Result(null, signed.verdict, { signed }));
   record(signed.verdict);
 }

@@ -1,4 +1,5 @@
-// Runs a follow-up in the name of the office. The check page needs no session, so it never locks: the sign-in form appears in the follow-up.
+// What the check page does in the name of the office. The page needs no session, so it never locks: the sign-in form appears in the follow-up
+// or the result that needs it.
 
 import { api } from "../lib/api.js";
 import { $, fill, h } from "../lib/dom.js";
@@ -6,6 +7,7 @@ import { showUser } from "../lib/shell.js";
 import { signInForm } from "../lib/signin.js";
 import { t } from "../lib/text.js";
 import { startFollowUp } from "../services/followup.js";
+import { headersOf } from "./code.js";
 
 const objection = (user) => !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
 
@@ -22,13 +24,28 @@ async function signIn(element, state) {
   return user;
 }
 
+/**
+ * Returns the sign-in form for a scanned code. It throws an APIError. Once an office has signed in, onDone gets the session's headers,
+ * or null if the code must not be used any more: a later scan that lands in the token's field may be another person's.
+ */
+export async function signInForCode(onDone) {
+  let scanned = false;
+  const oninput = ({ target }) => (scanned ||= target.type === "password" && /^(?!h[tl]_).{3}/.test(target.value.trim()));
+  const done = ({ user }) => {
+    showUser(user);
+    onDone(scanned ? null : headersOf(user));
+  };
+  const state = await api("../v1/session", { timeout: 5000 });
+  return h("div.sign-in", { oninput, "aria-live": "off" }, signInForm(state, { role: "requester", objection, onDone: done }));
+}
+
 // Returns the ask of services/form.js for one follow-up.
 function askIn(element) {
   let renewed = false; // Starting a follow-up counts as work, but polling does not.
   return async (path, json, more) => {
     const state = await api("../v1/session", { timeout: 5000 });
     const user = objection(state.user) ? await signIn(element, state) : state.user;
-    const headers = { "Hutong-Session": user.id };
+    const headers = headersOf(user);
     if (!renewed) renewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
     if (!element.isConnected) return new Promise(() => {}); // The follow-up has ended. A sign-in in another window still wakes its form.
     return api(`../v1/${path}`, { json, headers: { ...headers, ...more }, timeout: 30_000 });

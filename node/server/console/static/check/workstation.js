@@ -6,6 +6,9 @@ import { faceOf, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js"
 
 const [kept, shown] = [50, 7];
 
+// The members of a verdict that a check keeps: its result, and its type and province in both languages.
+const members = ["result", "issuer", "credential", "home", "licences", "type", "typeName", "typeNameEn", "provinceZh", "provinceEn"];
+
 // The checks, newest first. Each has its number within its day. None has personal data.
 let checks = [];
 let audio;
@@ -34,7 +37,7 @@ const countToday = () => (checks.length > 0 && date(checks[0].time) === date(Dat
 /** Adds a verdict to the list and sounds its tone. */
 export function record(v) {
   const [reason] = findings(v);
-  const check = { time: Date.now(), number: countToday() + 1, result: v.result, type: typeOf(v), province: provinceOf(v) };
+  const check = { ...JSON.parse(JSON.stringify(v, members)), time: Date.now(), number: countToday() + 1 };
   checks = [{ ...check, reason: reason && { zh: reason.zh, en: reason.en } }, ...checks].slice(0, kept);
   try {
     sessionStorage.setItem("checks", JSON.stringify(checks));
@@ -47,8 +50,8 @@ function render() {
   fill($(".log h2"), setting("workstation") || t("最近核验", "Last checks"), h("span.nowrap", t(`今天 ${countToday()} 次`, `${countToday()} today`)));
   fill($(".log ol"), checks.slice(0, shown).map((check) => {
     const { kind, word } = faceOf(check);
-    const note = [check.province, check.reason && textOf(check.reason)].filter(Boolean).join(" · ");
-    return h("li", sign(kind, word), h("b", check.type || word), h("time", clock(check.time)), h("span", note));
+    const note = [provinceOf(check), check.reason && textOf(check.reason)].filter(Boolean).join(" · ");
+    return h("li", sign(kind, word), h("b", typeOf(check) || word), h("time", clock(check.time)), h("span", note));
   }));
 }
 

@@ -92,7 +92,7 @@ function story(credential, events, issued) {
     h("ol.story", events.map(item).reverse(), issued && h("li", sign("ok"), h("b", t("签发", "Issued")), h("span", date(issued)))));
 }
 
-const results = { valid: ["ok", t("有效", "Valid")], invalid: ["no", t("无效", "Invalid")], indeterminate: ["open", t("无法判定", "Undecided")] };
+const results = { valid: ["ok", t("有效", "Valid")], invalid: ["no", t("无效", "Invalid")], indeterminate: ["open", t("无法判定", "Indeterminate")] };
 
 // The operations and outcomes of queries.
 const asked = {

@@ -64,6 +64,6 @@ function describe({ position, recorded, provinces }, { credential, event, index,
     sheet(t("各省生效情况", "Provinces"), t("数字是从记录到生效最多用了多久", "The longest that each can have taken"), provinceGrid(tile, provinces.map((p) => p.province))),
     missing.length > 0 && notice("open", h("strong", t(`${missing.join("、")}还没有确认收到。`, `Not confirmed yet by ${missing.join(", ")}. `)),
       t("恢复连接后会自动收到，不用再操作。在此之前那里仍按原状态核验；数据滞后以后显示“无法判定”。",
-        "It arrives by itself once the link is back. Until then checks there use the earlier status, and show “Undecided” once the data is stale.")),
+        "It arrives by itself once the link is back. Until then checks there use the earlier status, and show “Indeterminate” once the data is stale.")),
   ];
 }

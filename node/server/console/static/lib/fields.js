@@ -1,7 +1,7 @@
 // Labels and orders a licence's fields for a clerk. GB/T 36903 gives each field a Chinese, an English and a short name, and issuers use all three.
 
 import { h } from "./dom.js";
-import { t } from "./text.js";
+import { date, t } from "./text.js";
 
 const NAMES = 3; // the last place of the fields that may name the holder
 const OWN = 6; // the place of the fields that the table lacks, such as 准驾车型
@@ -30,8 +30,20 @@ const about = ({ name }) => known.get(name.toLowerCase()) ?? { place: OWN, label
 /** Returns claims ({ name, value }) in the order in which a clerk reads them. It drops none. */
 export const ordered = (claims) => [...claims].sort((a, b) => about(a).place - about(b).place);
 
+// Eight digits may as well be a number, so only the name makes a field a date: 初次领证日期, 有效期至, certificateIssuedDate, ZZBFRQ.
+const dateName = /(日期|有效期限?[自至起止]|[a-z]Date|^ZZ[A-Z]+RQ)$/;
+
+// GB/T 36903 writes a date as YYYYMMDD. Any other value, such as 长期 or a day that does not exist, stays as it was signed.
+function readable({ name, value }) {
+  const digits = dateName.test(name) && /^(\d{4})(\d\d)(\d\d)$/.exec(value);
+  if (!digits) return value;
+  const [year, month, day] = digits.slice(1).map(Number);
+  const noon = new Date(year, month - 1, day, 12);
+  return noon.getFullYear() === year && noon.getMonth() === month - 1 ? date(noon) : value;
+}
+
 /** Returns the row of a <dl> for a claim. */
-export const fieldRow = (claim) => h("div", h("dt", about(claim).label), h("dd", claim.value));
+export const fieldRow = (claim) => h("div", h("dt", about(claim).label), h("dd", readable(claim)));
 
 /** Returns the holder's name among claims, or undefined. */
 export const holderIn = (claims) => ordered(claims).find((claim) => claim.value && about(claim).place <= NAMES)?.value;

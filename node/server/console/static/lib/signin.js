@@ -132,5 +132,5 @@ function insecureNotice() {
       t("请省平台检查 api.trustedProxies 和 X-Forwarded-Proto。", "Ask the provincial platform to check api.trustedProxies and X-Forwarded-Proto.")]
     : [t("本页没有加密，不能登录", "This page is not encrypted, so you cannot sign in"),
       t("令牌可能在途中被人看到。请向省平台索取以 https:// 开头的地址。", "Others could read your token. Ask the provincial platform for the https:// address.")];
-  return [notice("no", h("strong", what), h("p", advice)), h("a.button", { href: "./" }, t("去核验", "Go to Check"))];
+  return [notice("no", h("strong", what), h("p", advice)), h("a.button.to-check", { href: "./" }, t("去核验", "Go to Check"))];
 }

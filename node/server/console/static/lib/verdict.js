@@ -8,12 +8,12 @@ import { ago, clock, date, duration, t, when } from "./text.js";
 /** The sign and the word of each result, in the order in which they need attention. */
 export const faces = {
   invalid: { kind: "no", word: t("无效", "Invalid") },
-  indeterminate: { kind: "open", word: t("无法判定", "Undecided") },
+  indeterminate: { kind: "open", word: t("无法判定", "Indeterminate") },
   "not-read": { kind: "unread", word: t("没有读到证照", "Not read") },
   valid: { kind: "ok", word: t("有效", "Valid") },
 };
 
-/** Returns the face of a verdict. An unknown result is undecided. */
+/** Returns the face of a verdict. An unknown result is indeterminate. */
 export const faceOf = (v) => faces[v.result] ?? faces.indeterminate;
 
 /** Returns the text of a reason or of its advice in the user's language. */
@@ -85,12 +85,13 @@ export function evidenceOf({ evidence: { nationalList, trustList, log, head } = 
   ].filter(Boolean).join(t("；", "; "));
 }
 
-// Returns what to do with a valid credential. It names the button, if there is one.
+// Returns what to do with a valid credential. It names the button, if there is one; viewer.css hides that while the licence is shown.
 function nextStep(v) {
   const check = isFile(v)
     ? t("核对文件的内容和当事人，然后办理。", "Check what the file says and about whom, then proceed.")
     : t("核对出示的人就是持证人本人，然后办理。", "Check that this person is the holder, then proceed.");
-  return v.credential?.intact ? [t(`按“${showLabel(v)}”`, `Press “${showLabel(v)}”`), h("span.workstation-only", t("（F2）", " (F2)")), t("，", ". "), check] : check;
+  const press = h("span.press", t(`按“${showLabel(v)}”`, `Press “${showLabel(v)}”`), h("span.workstation-only", t("（F2）", " (F2)")), t("，", ". "));
+  return [v.credential?.intact && press, check];
 }
 
 // Returns the fields that the issuing province shows without a request.
@@ -121,6 +122,7 @@ function refusal(v) {
       "The seal is genuine and the file is unchanged. The system cannot tell whether it is still in force.");
   }
   if (isFile(v) && !ended) return t("系统没能确认这份文件。您可以向盖章机构查询。", "The system could not confirm this file. The authority that sealed it can tell you more.");
+  if (reason?.code === "sign-in") return t("请稍等，我登录后就能核验。", "One moment, please. I need to sign in to check this code.");
   if (reason?.code === "code-ambiguous") return t("请问您用的是哪里的应用？", "Which province's app is this?");
   if (v.result !== "invalid" && reason?.code !== "code-needs-refresh") {
     return t("系统暂时无法确认，这不代表您的证照有问题。请您出示一下实体证照。",
@@ -142,7 +144,7 @@ function remark(v) {
   if (v.reasons[0]?.code === "is-a-receipt") return t("可以这样说：“这是核验回执，请您出示证照本身。”", "You could say: “This is a receipt. May I see the credential itself?”");
   if (v.result !== "not-read") return t(`可以这样说：“${refusal(v)}”`, `You could say: “${refusal(v)}”`);
   return t("连续三次读不到，请按“无法判定”处理：不要当作有效，请对方出示实体证照。",
-    "After three tries, treat it as undecided: do not accept it, and ask for the paper or card.");
+    "After three tries, treat it as indeterminate: do not accept it, and ask for the paper or card.");
 }
 
 const fact = (name, value, note) => h("div", h("dt", name), h("dd", value, note && h("small", note)));
@@ -197,7 +199,7 @@ const stepNames = t(
 const outcomes = {
   passed: { kind: "ok", word: t("通过", "passed") },
   failed: { kind: "no", word: t("未通过", "failed") },
-  unknown: { kind: "open", word: t("不明", "is undecided") },
+  unknown: { kind: "open", word: t("不明", "is unknown") },
 };
 
 function details(v) {

@@ -23,9 +23,9 @@ function summary(all) {
 export function crlTasks({ crls: { partitions } }) {
   if (!partitions.some(needsAttention)) return [];
   const urgent = ["not-loaded", "past-grace"].includes(partitions[0].health);
-  const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are undecided.")
+  const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are indeterminate.")
     : partitions[0].health === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。", "Revocations in a delta CRL may be missed. hutong status crls has the remedy.")
-    : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are undecided.");
+    : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are indeterminate.");
   return [{ title: summary(partitions), text, urgent, href: "#crls" }];
 }
 

@@ -3,15 +3,15 @@
 import { provinceName } from "../lib/shell.js";
 import { duration, t, when } from "../lib/text.js";
 
-const undecided = t("恢复之前，核验该省证照的结果是“无法判定”；已知吊销的仍为“无效”。", "Its credentials are undecided for now; known revocations still count.");
+const indeterminate = t("恢复之前，核验该省证照的结果是“无法判定”；已知吊销的仍为“无效”。", "Its credentials are indeterminate for now; known revocations still count.");
 const coordinator = t("请立即联系国家协调方。", "Call the national coordinator now.");
 const decided = t("这是国家协调方的决定。该省证照均不会被判为有效。", "The national coordinator decided this. None of its credentials is valid.");
 
 const standings = {
   fresh: ["ok", t("数据及时", "fresh"), t("该省证照可以正常核验。", "Its credentials can be checked.")],
-  stale: ["open", t("数据滞后", "stale"), undecided],
-  expired: ["no", t("数据过期", "expired"), t("核验方即使同意接受旧数据也无法判定。", "Its credentials are undecided even for those who accept old data.")],
-  unavailable: ["open", t("从未收到", "no data"), t("收到该省数据之前，其证照“无法判定”。", "Its credentials are undecided until its data arrives.")],
+  stale: ["open", t("数据滞后", "stale"), indeterminate],
+  expired: ["no", t("数据过期", "expired"), t("核验方即使同意接受旧数据也无法判定。", "Its credentials are indeterminate even for those who accept old data.")],
+  unavailable: ["open", t("从未收到", "no data"), t("收到该省数据之前，其证照“无法判定”。", "Its credentials are indeterminate until its data arrives.")],
   suspended: ["open", t("已暂停", "suspended"), decided],
   withdrawn: ["no", t("已退出", "withdrawn"), decided],
   equivocating: ["no", t("声明矛盾", "conflict"), coordinator],
@@ -26,7 +26,7 @@ export function suspension(p) {
   if (p.status === "withdrawn") title = t(`本省已退出（${since} 起）`, `This province is withdrawn since ${since}`);
   const reason = p.statusReason ? t(`协调方说明的原因：${p.statusReason}。`, `The coordinator's reason: ${p.statusReason}. `) : "";
   return { title, text: reason + t("本省证照均不会被判为有效。本省收不到外省数据，外省证照在本省将“无法判定”。",
-    "None of its credentials is valid. It receives no data of other provinces, so their credentials become undecided here.") };
+    "None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.") };
 }
 
 /** Describes a province. disputed means that only the coordinator can help, and late that its data does not arrive. */

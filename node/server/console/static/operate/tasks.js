@@ -28,8 +28,8 @@ export const checkName = (check) => checks[check.name] ?? check.name;
 // Days of notice, the task, and the consequence, by kind of deadline.
 const apart = t("到期后节点之间不能连接。", "The nodes cannot connect after it expires.");
 const renewals = {
-  "national-list": [2, t("请国家协调方签署新的国家清单", "Ask the coordinator for a new national list"), t("到期不换，所有核验都会“无法判定”。", "After it expires, all checks are undecided.")],
-  "trust-list": [2, t("签署新的信任清单", "Sign a new trust list"), t("到期不换，全国核验本省证照都会“无法判定”。需要离线密钥。", "After it expires, your credentials are undecided everywhere. You need the offline key.")],
+  "national-list": [2, t("请国家协调方签署新的国家清单", "Ask the coordinator for a new national list"), t("到期不换，所有核验都会“无法判定”。", "After it expires, all checks are indeterminate.")],
+  "trust-list": [2, t("签署新的信任清单", "Sign a new trust list"), t("到期不换，全国核验本省证照都会“无法判定”。需要离线密钥。", "After it expires, your credentials are indeterminate everywhere. You need the offline key.")],
   anchor: [30, t("更换签发机关的证书", "Renew an authority's certificate"), t("到期后该机关不能签发新证照。", "The authority cannot issue after it expires.")],
   "cluster-certificate": [30, t("更换节点证书", "Renew the node's certificate"), apart],
   "cluster-ca": [30, t("更换集群根证书", "Renew the cluster's CA"), apart],
@@ -68,7 +68,7 @@ export function overdueTask({ province, overdue }) {
   const names = overdue.slice(0, 10).map((a) => a.name).join(t("、", ", ")) + (overdue.length > 10 ? " …" : "");
   return {
     title: t(`${overdue.length} 个签发机关心跳超时`, `Authorities with an overdue heartbeat: ${overdue.length}`),
-    text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are undecided. Call ${names}`), href: `#province=${province}`,
+    text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are indeterminate. Call ${names}`), href: `#province=${province}`,
   };
 }
 

@@ -85,9 +85,8 @@ async function lacksVerifier() {
 }
 
 function showNoVerifier() {
-  showMessage(t("本节点不含离线核验程序", "This node has no offline verifier"), [
-    t("请运维人员安装正式发布版，或在代码仓库中执行以下命令重新构建：", "Ask the operator to install a release, or to rebuild it in a clone of the repository:"),
-    h("br"), h("code", "go generate ./cmd/hutong-wasm"), h("br"), h("code", "go build -tags verifier ./cmd/hutong")]);
+  showMessage(t("本节点不含离线核验程序", "This node has no offline verifier"),
+    t("请使用核验页。需要离线核验时，请运维人员安装正式发布版。", "Use the check page. If you need offline checks, ask the operator to install a release."));
 }
 
 async function start() {

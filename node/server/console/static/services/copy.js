@@ -72,11 +72,13 @@ export async function awaitConsent(query, result, ask) {
 
 /** Returns the sheet that offers a copy for saving. */
 export function received(a, { purpose }, onSaved) {
+  const advice = h("span", t("请现在保存，节点不留存文件。", "Save it now. The nodes do not keep it."));
   function save() {
     download(`copy-${a.id}.${a.format}`, `application/${a.format}`, Uint8Array.from(atob(a.file), (c) => c.charCodeAt(0)));
+    fill(advice, t("文件在浏览器的下载列表中，节点不留存。", "It is in the browser's downloads. The nodes do not keep it."));
     onSaved?.();
   }
-  return answerSheet("ok", t("已收到加注件", "Copy received"), t("请现在保存，节点不留存文件。", "Save it now. The nodes do not keep it."),
+  return answerSheet("ok", t("已收到加注件", "Copy received"), advice,
     h("dl.pairs", pair(t("仅限用于", "Only for"), purpose), queryNumber(a)),
     firstButton(t("保存 ", "Save the ") + a.format.toUpperCase(), save),
     h("p.muted.small", t("是否有效以核验页的结果为准。持证人能看到这次调取。", "The Check page says whether it is valid. The holder can see this request.")));
