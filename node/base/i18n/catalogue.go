@@ -4,6 +4,7 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
+	"iter"
 	"maps"
 	"regexp"
 	"slices"
@@ -23,58 +24,66 @@ type Entry struct {
 }
 
 // Entries returns the catalogue. It leaves out malformed entries and returns an error for each.
-func Entries() (all []Entry, faults []error) { return wellFormed(readAll()) }
-
-// translations maps the English of each entry to its Chinese. Parsing all format strings would double the time of a command that prints
-// a few texts, so they are not checked here: whoever uses an entry calls Entry.formats.
-var translations = sync.OnceValue(func() map[string]string {
-	entries, _ := readAll() // TestCatalogue reports the faults
-	chinese := make(map[string]string, len(entries))
-	for _, e := range entries {
-		chinese[e.EN] = e.ZH
-	}
-	return chinese
-})
-
-// readAll returns the pairs of lines in all files, and an error for each line without a partner.
-func readAll() (all []Entry, faults []error) {
-	names, _ := fs.Glob(files, "zh/*.txt") // fails only for a malformed pattern
-	for _, name := range names {
-		text, _ := files.ReadFile(name) // embedded
-		entries, bad := parse(name, string(text))
+func Entries() (all []Entry, faults []error) {
+	for name, text := range sources {
+		entries, bad := parse(name, text)
 		all, faults = append(all, entries...), append(faults, bad...)
 	}
 	return all, faults
 }
 
-func parse(name, text string) (entries []Entry, faults []error) {
-	lines := strings.Split(text+"\n", "\n")
-	for i := 0; i < len(lines); i++ {
-		if lines[i] == "" || lines[i][0] == '#' {
-			continue
+// translations maps the English of each entry to its Chinese. Parsing all format strings would double the time of a command that prints
+// a few texts, so they are not checked here: whoever uses an entry calls Entry.formats.
+var translations = sync.OnceValue(func() map[string]string {
+	chinese := make(map[string]string, 6000) // about the number of entries
+	for _, text := range sources {
+		for _, e := range pairs(text) {
+			chinese[e.EN] = e.ZH
 		}
-		place := name + ":" + strconv.Itoa(i+1)
-		en, isEN := strings.CutPrefix(lines[i], "en ")
-		zh, isZH := strings.CutPrefix(lines[i+1], "zh ")
-		if !isEN || !isZH {
-			faults = append(faults, fmt.Errorf("%s: want a line that starts with en, then one that starts with zh", place))
-			continue
-		}
-		i++
-		entries = append(entries, Entry{Key(en), strings.TrimSpace(zh), place})
 	}
-	return entries, faults
+	return chinese
+})
+
+// sources yields the name and the text of each file.
+func sources(yield func(name, text string) bool) {
+	names, _ := fs.Glob(files, "zh/*.txt") // fails only for a malformed pattern
+	for _, name := range names {
+		if text, _ := files.ReadFile(name); !yield(name, string(text)) { // embedded
+			return
+		}
+	}
 }
 
-// wellFormed removes the malformed entries, and adds an error for each to faults.
-func wellFormed(entries []Entry, faults []error) ([]Entry, []error) {
-	entries = slices.DeleteFunc(entries, func(e Entry) bool {
-		_, _, ok := e.formats()
-		if !ok {
-			faults = append(faults, fmt.Errorf("%s: want two texts with the same verbs", e.Place))
+// pairs yields the entries of a file with their line numbers, without checking them. A line without a partner gives the zero Entry.
+func pairs(text string) iter.Seq2[int, Entry] {
+	return func(yield func(int, Entry) bool) {
+		for number, rest := 1, text; rest != ""; number++ {
+			var line string
+			if line, rest, _ = strings.Cut(rest, "\n"); line == "" || line[0] == '#' {
+				continue
+			}
+			first, e := number, Entry{}
+			if en, ok := strings.CutPrefix(line, "en "); ok && strings.HasPrefix(rest, "zh ") {
+				line, rest, _ = strings.Cut(rest[len("zh "):], "\n")
+				e.EN, e.ZH = Key(en), strings.TrimSpace(line)
+				number++
+			}
+			if !yield(first, e) {
+				return
+			}
 		}
-		return !ok
-	})
+	}
+}
+
+func parse(name, text string) (entries []Entry, faults []error) {
+	for number, e := range pairs(text) {
+		e.Place = name + ":" + strconv.Itoa(number)
+		if _, _, ok := e.formats(); ok {
+			entries = append(entries, e)
+		} else {
+			faults = append(faults, fmt.Errorf("%s: want a line that starts with en, then one that starts with zh and has the same verbs", e.Place))
+		}
+	}
 	return entries, faults
 }
 
@@ -91,7 +100,14 @@ func sameVerbs(en, zh format) bool {
 }
 
 // Key returns text as the catalogue spells it: trimmed, with single spaces.
-func Key(text string) string { return strings.Join(strings.Fields(text), " ") }
+func Key(text string) string {
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c > '~' || c == ' ' && (i == 0 || i == len(text)-1 || text[i-1] == ' ') {
+			return strings.Join(strings.Fields(text), " ")
+		}
+	}
+	return text // nearly every entry, so reading the catalogue copies little
+}
 
 // Paragraphs splits a help text into the units that the catalogue holds. Empty and indented lines stand alone; others are joined.
 func Paragraphs(text string) (parts []string) {

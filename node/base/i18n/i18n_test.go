@@ -68,7 +68,7 @@ func TestNestedErrors(t *testing.T) {
 
 func TestMalformedEntries(t *testing.T) {
 	for _, text := range []string{"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s", "en a %s\nzh %[2]s", "en a %w\nzh 甲 %s"} {
-		if entries, faults := wellFormed(parse("f", text)); len(entries) > 0 || len(faults) == 0 {
+		if entries, faults := parse("f", text); len(entries) > 0 || len(faults) == 0 {
 			t.Errorf("parse(%q) = %v, %v, want only faults", text, entries, faults)
 		}
 	}
