@@ -101,6 +101,9 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	err := m.InstallNodes(m.cluster.Nodes)
 	for _, n := range m.cluster.Nodes {
 		n.Config.Cluster.RaftHeartbeat, n.Config.Federation.Exchange = config.Duration(raftHeartbeat), config.Duration(exchange)
+		if n.Binary != "" { // Each process would test and build its SM2 tables, which pays only after thousands of verdicts. SelfTest keeps them.
+			n.Config.Verify.TablesMiB = new(0)
+		}
 	}
 	return err
 }
