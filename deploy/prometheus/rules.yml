@@ -65,7 +65,7 @@ groups:
         expr: min by (job, authority) (hutong_authority_heartbeat_overdue) == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
+        annotations: {summary: "An authority has stopped reporting. Its credentials are indeterminate.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
 
       - alert: HutongAnchorsRefused
         expr: min by (job, province) (hutong_anchors_refused) > 0 unless on (job, province) hutong_province_admitted == 0
@@ -145,7 +145,7 @@ groups:
         expr: sum without (instance, health) (hutong_crl_partitions{health=~"stale|past-grace|not-loaded"}) > 0
         for: 30m
         labels: {severity: critical}
-        annotations: {summary: "A CRL has never arrived or is overdue. Credentials are undecided, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
+        annotations: {summary: "A CRL has never arrived or is overdue. Credentials are indeterminate, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
 
       - alert: HutongDiskFilling
         expr: hutong_disk_free_bytes / hutong_disk_size_bytes < 0.2
@@ -175,11 +175,11 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Requests keep failing.", summary_zh: "请求持续出错。"}
 
-      - alert: HutongManyUndecided
+      - alert: HutongManyIndeterminate
         expr: sum by (job) (rate(hutong_verdicts_total{result="indeterminate"}[5m])) / sum by (job) (rate(hutong_verdicts_total[5m])) > 0.1
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Over a tenth of all checks are undecided.", summary_zh: "超过一成的核验无法判定。"}
+        annotations: {summary: "Over a tenth of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
 
       - alert: HutongObjectionsOverdue
         expr: max by (job, side) (hutong_objections{condition="overdue"}) > 0

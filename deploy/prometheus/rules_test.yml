@@ -110,7 +110,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, authority: 11310000MB0000000A, severity: critical}
-            exp_annotations: {summary: "An authority has stopped reporting. Its credentials are undecided.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
+            exp_annotations: {summary: "An authority has stopped reporting. Its credentials are indeterminate.", summary_zh: "某签发机关心跳超时，其证照无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_anchors_refused{job="hutong", instance="a", province="310000"}', values: 0x59 2x60}
@@ -166,7 +166,7 @@ tests:
         eval_time: 100m
         exp_alerts:
           - exp_labels: {job: hutong, severity: critical}
-            exp_annotations: {summary: "A CRL has never arrived or is overdue. Credentials are undecided, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
+            exp_annotations: {summary: "A CRL has never arrived or is overdue. Credentials are indeterminate, or soon will be.", summary_zh: "证书吊销列表从未取得或已逾期，证照已经或即将无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_statuses_in_doubt{job="hutong"}', values: 0x59 1x60}
@@ -275,12 +275,12 @@ tests:
       - {series: 'hutong_verdicts_total{job="hutong",result="indeterminate"}', values: 0x59 0+20x60}
       - {series: 'hutong_verdicts_total{job="hutong",result="valid"}', values: 0+60x59 3600+60x60}
     alert_rule_test:
-      - {alertname: HutongManyUndecided, eval_time: 59m}
-      - alertname: HutongManyUndecided
+      - {alertname: HutongManyIndeterminate, eval_time: 59m}
+      - alertname: HutongManyIndeterminate
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Over a tenth of all checks are undecided.", summary_zh: "超过一成的核验无法判定。"}
+            exp_annotations: {summary: "Over a tenth of all checks are indeterminate.", summary_zh: "超过一成的核验无法判定。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_objections{job="hutong",side="home",condition="overdue"}', values: 0x59 1x60}

@@ -126,7 +126,7 @@ func TestWorstFirst(t *testing.T) {
 		find(l, "trade").StatusCoverage.Interval = 60
 	})
 	w.want(r,
-		"stops-passing undecided [type-not-granted] police 2 police/1.txt",
+		"stops-passing indeterminate [type-not-granted] police 2 police/1.txt",
 		"starts-passing passes [issuer-not-enrolled] new 1 new.txt",
 		"still-not-passing fails [issuer-impersonated]  1 forged.txt",
 		"still-passes passes [] trade 1 trade/1.txt",
@@ -148,7 +148,7 @@ func TestWithoutAListInForce(t *testing.T) {
 			r := w.try(func(l *list.List) { find(l, "trade").Since = w.Now() })
 			w.want(r,
 				"starts-passing passes [trust-list-unavailable] police 1 police/1.txt",
-				"still-not-passing undecided [anchor-not-yet-granted] trade 1 trade/1.txt")
+				"still-not-passing indeterminate [anchor-not-yet-granted] trade 1 trade/1.txt")
 			if r.InForce != nil || r.Harms() || len(r.Untried) > 0 || !strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
 				t.Errorf("Run() = %+v, want no list in force, no harm, the CA tried, and the date to correct", r)
 			}
@@ -187,7 +187,7 @@ func TestSealedLicence(t *testing.T) {
 	unchanged := []string{"still-passes passes [] police 1 police/1.txt", "still-passes passes [] trade 1 trade/1.txt"}
 
 	r := w.try(func(l *list.List) { l.Anchors, l.SubjectKeyDigest = append(l.Anchors, issuer), trust.Digest{} })
-	w.want(r, append([]string{"still-not-passing undecided [seal-undecided subject-key-missing] signer 1 licence.ofd"}, unchanged...)...)
+	w.want(r, append([]string{"still-not-passing indeterminate [seal-undecided subject-key-missing] signer 1 licence.ofd"}, unchanged...)...)
 	text := string(trusttest.Must(strictjson.Marshal(r)))
 
 	r = w.try(func(l *list.List) {
@@ -213,7 +213,7 @@ func TestSealedPDF(t *testing.T) {
 	w.sample("saved.pdf", string(pdftest.Rewrite(file)))
 	w.want(w.try(func(l *list.List) { find(l, "police").Formats = []string{"HT1", "PDF"} }),
 		"starts-passing passes [format-not-granted] police 1 issued.pdf",
-		"still-not-passing undecided [file-rewritten]  1 saved.pdf",
+		"still-not-passing indeterminate [file-rewritten]  1 saved.pdf",
 		"still-passes passes [] police 1 police/1.txt",
 		"still-passes passes [] trade 1 trade/1.txt")
 }

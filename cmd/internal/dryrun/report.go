@@ -17,11 +17,11 @@ type Outcome string
 
 // The outcomes.
 const (
-	Passes    Outcome = "passes"
-	Fails     Outcome = "fails"
-	Undecided Outcome = "undecided"
-	Foreign   Outcome = "other-province" // another province's list decides
-	Unread    Outcome = "unread"         // the file is no credential
+	Passes        Outcome = "passes"
+	Fails         Outcome = "fails"
+	Indeterminate Outcome = "indeterminate"
+	Foreign       Outcome = "other-province" // another province's list decides
+	Unread        Outcome = "unread"         // the file is no credential
 )
 
 // A Change is what the draft does to a sample.

@@ -76,7 +76,7 @@ type finding struct {
 }
 
 // withoutList is the finding for every credential of a province that has no list in force.
-var withoutList = finding{outcome: Undecided, reasons: []verdict.Reason{verdict.TrustListUnavailable.Reason()}}
+var withoutList = finding{outcome: Indeterminate, reasons: []verdict.Reason{verdict.TrustListUnavailable.Reason()}}
 
 func unread(err error) finding {
 	return finding{outcome: Unread, reasons: []verdict.Reason{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Finding().Reason()}}
@@ -123,7 +123,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	case v.Result == verdict.Valid || unknowable && len(f.reasons) == 0:
 		f.outcome = Passes
 	default:
-		f.outcome = Undecided
+		f.outcome = Indeterminate
 	}
 	return f
 }

@@ -93,5 +93,5 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		t.Fatalf("publishing the national list: %s", got)
 	}
 	counterPaste(p, receipt.Code(genuine))
-	see(receipt.Undecided, "不能排除冒用", "retired")
+	see(receipt.Indeterminate, "不能排除冒用", "retired")
 }

@@ -39,7 +39,7 @@ func (r *Report) crls(all api.CRLs) {
 func crlSymptom(p *api.CRLPartition, a *api.CRLAddress) string {
 	why := cmp.Or(a.Error, "the CRL is overdue")
 	if p.ThisUpdate.IsZero() {
-		return fmt.Sprintf("no CRL has arrived from %s, so credentials that depend on it are undecided: %s", a.Address, why)
+		return fmt.Sprintf("no CRL has arrived from %s, so credentials that depend on it are indeterminate: %s", a.Address, why)
 	}
 	success := "-"
 	if !a.LastSuccess.IsZero() {

@@ -14,15 +14,15 @@ type Outcome string
 
 // The outcomes.
 const (
-	Confirmed Outcome = "confirmed"
-	Refused   Outcome = "refused"
-	Undecided Outcome = "undecided"
-	NotRead   Outcome = "not-read"
+	Confirmed     Outcome = "confirmed"
+	Refused       Outcome = "refused"
+	Indeterminate Outcome = "indeterminate"
+	NotRead       Outcome = "not-read"
 )
 
 // A Finding is the result of Check. It says nothing about the credential's present status.
 type Finding struct {
-	Outcome Outcome `json:"outcome"` // confirmed, refused, undecided or not-read
+	Outcome Outcome `json:"outcome"` // confirmed, refused, indeterminate or not-read
 	ZH      string  `json:"zh"`
 	EN      string  `json:"en"`
 	Detail  string  `json:"detail,omitzero"`
@@ -47,8 +47,8 @@ var (
 	confirmed = Finding{Outcome: Confirmed, ZH: "回执由该省签发，未被改动", EN: "The province signed this receipt, and it is unchanged."}
 	forged    = Finding{Outcome: Refused, ZH: "回执被改动过，或不是该省签发的", EN: "The receipt was altered, or the province did not sign it."}
 	unread    = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
-	noList    = Finding{Outcome: Undecided, ZH: "这里没有回执所依据的国家清单，无法验证签名", EN: "The national list that the receipt names is not available here, so its signature cannot be checked."}
-	retired   = Finding{Outcome: Undecided, ZH: "签名相符，但所用密钥现已不在国家清单中，不能排除冒用", EN: "The signature is good, but its key no longer counts in the national list. It may have been stolen."}
+	noList    = Finding{Outcome: Indeterminate, ZH: "这里没有回执所依据的国家清单，无法验证签名", EN: "The national list that the receipt names is not available here, so its signature cannot be checked."}
+	retired   = Finding{Outcome: Indeterminate, ZH: "签名相符，但所用密钥现已不在国家清单中，不能排除冒用", EN: "The signature is good, but its key no longer counts in the national list. It may have been stolen."}
 )
 
 func (f Finding) because(format string, args ...any) Finding {

@@ -49,10 +49,10 @@ func TestCheck(t *testing.T) {
 		"batch":                     {string(batch), f.list, nil, receipt.Confirmed, true},
 		"altered":                   {receipt.Code(altered), f.list, nil, receipt.Refused, false},
 		"another province's key":    {string(foreign), f.list, nil, receipt.Refused, false},
-		"retired key":               {code, later, f.list, receipt.Undecided, true},
+		"retired key":               {code, later, f.list, receipt.Indeterminate, true},
 		"retired key, altered":      {string(altered), later, f.list, receipt.Refused, false},
-		"retired key, list unknown": {code, later, nil, receipt.Undecided, false},
-		"list of the future":        {string(trusttest.Must(future.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))), later, f.list, receipt.Undecided, false},
+		"retired key, list unknown": {code, later, nil, receipt.Indeterminate, false},
+		"list of the future":        {string(trusttest.Must(future.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))), later, f.list, receipt.Indeterminate, false},
 		"half a code":               {code[:len(code)/2], f.list, nil, receipt.NotRead, false},
 	} {
 		got, err := receipt.Check([]byte(row.input), row.list, func(uint64) (*national.List, error) { return row.earlier, nil }, nil)

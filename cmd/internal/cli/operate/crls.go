@@ -109,7 +109,7 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 		}
 	}
 	if slices.ContainsFunc(state.Partitions, func(p api.CRLPartition) bool { return p.ThisUpdate.IsZero() }) {
-		w.Printf("Credentials are undecided until their CRL has arrived once (docs/operate/enrol.md).\n")
+		w.Printf("Credentials are indeterminate until their CRL has arrived once (docs/operate/enrol.md).\n")
 	}
 }
 

@@ -116,7 +116,7 @@ var (
 		dryrun.StillNot: phrase.New("Would still not pass"), dryrun.StillPasses: phrase.New("Would still pass"), dryrun.NotJudged: phrase.New("Not judged"),
 	}
 	outcomeWords = map[dryrun.Outcome]phrase.Text{
-		dryrun.Passes: phrase.New("passes"), dryrun.Fails: phrase.New("fails"), dryrun.Undecided: phrase.New("undecided"),
+		dryrun.Passes: phrase.New("passes"), dryrun.Fails: phrase.New("fails"), dryrun.Indeterminate: phrase.New("indeterminate"),
 		dryrun.Foreign: phrase.New("of another province"), dryrun.Unread: phrase.New("not a credential"),
 	}
 )

@@ -25,13 +25,13 @@ var receiptOutcomes = map[receipt.Outcome]struct {
 	exit verdict.Result
 }{
 	receipt.Confirmed: {phrase.New("RECEIPT CONFIRMED"), verdict.Valid}, receipt.Refused: {phrase.New("RECEIPT REFUSED"), verdict.Invalid},
-	receipt.Undecided: {phrase.New("RECEIPT UNDECIDED"), verdict.Indeterminate}, receipt.NotRead: {phrase.New("RECEIPT NOT READ"), verdict.NotRead},
+	receipt.Indeterminate: {phrase.New("RECEIPT INDETERMINATE"), verdict.Indeterminate}, receipt.NotRead: {phrase.New("RECEIPT NOT READ"), verdict.NotRead},
 }
 
 func verifyReceiptCommand() *cobra.Command {
 	var flags verifyFlags
 	c := cli.Command("receipt FILE|-", cobra.ExactArgs(1),
-		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 undecided, 4 not read")
+		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 indeterminate, 4 not read")
 	flags.addSource(c)
 	return cli.Does(c, func(args []string) error {
 		if err := flags.chooseSource(c); err != nil {

@@ -11,12 +11,12 @@ const outcomes = {
   confirmed: ["paper", t("这是一张回执，回执属实", "This is a receipt, and it is genuine"),
     t("请核对纸面上的时间、结果和摘要与下面一致。", "Check that the paper shows the time, result and digest below.")],
   refused: ["no", t("这张回执不属实", "This receipt is not genuine"), t("不要采信回执上的任何内容。", "Rely on nothing that it says.")],
-  undecided: ["open", t("无法判定这张回执的真伪", "This receipt can be neither confirmed nor refused"),
+  indeterminate: ["open", t("无法判定这张回执的真伪", "This receipt can be neither confirmed nor refused"),
     t("不要仅凭它办理，请向出具回执的省份核实。", "Do not rely on it alone. Ask the province that it names.")],
   "not-read": ["open", t("没有读到回执", "The receipt was not read"), t("请再扫一次，或拍下回执上的二维码。", "Scan it again, or take a photo of its code.")],
 };
 
-const unanswered = { outcome: "undecided", zh: "核验服务没有给出结果，请再试一次", en: "The service gave no result. Try again." };
+const unanswered = { outcome: "indeterminate", zh: "核验服务没有给出结果，请再试一次", en: "The service gave no result. Try again." };
 
 const moment = (time) => `${date(time)} ${clock(time, true)}`;
 const pair = (name, value) => value && [h("dt", name), h("dd", value)];
@@ -44,7 +44,7 @@ const batchStatement = (b) => h("p.then", t(`回执记载：${provinceName(b.pro
 export async function checkReceipt(input) {
   const f = await post("../v1/receipts/check", input.slice()).catch(() => unanswered); // without a file's name, for which the route has no parameter
   const names = f.receipt?.home && (await typeNames());
-  const [kind, title, advice] = outcomes[f.outcome] ?? outcomes.undecided;
+  const [kind, title, advice] = outcomes[f.outcome] ?? outcomes.indeterminate;
   return h(`section.sheet.pad.past.${f.outcome}`,
     h("div.state", sign(kind), h("div", h("h1", title), h("p", textOf(f), t("。", " "), f !== unanswered && advice))),
     notice("open", h("strong", t("回执不是证照，不说明证照现在是否有效。", "A receipt is no credential, and does not say whether one is valid now. ")),
