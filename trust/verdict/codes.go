@@ -309,8 +309,8 @@ var (
 
 	// The rest are about a province's own code.
 	codeNeedsHome = define("code-needs-home", Unknown, "此码须登录并填写用途后，联网向发码方核验", "This code must be checked online with its home, for a stated purpose.", Advice{
-		"请联网，以本单位的身份登录并填写办理事项，再单独扫一次。请勿打开、拍照或转发此码：拿到它的人可以冒用持证人。",
-		"Go online, sign in for your office, state the purpose, and scan this code by itself. Do not open, photograph or forward it: whoever has it can pass for the holder.",
+		"请在联网的核验页上，以本单位的身份单独扫描此码；须有办理事项。请勿打开、拍照或转发此码：拿到它的人可以冒用持证人。",
+		"Scan this code by itself on the online check page, in your office's name and for a stated purpose. Do not open, photograph or forward it: whoever has it can pass for the holder.",
 	})
 	CodeNeedsHome    = codeNeedsHome.finding("code-needs-home", StepStatus, "这是省份或部委自己的码，须联网向发码方核验", "This is a province's or ministry's own code. It must be checked online with its home.")
 	CodeNeedsPurpose = codeNeedsHome.finding("code-needs-purpose", StepStatus, "未填写用途（办理事项），此码没有送往发证省", "No purpose was stated, so the code was not sent to its home province.")
@@ -358,8 +358,8 @@ var (
 	}).only(StepStatus)
 
 	CodePrinted = define("code-printed", Unknown, "这是印刷的码，没有签名，不能证明纸件真实", "This is a printed code without a signature. It does not prove the paper.", Advice{
-		"请联网，以本单位的身份登录并填写办理事项，查询登记簿后与纸件逐项核对；或请持证人出示电子证照。请勿打开码中的网址。",
-		"Go online, sign in for your office and state the purpose to compare the paper with the register, or ask for the electronic credential. Do not open the address in the code.",
+		"请在联网的核验页上，以本单位的身份单独扫描此码，将登记簿与纸件逐项核对；或请持证人出示电子证照。请勿打开码中的网址。",
+		"Scan it by itself on the online check page, in your office's name, to compare the paper with the register, or ask for the electronic credential. Do not open the address in the code.",
 	}).only(StepSignature)
 
 	RegisterHasRecord = define("register-has-record", Unknown, "登记簿中有这条记录；印刷的码人人可以复制，不能证明纸件真实", "The register has this record. Anybody can copy a printed code, so it does not prove the paper.", Advice{
