@@ -177,6 +177,7 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 			!strings.Contains(err.Error(), "version of hutong") {
 			t.Errorf("Open(%s %s) = %v, want the place and the remedy", path, what, err)
 		}
+		time.Sleep(10 * time.Second) // a pending timer keeps the refused database in memory, and thousands of them fill gigabytes
 		return "refused"
 	}
 	m.Registry = r
