@@ -30,7 +30,7 @@ type Home struct {
 
 // NewHome returns a Home.
 func NewHome(cfg Config) *Home {
-	key := cfg.digest("note encryption")
+	key := cfg.digest("note-encryption")
 	return &Home{
 		cfg: cfg, guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}}, copies: newCopyChecker(&cfg), cipher: sm4.New([16]byte(key[:])),
 		files: semaphore.NewWeighted(maxFiles), stores: limited(cfg.Stores),
