@@ -48,6 +48,7 @@ func TestJourneys(t *testing.T) {
 		j.routine("workstation", "")
 		// All disks are lost, so only the key directory knows of the removal.
 		j.restore("*", func(string) {})
+		j.maintain()
 	})
 	t.Run("gm", func(t *testing.T) {
 		t.Parallel()
@@ -66,6 +67,7 @@ func TestJourneys(t *testing.T) {
 		j.routine("laptop", "--certificate laptop.pem")
 		// The key directory has not heard of the removal, so only the nodes' own copies know of it.
 		j.restore("", func(string) { j.checkToken(refused) })
+		j.maintain()
 	})
 }
 
@@ -218,13 +220,15 @@ func (j *journey) routine(operator, laptopFlags string) {
 	j.steps["yaml"] = func(text string) { j.put("workstation", "settings.yaml", asOnWindows(text)) }
 	j.play("workstation", section(j.T, installPage, "Changing a setting"))
 	j.play("workstation", section(j.T, routinePage, "Each month"))
+	j.play("workstation", section(j.T, routinePage, "Records of use"))
 
 	lost := j.person("machine 3")
 	j.must(lost.job.Process.Kill())
 	<-lost.job.ended
 	delete(j.people, lost.name)
 	j.line("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"), "310000-3  vote  …unhealthy…\n")
-	j.play("workstation", section(j.T, nodesPage, "A machine is lost"))
+	j.play("workstation", section(j.T, routinePage, "Finding out what is wrong"))
+	j.play("workstation", section(j.T, nodesPage, "A node whose data is lost"))
 	if !within(3*time.Minute, func() bool {
 		out, _ := j.run(j.person("workstation"), "hutong status members")
 		return regexp.MustCompile(`310000-4  (vote|leader) `).MatchString(out)
@@ -274,4 +278,10 @@ func (j *journey) restore(suffix string, restored func(string)) {
 	j.checkToken(refused)
 	j.line("workstation", "hutong use ./hutong.profile", "")
 	j.expect(j.person("workstation"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1, "  credential-revoked: …\n")
+}
+
+// maintain plays the work that is due with a new release, and every two years.
+func (j *journey) maintain() {
+	j.play("workstation", section(j.T, nodesPage, "Upgrades"))
+	j.play("workstation", section(j.T, nodesPage, "Certificates"))
 }

@@ -1,4 +1,4 @@
-// The session of a page. The browser keeps it in a cookie that scripts cannot read; see docs/operate/routine.md.
+// The session of a page. The browser keeps it in a cookie that scripts cannot read.
 
 import { api, deadline } from "./api.js";
 import { $, button, h, notice } from "./dom.js";
