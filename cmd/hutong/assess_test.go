@@ -19,7 +19,8 @@ import (
 
 const assessmentPage = "../../docs/operate/assessment.md"
 
-// TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's commands, and "before-start" by the ExecStartPre.
+// TestAssessmentRecipe runs testdata/assess.txtar. It replaces "step N" by the page's Nth block, which has commands or their output,
+// and "before-start" by the ExecStartPre.
 func TestAssessmentRecipe(t *testing.T) {
 	t.Parallel()
 	tier.Need(t, "openssl")
@@ -30,6 +31,9 @@ func TestAssessmentRecipe(t *testing.T) {
 	script, base := string(trusttest.Must(os.ReadFile("testdata/assess.txtar"))), freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
 		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")
+		if block[1] == "text" {
+			commands = "stdout '" + strings.ReplaceAll(patternOf(block[2]).String(), "\n", `\n`) + "'\n"
+		}
 		script = strings.ReplaceAll(script, fmt.Sprintf("\nstep %d\n", i+1), "\n"+commands)
 	}
 	script = strings.ReplaceAll(script, "before-start", "exec "+readUnit(t, "../../deploy/hutong-verify.conf")["Service.ExecStartPre"][0])

@@ -55,7 +55,7 @@ func TestJourneysAreShort(t *testing.T) {
 	}
 }
 
-// The settings in the page's table and in the report's remedies exist. TestTextsNameWhatExists checks the commands.
+// The settings in the report's items and remedies exist. TestTextsNameWhatExists checks the commands.
 func TestAssessmentNamesWhatExists(t *testing.T) {
 	var text []byte
 	for _, file := range append(trusttest.Must(filepath.Glob("../internal/assess/*.go")), "../internal/assess/items.txt") {

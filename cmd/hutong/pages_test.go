@@ -24,8 +24,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// The pages on which several people type at their own terminals. TestJourneys and TestPDFPage run them.
-var journeyPages = []string{firstDayPage, installPage, routinePage, backupPage, nodesPage, filesPage}
+// The pages on which several people type at their own terminals. TestJourneys, TestPDFPage and TestAssessmentRecipe run them.
+var journeyPages = []string{assessmentPage, firstDayPage, installPage, routinePage, backupPage, nodesPage, filesPage}
 
 // TestPages runs the commands of every other page that users read, and compares their output with the page's. It also runs the scenarios
 // in testdata/pages, which have the form of a page but are too rare for the manual. CONTRIBUTING.md has the rules for authors.

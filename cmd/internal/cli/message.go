@@ -129,7 +129,7 @@ func remedy(err error) error {
 	case isAlert && alert.Internal():
 		return errors.New("the server cannot use its keys: try another node, and check its key server")
 	case errors.Is(err, tlcp.ErrTwoOwners):
-		return errors.New("docs/operate/assessment.md says which certificates form a pair")
+		return errors.New("docs/formats/tlcp.md says which certificates form a pair")
 	case errors.Is(err, tlcp.ErrHandshake):
 		return errors.New("check --cacert, --tlcp-cert and the node's api.allow")
 	case network != nil && network.Op == "dial" && network.Net != "unix" && !errors.As(err, new(*net.DNSError)):

@@ -10,7 +10,7 @@ import (
 // A Code names a kind of tampering.
 type Code string
 
-// The codes. docs/operate/assessment.md explains them.
+// The codes. Each has a text in explanations.
 const (
 	LineRemoved        Code = "line-removed"
 	LineChanged        Code = "line-changed"

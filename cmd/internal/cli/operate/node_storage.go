@@ -18,6 +18,21 @@ import (
 
 func nodeEncrypt() *cobra.Command {
 	c := cli.Command("encrypt [--verify]", cobra.NoArgs, "Rewrite a stopped node's data under its newest storage key, or verify it")
+	c.Long = `Rewrites the data of a cleanly stopped node under its newest storage key. If it is interrupted, repeat it. After --from-plain, also
+delete the old copies that it lists and all unencrypted backups; deleted plaintext remains on the disk until it is overwritten.
+
+How each kind of data is protected at rest:
+  records of use, proposals, officers' names: storage key
+  objections, requests for consent: cluster secret, then storage key
+  lists, heads, status logs: not secret; SM2 signatures and storage key
+  subject keys: passphrase or key server
+  licences: only in the licence store, under its own key
+  credentials, queries, answers: only in memory; turn off swap and core dumps
+  names in the node's log: pseudonyms
+  names of tokens in the province settings: not encrypted, so use staff numbers
+  recent sign-outs: not encrypted; digests of names
+  drafts of the national list, history of trust lists: not encrypted; no personal data
+  names, sizes and times of files, Raft term and vote: not encrypted`
 	fromPlain := c.Flags().Bool("from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	verify := c.Flags().Bool("verify", false, "only authenticate the state, the Raft log and the records of use")
 	c.MarkFlagsMutuallyExclusive("from-plain", "verify")

@@ -84,6 +84,15 @@ func auditorFile(c *cobra.Command, name string) string {
 
 func auditVerify() *cobra.Command {
 	c := cli.Command("verify [--log DIR]", cobra.NoArgs, "Check that an audit log is complete and unchanged")
+	c.Long = `Checks the hash chain and the segment signatures of an audit log, and compares its end with witnesses of how long it was.
+
+The witnesses on the node are the file audit.checkpoint and the key server's high-water mark, and an administrator can defeat both. So
+fetch a checkpoint from each node daily, before you copy its log, and keep it elsewhere. The log must contain the line of each
+checkpoint for 180 days.
+
+The exit code is 1 if the log was changed or truncated; a replaced disk looks the same. It is 2 if nothing contradicts the log, but
+lines are unsigned or no witness confirms it; if the node runs, try again. In an export, rely only on entries that are marked as
+signed.`
 	return withAuditLog(c, func(check auditlog.Check) error {
 		r, err := auditlog.Verify(check)
 		if err != nil {

@@ -40,6 +40,18 @@ type keysDirOutput struct {
 func keysInit() *cobra.Command {
 	var device sdf.Settings
 	c := cli.Command("init --dir DIR [--from DIR | --library FILE]", cobra.NoArgs, "Create a key server")
+	c.Long = `Creates keyserver.json, with one master key for the nodes' keys and one for the offline keys. A key server made with --from gets only
+the first. Back the file up: all its keys are lost without it. To replace a master key, create a new key server and rotate the keys.
+
+For a device, install the release's file that ends in -sdf as /usr/local/bin/hutong-sdf; the packages do not contain it. Make signing
+and encryption key pairs with the vendor's tool, all with one access password, which becomes the key server's PIN. Pass --library here,
+and the unused pairs as --indexes when you run the key server. Give each index to one key server only.
+
+The nodes' devices need the master index and the node keys at the same indexes. Keep offline keys out of them, because the PIN opens
+every index. Under systemd, open the sandbox of hutong-keys.service for the device.
+
+Imported and derived keys are used in software. The library needs the extension SDF_InternalDecrypt_ECC. A key in a device decrypts at
+most 128 bytes, so import a key for CertShare. No real device has been tested.`
 	dir, f := cli.RequiredFlag(c, "dir", keyServerDirUsage), c.Flags()
 	from := f.String("from", "", "create a node's key server that opens the node keys of this key server, with the same passphrase or device")
 	f.StringVar(&device.Library, "library", "", "absolute path of a device's GM/T 0018 library (default: keys in software)")
@@ -77,7 +89,29 @@ func keysServe() *cobra.Command {
 	var cfg keyserver.Config
 	c := cli.Command("serve --dir DIR --socket PATH", cobra.NoArgs, "Run a key server")
 	c.Long = `Runs a key server until SIGINT or SIGTERM. It reads its passphrase, or the device's PIN, from the systemd credential
-keyserver-passphrase, from a prompt, or from standard input. Its own user and group may use the socket.`
+keyserver-passphrase, from a prompt, or from standard input. Its own user and group may use the socket.
+
+A key's role determines what it may do. The key server checks the kind of a statement, not its truth. The roles of a node:
+  head                           signs heads, receipts, offline packs and the province's request
+  operator                       signs status batches, queries and answers
+  audit                          signs segments of the audit log
+  encryption                     decrypts queries and answers
+  storage, cluster-secret        derive keys
+  tlcp-sign, tlcp-encrypt        sign and decrypt in a handshake
+  secret                         wraps a secret that is no SM2 key; the node gets it in clear
+
+The offline roles:
+  national, list                 sign national lists and trust lists
+  root, ca                       sign certificates and CRLs
+  credential                     signs codes, seals and sealed files
+  status                         signs status batches and issuer heartbeats
+  login                          signs HTTP requests
+  config                         signs province settings, bundles and configurations
+  audit-reader, offline-secret   decrypt audit logs; wrap secrets
+
+The key usage log has a line for each use or refusal, and the key server refuses to sign while it cannot write there. An intruder can
+displace old lines by a flood of requests, and an older copy of the whole log goes unnoticed, so keep its files and the reports
+elsewhere.`
 	dir, socket := cli.RequiredFlag(c, "dir", keyServerDirUsage), cli.RequiredFlag(c, "socket", "the key server's unix socket")
 	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or names with commas")
 	indexes := c.Flags().String("indexes", "", "unused key pairs of the device for new keys, such as 2-40")

@@ -108,7 +108,11 @@ func keysRepair() *cobra.Command {
 Use it after you discard a signed draft, after a restore that lost signed heads, or after an intruder had a huge number signed.
 
 First make sure that no other province has the signed statement. Two statements with one number prove equivocation.
-If in doubt, ask the coordinator for a new epoch.`
+If in doubt, ask the coordinator for a new epoch.
+
+--new-usage-log lets a key server start whose log is missing or damaged. Move the remains aside first, as evidence. The new log knows
+no high-water marks, destroyed keys or used indexes. With a new or restored log, remove all used key pairs from --indexes, or the key
+server hands them out again as new keys.`
 	series := c.Flags().String("reset-high-water-mark", "", "forget the highest signed number of this series")
 	fresh := c.Flags().Bool("new-usage-log", false, "replace a lost key usage log by an empty one")
 	cli.ExactlyOne(c, "reset-high-water-mark", "new-usage-log")
