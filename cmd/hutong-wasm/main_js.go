@@ -111,7 +111,7 @@ func (e *engine) verdict(arg js.Value, disclose bool) (*verdict.Verdict, error) 
 
 // sight tells whether the camera's frame in {bytes} shows a code.
 func sight(arg js.Value) (any, error) {
-	return formats.Sight(bytesOf(arg), budget.New(verdict.MaxWork, nil))
+	return formats.Detect(bytesOf(arg), budget.New(verdict.MaxWork, nil))
 }
 
 func bytesOf(arg js.Value) []byte { return goBytes(arg.Get("bytes")) }
