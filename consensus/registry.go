@@ -42,7 +42,7 @@ const (
 	MaxTokenLifetime = members.MaxTokenLifetime
 )
 
-// The codes of a StopError, with which the process exits. docs/reference/settings.md explains them.
+// The codes of a StopError, with which the process exits. docs/operate/runbook.md explains them.
 const (
 	ExitStorage   = replica.ExitStorage
 	ExitDiskFull  = replica.ExitDiskFull

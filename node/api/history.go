@@ -16,7 +16,7 @@ type CountryChanges struct {
 	Behind []trust.Province `json:"behind,omitzero"`
 }
 
-// A WarningKind says what looks wrong. docs/coordinate/routine.md has the rules.
+// A WarningKind says what looks wrong. docs/coordinate/routine.md explains the kinds.
 type WarningKind string
 
 // The kinds of warning, the worst first.

@@ -7,7 +7,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
 
-// Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/reference/settings.md lists them.
+// Exit codes of a node that cannot continue, in the spirit of sysexits.h. docs/operate/runbook.md lists them.
 const (
 	ExitStorage   = 74 // a write or sync failed; the content of the disk is unknown until the node restarts
 	ExitDiskFull  = 75 // the disk is full
