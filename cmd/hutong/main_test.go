@@ -55,7 +55,6 @@ func TestScripts(t *testing.T) {
 type testKey struct{}
 
 func setup(env *testscript.Env) error {
-	env.Values[testKey{}] = env.T()
 	env.Setenv("HUTONG_PASSPHRASE", "a passphrase of the tests")
 	env.Setenv("POLICE", "11310000002420084Y")
 	env.Setenv("LICENCE", "11100000000013338W011")
@@ -79,6 +78,7 @@ func (t atOnce) Run(name string, f func(testscript.T)) {
 
 // english is the part of the setup that every script needs.
 func english(env *testscript.Env) error {
+	env.Values[testKey{}] = env.T()
 	env.Setenv("HUTONG_LANG", "en")
 	env.Setenv("XDG_CONFIG_HOME", filepath.Join(env.WorkDir, ".config")) // for `hutong use`
 	return nil

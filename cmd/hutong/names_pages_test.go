@@ -109,6 +109,9 @@ func (n *names) addGo(text []byte, hasFlags bool) {
 	}
 }
 
+// metricPrefix is the namespace and subsystem that the Prometheus client puts before the names of the federation's counters.
+const metricPrefix = "hutong_federation_"
+
 // faults describes the names in a page that the product lacks.
 func (n *names) faults(page string) (faults []string) {
 	for _, m := range routeName.FindAllStringSubmatch(page, -1) {
@@ -117,7 +120,8 @@ func (n *names) faults(page string) (faults []string) {
 		}
 	}
 	for _, m := range codeSpan.FindAllStringSubmatch(page, -1) {
-		if name := singleName.FindString(m[1]); name != "" && !n.words[name] && !n.words[strings.TrimPrefix(name, "hutong_")] {
+		if name := singleName.FindString(m[1]); name != "" && !n.words[name] &&
+			!n.words[strings.TrimPrefix(name, metricPrefix)] && !n.words[strings.TrimPrefix(name, "hutong_")] {
 			faults = append(faults, "nothing is named "+name)
 		}
 		if name := m[1]; dottedName.MatchString(name) && !fileName.MatchString(name) && isSetting(name[:strings.Index(name, ".")]) && !isSetting(name) {
