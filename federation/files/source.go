@@ -8,7 +8,8 @@
 // directory. A Follower reads from its Sources and passes the data to another registry.
 //
 // A Follower trusts no Source: the registry verifies every signed document as if it came from a peer. A Source can still withhold data, or
-// report unsigned truncated events, which can only put a status in doubt (truncated.go).
+// invent revocations that it says a rollback has removed from a province's log. No signature covers those any more, so they can make a
+// verdict indeterminate but never invalid or valid (truncated.go).
 package files
 
 import (

@@ -4,7 +4,8 @@
 //   - An Operator signs status events with the province's operator key, for authorities that have no signing key of their own.
 //   - A signer issues the province's heads. The cluster commits each payload before it is signed, so two leaders never sign different heads
 //     with one sequence number.
-//   - A Recoverer fetches back what the cluster has published and then lost, as after a restore. No head is signed meanwhile.
+//   - A Recoverer fetches from other provinces and mirrors what the cluster has published and then lost, as after a restore.
+//     No head is signed meanwhile.
 //   - Clocks compares this node's clock with those of the members and of other provinces, because the leader's time enters commands and
 //     signed heads. It alone also runs on followers.
 //

@@ -2,7 +2,7 @@
 // what expires soon, and who must act. It is the source of `hutong national status` and of the coordinator's dashboard.
 //
 // Everything is derived from signed public data, so members need not send reports, and the routes need no token. Because anybody
-// may call them, the state is computed from the indexes of the trust lists without parsing a certificate, and is cached for a
+// may call them, the state is computed from stored summaries of the trust lists without parsing a certificate, and is cached for a
 // second. The package stores nothing and changes no verdict.
 package overview
 

@@ -49,7 +49,10 @@ func reportTimes(b *testing.B, milliseconds []float64) {
 	b.ReportMetric(milliseconds[len(milliseconds)-1], "max-ms")
 }
 
-// BenchmarkCheck measures the check page against a real node on loopback. CONTRIBUTING.md has the command and the goals.
+// BenchmarkCheck measures the check page against a real node on loopback. The goals are 200 ms until the page takes scans, and 100 ms
+// from the last key until the result is drawn.
+//
+//	go test -tags e2e ./node/server/console -run '^$' -bench Check -benchtime 11x
 func BenchmarkCheck(b *testing.B) {
 	c := newCounter(b)
 	url := browsertest.URL(c.node, "")

@@ -246,7 +246,7 @@ const pageTimer = `{
 	document.addEventListener("load", () => requestAnimationFrame(() => setTimeout(() => (window.latency = performance.now() - pressed))), true);
 }`
 
-// BenchmarkPage measures the time from the key to a licence's page. CONTRIBUTING.md has the command and the goal.
+// BenchmarkPage measures the time from the key to a licence's page. The goal is 300 ms.
 func BenchmarkPage(b *testing.B) {
 	g := newGallery(b)
 	measure := func(b *testing.B, p *browsertest.Page, input string) {
