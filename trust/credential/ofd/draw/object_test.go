@@ -163,12 +163,10 @@ func TestOmissions(t *testing.T) {
 }
 
 func TestOmissionsAreDocumented(t *testing.T) {
-	for _, page := range []string{"explain", "zh-CN/explain"} {
-		text := string(must(os.ReadFile("../../../../docs/" + page + "/ofd-pages.md")))
-		for _, o := range draw.Omissions() {
-			if !strings.Contains(text, "| `"+o.Code+"` |") {
-				t.Errorf("%s/ofd-pages.md has no row for %s", page, o.Code)
-			}
+	text := string(must(os.ReadFile("../../../../docs/formats/ofd.md")))
+	for _, o := range draw.Omissions() {
+		if !strings.Contains(text, "| `"+o.Code+"` |") {
+			t.Errorf("docs/formats/ofd.md has no row for %s", o.Code)
 		}
 	}
 }
