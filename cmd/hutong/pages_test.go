@@ -135,7 +135,7 @@ var (
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(`^hutong (verify|status|doctor|national (types --node|status|show))( |$)`)
+	readOnly   = regexp.MustCompile(`^hutong (verify|status|doctor|national (types --node|status|show)|issuer uses)( |$)`)
 	onFiles    = regexp.MustCompile(`^(cat|cd|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable   = regexp.MustCompile(`\$[A-Z_]+`)
