@@ -38,7 +38,7 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   for arch in ${RELEASE_ARCHES:-amd64 arm64 loong64}; do
     binary=$work/out/hutong-${version:?}-linux-$arch
     tags=
-    [ "$arch" != loong64 ] || tags=purego # see docs/decisions/0041-releases.md
+    [ "$arch" != loong64 ] || tags=purego # gmsm's assembly runs LASX instructions at start-up, which not every Loongson has
     GOOS=linux GOARCH=$arch go build -tags="verifier${tags:+,$tags}" -ldflags="-s -w -X $names.Version=$version -X $names.Commit=$commit" -o "$binary" ./cmd/hutong
     GOOS=linux GOARCH=$arch go build -tags="$tags" -ldflags="-s -w" -o "$binary-sdf" ./cmd/hutong-sdf
     "$work/package" -version "$version" -arch "$arch" -time "$SOURCE_DATE_EPOCH" -binary "$binary"

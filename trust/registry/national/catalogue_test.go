@@ -52,7 +52,7 @@ func TestCatalogueIsChecked(t *testing.T) {
 	}
 }
 
-// Decision 0121 quotes these sizes.
+// Every national list repeats the catalogue, so even the largest one must leave room for the rest.
 func TestCatalogueLeavesRoom(t *testing.T) {
 	l := list1()
 	bare := len(signed(t, l, 0, 1).Raw)
