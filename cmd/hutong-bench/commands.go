@@ -23,14 +23,13 @@ func verify() *cobra.Command {
 format against the work that no verdict can avoid: SM2, SM3 and decompression. --format runs only the second part.
 With --issuers or --events, it instead measures how the cost of a verdict grows with those numbers.
 100,000,000 generated events need about 7 GB in the temporary directory (TMPDIR).`,
-		Example: "  hutong-bench verify --issuers 1,8,64,256,1000 --events 10000,1000000,100000000 --plot growth.svg",
+		Example: "  hutong-bench verify --issuers 1,8,64,256,1000 --events 10000,1000000,100000000",
 	}
 	o := bench.GrowthOptions{Progress: progress}
 	c.Flags().DurationVar(&o.Duration, "duration", 3*time.Second, "how long to measure each workload")
 	format := c.Flags().String("format", "", "measure only by format: qr, ofd, pdf or all")
 	c.Flags().IntSliceVar(&o.Issuers, "issuers", nil, "numbers of issuers to measure, up to 1000")
 	c.Flags().IntSliceVar(&o.Events, "events", nil, "numbers of status events to measure, 1000 to 1000000000")
-	c.Flags().String("plot", "", "with --issuers or --events: write diagrams to this SVG file")
 	return measuring(c, func(ctx context.Context) (report, error) {
 		if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
 			return nil, fmt.Errorf("--duration %s, want 100ms to 1h", o.Duration)
@@ -68,7 +67,7 @@ func federation() *cobra.Command {
 to the last node's verdict, idle and at 1,000 events per second nationwide, and measures the traffic and CPU time
 per event. It then compares a province's catch-up rate with its own write rate.
 1,000,000 events need about 2 GB in the temporary directory (TMPDIR). The files are removed at the end.`,
-		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000 --plot federation.svg",
+		Example: "  hutong-bench federation --provinces 4,8,16,34 --events 1000000,5000000",
 	}
 	o := bench.FederationOptions{Progress: progress}
 	c.Flags().IntSliceVar(&o.Provinces, "provinces", []int{8}, "numbers of provinces to measure, up to 34")
@@ -76,10 +75,8 @@ per event. It then compares a province's catch-up rate with its own write rate.
 	c.Flags().IntSliceVar(&o.Events, "events", []int{100_000}, "numbers of events to catch up with")
 	c.Flags().IntVar(&o.Singles, "singles", 2_000, "number of single events to catch up with")
 	c.Flags().IntVar(&o.CacheMiB, "cache-mib", 0, "disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)")
-	c.Flags().String("plot", "", "write diagrams to this SVG file")
 	overload := c.Flags().Duration("overload", 0, "instead offer twice the measured capacity for this long, and time revocations and the recovery")
 	batch := c.Flags().Int("batch", 32, "with --overload: events in each batch of the load")
-	c.MarkFlagsMutuallyExclusive("overload", "plot")
 	return measuring(c, func(ctx context.Context) (report, error) {
 		if *overload != 0 {
 			return bench.Overloaded(ctx, bench.OverloadOptions{Provinces: o.Provinces, Duration: *overload, Batch: *batch, Progress: progress})

@@ -4,7 +4,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -60,12 +59,6 @@ func measuring(c *cobra.Command, measure func(context.Context) (report, error)) 
 			return err
 		}
 		flag := func(name string) string { return c.Flag(name).Value.String() }
-		if p, ok := r.(interface{ Plot(io.Writer) error }); ok && flag("plot") != "" {
-			var svg bytes.Buffer
-			if err := errors.Join(p.Plot(&svg), os.WriteFile(flag("plot"), svg.Bytes(), 0o666)); err != nil {
-				return fmt.Errorf("writing the plot: %w", err)
-			}
-		}
 		if flag("json") == "false" && flag("output") == "table" {
 			r.Print(os.Stdout)
 			return nil

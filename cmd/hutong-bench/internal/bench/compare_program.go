@@ -104,8 +104,11 @@ type bulkMeter struct {
 
 	events  int
 	ended   time.Time // of the bulk
-	samples []point   // seconds since then, CPU seconds since its start
+	samples []cpuSample
 }
+
+// A cpuSample has the seconds since the end of the bulk, and the CPU seconds since its start.
+type cpuSample struct{ after, used float64 }
 
 // follow reads a benchmark's standard error to its end, and returns the last lines that are not progress.
 func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
@@ -122,7 +125,7 @@ func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
 	for {
 		select {
 		case <-tick:
-			m.samples = append(m.samples, point{time.Since(m.ended).Seconds(), used().Seconds()})
+			m.samples = append(m.samples, cpuSample{time.Since(m.ended).Seconds(), used().Seconds()})
 		case line, open := <-lines:
 			switch stage, ok := strings.CutPrefix(line, "measuring: "); {
 			case !open:
@@ -144,8 +147,8 @@ func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
 func (m *bulkMeter) addTo(f figures) {
 	until := f["calm_s"] + (quietFor - time.Second).Seconds()
 	for _, s := range m.samples {
-		if m.events >= compactsFrom && s.x <= until && s.y > 0 {
-			f["bulk_cpu_us_per_event"] = round(1e6*s.y/float64(m.events), 2)
+		if m.events >= compactsFrom && s.after <= until && s.used > 0 {
+			f["bulk_cpu_us_per_event"] = round(1e6*s.used/float64(m.events), 2)
 		}
 	}
 }

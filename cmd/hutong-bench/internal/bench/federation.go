@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
@@ -140,13 +139,13 @@ func provincesExcept(code trust.Province) []trust.Province {
 	return slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == code })
 }
 
-// waitLog waits until the nodes have accepted the current log of home. observe is called with each polled state.
-func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func(api.ProvinceState)) error {
+// waitLog waits until the nodes have accepted the current log of home. observe is called after each poll.
+func waitLog(ctx context.Context, home *localnet.Cluster, nodes []*localnet.Node, observe func()) error {
 	want, _, err := home.Nodes[0].ProvinceState(ctx, home.Province)
 	for i := 0; i < len(nodes) && err == nil; i++ {
 		err = nodetest.Until(ctx, nodes[i].Name+" has the log of "+string(home.Province), func() (bool, error) {
 			have, _, err := nodes[i].ProvinceState(ctx, home.Province)
-			observe(have)
+			observe()
 			return have.Log.Size >= want.Log.Size, err
 		})
 	}

@@ -7,7 +7,6 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 )
 
@@ -24,8 +23,6 @@ type CatchUp struct {
 	MemoryBefore float64 `json:"catchup_memory_mib_before"`
 	MemoryPeak   float64 `json:"catchup_memory_mib_highest"`
 	MappedPeak   float64 `json:"catchup_mapped_mib_highest"` // mapped files: the Raft logs and the program
-
-	curve []point // seconds, leaves
 }
 
 func (c *CatchUp) overLocal() float64        { return round(c.Bulk/c.LocalBulk, 2) }
@@ -58,7 +55,7 @@ func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*Catc
 	})
 }
 
-// catchUp writes c.Events at the source while the receiver is stopped, and then starts the receiver. It measures Bulk, the curve and the
+// catchUp writes c.Events at the source while the receiver is stopped, and then starts the receiver. It measures Bulk and the
 // memory from the receiver's election until it has accepted all events.
 func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer, batchSize int) error {
 	source, receiver := f.Clusters[0], f.Clusters[1]
@@ -78,12 +75,8 @@ func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer
 	}
 	c.MemoryBefore = mib(ownMemory().anonymous)
 	start := time.Now()
-	err := waitLog(ctx, source, receiver.Nodes, func(p api.ProvinceState) {
-		leaves, usage := p.Log.Size, ownMemory()
-		if p.CatchUp != nil {
-			leaves = max(leaves, p.CatchUp.Have)
-		}
-		c.curve = append(c.curve, point{time.Since(start).Seconds(), float64(leaves)})
+	err := waitLog(ctx, source, receiver.Nodes, func() {
+		usage := ownMemory()
 		c.MemoryPeak, c.MappedPeak = max(c.MemoryPeak, mib(usage.anonymous)), max(c.MappedPeak, mib(usage.mapped))
 	})
 	c.Bulk = math.Round(float64(c.Events) / time.Since(start).Seconds())

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hutong-project/hutong/federation/delay"
-	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -192,7 +191,7 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
 	for _, home := range f.Clusters {
-		if err := waitLog(ctx, home, f.Nodes(), func(api.ProvinceState) {}); err != nil {
+		if err := waitLog(ctx, home, f.Nodes(), func() {}); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path/filepath"
 	"time"
 
@@ -229,33 +228,4 @@ func (r *GrowthReport) Print(w io.Writer) {
 		fmt.Fprintf(w, "With the last number of events a verdict costs %.2f times the first.\n", r.Ratios.Events)
 	}
 	fmt.Fprintf(w, "In process, %d cores, %g s each; every result was checked.\n", r.Figures.Cores, r.Figures.Seconds)
-}
-
-// Plot writes an SVG of the cost of a verdict by number of issuers and of events, on logarithmic x axes.
-func (r *GrowthReport) Plot(w io.Writer) error {
-	power := func(n int) float64 { return math.Log10(float64(n)) }
-	var plots []plot
-	if rows := r.Figures.Issuers; len(rows) > 0 {
-		usual, all := curve{name: "tables by default"}, curve{name: "a table for each key"}
-		for _, row := range rows {
-			usual.points = append(usual.points, point{power(row.Issuers), row.OverRaw})
-			cost := row.OverRaw
-			if row.AllTables != nil {
-				cost = row.AllTables.OverRaw
-			}
-			all.points = append(all.points, point{power(row.Issuers), cost})
-		}
-		plots = append(plots, plot{title: "A verdict with more issuers", x: "issuers, as a power of ten", y: "of one raw SM2 verification", curves: []curve{usual, all}})
-	}
-	if rows := r.Figures.Events; len(rows) > 0 {
-		var cost, memory curve
-		for _, row := range rows {
-			cost.points = append(cost.points, point{power(row.Events), row.OverRaw})
-			memory.points = append(memory.points, point{power(row.Events), float64(row.Memory)})
-		}
-		plots = append(plots,
-			plot{title: "A verdict with more status events", x: "events, as a power of ten", y: "of one raw SM2 verification", curves: []curve{cost}},
-			plot{title: "Memory growth of the process", x: "events, as a power of ten", y: "MiB", curves: []curve{memory}})
-	}
-	return writePlots(w, plots)
 }

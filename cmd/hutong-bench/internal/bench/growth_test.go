@@ -32,14 +32,11 @@ func TestGrowth(t *testing.T) {
 	if r.Ratios.Issuers <= 0 || r.Ratios.Events <= 0 || len(stages) != 5 {
 		t.Errorf("ratios %+v after stages %q", r.Ratios, stages)
 	}
-	var table, plots bytes.Buffer
+	var table bytes.Buffer
 	r.Print(&table)
 	for line := range strings.Lines(table.String()) {
 		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n > 80 {
 			t.Errorf("a line of the table has %d characters, want at most 80: %q", n, line)
 		}
-	}
-	if err := r.Plot(&plots); err != nil || strings.Count(plots.String(), "<polyline") != 4 {
-		t.Errorf("Plot = %v with %d curves, want 4", err, strings.Count(plots.String(), "<polyline"))
 	}
 }

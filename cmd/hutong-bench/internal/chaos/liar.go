@@ -46,7 +46,7 @@ const (
 	dialWithin = 2 * time.Second
 )
 
-// Connection purposes and handshake results; see docs/formats/cluster-calls.md.
+// Connection purposes and handshake results, as in consensus/internal/members/handshake.go.
 const (
 	forCheck, forCall         = 2, 3
 	welcome, stranger         = 0, 2

@@ -28,7 +28,7 @@ const protocolVersion = 5
 // Numbers of forwarded requests; see consensus/requests.go.
 const askBatch, askEvents, askRemove, askRegister, askCommitIndex = 3, 20, 43, 60, 61
 
-// A hello is the first message of a handshake; see docs/formats/cluster-calls.md.
+// A hello is the first message of a handshake, as in consensus/internal/members/handshake.go.
 type hello struct {
 	_           struct{} `cbor:",toarray"`
 	Version     uint64
