@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"encoding/json"
 	"go/scanner"
 	"go/token"
 	"io/fs"
@@ -31,6 +32,7 @@ func TestPagesNameWhatExists(t *testing.T) {
 	}
 	for text, want := range map[string]int{
 		"`--dry-run`, `api.allow`, `dataDir`, `POST /v1/verify`, `/v1/verify/pages/2`, `no-code`, `node.yaml`": 0,
+		"`GET /v1/files/latest`, `hutong/v1/storage`, `log.size`":                                              0, "`log.weight`": 1,
 		"`--wet-run`": 1, "`api.disallow`": 1, "`api.dataDir`": 1, "`dataFolder`": 1, "`DELETE /v1/verify`": 1, "curl $NODE/v1/verity": 1,
 		"`credential-misplaced`": 1, "`hutong_nothing_total`": 1,
 	} {
@@ -45,6 +47,12 @@ type names struct {
 	words  map[string]bool // Go's identifiers and short strings, the names in its tags, file names, and the words of other source files
 	routes []string        // as "METHOD /path"
 }
+
+// domainPrefix starts the texts that separate the uses of a digest or a key. They look like routes.
+const domainPrefix = "hutong/v1/"
+
+// headMembers are members of a head that look like settings of the section "log".
+var headMembers = []string{"log.size", "log.root"}
 
 var (
 	sourceWord = regexp.MustCompile(`-*\w+(?:-\w+)*`)
@@ -74,6 +82,8 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 		case entry.IsDir() || file == "CHANGELOG.md" || strings.HasSuffix(file, "_test.go"):
 		case extension == ".md":
 			pages[file] = string(text())
+		case entry.Name() == "openapi.json":
+			known.addAPI(t, text())
 		case extension == ".go":
 			known.addGo(text(), strings.HasPrefix(file, "cmd/hutong-bench/"))
 		case strings.HasPrefix(file, ".ci/") || slices.Contains(strings.Fields(".js .html .java .py .sh .yml .yaml .service"), extension):
@@ -90,6 +100,19 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 func (n *names) addWords(text string) {
 	for _, word := range sourceWord.FindAllString(text, -1) {
 		n.words[word] = true
+	}
+}
+
+// addAPI adds the routes of an OpenAPI document, which also has those that the code puts together from constants.
+func (n *names) addAPI(t *testing.T, text []byte) {
+	var api struct{ Paths map[string]map[string]any }
+	if err := json.Unmarshal(text, &api); err != nil {
+		t.Fatal(err)
+	}
+	for pattern, methods := range api.Paths {
+		for method := range methods {
+			n.routes = append(n.routes, strings.ToUpper(method)+" "+pattern)
+		}
 	}
 }
 
@@ -114,7 +137,7 @@ const metricPrefix = "hutong_federation_"
 
 // faults describes the names in a page that the product lacks.
 func (n *names) faults(page string) (faults []string) {
-	for _, m := range routeName.FindAllStringSubmatch(page, -1) {
+	for _, m := range routeName.FindAllStringSubmatch(strings.ReplaceAll(page, domainPrefix, ""), -1) {
 		if !slices.ContainsFunc(n.routes, func(route string) bool { return servesRoute(route, m[1], m[2]) }) {
 			faults = append(faults, "there is no route "+m[0])
 		}
@@ -124,7 +147,8 @@ func (n *names) faults(page string) (faults []string) {
 			!n.words[strings.TrimPrefix(name, metricPrefix)] && !n.words[strings.TrimPrefix(name, "hutong_")] {
 			faults = append(faults, "nothing is named "+name)
 		}
-		if name := m[1]; dottedName.MatchString(name) && !fileName.MatchString(name) && isSetting(name[:strings.Index(name, ".")]) && !isSetting(name) {
+		if name := m[1]; !slices.Contains(headMembers, name) &&
+			dottedName.MatchString(name) && !fileName.MatchString(name) && isSetting(name[:strings.Index(name, ".")]) && !isSetting(name) {
 			faults = append(faults, "there is no setting "+name)
 		}
 	}

@@ -1,4 +1,4 @@
-// Package backup writes, verifies and unpacks backup files, whose format docs/formats/backup.md specifies.
+// Package backup writes, verifies and unpacks backup files.
 //
 // A backup holds one node's registry as of one Raft entry, a label that says which cluster and entry that is, and optionally the records of
 // use (who verified which credential). It is streamed from a Pebble checkpoint, so the node keeps accepting writes meanwhile. SM3 digests
@@ -6,6 +6,25 @@
 //
 // A backup lacks what the province published after it was made, so a node must not simply start from the unpacked state. Package repair
 // builds the data directory and marks it as recovering.
+//
+// # Layout
+//
+// The label is readable without any key, so that whoever finds a file can tell whose it is. Numbers are big-endian, and sizes in bytes.
+//
+//	16  "HUTONGBACKUP", 0, 0, 0, 3; the last byte is the format version
+//	 4  length of the label, at most 4096
+//	 …  the label, in JSON
+//	32  SM3 of everything before
+//	 …  if the label has "records": chunks, each its length (4) and its bytes; 0 (4); SM3 of the chunks' bytes (32)
+//	 …  the snapshot archive: "HUTONGSTATE", 0, 0, 0, 0, 3; cluster (32), index (8), term (8), size of the archive (8);
+//	    for each file the length of its name (2), name, size (8), content; 0 (2); SM3 of the archive (32)
+//
+// The chunks together are a sequence of CBOR arrays, each with up to 1,024 records of queries. Their subjects and ids are shortened as in
+// package node/records/row, and end in zeros.
+//
+// If the label has "storageKey", the archive and the bytes of the chunks are each an encrypted stream of package atrest. The purposes are
+// "backup/" and "backup-records/", followed by the file up to the digest of its label. The archive then starts with "HUTONGSTATE", 0, 0, 0,
+// 1, 3, and ends with its CRC-32C and 28 zeros instead of its SM3, because the stream already authenticates it.
 package backup
 
 import (

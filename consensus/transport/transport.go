@@ -5,11 +5,18 @@
 // machine. Timeouts apply to each piece of a write, so that a slow link is not mistaken for a dead one, and a stopping node aborts its
 // connections.
 //
-// Nodes also call each other outside Raft, for example to forward a write to the leader (docs/formats/cluster-calls.md). A Table maps kinds
+// Nodes also call each other outside Raft, for example to forward a write to the leader. A Table maps kinds
 // of calls to handlers, a Link delivers requests, and a CallPort is the Link of a running cluster. The encoding is deterministic CBOR.
 // Callers are already authenticated; handlers must authorize them.
 //
 // A certificate says nothing about whether the node still has its data directory; package members checks that.
+//
+// # Adding a call
+//
+// Register its handler with Handle in the constructor of the package that owns it, and send it with Ask. Outside consensus, a feature lists
+// its calls in feature.Feature.Calls. A handler's *trust.Refusal reaches the caller with its code. If an error wraps ErrNotReached, the call
+// had no effect; after any other error the effect is unknown. The leader must not trust a forwarding node: it verifies signatures and access
+// tokens itself.
 package transport
 
 import (

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The calls between the nodes; see docs/formats/cluster-calls.md.
+// The calls between the nodes.
 const (
 	callConfirmations = "confirmations"
 	callPublished     = "published"

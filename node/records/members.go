@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// The calls between the nodes; see docs/formats/cluster-calls.md.
+// The calls between the nodes.
 const (
 	callUses    = "uses"
 	callQueries = "uses-queries"

@@ -1,7 +1,7 @@
 // Package records stores records of use (用证记录): when and in which province a credential was verified or queried, at whose
 // request, and with what result. Issuing authorities use them to see where their credentials were used, and holders see their own
 // through their province's platform. A record identifies the credential only by its subject, the digest under which the status
-// log knows it, and says nothing about the person who presented it. docs/formats/records.md specifies the stores.
+// log knows it, and says nothing about the person who presented it.
 //
 // # Where records are stored
 //

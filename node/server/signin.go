@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-// The calls between the nodes; see docs/formats/cluster-calls.md.
+// The calls between the nodes.
 const (
 	callSignOut = "sign-out"
 	callNonce   = "nonce"

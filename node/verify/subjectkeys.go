@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// callSubjectKey asks another node for a subject key; see docs/formats/cluster-calls.md.
+// callSubjectKey asks another node for a subject key.
 const callSubjectKey = "subject-key"
 
 // SubjectKeysConfig names what SubjectKeys uses.

@@ -2,7 +2,7 @@
 // uses, and callers see plain contents and sizes.
 //
 // Tables, write-ahead logs and manifests, and thereby all keys and values, are stored in the SM4-GCM format of
-// docs/formats/encrypted-file.md. Other files contain no data and stay plain. Each file is bound to its name and to its database, so one
+// package atrest. Other files contain no data and stay plain. Each file is bound to its name and to its database, so one
 // that was altered or renamed reads as damaged. The names and approximate sizes of files remain visible, and a replacement of the whole
 // database by an older copy is not detected here.
 package cryptfs

@@ -1,4 +1,4 @@
-// Package local stores records of use in a Pebble database on a node's own disk (docs/formats/records.md).
+// Package local stores records of use in a Pebble database on a node's own disk.
 //
 // Records of the own province's credentials are rows. They are partitioned by kind and time, which is the order in which they
 // expire, and sorted by subject within a partition, which is how they are searched. If the province uses PostgreSQL, the same
@@ -6,6 +6,13 @@
 // delivered.
 //
 // The package only stores. Package records decides what expires, what is evicted, and what is sent where.
+//
+// The file CLEAN exists while the database is closed and lacks nothing. Its keys and values are, with sizes in bytes:
+//
+//	'p', kind, the partition's first day (4), a row's key                  the row's value
+//	'u', kind, day (4), sender                                             CBOR [rows, bytes, oldest time], which decides what is evicted
+//	'q', home, 1 for a mirror's records or 0, oldest time (8), random (8)  up to 1,024 records that wait for delivery
+//	's', a name                                                            CBOR: the summaries, what was moved, and what has expired
 package local
 
 import (

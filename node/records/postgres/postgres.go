@@ -1,4 +1,4 @@
-// Package postgres stores records of use in PostgreSQL 13 or later, in one partitioned table (docs/formats/records.md). Nodes do
+// Package postgres stores records of use in PostgreSQL 13 or later, in one partitioned table. Nodes do
 // not replicate their records, so this is how a province makes them survive the loss of a node's disk.
 //
 // The database's administrator is not trusted with their content. Rows are encrypted, and are looked up by a keyed tag of the
@@ -7,6 +7,16 @@
 //
 // The database counts the writes of each node. A node that finds a lower count than it was once told knows that the database has
 // been restored from a backup and has lost rows.
+//
+// # Encryption
+//
+// Encryption is SM4-GCM, as nonce ‖ ciphertext ‖ tag. The column keys of hutong_records_schema has one random key K of 32 bytes, encrypted
+// under the first 16 bytes that each cluster secret derives for "hutong/v1/records/PROVINCE". The columns of hutong_records are:
+//
+//	part        the partition's kind and first day, such as v20811. HMAC-SM3(K, part) gives its keys: 16 bytes E, then 16 bytes M
+//	tag         the last byte d of the record's day, and bytes 2 to 16 of HMAC-SM3(M, 12 bytes of the subject ‖ d)
+//	id          the first 8 bytes of HMAC-SM3(M, the row's key)
+//	ciphertext  under E, with tag as associated data: the last 10 bytes of the key, the value, and zeros up to a multiple of 160 bytes
 package postgres
 
 import (

@@ -1,7 +1,13 @@
 // Package row defines what the two stores of records of use, packages local and postgres, have in common: how records are
 // partitioned by kind and time, how one is encoded as a key and a value, and how a search filters and orders them. Both stores
-// therefore give the same answer for the same records, and the answers of several stores can be merged. docs/formats/records.md
-// specifies the encoding.
+// therefore give the same answer for the same records, and the answers of several stores can be merged.
+//
+// The key of a row has 22 bytes: the first 12 of the subject, the time in 5 bytes (big-endian), and the first 5 of the id. Time and id are
+// inverted, so that the newest record sorts first. The value is the result as one byte and eight texts, each with its length as a uvarint:
+// the requester, the authority, the verifier, the home, the reasons joined by spaces, the matter, the case and the purpose.
+//
+// A partition has the rows of one kind from consecutive UTC days, counted since 1970: 7 days of verdicts (kind 'v'), or 28 of queries ('q')
+// or of gaps ('g'). Its first day is a multiple of its length.
 package row
 
 import "github.com/hutong-project/hutong/trust"

@@ -13,7 +13,7 @@ import (
 // callTimeout bounds a call to another node.
 const callTimeout = 4 * time.Second
 
-// A Call is a kind of request that a node answers to the other nodes of its cluster. docs/formats/cluster-calls.md lists all of them.
+// A Call is a kind of request that a node answers to the other nodes of its cluster.
 type Call struct {
 	register func(t *transport.Table, admit func(from string) error)
 }

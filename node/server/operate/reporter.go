@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/server/feature"
 )
 
-// The calls between the nodes; see docs/formats/cluster-calls.md.
+// The calls between the nodes.
 const (
 	callNodeReport = "node-report"
 	callTicket     = "backup-ticket"

@@ -90,10 +90,10 @@ func signedBy(h ofdtest.Holder) func(*credential.Credential) bool {
 	return func(c *credential.Credential) bool { return c.Signer.KeyID() == h.Certificate.KeyID() }
 }
 
-// Each known quirk passes, is reported as a defect and appears in docs/evidence/correctness.md.
+// Each known quirk passes, is reported as a defect and appears in docs/formats/ofd.md.
 func TestQuirks(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	page, err := os.ReadFile("../../../docs/evidence/correctness.md")
+	page, err := os.ReadFile("../../../docs/formats/ofd.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestQuirks(t *testing.T) {
 				t.Errorf("defects %+v, want %q", c.Defects, h.Reported)
 			}
 			if row := "| " + h.Name + " |"; !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.Reported+"`")) {
-				t.Errorf("docs/evidence/correctness.md has no row %q with `%s`", row, h.Reported)
+				t.Errorf("docs/formats/ofd.md has no row %q with `%s`", row, h.Reported)
 			}
 		})
 	}

@@ -33,6 +33,8 @@ type Publication struct {
 	Partial  bool             // a part of the draft could not be signed
 }
 
+// A publicationFile is a Publication as strict JSON, with each document as the base64 of its whole envelope. The file itself is not signed.
+// A reader refuses it unless the national list has the province, List meets that entry's threshold, and Signing follows List.
 type publicationFile struct {
 	Version  int            `json:"formatVersion"` // 1
 	Province trust.Province `json:"province"`

@@ -6,7 +6,40 @@
 // Nobody else can forge a file, or pass one off for another purpose.
 //
 // Readers detect changed, reordered, foreign and missing frames, except at the end of a journal, an append-only file that a crash may leave
-// short. They cannot detect a rollback to an older file with the same purpose. docs/formats/encrypted-file.md specifies the format.
+// short. They cannot detect a rollback to an older file with the same purpose.
+//
+// # Keys
+//
+//	secret       the 32 bytes that the storage key derives for "hutong/v1/storage"; in software, HMAC-SM3(private scalar, that text)
+//	check value  the first 8 bytes of HMAC-SM3(secret, "check")
+//	file key     the first 16 bytes of HMAC-SM3(secret, "file" ‖ salt ‖ purpose)
+//	pseudonym    the first 8 bytes of HMAC-SM3(secret, "name" ‖ name), in hexadecimal
+//
+// A file does not contain its purpose; the reader supplies it. For a file of Pebble it is "state/" or "records/" and the file's name, and
+// for the data of a Raft entry "raft/INDEX/TERM/TYPE", in decimal.
+//
+// # Layout
+//
+// Numbers are big-endian, and sizes in bytes. The header is:
+//
+//	16  "HUTONGSM4GCM", 0, 0, 0, 1
+//	 8  the start of the storage key's id
+//	 8  the check value, which tells a wrong secret from a changed file
+//	24  random salt
+//	16  the SM4-GCM tag of an empty plaintext, with a zero nonce and the 56 earlier bytes as associated data
+//	 4  CRC-32C of the earlier bytes
+//
+// Each frame is:
+//
+//	     2  n, at most 4096; a frame with n = 0 is a sync frame
+//	n + 16  ciphertext and tag, without associated data; the 12-byte nonce is the frame's offset from the start of the header
+//	     4  CRC-32C of the frame's earlier bytes, with which a reader without the key detects accidents
+//
+// A stream has frames of 4096 bytes, at most one shorter frame, and a sync frame. A moved frame has the wrong nonce, a frame of another file
+// has the wrong key, and a truncated stream lacks its sync frame.
+//
+// A journal has frames of any length. The writer syncs the header first, and appends a sync frame after each sync. If a sync frame with a
+// valid CRC follows a bad frame, the journal was altered. Otherwise it ends before the bad frame, as after a crash.
 package atrest
 
 import (

@@ -67,7 +67,7 @@ function backupFacts({ backup, reports }) {
   const sending = Math.max(...reports.map((r) => r.backup.sendingBytes ?? 0));
   return pairs([t("正在备份", "Under way"), sending && size(sending)],
     [t("上次备份", "Last backup"), backup ? when(backup.last) + t("，", ", ") + size(backup.bytes) : t("应答的节点没有记录", "none at the responding nodes")],
-    [t("包含", "Holds"), t("清单、状态日志、成员；未用 PostgreSQL 时还有查询的记录", "lists, status logs, members; without PostgreSQL also the records of questions")],
+    [t("包含", "Holds"), t("清单、状态日志、成员；未用 PostgreSQL 时还有查询的记录", "lists, status logs, members; without PostgreSQL also the records of queries")],
     [t("不包含", "Lacks"), t("密钥、配置、核验的记录", "keys, configuration, records of checks")]);
 }
 
