@@ -214,6 +214,10 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		fmt.Fprintf(b, "# %s\n", line)
 		return nil
 	}
+	if strings.HasPrefix(line, "seal ") { // in a setup, for an OFD original, which no command of hutong makes
+		fmt.Fprintln(b, line)
+		return nil
+	}
 	if strings.HasPrefix(line, "curl ") {
 		fmt.Fprintf(b, "need curl\ncode %s sh -c '%s'\n", code, strings.ReplaceAll(line, "'", "''"))
 		return nil
