@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-// classes says where each call goes, as docs/integrate/http.md does. A new call needs a decision here.
+// classes says where each call goes, as docs/formats/addresses.md does. A new call needs a decision here.
 var classes = map[string]string{
 	"any address, repeated": "Verify VerifyBatch Status StatusAt",
 	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +

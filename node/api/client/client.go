@@ -83,7 +83,7 @@ type Client struct {
 // mix the two, or if cfg is malformed.
 //
 // With one address and no discovery, every call goes there once. Otherwise a call goes to the nearest fresh address that may have it, and
-// to the next if that fails or says that it is not fresh, and a repetition is safe (docs/integrate/http.md).
+// to the next if that fails or says that it is not fresh, and a repetition is safe (docs/formats/addresses.md).
 func New(addresses string, cfg Config) (*Client, error) {
 	given, err := parseAddresses(addresses)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-// Feature serves the feed of status changes (docs/integrate/http.md).
+// Feature serves the feed of status changes (docs/formats/http.md).
 func Feature() feature.Feature { return feature.Feature{Routes: routes} }
 
 // MirrorFeature serves the pages on a mirror, to those whom readers admits. A mirror has no leader to consult, so it resets a reader whose

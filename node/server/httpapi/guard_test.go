@@ -104,7 +104,7 @@ func (w writes) AppendAs(context.Context, string, uint64, []statuslog.Event) (co
 	return consensus.Receipt{}, w.err
 }
 
-// TestErrors checks that cluster errors become the responses listed in docs/integrate/http.md.
+// TestErrors checks that cluster errors become the responses listed in docs/formats/http.md.
 func TestErrors(t *testing.T) {
 	w := apitest.Open(t)
 	handle := strings.Repeat("ab", 16)

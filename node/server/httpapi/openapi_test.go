@@ -275,7 +275,7 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 	}
 	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
-		"info":    object{"title": "Hutong 互通", "version": "1", "description": "docs/integrate/http.md explains the fields and lists the error codes."},
+		"info":    object{"title": "Hutong 互通", "version": "1", "description": "docs/integrate/http.md explains the API, and docs/formats/http.md lists the error codes."},
 		"paths":   paths,
 		"tags":    tags,
 		"components": object{

@@ -123,7 +123,7 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 	return ErrInternal.Problem, true
 }
 
-// NewProblem returns an error with its own response. A feature declares its errors with it. docs/integrate/http.md lists the codes.
+// NewProblem returns an error with its own response. A feature declares its errors with it. docs/formats/http.md lists the codes.
 func NewProblem(status int, code, title, detail string) *ProblemError {
 	return &ProblemError{api.Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code}}
 }

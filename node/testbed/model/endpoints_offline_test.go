@@ -18,7 +18,7 @@ import (
 
 // These endpoints hand out a copy of the data, from which the reader judges: the feed and offline packs.
 
-// A feedReader keeps a table as docs/integrate/http.md describes. It computes the subjects of its licences anew only after a reset.
+// A feedReader keeps a table as docs/formats/http.md describes. It computes the subjects of its licences anew only after a reset.
 type feedReader struct {
 	cursor string
 	keys   []*statuslog.SubjectKey

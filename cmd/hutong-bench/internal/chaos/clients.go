@@ -153,7 +153,7 @@ func (c *caller) call(ctx context.Context, w write, post func(context.Context, *
 	return w
 }
 
-// outcomeOf returns what docs/integrate/http.md lets a client conclude from an error. expected is set with wrongNumber.
+// outcomeOf returns what docs/formats/http.md lets a client conclude from an error. expected is set with wrongNumber.
 func outcomeOf(err error) (o outcome, expected uint64) {
 	if p, ok := errors.AsType[*client.ProblemError](err); ok {
 		switch p.Code {

@@ -39,7 +39,7 @@ type Reader struct {
 	Charset string // the declared encoding; see CharsetOf
 
 	Err      error    // the first failure
-	Oddities []string // tolerated deviations, each once; docs/integrate/sharing.md lists them
+	Oddities []string // tolerated deviations, each once; docs/formats/sharing.md lists them
 }
 
 // Note records an oddity if seen is true.

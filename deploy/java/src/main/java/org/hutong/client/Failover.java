@@ -11,7 +11,7 @@ import org.hutong.client.Address.Health;
 import org.hutong.client.Request.Again;
 import org.hutong.client.Request.Grade;
 
-/** One call of a client with several addresses, or with a large body (docs/integrate/http.md). */
+/** One call of a client with several addresses, or with a large body (docs/formats/addresses.md). */
 final class Failover {
     /** The problems with which an address says that it did nothing, and that another one may not have. */
     private static final List<String> NO_EFFECT =

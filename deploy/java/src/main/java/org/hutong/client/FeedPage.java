@@ -2,7 +2,7 @@ package org.hutong.client;
 
 import java.util.List;
 
-/** A page of status changes 状态变更 (docs/integrate/http.md). Apply it in one transaction. */
+/** A page of status changes 状态变更 (docs/formats/http.md). Apply it in one transaction. */
 public final class FeedPage extends Json {
     FeedPage(Json json) {
         super(json.members);
