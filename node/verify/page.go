@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// maxPageBytes bounds the pages that accompany a verdict. At 1 Mbit/s they take 17 s, which is within route.WriteTimeout.
+// maxPageBytes bounds the pages that accompany a verdict. They delay it by up to 8 s at 2 Mbit/s.
 const maxPageBytes = 2 << 20
 
 // maxReceiptWait bounds how long a verdict waits in the queues for a receipt that it can do without.
@@ -84,12 +84,9 @@ func (h *Handler) page(c *route.Call) error {
 	if c.Claim == nil {
 		c.Claim = h.VerifyBodies.Claim(c.R)
 	}
-	if err := c.Claim.Add(len(body)); err != nil { // a small file can have a large page, and a slow client keeps it in memory
-		return err
-	}
 	c.W.Header().Set("Cache-Control", "no-store")
-	c.W.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	return c.Write(route.JSONType, body)
+	c.W.Header().Set("Content-Type", route.JSONType)
+	return c.Claim.Send(c.W, body) // a small file can have a large page, and a slow client keeps it in memory
 }
 
 // optionalReceipt returns the receipt for v, or nil if it cannot be signed now. A mirror never has a key.

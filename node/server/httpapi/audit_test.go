@@ -121,6 +121,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
 		{post(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
 		{post(apitest.VerifyPath+"/pages/1", "text/plain", w.OwnToken, text), "", 200, "add/own/valid", disclosed},
+		{post(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.OwnToken, text), "", 200, "add/own/valid", disclosed},
 		{post(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
 		{post(apitest.VerifyPath+"/batch", api.LinesType, w.OwnToken, text+"\n"+text), "", 200, "add/own/valid add/own/valid", subject},
 		{apitest.Request{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]), Token: w.OwnToken}, "", 200, "add/own/200", subject},

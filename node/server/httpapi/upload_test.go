@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,7 +38,7 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
 		s.Front = w.FrontWith(t, func(c *apitest.Config) {
 			h := sharing.New(sharing.Config{Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true }})
-			c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(h, f.Verifying) }
+			c.More = func(f *apitest.Front) []route.Route { return append(sharing.Routes(h, f.Verifying), largeResponse(f)) }
 		})
 		ended := make(chan error)
 		go func() { ended <- s.Serve(s.listener) }()
@@ -51,6 +52,30 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 		}
 		time.Sleep(time.Minute) // for the last pause of a slow connection
 	})
+}
+
+// largeResponse is a route that responds like that of a file's pages.
+func largeResponse(f *apitest.Front) route.Route {
+	return route.Route{
+		Pattern: "GET /v1/large", Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint, ZH: "大", EN: "large",
+		Handle: func(c *route.Call) error {
+			c.Claim = f.Shared.VerifyBodies.Claim(c.R)
+			return c.Claim.Send(c.W, zeros)
+		},
+	}
+}
+
+// download reads that response, one chunk a second, and returns the number of its bytes that arrived.
+func (s *uploadServer) download(host byte) (n int64) {
+	resp := trusttest.Must(s.line(host, 1000).Get("http://node/v1/large"))
+	defer resp.Body.Close()
+	for {
+		got, err := io.CopyN(io.Discard, resp.Body, route.DownloadChunk)
+		if n += got; err != nil {
+			return n
+		}
+		time.Sleep(time.Second)
+	}
 }
 
 func (s *uploadServer) dial(host byte) net.Conn {
@@ -181,5 +206,28 @@ func TestSlowSendersYield(t *testing.T) {
 			}
 		}
 		all.Wait()
+	})
+}
+
+// Ten responses fill the memory for files, and each takes far longer than WriteTimeout. All arrive, except those in the way of an upload.
+func TestSlowResponsesArriveAndYield(t *testing.T) {
+	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+		var all sync.WaitGroup
+		var whole atomic.Int32
+		for host := range byte(10) {
+			all.Go(func() {
+				if s.download(host) == api.MaxFile {
+					whole.Add(1)
+				}
+			})
+		}
+		time.Sleep(2 * route.ReadTimeout)
+		if err := s.verify(101, 1000, 1<<20); err != nil {
+			t.Errorf("a file beside slow responses: %v", err)
+		}
+		all.Wait()
+		if n := whole.Load(); n != 9 {
+			t.Errorf("%d responses arrived whole, want all but the one that was evicted", n)
+		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"net/netip"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -27,27 +29,27 @@ const initialCapacity = 4 << 10
 // A BodyQuota limits the memory of bodies in flight, in total and per address. It counts allocated bytes, which are less than four
 // times the bytes received. The announced length does not count, so announcing much and sending little blocks no one.
 //
-// A body that keeps moving may take longer than ReadTimeout, but from then on it keeps its memory only while no other address needs it.
-// So slow senders, however many, can deny memory to others for no longer than a sender that stalls.
+// A body that keeps moving, in either direction, may take longer than ReadTimeout. From then on it keeps its memory only while no other
+// address needs it. So slow clients, however many, can deny memory to others for no longer than one that stalls.
 type BodyQuota struct {
 	limit, limitPerAddress int
 
-	mu      sync.Mutex
-	used    int
-	shares  map[netip.Prefix]int
-	uploads map[*Claim]upload // the bodies that have earned time and are still arriving
+	mu     sync.Mutex
+	used   int
+	shares map[netip.Prefix]int
+	moving map[*Claim]transfer // the bodies that have earned time and are still in transit
 }
 
-type upload struct {
-	control *http.ResponseController
-	begun   time.Time
+type transfer struct {
+	setDeadline func(time.Time) error // of its reads or its writes
+	begun       time.Time
 }
 
 var errEvicted = fmt.Errorf("%w: other requests needed the memory of this slow upload", consensus.ErrBusy)
 
 // NewBodyQuota returns an unused quota. The limits are in bytes.
 func NewBodyQuota(limit, limitPerAddress int) *BodyQuota {
-	return &BodyQuota{limit: limit, limitPerAddress: limitPerAddress, shares: map[netip.Prefix]int{}, uploads: map[*Claim]upload{}}
+	return &BodyQuota{limit: limit, limitPerAddress: limitPerAddress, shares: map[netip.Prefix]int{}, moving: map[*Claim]transfer{}}
 }
 
 // QuotaWithinMemory returns a quota of most bytes, of which one address may use a quarter. Where memory is short, the total shrinks to a
@@ -112,7 +114,7 @@ func (c *Claim) Copy(n int) (done func(), _ error) {
 	}, nil
 }
 
-// reserve adds n bytes to the total, and evicts slow uploads if necessary. The caller holds mu.
+// reserve adds n bytes to the total, and evicts slow transfers if necessary. The caller holds mu.
 func (c *Claim) reserve(n int) error {
 	b := c.quota
 	if c.evicted {
@@ -123,8 +125,8 @@ func (c *Claim) reserve(n int) error {
 		if victim == nil {
 			return fmt.Errorf("%w: the bodies of other requests fill %d bytes", consensus.ErrBusy, b.limit)
 		}
-		_ = b.uploads[victim].control.SetReadDeadline(time.Now()) // its read returns at once, and frees the buffer
-		delete(b.uploads, victim)
+		_ = b.moving[victim].setDeadline(time.Now()) // its read or write returns at once, and frees the buffer
+		delete(b.moving, victim)
 		victim.evicted = true
 		victim.release()
 	}
@@ -132,10 +134,10 @@ func (c *Claim) reserve(n int) error {
 	return nil
 }
 
-// victim returns the upload to evict for a request from an address, or nil. Of the uploads of other addresses that have lasted longer
+// victim returns the transfer to evict for a request from an address, or nil. Of the transfers of other addresses that have lasted longer
 // than ReadTimeout, it is one of the address with the largest share. The caller holds mu.
 func (b *BodyQuota) victim(from netip.Prefix) (victim *Claim) {
-	for c, u := range b.uploads {
+	for c, u := range b.moving {
 		if c.from != from && time.Since(u.begun) > ReadTimeout && (victim == nil || b.shares[c.from] > b.shares[victim.from]) {
 			victim = c
 		}
@@ -165,16 +167,18 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 	if r.ContentLength >= 0 {
 		limit = min(limit, r.ContentLength) // net/http never delivers more
 	}
-	in, u := http.MaxBytesReader(w, r.Body, limit), upload{http.NewResponseController(w), time.Now()}
+	in, control := http.MaxBytesReader(w, r.Body, limit), http.NewResponseController(w)
+	upload := transfer{control.SetReadDeadline, time.Now()}
 	defer func() {
-		if c.endUpload() {
+		if c.endTransfer() {
 			body, err = nil, errEvicted
 		}
 	}()
 	for earned := 0; ; {
 		if chunks := len(body) / api.UploadChunk; chunks > earned {
 			earned = chunks
-			c.extend(u)
+			c.extend(upload, ReadTimeout)
+			_ = control.SetWriteDeadline(time.Now().Add(WriteTimeout))
 		}
 		if len(body) == cap(body) {
 			if body, err = c.grow(body, int(limit)+1); err != nil { // one extra byte to detect the end
@@ -192,23 +196,40 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 	}
 }
 
-// extend gives an upload the time for another chunk, and so lets others evict it. Setting a deadline does not block. The lock keeps it
+// Send writes a response that may be much larger than its request, and charges it to the claim. The client has WriteTimeout for each
+// DownloadChunk. Send fails like Add, and only before it has written anything.
+func (c *Claim) Send(w http.ResponseWriter, body []byte) error {
+	if err := c.Add(len(body)); err != nil {
+		return err
+	}
+	defer c.endTransfer()
+	w.Header().Set("Content-Length", strconv.Itoa(len(body))) // so that the client notices an eviction
+	download := transfer{http.NewResponseController(w).SetWriteDeadline, time.Now()}
+	for chunk := range slices.Chunk(body, DownloadChunk) {
+		c.extend(download, WriteTimeout)
+		if _, err := w.Write(chunk); err != nil {
+			break // there is no client to report to
+		}
+	}
+	return nil
+}
+
+// extend gives a transfer the time for another chunk, and so lets others evict it. Setting a deadline does not block. The lock keeps it
 // from overwriting the deadline of an eviction.
-func (c *Claim) extend(u upload) {
+func (c *Claim) extend(t transfer, timeout time.Duration) {
 	c.quota.mu.Lock()
 	defer c.quota.mu.Unlock()
 	if !c.evicted {
-		c.quota.uploads[c] = u
-		_ = u.control.SetReadDeadline(time.Now().Add(ReadTimeout)) // both fail only without a real connection
-		_ = u.control.SetWriteDeadline(time.Now().Add(WriteTimeout))
+		c.quota.moving[c] = t
+		_ = t.setDeadline(time.Now().Add(timeout)) // fails only without a real connection
 	}
 }
 
-// endUpload makes the claim safe from eviction, and reports whether that came too late.
-func (c *Claim) endUpload() (evicted bool) {
+// endTransfer makes the claim safe from eviction, and reports whether that came too late.
+func (c *Claim) endTransfer() (evicted bool) {
 	c.quota.mu.Lock()
 	defer c.quota.mu.Unlock()
-	delete(c.quota.uploads, c)
+	delete(c.quota.moving, c)
 	return c.evicted
 }
 
