@@ -86,7 +86,12 @@ func (h *Handler) page(c *route.Call) error {
 	}
 	c.W.Header().Set("Cache-Control", "no-store")
 	c.W.Header().Set("Content-Type", route.JSONType)
-	return c.Claim.Send(c.W, body) // a small file can have a large page, and a slow client keeps it in memory
+	if c.Claim.Send(c.W, body) == nil { // a small file can have a large page, and a slow client keeps it in memory
+		return nil
+	}
+	// The check is on record, so an error would make the client repeat it. It gets the verdict, and asks for a page when it needs one.
+	shown.Pages = nil
+	return c.WriteJSON(shown)
 }
 
 // optionalReceipt returns the receipt for v, or nil if it cannot be signed now. A mirror never has a key.

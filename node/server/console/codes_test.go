@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp/kb"
+
 	"github.com/hutong-project/hutong/node/testbed/browsertest"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -60,6 +62,16 @@ func TestAProvincesOwnCode(t *testing.T) {
 	token := f.Requesters["310000"].Token
 	counterPaste(p, code)
 	p.Fill("#signin-token", code)
+	p.SignIn(token)
+	p.WaitText("#result", "结果会显示在这里")
+	p.Wait(`sent === 0`)
+	p.Eval(endSession, nil)
+
+	// The same if the scan is appended to a token, and so only looks like a wrong one.
+	counterPaste(p, code)
+	p.Fill("#signin-token", token)
+	p.Keys("12345" + kb.Enter)
+	p.WaitText("#result", "令牌不对")
 	p.SignIn(token)
 	p.WaitText("#result", "结果会显示在这里")
 	p.Wait(`sent === 0`)

@@ -155,6 +155,15 @@ func TestBadLine(t *testing.T) {
 		p.Press("再试一次")
 		p.WaitText(".verdict.ok", "有效")
 	})
+	run("evicted", func(_ *testing.T, p *browsertest.Page, _ *line) {
+		restore := p.Intercept("*/v1/verify*", 503, `{"code":"busy"}`)
+		p.Upload("#files", g.licence)
+		p.WaitText(".wait", "核验服务正忙")
+		p.Wait(`!document.querySelector(".verdict, .log li")`)
+		restore()
+		p.Press("再试一次")
+		p.WaitText(".verdict.ok", "有效")
+	})
 	run("several", func(t *testing.T, p *browsertest.Page, l *line) {
 		l.set(0, 500_000)
 		p.Upload("#files", large, g.altered)

@@ -231,3 +231,26 @@ func TestSlowResponsesArriveAndYield(t *testing.T) {
 		}
 	})
 }
+
+// A few addresses reserve all memory at once, with little traffic. Ordinary files that have been under way for a while still arrive.
+func TestBurstDoesNotEvictOrdinaryUploads(t *testing.T) {
+	withUploadServer(t, func(t *testing.T, s *uploadServer) {
+		var all sync.WaitGroup
+		for host := range byte(5) {
+			all.Go(func() {
+				if err := s.verify(100+host, 512, 1_300_000); err != nil {
+					t.Errorf("an ordinary file beside the burst: %v", err)
+				}
+			})
+		}
+		time.Sleep(route.ReadTimeout + time.Second)
+		for i := range byte(24) {
+			all.Go(func() { s.post(s.dial(1+i/4), "/v1/verify", 8<<20-2, 2<<20+1, 0) })
+			synctest.Wait()
+		}
+		if err := s.verify(110, 10_000, 1_300_000); err != nil {
+			t.Errorf("a new file during the burst: %v", err)
+		}
+		all.Wait()
+	})
+}

@@ -3,6 +3,7 @@ package route
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -23,14 +24,17 @@ const (
 	maxVerifyBodies = 160 << 20
 )
 
+// ordinaryShare is the memory that an office needs for two or three sealed files at once, in bytes.
+const ordinaryShare = 5 << 20
+
 // initialCapacity is the size of a body's first buffer. A body of less than twice that size is allocated at once.
 const initialCapacity = 4 << 10
 
 // A BodyQuota limits the memory of bodies in flight, in total and per address. It counts allocated bytes, which are less than four
 // times the bytes received. The announced length does not count, so announcing much and sending little blocks no one.
 //
-// A body that keeps moving, in either direction, may take longer than ReadTimeout. From then on it keeps its memory only while no other
-// address needs it. So slow clients, however many, can deny memory to others for no longer than one that stalls.
+// A body that keeps moving may take any time, so a few slow clients could fill the quota for good. When it is full, a request therefore
+// evicts bodies that other addresses still have in transit: see victims.
 type BodyQuota struct {
 	limit, limitPerAddress int
 
@@ -120,11 +124,11 @@ func (c *Claim) reserve(n int) error {
 	if c.evicted {
 		return errEvicted
 	}
-	for b.used+n > b.limit {
-		victim := b.victim(c.from)
-		if victim == nil {
-			return fmt.Errorf("%w: the bodies of other requests fill %d bytes", consensus.ErrBusy, b.limit)
-		}
+	victims, enough := b.victims(c.from, n)
+	if !enough {
+		return fmt.Errorf("%w: the bodies of other requests fill %d bytes", consensus.ErrBusy, b.limit)
+	}
+	for _, victim := range victims {
 		_ = b.moving[victim].setDeadline(time.Now()) // its read or write returns at once, and frees the buffer
 		delete(b.moving, victim)
 		victim.evicted = true
@@ -134,15 +138,26 @@ func (c *Claim) reserve(n int) error {
 	return nil
 }
 
-// victim returns the transfer to evict for a request from an address, or nil. Of the transfers of other addresses that have lasted longer
-// than ReadTimeout, it is one of the address with the largest share. The caller holds mu.
-func (b *BodyQuota) victim(from netip.Prefix) (victim *Claim) {
-	for c, u := range b.moving {
-		if c.from != from && time.Since(u.begun) > ReadTimeout && (victim == nil || b.shares[c.from] > b.shares[victim.from]) {
-			victim = c
+// victims returns the transfers to evict so that an address can have n more bytes, and whether that is possible. The caller holds mu.
+//
+// The address with the largest share yields first. It yields if it has more than the requesting address would, so that a burst of large
+// uploads cannot displace an office's ordinary file. An address with more than an ordinary share also yields once its transfer has lasted
+// longer than ReadTimeout, so that slow clients cannot keep the largest files out either.
+func (b *BodyQuota) victims(from netip.Prefix, n int) (victims []*Claim, enough bool) {
+	lacking := b.used + n - b.limit
+	if lacking <= 0 {
+		return nil, true
+	}
+	for _, c := range slices.SortedFunc(maps.Keys(b.moving), func(x, y *Claim) int { return b.shares[y.from] - b.shares[x.from] }) {
+		share, slow := b.shares[c.from], time.Since(b.moving[c].begun) > ReadTimeout
+		if c.from != from && (share > b.shares[from]+n || slow && share > ordinaryShare) {
+			victims = append(victims, c)
+			if lacking -= c.used; lacking <= 0 {
+				return victims, true
+			}
 		}
 	}
-	return victim
+	return nil, false
 }
 
 // Release returns all bytes of the claim.

@@ -30,13 +30,15 @@ async function signIn(element, state) {
  */
 export async function signInForCode(onDone) {
   let scanned = false;
-  const oninput = ({ target }) => (scanned ||= target.type === "password" && /^(?!h[tl]_).{3}/.test(target.value.trim()));
+  let attempts = 0;
+  const oninput = ({ target }) => (scanned ||= target.type === "password" && !/^(.{0,2}|h[tl]_[\w+/=-]*)$/.test(target.value.trim()));
+  const onsubmit = () => (scanned ||= ++attempts > 1); // A scan that was appended to a token looks like a wrong token.
   const done = ({ user }) => {
     showUser(user);
     onDone(scanned ? null : headersOf(user));
   };
   const state = await api("../v1/session", { timeout: 5000 });
-  return h("div.sign-in", { oninput, "aria-live": "off" }, signInForm(state, { role: "requester", objection, onDone: done }));
+  return h("div.sign-in", { oninput, onsubmit, "aria-live": "off" }, signInForm(state, { role: "requester", objection, onDone: done }));
 }
 
 // Returns the ask of services/form.js for one follow-up.

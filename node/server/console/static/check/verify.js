@@ -1,7 +1,7 @@
 // Asks the node for verdicts. A failed request gives a verdict too, which is never valid and has local: true.
 
 import { APIError, api, deadline } from "../lib/api.js";
-import { uploader } from "./upload.js";
+import { uploader } from "../lib/upload.js";
 
 const maxFile = 16 << 20; // httpapi.MaxFile
 const timeout = 30_000;
@@ -16,13 +16,14 @@ export function localVerdict(result, code, message, advice) {
 }
 
 // Says nothing about the credential, so whoever gets it offers another try and shows no result.
-const interrupted = () => ({ interrupted: true, ...localVerdict("indeterminate", "interrupted",
-  { zh: "网络线路太慢或已中断，没有传完", en: "The line is too slow or has dropped, so the transfer did not finish." },
+const interrupted = (status) => ({ interrupted: true, ...localVerdict("indeterminate", "interrupted", status && status !== 408
+  ? { zh: `核验服务正忙或暂时接不通（${status}），没有传完`, en: `The service is busy or out of reach (${status}), so the transfer did not finish.` }
+  : { zh: "网络线路太慢或已中断，没有传完", en: "The line is too slow or has dropped, so the transfer did not finish." },
   { zh: "这与证照是否有效无关。请再试一次；仍然不行，请告诉值班人员。", en: "This says nothing about the licence. Try again. If it keeps failing, tell the engineer on duty." }) });
 
 /** Returns the verdict for a request that failed with an HTTP status, or with 0 if no response came. */
 function unanswered(status) {
-  if (status === 408) return interrupted();
+  if (status === 408) return interrupted(status);
   const message = status
     ? { zh: `核验服务没有给出结果（${status}）`, en: `The service gave no result (${status}).` }
     : { zh: "刚才的证照没有送到核验服务", en: "The credential did not reach the service." };
@@ -79,7 +80,8 @@ async function judge(path, credential, options) {
     if (response?.verdict?.reasons) return response;
     return { verdict: response?.reasons ? response : unanswered(0) };
   } catch ({ status }) {
-    return { verdict: !status && credential instanceof Blob ? interrupted() : unanswered(status) };
+    const ended = !status || [429, 502, 503, 504].includes(status); // by the line, a proxy, or a node that needed the memory
+    return { verdict: ended && credential instanceof Blob ? interrupted(status) : unanswered(status) };
   } finally {
     pending.delete(request);
   }

@@ -4,6 +4,7 @@ import { api } from "../lib/api.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
 import { inMemory, judgeSmallFirst } from "../lib/files.js";
 import { t } from "../lib/text.js";
+import { uploader } from "../lib/upload.js";
 import { renderVerdict } from "../lib/verdict.js";
 import { listenForPaging, Viewer } from "../lib/viewer.js";
 import { describe, refresh } from "./data.js";
@@ -74,7 +75,7 @@ function showOffline(blob, v) {
   showVerdict(v, [viewer.button, v.result !== "not-read" && !v.candidates && onlineButton(blob)]); // A home answers only offices.
 }
 
-const askNode = (path, body) => api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, credentials: "omit", timeout: 20_000 });
+const askNode = (path, body) => api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, send: uploader(20_000) });
 
 // The node also shows the page then, and keeps that record.
 function showOnline(blob, v) {
