@@ -78,7 +78,7 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 		f.urls = append(f.urls, server.URL)
 	}
 	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
-	f.run(0, "anchor import --dir sh police/issuer.json --type "+licence, "issuer heartbeat every 15m", "hutong province publish")
+	f.run(0, "anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m", "hutong province publish")
 	token, _, _ := strings.Cut(f.run(0, "access add --dir sh li --operator --out -"), "\n")
 	t.Setenv(cli.TokenVariable, token)
 	return f
