@@ -41,7 +41,7 @@ groups:
         expr: sum by (job) (rate(hutong_backlog_refused_total[5m])) > 0
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "Authorities keep getting busy.", summary_zh: "发证机关的提交持续因繁忙被拒。"}
+        annotations: {summary: "Authorities keep getting busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
 
       - alert: HutongSuspended
         expr: max by (job, status, reason) (hutong_suspended_timestamp_seconds)

@@ -329,7 +329,7 @@ tests:
         eval_time: 90m
         exp_alerts:
           - exp_labels: {job: hutong, severity: warning}
-            exp_annotations: {summary: "Authorities keep getting busy.", summary_zh: "发证机关的提交持续因繁忙被拒。"}
+            exp_annotations: {summary: "Authorities keep getting busy.", summary_zh: "签发机关的提交持续因繁忙被拒。"}
   - interval: 1m
     input_series:
       - {series: 'hutong_key_server_failing{job="hutong"}', values: 0x59 1x60}

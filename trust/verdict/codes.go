@@ -17,7 +17,7 @@ var (
 	BadCompression = scanIncomplete.finding("bad-compression", StepStructure, "压缩数据错误", "The compressed data is damaged.")
 
 	unreadableInput = define("unreadable", Unread, "内容不符合格式、形式不被接受，或已加密", "The content is malformed, encrypted, or in a form that is not accepted.", Advice{
-		"重读同一内容无用。请持证人刷新证照码，或重新下载签发时的原文件并完整发送，不要重新打包或加密。仍读不出时，请向发证机关核实。",
+		"重读同一内容无用。请持证人刷新证照码，或重新下载签发时的原文件并完整发送，不要重新打包或加密。仍读不出时，请向签发机关核实。",
 		"Reading the same input again will not help. Ask for a fresh code, or for the whole file as it was issued, not repacked or encrypted. If that cannot be read either, ask the issuing authority.",
 	})
 	BadCOSE         = unreadableInput.finding("bad-cose", StepStructure, "签名结构不符合格式", "The signed structure breaks the rules of the format.")
@@ -82,7 +82,7 @@ var (
 	}).only(StepSignature)
 
 	improperlyIssued = define("improperly-issued", Failed, "签发不合规：签发者、算法或期限不符，或证书、印章当时不可用", "It was issued against the rules: by the wrong authority, say, or with a certificate or seal that was not in force.", Advice{
-		"不予接受。持证人有异议时，请其联系发证机关：只有发证机关能更正自己的登记或重新签发。",
+		"不予接受。持证人有异议时，请其联系签发机关：只有签发机关能更正自己的登记或重新签发。",
 		"Do not accept it. If the holder objects, refer them to the issuing authority: only it can correct its entry or reissue the credential.",
 	})
 	AlgorithmMismatch     = improperlyIssued.finding("algorithm-mismatch", StepSignature, "签名算法与签发机构的密钥不符", "The signature's algorithm is not that of the issuer's key.")
@@ -94,7 +94,7 @@ var (
 	SealOfOthers          = improperlyIssued.finding(Finding(credential.SealOfOthers), StepFormat, "签章人证书不在印章的签章人列表中", "The seal does not list the signer's certificate.")
 
 	signerRevoked = define("signer-revoked", Failed, "签发所用的授权、密钥、证书或印章已撤销、泄露、吊销或停用", "A grant, key, certificate or seal that it relies on was withdrawn, compromised, revoked or suspended.", Advice{
-		"不予接受。问题在签发方，持证人未必知情。请持证人向现在的发证机关核实并申请重新签发。",
+		"不予接受。问题在签发方，持证人未必知情。请持证人向现在的签发机关核实并申请重新签发。",
 		"Do not accept it. This is about the signer, and the holder may know nothing of it. The authority that is now responsible can reissue it.",
 	})
 	AnchorWithdrawn       = signerRevoked.finding("anchor-withdrawn", StepStanding, "签发时该机构的授权已撤销", "The issuer had been withdrawn by the time of issue.")
@@ -109,12 +109,12 @@ var (
 	OtherSignatureRevoked = signerRevoked.finding(Finding(credential.OtherSignatureRevoked), StepFormat, "文件中另一签名所用的证书已被吊销，或密钥已泄露、授权已撤销", "Another signature of the file relies on a revoked certificate, a stolen key or a withdrawn entry.")
 
 	Expired = define("expired", Failed, "证照已过有效期", "The credential has expired.", Advice{
-		"不予接受。请持证人出示有效的证照，或向发证机关办理延续。",
+		"不予接受。请持证人出示有效的证照，或向签发机关办理延续。",
 		"Do not accept it. Ask for one that is in force; the authority that issued it can renew it.",
 	}).only(StepDates)
 
 	NotYetValid = define("not-yet-valid", Failed, "证照尚未生效", "The credential is not yet valid.", Advice{
-		"生效之后才能接受。日期有误时，请持证人联系发证机关。",
+		"生效之后才能接受。日期有误时，请持证人联系签发机关。",
 		"It can be accepted from its first day on. If the date is wrong, the authority that issued it can correct it.",
 	}).only(StepDates)
 
@@ -128,7 +128,7 @@ var (
 	CredentialRevoked = define("credential-revoked", Failed, "证照已被吊销", "The credential has been revoked.", ended).only(StepStatus)
 
 	CredentialSuspended = define("credential-suspended", Failed, "证照已被暂扣", "The credential is suspended.", Advice{
-		"目前不予接受。请持证人联系发证机关；恢复之后可以再次核验。",
+		"目前不予接受。请持证人联系签发机关；恢复之后可以再次核验。",
 		"Do not accept it now. The holder can ask the authority that issued it; once the suspension is lifted, check again.",
 	}).only(StepStatus)
 
@@ -171,12 +171,12 @@ var (
 	ReadingFailed = verificationAborted.finding("reading-failed", StepStructure, "读取未能完成", "Reading could not be completed.")
 
 	IssuerNotEnrolled = define("issuer-not-enrolled", Unknown, "签发者尚未登记，无人为其身份担保；这不等于伪造", "The issuer is not enrolled, so nobody vouches for who it is. This does not mean that the credential is forged.", Advice{
-		"不要仅凭此结果接受或拒绝。请按原有办法核实：通过发证机关的官方网站或公开电话查询，不要使用证照上给出的联系方式。",
+		"不要仅凭此结果接受或拒绝。请按原有办法核实：通过签发机关的官方网站或公开电话查询，不要使用证照上给出的联系方式。",
 		"Neither accept nor refuse it on this result alone. Check it as you did before: on the issuing authority's official site or public number, not through contact details on the credential.",
 	}).only(StepSignature)
 
 	IssuerInDoubt = define("issuer-in-doubt", Unknown, "签发者未登记，且其自述的身份有疑点", "The signer is not enrolled, and there is cause to doubt who it claims to be.", Advice{
-		"发证机关确认之前不要接受。请通过其官方网站或公开电话核实，不要使用证照上给出的联系方式。持证人未必有过错。",
+		"签发机关确认之前不要接受。请通过其官方网站或公开电话核实，不要使用证照上给出的联系方式。持证人未必有过错。",
 		"Do not accept it until the issuing authority confirms it. Use its official site or public number, not contact details on the credential. The holder may not be at fault.",
 	}).only(StepSignature)
 
@@ -194,7 +194,7 @@ var (
 	SealUndecided         = enrolmentIncomplete.finding(Finding(credential.SealUndecided), StepFormat, "印章制作者未登记或无法判定", "The maker of the seal is not listed, or could not be judged.")
 
 	signerUnconfirmed = define("signer-unconfirmed", Unknown, "无法确认签发者，或其授权、密钥、证书、印章在签发时是否可用", "It is not certain who signed, or that their grant, key, certificate and seal were good at the time.", Advice{
-		"问题在签发方的授权、证书或印章，不说明持证人有过错。请向发证机关核实后再办理。",
+		"问题在签发方的授权、证书或印章，不说明持证人有过错。请向签发机关核实后再办理。",
 		"This is about the signer and is no evidence against the holder. Ask the issuing authority before you proceed.",
 	})
 	TooManyCandidates          = signerUnconfirmed.finding("too-many-candidates", StepSignature, "可能的签发机构过多", "Too many issuers match to try them all.")
@@ -229,12 +229,12 @@ var (
 	ProvinceSuspendedLater = statusUnknown.finding("province-suspended-later", StepStatus, "该省份或地区现已暂停：签名无误，证照状态不明", "The province is suspended now. The signature is good, and the status is unknown.")
 	ProvinceWithdrawnLater = statusUnknown.finding("province-withdrawn-later", StepStatus, "该省份或地区已退出：签名无误，证照状态不明", "The province has been withdrawn. The signature is good, and the status is unknown.")
 
-	statusNotReported = define("status-not-reported", Unknown, "发证机关心跳超时，或状态数据报送不全", "The issuer's heartbeat is overdue, or its status data is incomplete.", Advice{
-		"问题在发证机关的数据报送，不在证照，请勿因此拒绝持证人。请向发证机关核实，或稍后再试。",
+	statusNotReported = define("status-not-reported", Unknown, "签发机关心跳超时，或状态数据报送不全", "The issuer's heartbeat is overdue, or its status data is incomplete.", Advice{
+		"问题在签发机关的数据报送，不在证照，请勿因此拒绝持证人。请向签发机关核实，或稍后再试。",
 		"This is about the authority's data, not about the credential: do not turn the holder away for it. Ask the authority that issued it, or try again later.",
 	})
-	HeartbeatOverdue    = statusNotReported.finding("heartbeat-overdue", StepStatus, "发证机关心跳超时，证照现状不明", "The issuing authority's heartbeat is overdue; the current status is unknown.")
-	AuthorityNotLoaded  = statusNotReported.finding("authority-not-loaded", StepStatus, "发证机关的证照状态尚未全部载入", "The issuing authority has not finished loading the statuses of its credentials.")
+	HeartbeatOverdue    = statusNotReported.finding("heartbeat-overdue", StepStatus, "签发机关心跳超时，证照现状不明", "The issuing authority's heartbeat is overdue; the current status is unknown.")
+	AuthorityNotLoaded  = statusNotReported.finding("authority-not-loaded", StepStatus, "签发机关的证照状态尚未全部载入", "The issuing authority has not finished loading the statuses of its credentials.")
 	IdentifierNotLinked = statusNotReported.finding("identifier-not-linked", StepStatus, "证照库只给出本省证照号码，无法查询按证照标识声明的状态", "The licence store gave only a local number, so a status under the licence's identifier could not be looked up.")
 
 	FileStatusNotStated = define("file-status-not-stated", Unknown, "文件真实且未被改动，状态不明", "The file is genuine and unchanged; its status is not known.", Advice{
@@ -288,7 +288,7 @@ var (
 	TrustListUnavailable = define("trust-list-unavailable", Unknown, "没有该省份有效的信任清单", "No trust list of the province is in force.", askAgainLater).only(StepSignature)
 
 	equivocation = define("equivocation", Unknown, "该省份的数据或国家清单出现互相矛盾的版本", "Contradicting heads of the province, or national lists, have been signed.", Advice{
-		"问题不在证照，请勿因此拒绝持证人。请向发证机关核实后再办理，并告知本节点的运维人员。",
+		"问题不在证照，请勿因此拒绝持证人。请向签发机关核实后再办理，并告知本节点的运维人员。",
 		"Do not turn the holder away for this. Ask the issuing authority before you proceed, and tell the operator of this node.",
 	})
 	ProvinceEquivocating  = equivocation.finding("province-equivocating", StepFreshness, "该省份发布了互相矛盾的数据", "The province has published contradicting heads.")
@@ -326,7 +326,7 @@ var (
 	}).only(StepStatus)
 
 	CodeNotServed = define("code-not-served", Unknown, "发码方目前不受理这种码的核验", "The home of this code does not serve codes of this shape now.", Advice{
-		"请重新扫描一次。结果相同时，请持证人出示带电子签章的证照文件，或向发证机关核实。请勿因此拒绝持证人，也不要打开码中的网址。",
+		"请重新扫描一次。结果相同时，请持证人出示带电子签章的证照文件，或向签发机关核实。请勿因此拒绝持证人，也不要打开码中的网址。",
 		"Scan it once more. If the answer is the same, ask for the sealed file, or ask the issuing authority. Do not turn the holder away for it, and do not open the address in the code.",
 	}).only(StepStatus)
 
@@ -341,14 +341,14 @@ var (
 	}).only(StepStatus)
 
 	codeNeedsRefresh = define("code-needs-refresh", Unknown, "此码已经用过，或发证省查不到", "This code has been used, or its home province does not know it.", Advice{
-		"请持证人在自己的证照应用中刷新证照码，再扫一次。仍不行时，请向发证机关核实。",
+		"请持证人在自己的证照应用中刷新证照码，再扫一次。仍不行时，请向签发机关核实。",
 		"Ask the holder to refresh the code in their own app, and scan it again. If that fails too, ask the issuing authority.",
 	})
 	CodeUnknown = codeNeedsRefresh.finding("code-unknown", StepStatus, "发证省查不到此码", "The home province does not know this code.")
 	CodeUsed    = codeNeedsRefresh.finding("code-used", StepStatus, "此码已经用过", "This code has been used already.")
 
 	HomeUnavailable = define("home-unavailable", Unknown, "发证省没有给出可用的答复", "The home province gave no usable answer.", Advice{
-		"请持证人刷新后再扫一次，刚才的码可能已被用掉。仍不行时，请向发证机关核实。",
+		"请持证人刷新后再扫一次，刚才的码可能已被用掉。仍不行时，请向签发机关核实。",
 		"Ask the holder for a fresh code, because this one may be spent. If that fails too, ask the authority that issued the credential.",
 	}).only(StepStatus)
 
@@ -368,7 +368,7 @@ var (
 	}).only(StepSignature)
 
 	RegisterShowsNothing = define("register-shows-nothing", Unknown, "登记簿中没有这条记录，或未向本单位开放此类证照", "The register has no such record, or does not show its type to this office.", Advice{
-		"请向发证机关核实这份纸件。仅凭这一结果不能认定纸件是伪造的。",
+		"请向签发机关核实这份纸件。仅凭这一结果不能认定纸件是伪造的。",
 		"Ask the issuing authority about this paper. This result alone does not show that it is forged.",
 	}).only(StepStatus)
 )
@@ -401,12 +401,12 @@ var (
 	}).only(StepDates)
 
 	StatusNotPublished = define("status-not-published", Passed, "该机构不提供证照状态", "The issuer does not publish the status of its credentials.", Advice{
-		"重要事项请向发证机关核实证照现状。",
+		"重要事项请向签发机关核实证照现状。",
 		"For important matters, ask the issuing authority whether it is still valid.",
 	}).only(StepStatus)
 
 	CRLNotChecked = define("crl-not-checked", Passed, "签发所用证书载有吊销列表地址，发证省份未获取该列表", "The signer's certificate names a revocation list that its province does not fetch.", Advice{
-		"重要事项请向发证机关核实其证书未被吊销。",
+		"重要事项请向签发机关核实其证书未被吊销。",
 		"For important matters, ask the issuing authority whether its certificate has been revoked.",
 	}).only(StepStatus)
 
@@ -442,19 +442,19 @@ var (
 // Advice that several codes share.
 var (
 	ended = Advice{
-		"不予接受。持证人有异议时，请其联系发证机关。",
+		"不予接受。持证人有异议时，请其联系签发机关。",
 		"Do not accept it. If the holder objects, refer them to the issuing authority.",
 	}
 	issuersLapse = Advice{
-		"问题在发证机关的登记或证书，不说明持证人有过错。请向发证机关核实后再办理。",
+		"问题在签发机关的登记或证书，不说明持证人有过错。请向签发机关核实后再办理。",
 		"This is about the authority's entry or certificates and is no evidence against the holder. Ask the authority that issued the credential before you proceed.",
 	}
 	askIssuer = Advice{
-		"请向发证机关核实后再办理。",
+		"请向签发机关核实后再办理。",
 		"Ask the authority that issued the credential before you proceed.",
 	}
 	askAgainLater = Advice{
-		"请稍后再试。急需办理时，请向发证机关核实。",
+		"请稍后再试。急需办理时，请向签发机关核实。",
 		"Try again later. If it is urgent, ask the authority that issued the credential.",
 	}
 	checkOnline = Advice{

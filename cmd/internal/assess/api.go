@@ -60,7 +60,7 @@ func (c *collector) connect() (*client.Client, error) {
 func (c *collector) api(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
-	c.check("batches/signer", "状态变更由发证机关自己签名", "").manual("请抽查已签名的批次。" +
+	c.check("batches/signer", "状态变更由签发机关自己签名", "").manual("请抽查已签名的批次。" +
 		pick(c.cfg.Keys.Operator != "", "本节点持有代签密钥 operator-N.pem，可代机关签名；代签不能证明机关本身的行为", "本节点不能代签"))
 	login := c.check("login/anonymous", "管理接口拒绝未登录的请求", incident)
 	lists := c.check("lists/national", "国家清单的 SM2 签名可追溯到 nationalPin", incident)

@@ -33,8 +33,8 @@ function unanswered(status) {
   });
 }
 
-const unusableFile = () => localVerdict("not-read", "unusable-file",
-  { zh: "文件是空的、打不开，或大于 16 MB", en: "The file is empty, unreadable, or larger than 16 MB." },
+const unusableFile = (size) => localVerdict("not-read", "unusable-file",
+  size > maxFile ? { zh: "文件大于 16 MB", en: "The file is larger than 16 MB." } : { zh: "文件是空的，或打不开", en: "The file is empty or unreadable." },
   { zh: "请对方提供签发时的原文件。", en: "Ask for the file as it was issued." });
 
 const unusableLine = () => localVerdict("not-read", "unusable-line",
@@ -72,7 +72,7 @@ export const pending = new Set();
 
 // Returns the body of the response, or else { verdict } with a local verdict.
 async function judge(path, credential, options) {
-  if (credential.size === 0 || credential.size > maxFile) return { verdict: unusableFile() };
+  if (credential.size === 0 || credential.size > maxFile) return { verdict: unusableFile(credential.size) };
   const request = post(path, credential, options);
   pending.add(request);
   try {
