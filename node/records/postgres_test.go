@@ -157,7 +157,7 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.receive(told(zj, subject, 1, present()), revoked)
 		var tags, lengths int
 		var all []byte
-		err := s.settled().server.DB.QueryRow(`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || encrypted, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
+		err := s.settled().server.DB.QueryRow(`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
 		if err != nil || tags != 2 || lengths != 1 || regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
 			t.Errorf("%d tags, %d lengths, %q, %v, want 2, 1 and nothing readable", tags, lengths, all, err)
 		}
