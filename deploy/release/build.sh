@@ -30,7 +30,6 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
   go -C deploy/release build -o "$work/package" .
   manual=hutong-${version:?}-manual
   PYTHONDONTWRITEBYTECODE=1 mkdocs build --strict -f docs/site/mkdocs.yml -d "$work/$manual" # the packages contain all files of docs
-  find docs -exec touch -d "@$SOURCE_DATE_EPOCH" {} + # that build has written the reference of commands there
   mkdir "$work/out"
   tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
     gzip -n >"$work/out/$manual.tar.gz"
