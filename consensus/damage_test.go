@@ -60,6 +60,7 @@ func leaveBehind(t *testing.T, c *cluster, crashed bool) *stoppedNode {
 	}
 	left.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 	left.logs = copyLogs(m.logs)
+	c.stop(m) // or it would audit its state in every second that the test waits
 	return left
 }
 

@@ -158,7 +158,7 @@ func TestBadLine(t *testing.T) {
 	run("evicted", func(_ *testing.T, p *browsertest.Page, _ *line) {
 		restore := p.Intercept("*/v1/verify*", 503, `{"code":"busy"}`)
 		p.Upload("#files", g.licence)
-		p.WaitText(".wait", "核验服务正忙")
+		p.Wait(`(elapse(1000), audit.find(".wait", "核验服务正忙"))`) // the page repeats the request each second
 		p.Wait(`!document.querySelector(".verdict, .log li")`)
 		restore()
 		p.Press("再试一次")
