@@ -12,17 +12,6 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-var (
-	sealNotUsable = Advice{
-		"不予接受。问题在印章，持证人未必知情。请持证人联系签发机关核实并重新签发。",
-		"Do not accept it. This is about the seal, and the holder may know nothing of it. The issuing authority can check the credential and reissue it.",
-	}
-	askAboutSeal = Advice{
-		"问题在签发机关的印章，不说明持证人有过错。请向签发机关核实后再办理。",
-		"This is about the authority's seal and is no evidence against the holder. Ask the authority that issued the credential before you proceed.",
-	}
-)
-
 var sealCodes = signingCodes{
 	stolenBefore: SealLost, stolenLaterProven: SealLostLater, stolenLaterUnproven: SealLostUnproven,
 	suspendedBefore: SealSuspended, suspendedLaterProven: SealSuspendedLater, suspendedLaterUnproven: SealSuspendedUnproven,
