@@ -32,7 +32,7 @@ func follows(kind string, n int) string {
 		return ends // the content of the disk is unknown, and Raft would continue
 	case strings.Contains(kind, "canary"), strings.Contains(kind, "audit.json"):
 		return goesOn
-	case kind == "sync data/" && n > 3: // the first three are Open's
+	case kind == "sync data/" && n > 5: // the first five are Open's
 		return goesOn // of the audit's progress
 	}
 	return refuses

@@ -23,7 +23,8 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 
-// After any failed step and any crash, the node has the old state or the restored one, or does not start. Repeating the restore works.
+// After any failed step and any crash, the node has the old state or the restored one, or does not start. Repeating the restore
+// leaves the restored state.
 func TestEachStepOfARestoreFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -65,7 +66,8 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 						continue // the others are much alike
 					}
 					cfg.FS = left
-					if err := restoreBackup(cfg, saved); err != nil {
+					// After a restore that took effect, another is refused, because it would delete the node's last own data.
+					if err := restoreBackup(cfg, saved); err != nil && (what != "restored" || !strings.Contains(err.Error(), "was restored already")) {
 						t.Errorf("%s, %s: Restore() again = %v", hit, what, err)
 					} else if what := stateLeft(t, hit, c, m, left); what != "restored" {
 						t.Errorf("%s: after Restore() again the state is %s", hit, what)
