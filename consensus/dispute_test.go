@@ -6,15 +6,13 @@ import (
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A cluster neither writes nor accepts a dispute under format version 1. Under version 2 every node shows both, also after a restart.
-func TestDisputesNeedFormat2(t *testing.T) {
+// Every node shows a dispute that its cluster wrote and one that it accepted, also after a restart.
+func TestDisputes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := consensustest.New()
-		w.Chain[0] = w.Successor(nil, func(l *national.List) { l.Provinces, l.Policy.FormatVersion = w.National().Provinces, 1 })
 		c := startClusterIn(t, w, 3, nil)
 		c.begin()
 		m, p := c.follower(), c.world.Provinces[foreign]
@@ -24,19 +22,11 @@ func TestDisputesNeedFormat2(t *testing.T) {
 		l := p.NextList(nil)
 		p.Append(now(), consensustest.Must(b.Sign(p.OperatorKey())))
 		p.NextHead(now(), nil)
-		try := func() (written, accepted error) {
-			_, written = m.AppendOnce(t.Context(), b.Authority, "key", b.Events)
-			return written, m.AcceptUpdate(t.Context(), update(p, l, 0))
-		}
-		if written, accepted := try(); codeOf(written) != trust.NotReady || codeOf(accepted) != trust.NotReady {
-			t.Fatalf("version 1: writing = %v, accepting = %v, want %s", written, accepted, trust.NotReady)
-		}
-		raise := c.world.NextNational(func(l *national.List) { l.Policy.FormatVersion = statuslog.DisputeFormat })
-		if err := m.AcceptNational(t.Context(), [][]byte{raise.Raw}); err != nil {
+		if _, err := m.AppendOnce(t.Context(), b.Authority, "key", b.Events); err != nil {
 			t.Fatal(err)
 		}
-		if written, accepted := try(); written != nil || accepted != nil {
-			t.Fatalf("version 2: writing = %v, accepting = %v", written, accepted)
+		if err := m.AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
+			t.Fatal(err)
 		}
 		c.stop(m)
 		c.start(m)

@@ -278,6 +278,6 @@ func attachedLeaves(c *candidate, from uint64) [][]byte {
 func leavesAtFault(err error) bool {
 	return slices.Contains([]trust.RefusalCode{
 		trust.RootMismatch, trust.Malformed, trust.BadSignature, trust.UnknownKey, trust.TooLarge, trust.Incomplete,
-		trust.ForeignProvince, trust.DigestMismatch, trust.Contradiction, trust.WrongNumber, trust.FromFuture,
+		trust.ForeignProvince, trust.DigestMismatch, trust.Contradiction, trust.WrongNumber, trust.FromFuture, trust.UnsupportedVersion,
 	}, refusalCode(err))
 }

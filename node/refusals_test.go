@@ -226,7 +226,7 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		{"of an unknown province", publish(p.here, key, func(l *list.List) { l.Province = "440000" }), 403, "unknown-province"},
 		{"with an unknown field", signed(strings.Replace(string(payload), first, first+`,"extra":1`, 1)), 400, "malformed"},
 		{"with a key that stands twice", signed(strings.Replace(string(payload), first, first+","+first, 1)), 400, "malformed"},
-		{"of another version", signed(strings.Replace(string(payload), first, `"formatVersion":2`, 1)), 400, "malformed"},
+		{"of another version", signed(strings.Replace(string(payload), first, `"formatVersion":2`, 1)), 422, "unsupported-version"},
 		{"no envelope", func() error { return post(ctx, p.here, "/v1/trust-lists", "", "application/json", payload) }, 400, "malformed"},
 		{"over 16 MiB", func() error {
 			return post(ctx, p.here, "/v1/trust-lists", "", "application/json", make([]byte, list.MaxBytes+1))

@@ -12,6 +12,7 @@ type RefusalCode string
 const (
 	TooLarge              RefusalCode = "too-large"              // over the size limit, before any parsing
 	Malformed             RefusalCode = "malformed"              // fails strict parsing, or a rule about the document alone
+	UnsupportedVersion    RefusalCode = "unsupported-version"    // of a later format version than this program reads
 	BadSignature          RefusalCode = "bad-signature"          // a signature does not verify
 	UnknownKey            RefusalCode = "unknown-key"            // signed by no listed key
 	ThresholdMissed       RefusalCode = "threshold-missed"       // too few distinct listed keys signed

@@ -29,7 +29,7 @@ func (a *Verifier) verifyLeaves(tx *state.ReadTx, p *registry.Province, h *head.
 	if len(leaves) == 0 {
 		return nil, nil
 	}
-	checked, err := checkLeaves(l.signers(), leaves, tx.View.National.Policy.FormatVersion)
+	checked, err := checkLeaves(l.signers(), leaves)
 	if err == nil && l.held != nil {
 		err = l.held.Damage() // an unreadable key must not make a revocation count for nothing
 	}
@@ -89,15 +89,14 @@ func (l *pinnedList) allSigners() (*statuslog.Counter, error) {
 // shareLeaves is the number of leaves that justifies another goroutine.
 const shareLeaves = 8
 
-// checkLeaves reads leaves and verifies their signatures, on all cores if they are many. format is the version in force. The error is
-// that of the first malformed leaf.
-func checkLeaves(signers signersOf, leaves [][]byte, format int) ([]checkedLeaf, error) {
+// checkLeaves reads leaves and verifies their signatures, on all cores if they are many. The error is that of the first malformed leaf.
+func checkLeaves(signers signersOf, leaves [][]byte) ([]checkedLeaf, error) {
 	checked := make([]checkedLeaf, len(leaves))
 	shares := min(runtime.GOMAXPROCS(0), 1+len(leaves)/shareLeaves)
 	errs := make([]error, shares)
 	check := func(share int) {
 		for i := share * len(leaves) / shares; i < (share+1)*len(leaves)/shares && errs[share] == nil; i++ {
-			checked[i], errs[share] = checkLeaf(signers, leaves[i], format)
+			checked[i], errs[share] = checkLeaf(signers, leaves[i])
 		}
 	}
 	var group sync.WaitGroup
@@ -109,16 +108,13 @@ func checkLeaves(signers signersOf, leaves [][]byte, format int) ([]checkedLeaf,
 	return checked, cmp.Or(errs...)
 }
 
-func checkLeaf(of signersOf, raw []byte, format int) (none checkedLeaf, _ error) {
+func checkLeaf(of signersOf, raw []byte) (none checkedLeaf, _ error) {
 	leaf, err := statuslog.ReadLeaf(raw)
 	if err != nil {
 		return none, err
 	}
 	s, err := statuslog.ReadBatch(leaf.Signed)
 	if err != nil {
-		return none, err
-	}
-	if err := s.CheckFormat(format); err != nil {
 		return none, err
 	}
 	meta, signers := s.Meta(leaf.Position), of(s.Authority)

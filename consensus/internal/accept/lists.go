@@ -124,9 +124,6 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 		if !p.Local {
 			return nil, trust.Refuse(trust.ForeignProvince, "the lists of %s come from its own cluster, this is the one of %s", doc.Province, a.cfg.Own)
 		}
-		if err := doc.CheckFormat(tx.View.National.Policy.FormatVersion); err != nil {
-			return nil, err
-		}
 		if err := doc.CheckSigned(entry); err != nil {
 			return nil, err
 		}

@@ -174,9 +174,6 @@ func (a *Verifier) verifyList(tx *state.ReadTx, p *registry.Province, h *head.Do
 	if l.Digest != h.TrustList.Digest {
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
 	}
-	if err := l.CheckFormat(tx.View.National.Policy.FormatVersion); err != nil {
-		return nil, err
-	}
 	if err := l.CheckSigned(p.Entry); err != nil {
 		return nil, err
 	}

@@ -23,9 +23,6 @@ func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (no
 	if err := s.CheckTime(now, time.Duration(v.National.Policy.Skew)*time.Second); err != nil {
 		return none, err
 	}
-	if err := s.CheckFormat(v.National.Policy.FormatVersion); err != nil {
-		return none, err
-	}
 	if err := s.CheckNew(); err != nil { // apply omits this check, or replicas of earlier builds would diverge
 		return none, err
 	}

@@ -93,9 +93,6 @@ func New(plan Plan) (*Federation, error) {
 	if plan.Network == nil && !plan.Sockets && plan.Binary == "" {
 		plan.Network = memnet.New()
 	}
-	if plan.Queries {
-		plan.Policy.FormatVersion = max(plan.Policy.FormatVersion, list.EncryptionFormat)
-	}
 	f := &Federation{queries: plan.Queries, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
 	f.useNetwork(plan.Network)
 	f.Stores, f.Requesters = map[trust.Province]*Store{}, map[trust.Province]Requester{}

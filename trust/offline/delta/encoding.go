@@ -9,6 +9,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/cborversion"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -47,13 +48,17 @@ func encodeSummed(v any) []byte {
 	return append(raw, sum[:]...)
 }
 
-func decodeSummed(raw []byte, limit int, v any) error {
+// decodeSummed reads what encodeSummed wrote. v begins with the format version.
+func decodeSummed(what string, raw []byte, limit int, v any) error {
 	if len(raw) > limit {
 		return trust.Refuse(trust.TooLarge, "%d bytes, want at most %d", len(raw), limit)
 	}
 	end := len(raw) - trust.HashSize
 	if end < 0 || sm3.Sum(raw[:end]) != trust.Digest(raw[end:]) {
 		return trust.Refuse(trust.DigestMismatch, "wrong checksum: the file is truncated or damaged")
+	}
+	if err := cborversion.Check(what, raw[:end], FormatVersion); err != nil {
+		return err
 	}
 	return decode(raw[:end], v)
 }

@@ -44,14 +44,14 @@ func (p *Pointer) Marshal() []byte {
 	return encodeSummed(pointerFile{Version: FormatVersion, Series: p.Series, Base: p.Base, Written: p.Written})
 }
 
-// ReadPointer parses a pointer. Refusals: TooLarge, DigestMismatch (damaged), Malformed.
+// ReadPointer parses a pointer. Refusals: TooLarge, DigestMismatch (damaged), UnsupportedVersion, Malformed.
 func ReadPointer(raw []byte) (*Pointer, error) {
 	var f pointerFile
-	if err := decodeSummed(raw, maxPointerBytes, &f); err != nil {
+	if err := decodeSummed("pointer", raw, maxPointerBytes, &f); err != nil {
 		return nil, err
 	}
-	if f.Version != FormatVersion || f.Base > statuslog.MaxNumber {
-		return nil, trust.Refuse(trust.Malformed, "pointer of version %d to base %d, want version %d", f.Version, f.Base, FormatVersion)
+	if f.Base > statuslog.MaxNumber {
+		return nil, trust.Refuse(trust.Malformed, "pointer to base %d, want at most %d", f.Base, uint64(statuslog.MaxNumber))
 	}
 	return &Pointer{f.Series, f.Base, f.Written}, nil
 }
@@ -106,10 +106,10 @@ func (m *Manifest) Name() string {
 func (m *Manifest) Marshal() []byte { return encodeSummed(m) }
 
 // ReadManifest parses a base or a delta. It does not parse the heads, so that a bad one affects only its province: see Province.Open.
-// Refusals: TooLarge, DigestMismatch (damaged), Malformed.
+// Refusals: TooLarge, DigestMismatch (damaged), UnsupportedVersion, Malformed.
 func ReadManifest(raw []byte) (*Manifest, error) {
 	m := new(Manifest)
-	if err := decodeSummed(raw, MaxManifestBytes, m); err != nil {
+	if err := decodeSummed("manifest", raw, MaxManifestBytes, m); err != nil {
 		return nil, err
 	}
 	if err := m.check(); err != nil {
@@ -129,8 +129,6 @@ func ReadNamed(name string, raw []byte) (*Manifest, error) {
 
 func (m *Manifest) check() error {
 	switch n := m.National; {
-	case m.Version != FormatVersion:
-		return trust.Refuse(trust.Malformed, "version %d, want %d", m.Version, FormatVersion)
 	case m.Number >= statuslog.MaxNumber || len(m.Provinces) > national.MaxProvinces:
 		return trust.Refuse(trust.Malformed, "number %d with %d provinces", m.Number, len(m.Provinces))
 	case n == nil && m.Base:

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/cborversion"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
@@ -102,11 +103,14 @@ func readManifest(signed []byte) (e envelope, m Manifest, _ error) {
 	if err := decode(signed, &e); err != nil {
 		return e, m, err
 	}
+	if err := cborversion.Check("offline pack", e.Payload, FormatVersion); err != nil {
+		return e, m, err
+	}
 	if err := decode(e.Payload, &m); err != nil {
 		return e, m, err
 	}
-	if m.Version != FormatVersion || len(m.National) == 0 {
-		return e, m, trust.Refuse(trust.Malformed, "offline pack: version %d with %d national lists", m.Version, len(m.National))
+	if len(m.National) == 0 {
+		return e, m, trust.Refuse(trust.Malformed, "offline pack: it names no national list")
 	}
 	return e, m, nil
 }

@@ -53,17 +53,14 @@ type Proof struct {
 	Fork     *statuslog.Fork `json:"fork,omitzero"` // with Leaves
 }
 
-// Read parses a file and checks its form. It does not verify the proofs. Refusals: TooLarge, Malformed.
+// Read parses a file and checks its form. It does not verify the proofs. Refusals: TooLarge, UnsupportedVersion, Malformed.
 func Read(raw []byte) (*File, error) {
 	if len(raw) > MaxBytes {
 		return nil, trust.Refuse(trust.TooLarge, "evidence: %d bytes, want at most %d", len(raw), MaxBytes)
 	}
 	f := new(File)
-	if err := strictjson.Unmarshal(raw, f); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "evidence: %v", err)
-	}
-	if f.Version != FormatVersion {
-		return nil, trust.Refuse(trust.Malformed, "evidence: formatVersion %d, want %d", f.Version, FormatVersion)
+	if err := strictjson.UnmarshalVersion("evidence", raw, FormatVersion, f); err != nil {
+		return nil, err
 	}
 	if len(f.Proofs) > MaxProofs {
 		return nil, trust.Refuse(trust.TooLarge, "evidence: %d proofs, want at most %d", len(f.Proofs), MaxProofs)

@@ -52,7 +52,7 @@ var (
 )
 
 // Compact returns d in the compact form, about a quarter of the envelope's size. ReadCompact restores Raw from it byte for byte. If the
-// envelope is formatted differently from this package's output, Compact returns Raw.
+// head has extensions, or the envelope is formatted differently from this package's output, Compact returns Raw.
 func (d *Document) Compact() []byte {
 	c := compact{
 		Version: d.Version, Province: d.Province, Epoch: d.Epoch, Sequence: d.Sequence, Issued: int64(d.Issued),

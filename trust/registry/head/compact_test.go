@@ -80,7 +80,7 @@ func TestReadCompactIsStrict(t *testing.T) {
 		{"cut off", carried[:len(carried)-1], trust.Malformed},
 		{"a byte after it", append(bytes.Clone(carried), 0), trust.Malformed},
 		{"twelve elements", append([]byte{0x8c}, carried[1:]...), trust.Malformed},
-		{"another version", swap("\x8d\x01\x66", "\x8d\x02\x66"), trust.Malformed},
+		{"another version", swap("\x8d\x01\x66", "\x8d\x02\x66"), trust.UnsupportedVersion},
 		{"a longer integer", swap("\x01\x18\x64", "\x01\x19\x00\x64"), trust.Malformed},
 		{"no province", swap("310000", "31000x"), trust.Malformed},
 		{"a time before 1970", swap("\x1a\x6b\x02\xa1\x00", "\x3a\x6b\x02\xa1\x00"), trust.Malformed},

@@ -2,6 +2,7 @@ package head
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"time"
 
@@ -24,7 +25,7 @@ type Document struct {
 	envelope dsse.Envelope
 }
 
-// Read parses and validates an enveloped head. It copies raw and does not verify signatures. Refusals: TooLarge, Malformed,
+// Read parses and validates an enveloped head. It copies raw and does not verify signatures. Refusals: TooLarge, UnsupportedVersion, Malformed,
 // Contradiction.
 func Read(raw []byte) (*Document, error) {
 	h, envelope, err := dsse.Read(format, raw, ReadPayload)
@@ -42,8 +43,8 @@ func ReadPayload(payload []byte) (*Head, error) {
 	}
 	probe.Note(probe.Parse, payload)
 	h := new(Head)
-	if err := strictjson.Unmarshal(payload, h); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "head: %v", err)
+	if err := strictjson.UnmarshalVersion(format.Name, payload, FormatVersion, h); err != nil {
+		return nil, err
 	}
 	if err := h.check(); err != nil {
 		return nil, fmt.Errorf("checking head %d of %s: %w", h.Sequence, h.Province, err)
@@ -70,8 +71,6 @@ func SignPayload(payload []byte, key *sm2sig.PrivateKey) ([]byte, error) {
 
 func (h *Head) check() error {
 	switch {
-	case h.Version != FormatVersion:
-		return trust.BadField("formatVersion", "%d, want %d", h.Version, FormatVersion)
 	case !h.Province.Valid():
 		return trust.BadField("province", "%.20q has no known form", h.Province)
 	case h.Epoch < 1:
@@ -88,7 +87,7 @@ func (h *Head) check() error {
 	if _, err := h.readHeartbeats(); err != nil {
 		return err
 	}
-	return h.Log.Check("log")
+	return cmp.Or(h.Log.Check("log"), h.Extensions.Check())
 }
 
 // Age returns the time since the head was issued, or zero for a head from the future.

@@ -82,7 +82,7 @@ func TestHeadsThatAreRefused(t *testing.T) {
 	}{
 		{"as it is", "", "", func(*head.Head) {}},
 		{"empty log", "", "", func(h *head.Head) { h.Log = national.LogState{Root: sm3.Sum()} }},
-		{"unknown version", trust.Malformed, "formatVersion", func(h *head.Head) { h.Version = 2 }},
+		{"unknown version", trust.UnsupportedVersion, "format version 2", func(h *head.Head) { h.Version = 2 }},
 		{"no province", trust.Malformed, "province", func(h *head.Head) { h.Province = "" }},
 		{"epoch 0", trust.Malformed, "epoch", func(h *head.Head) { h.Epoch = 0 }},
 		{"sequence 0", trust.Malformed, "sequence", func(h *head.Head) { h.Sequence = 0 }},

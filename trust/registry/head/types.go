@@ -25,6 +25,7 @@ type Head struct {
 	Log          national.LogState `json:"log"`
 	NationalList NationalRef       `json:"nationalList"`        // the newest that the signer has accepted
 	Heartbeats   []byte            `json:"heartbeats,omitzero"` // see EncodeHeartbeats
+	Extensions   trust.Extensions  `json:"extensions,omitzero"`
 }
 
 // A ListRef pins one trust list of the head's province and epoch.

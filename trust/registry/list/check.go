@@ -29,7 +29,7 @@ const (
 
 func (l *List) check() error {
 	err := cmp.Or(l.checkHead(), l.checkSubjectKeys(), checkSupplyPoints(l.SupplyPoints), national.CheckPeers("peers", l.Peers),
-		pattern.CheckPatterns("codes", l.Codes), checkCounter(l.Counter))
+		pattern.CheckPatterns("codes", l.Codes), checkCounter(l.Counter), l.Extensions.Check())
 	if err != nil {
 		return err
 	}
@@ -69,8 +69,6 @@ func (l *List) check() error {
 
 func (l *List) checkHead() error {
 	switch {
-	case l.Version != FormatVersion:
-		return trust.BadField("formatVersion", "%d, want %d", l.Version, FormatVersion)
 	case !l.Province.Valid():
 		return trust.BadField("province", "%.20q has no known form", l.Province)
 	case l.Epoch < 1:

@@ -51,7 +51,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		where  string // expected in the refusal
 		change func(*list.List)
 	}{
-		{"unknown version", malformed, "formatVersion", func(l *list.List) { l.Version = 2 }},
+		{"unknown version", trust.UnsupportedVersion, "format version 2", func(l *list.List) { l.Version = 2 }},
 		{"no province", malformed, "province", func(l *list.List) { l.Province = "" }},
 		{"epoch 0", malformed, "epoch", func(l *list.List) { l.Epoch = 0 }},
 		{"version 0", malformed, "version", func(l *list.List) { l.Number = 0 }},

@@ -22,7 +22,7 @@ type Document struct {
 }
 
 // Read parses and validates an enveloped list. It copies raw and verifies no signatures. It does not parse certificates: a malformed
-// one invalidates only its anchor (see Evaluate). Refusals: TooLarge, Malformed, Contradiction.
+// one invalidates only its anchor (see Evaluate). Refusals: TooLarge, UnsupportedVersion, Malformed, Contradiction.
 func Read(raw []byte) (*Document, error) {
 	l, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
@@ -33,8 +33,8 @@ func Read(raw []byte) (*Document, error) {
 
 func readPayload(payload []byte) (*List, error) {
 	l := new(List)
-	if err := strictjson.Unmarshal(payload, l); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "trust list: %v", err)
+	if err := strictjson.UnmarshalVersion(format.Name, payload, FormatVersion, l); err != nil {
+		return nil, err
 	}
 	if err := l.check(); err != nil {
 		return nil, fmt.Errorf("checking trust list %d of %s: %w", l.Number, l.Province, err)

@@ -46,6 +46,8 @@ type List struct {
 	Counter []CounterFields `json:"counter,omitzero"`
 	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start is not granted does not count.
 	Codes []pattern.Pattern `json:"codes,omitzero"`
+
+	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
 // Role is a purpose of an anchor's certificate.

@@ -66,6 +66,9 @@ func (l *List) check() ([]*certs.Certificate, error) {
 	if err := l.Catalogue.check(); err != nil {
 		return nil, err
 	}
+	if err := l.Extensions.Check(); err != nil {
+		return nil, err
+	}
 	roots, err := l.parseRoots()
 	if err != nil {
 		return nil, err
@@ -75,8 +78,6 @@ func (l *List) check() ([]*certs.Certificate, error) {
 
 func (l *List) checkHead() error {
 	switch {
-	case l.Version != FormatVersion:
-		return trust.BadField("formatVersion", "%d, want %d", l.Version, FormatVersion)
 	case l.Sequence < 1 || l.Sequence > strictjson.MaxInteger:
 		return trust.BadField("sequence", "%d, want 1 to %d", l.Sequence, uint64(strictjson.MaxInteger))
 	case l.Sequence == 1 && !l.Previous.IsZero():

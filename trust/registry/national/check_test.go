@@ -83,7 +83,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		where  string // expected in the refusal
 		change func(*national.List)
 	}{
-		{"unknown version", malformed, "formatVersion", func(l *national.List) { l.Version = 2 }},
+		{"unknown version", trust.UnsupportedVersion, "format version 2", func(l *national.List) { l.Version = 2 }},
 		{"sequence 0", malformed, "sequence", func(l *national.List) { l.Sequence = 0 }},
 		{"sequence above 2^53-1", malformed, "sequence", func(l *national.List) { l.Sequence, l.Previous = 1<<53, trust.Digest{1} }},
 		{"first list with a previous", contradiction, "previous", func(l *national.List) { l.Previous = trust.Digest{1} }},

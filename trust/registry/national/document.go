@@ -29,7 +29,7 @@ type Document struct {
 }
 
 // Read parses and validates an enveloped list, including its key proofs. It copies raw. It does not verify the envelope's signatures,
-// so it accepts a partly signed list. Refusals: TooLarge, Malformed, Contradiction, BadSignature (a key proof).
+// so it accepts a partly signed list. Refusals: TooLarge, UnsupportedVersion, Malformed, Contradiction, BadSignature (a key proof).
 func Read(raw []byte) (*Document, error) {
 	d, err := ReadTrusted(raw)
 	if err != nil {
@@ -63,8 +63,8 @@ func ReadTrusted(raw []byte) (*Document, error) {
 
 func readPayload(payload []byte) (*Document, error) {
 	d := new(Document)
-	if err := strictjson.Unmarshal(payload, &d.List); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "national list: %v", err)
+	if err := strictjson.UnmarshalVersion(format.Name, payload, FormatVersion, &d.List); err != nil {
+		return nil, err
 	}
 	roots, err := d.List.check()
 	if err != nil {

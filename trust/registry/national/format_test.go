@@ -46,9 +46,7 @@ func TestFormatPage(t *testing.T) {
 	if again := must(d.Payload()); !bytes.Equal(again, payload) {
 		t.Errorf("Payload() = %s, want the page's %s", again, payload)
 	}
-	want := national.DefaultPolicy()
-	want.FormatVersion = 1
-	if d.Policy != want {
+	if want := national.DefaultPolicy(); d.Policy != want {
 		t.Errorf("Policy = %v, want the default %v", d.Policy, want)
 	}
 }

@@ -67,7 +67,7 @@ func TestReadIsStrict(t *testing.T) {
 		{"time with a fraction", replace(start.String(), "2026-11-22T08:00:00.5Z"), trust.Malformed},
 		{"province code of another form", replace(`"310000"`, `"31000"`), trust.Malformed},
 		{"root in another alphabet", replace(`"roots":["`, `"roots":["-_`), trust.Malformed},
-		{"unknown version", replace(`"formatVersion":1`, `"formatVersion":2`), trust.Malformed},
+		{"unknown version", replace(`"formatVersion":1`, `"formatVersion":2`), trust.UnsupportedVersion},
 	} {
 		if _, err := national.Read(test.raw); codeOf(err) != test.want {
 			t.Errorf("%s: Read() = %v, want %q", test.name, err, test.want)

@@ -34,6 +34,8 @@ type List struct {
 	OutsideCodes []pattern.Outside `json:"outsideCodes,omitzero"` // codes of ministries that have not joined, in ascending order of id
 
 	Catalogue Catalogue `json:"catalogue,omitzero"` // the names of credential types
+
+	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
 // Role determines which documents a key may sign.
@@ -135,7 +137,7 @@ type Policy struct {
 // NewestFormat is the highest policy.formatVersion that this program implements. It implements all lower ones too. The rules of a
 // version never change. New rules need a higher number, which the national list activates for all provinces at once
 // (docs/formats/national-list.md).
-const NewestFormat = 2
+const NewestFormat = 1
 
 // maxFormat bounds policy.formatVersion to catch typing errors.
 const maxFormat = 1000

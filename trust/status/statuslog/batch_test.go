@@ -301,7 +301,7 @@ func TestOneEncodingOnly(t *testing.T) {
 		"another order of keys":   replaced("036141"+"0401", "0401"+"036141"),
 		"duplicate key":           replaced("a7010102", "a801010101"+"02"),
 		"unknown key":             replaced("a7010102", "a80001010102"),
-		"unknown version":         replaced("a7010102", "a7010202"),
+		"version 0":               replaced("a7010102", "a7010002"),
 		"operator as integer":     replaced("06f40781", "06000781"),
 		"operator null":           replaced("06f40781", "06f60781"),
 		"indefinite events":       append(replaced("06f40781", "06f4079f"), 0xff),

@@ -10,9 +10,6 @@ import (
 // batches. The leading space keeps the name out of trust lists.
 const DisputeAuthority = " disputes"
 
-// DisputeFormat is the payload version of a batch of disputes, and the lowest policy.formatVersion that allows one.
-const DisputeFormat = 2
-
 // DisputeEvent returns an event that flags a credential as disputed or removes the flag. The signer sets its effective time.
 func DisputeEvent(credential trust.Subject, disputed bool) Event {
 	if disputed {
@@ -34,22 +31,6 @@ func DisputedSince(entries []Entry, at trust.Time) (since trust.Time) {
 		}
 	}
 	return since
-}
-
-// version returns the payload version of b. Status changes keep version 1, so issuers' software needs no upgrade.
-func (b *Batch) version() uint64 {
-	if b.Authority == DisputeAuthority {
-		return DisputeFormat
-	}
-	return FormatVersion
-}
-
-// CheckFormat returns NotReady if b needs a higher policy.formatVersion than inForce. The sender may know a newer national list.
-func (b *Batch) CheckFormat(inForce int) error {
-	if need := int(b.version()); need > inForce {
-		return trust.Refuse(trust.NotReady, "the batch needs format version %d, but the national list sets %d", need, inForce)
-	}
-	return nil
 }
 
 func (s Status) ofDispute() bool { return s == StatusDisputed || s == StatusSettled }

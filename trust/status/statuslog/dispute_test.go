@@ -38,9 +38,6 @@ func TestDisputeRules(t *testing.T) {
 	if _, err := ReadBatch(signAnyway(t, good, key)); err != nil {
 		t.Fatal(err)
 	}
-	good[2] = 1
-	_, err := ReadBatch(signAnyway(t, good, key))
-	checkRefusal(t, "in version 1", err, trust.Malformed, "version 1 of a status batch, want 2")
 }
 
 func TestDisputedSince(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/cborversion"
 )
 
 // docs/formats/status-batch.md has the CDDL of these maps. Required keys are always encoded, so decode detects a missing one.
@@ -19,6 +20,8 @@ type batchMap struct {
 	Time      int64      `cbor:"5,keyasint"`
 	Operator  bool       `cbor:"6,keyasint"`
 	Events    []eventMap `cbor:"7,keyasint"`
+
+	Extensions trust.Extensions `cbor:"8,keyasint,omitempty"`
 }
 
 type eventMap struct {
@@ -92,8 +95,8 @@ func decode(b []byte, v any, what string) error {
 
 func encodeBatch(b *Batch) []byte {
 	m := batchMap{
-		Version: b.version(), Province: string(b.Province), Authority: b.Authority, Number: b.Number,
-		Time: int64(b.Time), Operator: b.Operator, Events: make([]eventMap, len(b.Events)),
+		Version: FormatVersion, Province: string(b.Province), Authority: b.Authority, Number: b.Number,
+		Time: int64(b.Time), Operator: b.Operator, Events: make([]eventMap, len(b.Events)), Extensions: b.Extensions,
 	}
 	for i := range b.Events {
 		e := &b.Events[i]
@@ -114,16 +117,16 @@ func encodeBatch(b *Batch) []byte {
 
 // decodeBatch parses and validates a payload.
 func decodeBatch(payload []byte) (Batch, error) {
+	if err := cborversion.Check("status batch", payload, FormatVersion); err != nil {
+		return Batch{}, err
+	}
 	var m batchMap
 	if err := decode(payload, &m, "the payload of a status batch"); err != nil {
 		return Batch{}, err
 	}
 	b := Batch{
 		Province: trust.Province(m.Province), Authority: m.Authority, Number: m.Number, Time: trust.Time(m.Time),
-		Operator: m.Operator, Events: make([]Event, len(m.Events)),
-	}
-	if m.Version != b.version() {
-		return Batch{}, trust.Refuse(trust.Malformed, "version %d of a status batch, want %d", m.Version, b.version())
+		Operator: m.Operator, Events: make([]Event, len(m.Events)), Extensions: m.Extensions,
 	}
 	for i := range m.Events {
 		if err := m.Events[i].into(&b.Events[i], i); err != nil {

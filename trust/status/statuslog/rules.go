@@ -44,6 +44,9 @@ func (b *Batch) Check() error {
 			return err
 		}
 	}
+	if err := b.Extensions.Check(); err != nil {
+		return err
+	}
 	return b.checkContradictions()
 }
 

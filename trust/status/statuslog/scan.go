@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/hutong-project/hutong/trust"
@@ -40,7 +41,11 @@ func scanSigned(signed []byte) *SignedBatch {
 
 // batch reads a payload. It returns the offset of each event, followed by the end of the last.
 func (c *cursor) batch(b *Batch) (offsets []uint32) {
-	version := c.expect(majorMap | 7).expect(1).number()
+	extended := c.accept(majorMap | 8)
+	if !extended {
+		c.expect(majorMap | 7)
+	}
+	c.require(c.expect(1).number() == FormatVersion)
 	b.Province = trust.Province(c.expect(2).text(""))
 	b.Authority = c.expect(3).text("")
 	b.Number = c.expect(4).number()
@@ -48,7 +53,6 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 	if b.Operator = c.expect(6).accept(cborTrue); !b.Operator {
 		c.expect(cborFalse)
 	}
-	c.require(version == b.version())
 	n := c.expect(7).argument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
 	b.Events, offsets = make([]Event, n), make([]uint32, n+1)
 	for i := 0; i < len(b.Events) && !c.failed; i++ {
@@ -56,7 +60,26 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 		c.event(&b.Events[i], &b.Events[max(0, i-1)])
 	}
 	offsets[n] = uint32(c.at)
+	if extended {
+		b.Extensions = c.expect(8).extensions()
+	}
 	return offsets
+}
+
+// extensions reads a map that is not empty. The deterministic encoding orders the names by their encoded bytes, so shorter ones come first.
+func (c *cursor) extensions() trust.Extensions {
+	n := c.argument(majorMap, trust.MaxExtensions)
+	c.require(n > 0)
+	e := make(trust.Extensions, n)
+	var previous []byte
+	for range n {
+		from := c.at
+		name := c.text("")
+		c.require(bytes.Compare(previous, c.input[from:c.at]) < 0)
+		previous = c.input[from:c.at]
+		e[name] = bytes.Clone(c.content(majorBytes))
+	}
+	return e
 }
 
 // event reads into the zero event e. Texts that equal those of previous share their memory.

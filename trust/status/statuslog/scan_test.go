@@ -24,7 +24,7 @@ func enveloped(payload []byte) []byte {
 	return encode(&sign1{Protected: protected, Payload: payload, Signature: make([]byte, 64)})
 }
 
-// edgeBatches returns valid batches with the smallest event, the largest event, each size of integer, and a dispute.
+// edgeBatches returns valid batches with the smallest event, the largest event, each size of integer, extensions, and a dispute.
 func edgeBatches() (all []*Batch) {
 	link := &Link{Province: "440000", Subject: subjectOf(2)}
 	for _, e := range []Event{
@@ -40,7 +40,9 @@ func edgeBatches() (all []*Batch) {
 	}
 	dispute := DisputeEvent(subjectOf(1), true)
 	dispute.Effective = monday
-	return append(all, batchOf(2),
+	extended := batchOf(1)
+	extended.Extensions = trust.Extensions{"b": {1}, "c": {2, 3}, "aa": {4}}
+	return append(all, batchOf(2), extended,
 		&Batch{Province: "310000", Authority: DisputeAuthority, Number: 1 << 32, Time: monday, Operator: true, Events: []Event{dispute}})
 }
 

@@ -12,7 +12,7 @@ const (
 	MaxNumber          = 1<<53 - 1 // any number or position, so that JSON readers keep it exact
 )
 
-// FormatVersion is the payload version of a batch of status changes. See also DisputeFormat.
+// FormatVersion is the one payload version of a batch that this package reads and writes.
 const FormatVersion = 1
 
 // PayloadType is both the protected typ and the external_aad of a signed batch.
@@ -64,6 +64,8 @@ type Batch struct {
 	Time      trust.Time
 	Operator  bool // signed by the province's operator in the authority's name
 	Events    []Event
+
+	Extensions trust.Extensions
 }
 
 // A Leaf is one entry of a status log. Its bytes are the deterministic CBOR array [position, recorded, signed].

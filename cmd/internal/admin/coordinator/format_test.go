@@ -15,17 +15,17 @@ func TestRaiseFormat(t *testing.T) {
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.RaiseFormat(2, nil, now); codeOf(err) != trust.Rollback {
-		t.Errorf("RaiseFormat(2) = %v, want %s", err, trust.Rollback)
+	if err := c.RaiseFormat(1, nil, now); codeOf(err) != trust.Rollback {
+		t.Errorf("RaiseFormat(1) = %v, want %s", err, trust.Rollback)
 	}
-	if err := c.RaiseFormat(3, []trust.Province{"330000"}, now); err != nil {
+	if err := c.RaiseFormat(2, []trust.Province{"330000"}, now); err != nil {
 		t.Fatal(err)
 	}
 	p, err := c.Preview(now+1, 30)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if said := strings.Join(trusttest.English(p.Changes), "\n"); !strings.Contains(said, "policy format version") || !strings.Contains(said, "330000: NOT ALL OF ITS NODES READ format version 3") {
+	if said := strings.Join(trusttest.English(p.Changes), "\n"); !strings.Contains(said, "policy format version") || !strings.Contains(said, "330000: NOT ALL OF ITS NODES READ format version 2") {
 		t.Errorf("Preview() shows %q, want the new version and who does not read it", said)
 	}
 	if s := sign(t, c, 2, now+1); !s.Complete {

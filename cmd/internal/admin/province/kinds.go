@@ -173,7 +173,7 @@ func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector,
 // draftEncryptionKey enters the newest encryption key in the draft, as soon as the national list allows one.
 func (p *Province) draftEncryptionKey(now trust.Time) error {
 	draft, key := p.List.Draft.clone(), p.newest(EncryptionKey, "").Public
-	if p.National == nil || p.National.Policy.FormatVersion < list.EncryptionFormat || draft.EncryptionKey != nil && key.Equal(draft.EncryptionKey) {
+	if p.National == nil || draft.EncryptionKey != nil && key.Equal(draft.EncryptionKey) {
 		return nil
 	}
 	draft.EncryptionKey = key

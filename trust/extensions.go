@@ -1,0 +1,39 @@
+package trust
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/hutong-project/hutong/trust/encoding/characters"
+)
+
+// Limits of Extensions.
+const (
+	MaxExtensions         = 8
+	MaxExtensionNameBytes = 64
+	MaxExtensionBytes     = 512 // of one value, before base64
+)
+
+// Extensions is the one place in a signed document where a later release may add data without a new format version. Such data must change
+// no verdict, because readers check only the form, keep the signed bytes and ignore the content. A nil map means that there are none.
+type Extensions map[string][]byte
+
+// Check returns a Malformed refusal unless e is nil or has 1 to MaxExtensions members, each with a name of 1 to MaxExtensionNameBytes of
+// a-z, 0-9, '.' and '-', and a value of 1 to MaxExtensionBytes.
+func (e Extensions) Check() error {
+	if e == nil {
+		return nil
+	}
+	if len(e) < 1 || len(e) > MaxExtensions {
+		return BadField("extensions", "%d, want 1 to %d", len(e), MaxExtensions)
+	}
+	for _, name := range slices.Sorted(maps.Keys(e)) { // so that all replicas name the same fault
+		if !characters.Only(name, characters.Lower+characters.Digits+".-", MaxExtensionNameBytes) {
+			return BadField("extensions", "name %.70q, want 1 to %d of a-z, 0-9, '.' and '-'", name, MaxExtensionNameBytes)
+		}
+		if n := len(e[name]); n < 1 || n > MaxExtensionBytes {
+			return BadField("extensions."+name, "%d bytes, want 1 to %d", n, MaxExtensionBytes)
+		}
+	}
+	return nil
+}
