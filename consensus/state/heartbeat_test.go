@@ -40,7 +40,7 @@ func (r *replicas) heartbeat(authority string) registry.HeartbeatState {
 
 // heartbeatCommand returns a good issuer heartbeat.
 func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHeartbeat {
-	c := &RecordHeartbeat{Now: at, Heartbeat: statuslog.Heartbeat{Province: consensustest.Own, Authority: authority, Time: at, Batch: r.own().LastBatches[authority]}}
+	c := &RecordHeartbeat{Now: at, Heartbeat: statuslog.Heartbeat{Version: 1, Province: consensustest.Own, Authority: authority, Time: at, Batch: r.own().LastBatches[authority]}}
 	if i, hasInterval := r.own().List.HeartbeatIndex(authority); hasInterval {
 		c.Heartbeat.Generation = r.own().OwnHeartbeats[i].Generation
 	}

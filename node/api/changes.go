@@ -25,6 +25,9 @@ type AuthorityProfile struct {
 // An IssuerHeartbeat states that the log has every change that the authority's source had at some time.
 type IssuerHeartbeat = statuslog.Heartbeat
 
+// HeartbeatVersion is the Version of an IssuerHeartbeat.
+const HeartbeatVersion = statuslog.HeartbeatVersion
+
 // EnvelopeType is the media type of a signed IssuerHeartbeat.
 const EnvelopeType = "application/vnd.dsse.envelope.v1+json"
 

@@ -46,7 +46,7 @@ func TestHeartbeats(t *testing.T) {
 	sign := func(token string) api.IssuerHeartbeat {
 		var p api.AuthorityProfile
 		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
-		return api.IssuerHeartbeat{Province: sample.Code, Authority: p.Authority, Generation: p.Generation, Time: trust.TimeOf(time.Now()), Batch: p.LastBatch}
+		return api.IssuerHeartbeat{Version: api.HeartbeatVersion, Province: sample.Code, Authority: p.Authority, Generation: p.Generation, Time: trust.TimeOf(time.Now()), Batch: p.LastBatch}
 	}
 	code, _ := w.Own.Issue()
 	judge := func() (v verdict.Verdict) {

@@ -114,18 +114,5 @@ func (h *Handler) examine(r *http.Request, input string) (none receipt.Finding, 
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)
 	defer cancel()
-	return receipt.Check([]byte(input), &view.National.List, h.earlierList, budget.New(verdict.MaxWork, ctx.Done()))
-}
-
-// earlierList implements receipt.Earlier.
-func (h *Handler) earlierList(sequence uint64) (*national.List, error) {
-	chain, err := h.Source.NationalChain(sequence, 1)
-	if err != nil || len(chain) == 0 {
-		return nil, err
-	}
-	d, err := national.Read(chain[0])
-	if err != nil || d.List.Sequence != sequence {
-		return nil, err
-	}
-	return &d.List, nil
+	return receipt.Check([]byte(input), &view.National.List, budget.New(verdict.MaxWork, ctx.Done())), nil
 }

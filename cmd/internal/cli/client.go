@@ -49,9 +49,9 @@ func NodeState(ctx context.Context, address string) (api.NodeState, error) {
 	return CallNode(address, func(n *client.Client) (api.NodeState, error) { return n.Node(ctx) })
 }
 
-// NationalListOf fetches the node's national list that query selects, or the newest. It checks no signature.
-func NationalListOf(ctx context.Context, n *client.Client, query string) (*national.List, error) {
-	raw, err := n.Raw(ctx, "/v1/national-list"+query)
+// NationalListOf fetches the node's newest national list. It checks no signature.
+func NationalListOf(ctx context.Context, n *client.Client) (*national.List, error) {
+	raw, err := n.Raw(ctx, "/v1/national-list")
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func TypeCode(ctx context.Context, n *client.Client, text string) (string, error
 	if text == "" || national.ValidType(text) {
 		return text, nil
 	}
-	l, err := NationalListOf(ctx, n, "")
+	l, err := NationalListOf(ctx, n)
 	if err != nil {
 		return "", err
 	}

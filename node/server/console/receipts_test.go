@@ -87,6 +87,7 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	see(receipt.Refused, "不属实", "altered")
 
 	next := f.NextNational(func(l *national.List) {
+		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: l.Provinces[0].HeadKeys[0].Key, Until: l.Provinces[0].Since}}
 		l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000"))}
 	})
 	if got := postTo(here, "/v1/national-list", "application/json", string(next.Raw)); bytes.Contains(got, []byte(`"title"`)) {

@@ -180,7 +180,10 @@ func (a *authority) checkInterval() error {
 // heartbeat states that the log has all that the source had at asOf. The caller must have held nothing back.
 func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 	a := c.compared.authority // its generation was read before the comparison
-	s := api.IssuerHeartbeat{Province: a.province, Authority: a.Authority, Generation: a.Generation, Time: trust.TimeOf(asOf), Batch: c.store.Number}
+	s := api.IssuerHeartbeat{
+		Version: api.HeartbeatVersion, Province: a.province, Authority: a.Authority,
+		Generation: a.Generation, Time: trust.TimeOf(asOf), Batch: c.store.Number,
+	}
 	_, err := ask(ctx, c, func() (none api.AuthorityProfile, _ error) {
 		if c.cfg.Signer == nil {
 			return c.cfg.Node.PushHeartbeat(ctx, c.cfg.Token, s)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -14,7 +15,8 @@ import (
 // Limits of a list.
 const (
 	MaxProvinces   = 256
-	MaxKeys        = 32 // per role and province; old and new signatures together fit in one envelope
+	MaxKeys        = 32  // per role and province; old and new signatures together fit in one envelope
+	MaxRetiredKeys = 256 // of one province
 	MaxRoots       = 64
 	MaxTypes       = 1024 // patterns of one province
 	MaxAuthorities = 1024 // patterns of one province
@@ -155,7 +157,15 @@ func (l *List) parseRoots() ([]*certs.Certificate, error) {
 // checkKeys checks the thresholds and that each key appears only once in the list.
 func (l *List) checkKeys() error {
 	place := make(map[trust.KeyID]string)
-	return l.eachGroup(func(at string, keys []Key, threshold int, _ Role, _ trust.Province) error {
+	once := func(at string, i int, key *sm2sig.PublicKey) error {
+		here := fmt.Sprintf("%s[%d]", at, i)
+		if other, ok := place[key.ID()]; ok {
+			return trust.Inconsistent(here, "key %s also appears in %s", key.ID().Short(), other)
+		}
+		place[key.ID()] = here
+		return nil
+	}
+	err := l.eachGroup(func(at string, keys []Key, threshold int, _ Role, _ trust.Province) error {
 		if len(keys) < 1 || len(keys) > MaxKeys {
 			return trust.BadField(at, "%d keys, want 1 to %d", len(keys), MaxKeys)
 		}
@@ -163,14 +173,27 @@ func (l *List) checkKeys() error {
 			return trust.Inconsistent(at, "threshold %d with %d keys, want 1 to %d", threshold, len(keys), len(keys))
 		}
 		for i, k := range keys {
-			here := fmt.Sprintf("%s[%d]", at, i)
-			if other, ok := place[k.Key.ID()]; ok {
-				return trust.Inconsistent(here, "key %s also appears in %s", k.Key.ID().Short(), other)
+			if err := once(at, i, k.Key); err != nil {
+				return err
 			}
-			place[k.Key.ID()] = here
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	for i := range l.Provinces {
+		retired, at := l.Provinces[i].RetiredHeadKeys, l.Provinces[i].at()+".retiredHeadKeys"
+		if retired != nil && len(retired) == 0 || len(retired) > MaxRetiredKeys {
+			return trust.BadField(at, "%d keys, want 1 to %d", len(retired), MaxRetiredKeys)
+		}
+		for j, k := range retired {
+			if err := once(at, j, k.Key); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // checkProofs verifies each key's proof for its role and province.

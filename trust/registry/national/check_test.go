@@ -33,6 +33,17 @@ func api(cas [][]byte, urls ...string) func(*national.List) {
 	return func(l *national.List) { p(l, "310000").API = &national.API{URLs: urls, CAs: cas} }
 }
 
+// retire returns a change that gives a province these retired head keys, by their numbers.
+func retire(numbers ...int) func(*national.List) {
+	return func(l *national.List) {
+		e := p(l, "310000")
+		e.RetiredHeadKeys = []national.RetiredKey{}
+		for _, n := range numbers {
+			e.RetiredHeadKeys = append(e.RetiredHeadKeys, national.RetiredKey{Key: key(n).Public(), Until: start})
+		}
+	}
+}
+
 func TestListsThatArePermitted(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -56,6 +67,7 @@ func TestListsThatArePermitted(t *testing.T) {
 		}},
 		{"an API", api([][]byte{make([]byte, 4096)}, "https://10.31.0.1:8100", "http://[::1]:8100")},
 		{"a CA certificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4096) }},
+		{"retired head keys", retire(40, 41)},
 		{"own clocks", func(l *national.List) {
 			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 2}
 		}},
@@ -119,6 +131,11 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"coordinator key in a province", contradiction, "310000.listKeys[0]", func(l *national.List) {
 			p(l, "310000").ListKeys[0] = proved(0, national.RoleList, "310000")
 		}},
+		{"an empty array of retired keys", malformed, "retiredHeadKeys", retire()},
+		{"too many retired keys", malformed, "retiredHeadKeys", retire(slices.Repeat([]int{40}, national.MaxRetiredKeys+1)...)},
+		{"a key retired twice", contradiction, "retiredHeadKeys[1]", retire(40, 40)},
+		{"a retired key that is a head key", contradiction, "retiredHeadKeys[0]", retire(12)},
+		{"a retired key that is the coordinator's", contradiction, "retiredHeadKeys[0]", retire(0)},
 		{"key without its holder's proof", trust.BadSignature, "keys[0]", func(l *national.List) { l.Keys[0].Proof = l.Keys[1].Proof }},
 		{"empty proof", trust.BadSignature, "keys[0]", func(l *national.List) { l.Keys[0].Proof = nil }},
 		{"key proved for another province", trust.BadSignature, "headKeys[0]", func(l *national.List) {

@@ -134,6 +134,7 @@ func (c *changes) entry(old, new *Province) {
 	c.keys("list key", old.ListKeys, new.ListKeys)
 	c.value("list threshold", ofKeys(old.ListThreshold, old.ListKeys), ofKeys(new.ListThreshold, new.ListKeys))
 	c.keys("head key", old.HeadKeys, new.HeadKeys)
+	c.add(phrase.SetChanges("retired head key", retiredLines(old), retiredLines(new))...)
 	c.keys("CA key for its nodes", []Key{{Key: old.CAKey}}, []Key{{Key: new.CAKey}})
 	c.value("CA certificate", fingerprint(old.CACertificate), fingerprint(new.CACertificate))
 	c.value("epoch", old.Epoch, new.Epoch)
@@ -176,6 +177,15 @@ func endedLines(p *Province) (lines []phrase.Text) {
 	periods := p.periods()
 	for i, ended := range p.History {
 		lines = append(lines, phrase.New("%s from %s to %s", phrase.Word(ended.Status), ended.Since, periods[i+1].Since).Note(ended.Reason))
+	}
+	return lines
+}
+
+func retiredLines(p *Province) (lines []phrase.Text) {
+	for _, k := range p.RetiredHeadKeys {
+		if k.Key != nil {
+			lines = append(lines, phrase.New("%s, for receipts until %s", k.Key.ID(), k.Until))
+		}
 	}
 	return lines
 }

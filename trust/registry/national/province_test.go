@@ -84,6 +84,7 @@ func TestDiff(t *testing.T) {
 	withdraw(p(l, "330000"), start)
 	e := p(l, "310000")
 	e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
+	retire(12)(l)
 	e.Types = []string{"111*"}
 	l.Provinces = append(l.Provinces[:2:2], province("440000", 60), l.Provinces[2])
 	got := trusttest.English(national.Diff(&first.List, l))
@@ -93,6 +94,7 @@ func TestDiff(t *testing.T) {
 		"policy grace (s): 86400 → 3600",
 		"310000 + head key " + key(70).Public().ID().String(),
 		"310000 − head key " + key(12).Public().ID().String(),
+		"310000 + retired head key " + key(12).Public().ID().String() + ", for receipts until 2026-11-22T08:00:00Z",
 		"310000 + type 111*",
 		"310000 − type *",
 		"330000 status: admitted since 2026-08-14T08:00:00Z → withdrawn since 2026-11-22T08:00:00Z (merged)",

@@ -54,6 +54,13 @@ type Key struct {
 	Proof []byte            `json:"proof"` // DER signature by Key over KeyProofMessage(role, code)
 }
 
+// A RetiredKey is a former head key that was replaced without suspicion of theft. It signs nothing new, but the receipts that it signed
+// can still be confirmed. A later list may drop it.
+type RetiredKey struct {
+	Key   *sm2sig.PublicKey `json:"key"`   // base64 of the SubjectPublicKeyInfo DER
+	Until trust.Time        `json:"until"` // the latest time that a receipt under Key may state
+}
+
 // Status is the membership status of a province.
 type Status string
 
@@ -73,25 +80,26 @@ type Period struct {
 
 // A Province is one member's entry.
 type Province struct {
-	Code          trust.Province `json:"code"`
-	NameZH        string         `json:"nameZh"`
-	NameEN        string         `json:"nameEn"`
-	Status        Status         `json:"status"`
-	Since         trust.Time     `json:"since"`
-	Reason        string         `json:"reason,omitzero"`
-	History       []Period       `json:"history"`              // past statuses, oldest first
-	LastHead      *HeadRef       `json:"lastHead,omitzero"`    // present exactly when withdrawn
-	Compromised   *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later epochs
-	ListKeys      []Key          `json:"listKeys"`             // role RoleList
-	ListThreshold int            `json:"listThreshold"`
-	HeadKeys      []Key          `json:"headKeys"`             // role RoleHead
-	Epoch         uint64         `json:"epoch"`                // only increases; a new epoch resets all numbers of the province
-	LogState      *LogState      `json:"logState,omitzero"`    // at the start of the epoch
-	Peers         []Peer         `json:"peers"`                // entry peers
-	Algorithms    []string       `json:"algorithms"`           // SM2; RS256 for sealed documents
-	Types         []string       `json:"types"`                // patterns of credential types: exact, or a prefix ending in *
-	Authorities   []string       `json:"authorities,omitzero"` // outside issuers that it may list: exact codes, or prefixes ending in *
-	Clocks        *Clocks        `json:"clocks,omitzero"`      // instead of the policy's
+	Code            trust.Province `json:"code"`
+	NameZH          string         `json:"nameZh"`
+	NameEN          string         `json:"nameEn"`
+	Status          Status         `json:"status"`
+	Since           trust.Time     `json:"since"`
+	Reason          string         `json:"reason,omitzero"`
+	History         []Period       `json:"history"`              // past statuses, oldest first
+	LastHead        *HeadRef       `json:"lastHead,omitzero"`    // present exactly when withdrawn
+	Compromised     *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later epochs
+	ListKeys        []Key          `json:"listKeys"`             // role RoleList
+	ListThreshold   int            `json:"listThreshold"`
+	HeadKeys        []Key          `json:"headKeys"`                 // role RoleHead
+	RetiredHeadKeys []RetiredKey   `json:"retiredHeadKeys,omitzero"` // for receipts only; nil if there are none
+	Epoch           uint64         `json:"epoch"`                    // only increases; a new epoch resets all numbers of the province
+	LogState        *LogState      `json:"logState,omitzero"`        // at the start of the epoch
+	Peers           []Peer         `json:"peers"`                    // entry peers
+	Algorithms      []string       `json:"algorithms"`               // SM2; RS256 for sealed documents
+	Types           []string       `json:"types"`                    // patterns of credential types: exact, or a prefix ending in *
+	Authorities     []string       `json:"authorities,omitzero"`     // outside issuers that it may list: exact codes, or prefixes ending in *
+	Clocks          *Clocks        `json:"clocks,omitzero"`          // instead of the policy's
 	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root under which to certify that key.
 	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
 	// CACertificate is the DER of its CA's certificate under the coordinator's own root. Only the province's key directory uses it.

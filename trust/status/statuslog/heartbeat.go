@@ -13,6 +13,9 @@ import (
 // HeartbeatType is the envelope's payload type of an issuer heartbeat.
 const HeartbeatType = "application/vnd.hutong.issuer-heartbeat+json"
 
+// HeartbeatVersion is the one payload version of an issuer heartbeat that this package reads and writes.
+const HeartbeatVersion = 1
+
 // MaxHeartbeatBytes bounds an enveloped issuer heartbeat.
 const MaxHeartbeatBytes = 4 << 10
 
@@ -21,6 +24,7 @@ var heartbeatFormat = dsse.Format{Name: "issuer heartbeat", PayloadType: Heartbe
 // A Heartbeat is an authority's statement that the log has every change that its source had at Time (docs/formats/issuer-heartbeat.md). It
 // is never appended to the log.
 type Heartbeat struct {
+	Version   int            `json:"formatVersion"` // 1
 	Province  trust.Province `json:"province"`
 	Authority string         `json:"authority"`
 	// Generation is the one that the authority's profile showed before the authority last compared its whole source with the log.
@@ -29,8 +33,11 @@ type Heartbeat struct {
 	Batch      uint64     `json:"batch"` // the highest batch number for which the sender has a receipt; 0: none
 }
 
-// Check validates s. Refusal: Malformed.
+// Check validates s. Refusals: UnsupportedVersion, Malformed.
 func (s *Heartbeat) Check() error {
+	if err := trust.CheckVersion(heartbeatFormat.Name, s.Version, HeartbeatVersion); err != nil {
+		return err
+	}
 	switch {
 	case !s.Province.Valid():
 		return trust.BadField("province", "%.20q is not a province code", string(s.Province))
@@ -55,7 +62,7 @@ type SignedHeartbeat struct {
 	envelope *dsse.Envelope
 }
 
-// ReadHeartbeat parses an enveloped issuer heartbeat. Refusals: TooLarge, Malformed.
+// ReadHeartbeat parses an enveloped issuer heartbeat. Refusals: TooLarge, UnsupportedVersion, Malformed.
 func ReadHeartbeat(raw []byte) (*SignedHeartbeat, error) {
 	s, envelope, err := dsse.Read(heartbeatFormat, raw, readHeartbeatPayload)
 	if err != nil {
@@ -66,8 +73,8 @@ func ReadHeartbeat(raw []byte) (*SignedHeartbeat, error) {
 
 func readHeartbeatPayload(payload []byte) (*Heartbeat, error) {
 	s := new(Heartbeat)
-	if err := strictjson.Unmarshal(payload, s); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "issuer heartbeat: %v", err)
+	if err := strictjson.UnmarshalVersion(heartbeatFormat.Name, payload, HeartbeatVersion, s); err != nil {
+		return nil, err
 	}
 	return s, s.Check()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/registry/list"
@@ -13,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var exampleHeartbeat = statuslog.Heartbeat{Province: "310000", Authority: "11310000MB0000000A", Generation: 1795334400, Time: 1795338000, Batch: 17}
+var exampleHeartbeat = statuslog.Heartbeat{Version: 1, Province: "310000", Authority: "11310000MB0000000A", Generation: 1795334400, Time: 1795338000, Batch: 17}
 
 func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 	own, other, operator := trusttest.NewKey(), trusttest.NewKey(), trusttest.NewKey()
@@ -33,6 +34,23 @@ func TestHeartbeatPageHasThePayload(t *testing.T) {
 	e := trusttest.Must(dsse.Parse(trusttest.Must(exampleHeartbeat.Sign(trusttest.NewKey())), statuslog.MaxHeartbeatBytes))
 	if page := trusttest.Must(os.ReadFile("../../../docs/formats/issuer-heartbeat.md")); !strings.Contains(string(page), string(e.Payload)) {
 		t.Errorf("the page lacks the payload %s", e.Payload)
+	}
+}
+
+func TestHeartbeatVersions(t *testing.T) {
+	for payload, want := range map[string]trust.RefusalCode{
+		`{"formatVersion":2,"new":true}`: trust.UnsupportedVersion,
+		`{"province":"310000","authority":"A","generation":1,"time":"2026-11-22T09:00:00Z","batch":0}`: trust.Malformed,
+	} {
+		_, err := statuslog.ReadHeartbeat(trusttest.Must(dsse.New(statuslog.HeartbeatType, []byte(payload)).Marshal()))
+		if got, ok := trust.AsRefusal(err); !ok || got.Code != want {
+			t.Errorf("ReadHeartbeat(%s) = %v, want %s", payload, err, want)
+		}
+	}
+	unsigned := exampleHeartbeat
+	unsigned.Version = 2
+	if got, ok := trust.AsRefusal(unsigned.Check()); !ok || got.Code != trust.UnsupportedVersion {
+		t.Errorf("Check() of version 2 = %v, want unsupported-version", got)
 	}
 }
 

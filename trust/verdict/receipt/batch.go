@@ -16,6 +16,7 @@ var batchFormat = dsse.Format{Name: "batch receipt", PayloadType: BatchPayloadTy
 // A Batch is a province's statement that its status log has a batch. With it, the authority can prove that a log which lacks the
 // batch has lost or suppressed it.
 type Batch struct {
+	Version      int            `json:"formatVersion"` // FormatVersion; Sign sets it
 	Province     trust.Province `json:"province"`
 	Authority    string         `json:"authority"`
 	Number       uint64         `json:"number"`
@@ -23,11 +24,13 @@ type Batch struct {
 	Position     uint64         `json:"position"`
 	Recorded     trust.Time     `json:"recorded"`
 	NationalList uint64         `json:"nationalList"` // the number of a list that names the signing key; Sign sets it
+
+	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
 // Sign returns the envelope, signed with the first of keys that l names as a head key of the province, or ErrNoKey.
 func (b Batch) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
-	b.NationalList = l.Sequence
+	b.Version, b.NationalList = FormatVersion, l.Sequence
 	return sign(batchFormat, b, signers(l, b.Province), keys)
 }
 
@@ -37,20 +40,23 @@ type BatchDocument struct {
 	envelope *dsse.Envelope
 }
 
-// ReadBatch parses an envelope. Refusals: TooLarge, Malformed.
+// ReadBatch parses an envelope. Refusals: TooLarge, UnsupportedVersion, Malformed.
 func ReadBatch(data []byte) (*BatchDocument, error) {
 	envelope, err := batchFormat.Parse(data)
 	if err != nil {
 		return nil, err
 	}
 	d := &BatchDocument{envelope: envelope}
-	if err := strictjson.Unmarshal(envelope.Payload, &d.Batch); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
+	if err := strictjson.UnmarshalVersion(batchFormat.Name, envelope.Payload, FormatVersion, &d.Batch); err != nil {
+		return nil, err
+	}
+	if err := d.Extensions.Check(); err != nil {
+		return nil, err
 	}
 	return d, nil
 }
 
 // Verify is like Document.Verify.
 func (d *BatchDocument) Verify(l *national.List) error {
-	return verify(batchFormat, d.envelope, l, d.Province)
+	return verify(d.envelope, l, d.Province, d.Recorded)
 }

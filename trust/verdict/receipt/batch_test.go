@@ -1,6 +1,7 @@
 package receipt_test
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -11,7 +12,7 @@ import (
 
 func FuzzReadBatch(f *testing.F) {
 	x := newFixture()
-	want := receipt.Batch{Province: x.own.Code, Authority: "A", Number: 7, Digest: trust.Digest{1}, Position: 9, Recorded: 1000, NationalList: 1}
+	want := receipt.Batch{Version: 1, Province: x.own.Code, Authority: "A", Number: 7, Digest: trust.Digest{1}, Position: 9, Recorded: 1000, NationalList: 1}
 	good := trusttest.Must(want.Sign(x.list, []*sm2sig.PrivateKey{x.own.HeadKey()}))
 	if d, err := receipt.ReadBatch(good); err != nil || d.Verify(x.list) != nil {
 		f.Fatalf("a genuine receipt is refused: %v", err)
@@ -19,7 +20,7 @@ func FuzzReadBatch(f *testing.F) {
 	f.Add(good)
 	f.Add(x.raw) // the same key signed it, for a verdict
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if d, err := receipt.ReadBatch(data); err == nil && d.Verify(x.list) == nil && d.Batch != want {
+		if d, err := receipt.ReadBatch(data); err == nil && d.Verify(x.list) == nil && !reflect.DeepEqual(d.Batch, want) {
 			t.Errorf("Verify accepts %+v, which nobody signed", d.Batch)
 		}
 	})

@@ -1,10 +1,12 @@
 package receipt
 
 import (
-	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -47,52 +49,86 @@ var (
 	confirmed = Finding{Outcome: Confirmed, ZH: "回执由该省签发，未被改动", EN: "The province signed this receipt, and it is unchanged."}
 	forged    = Finding{Outcome: Refused, ZH: "回执被改动过，或不是该省签发的", EN: "The receipt was altered, or the province did not sign it."}
 	unread    = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
-	noList    = Finding{Outcome: Indeterminate, ZH: "这里没有回执所依据的国家清单，无法验证签名", EN: "The national list that the receipt names is not available here, so its signature cannot be checked."}
-	retired   = Finding{Outcome: Indeterminate, ZH: "签名相符，但所用密钥现已不在国家清单中，不能排除冒用", EN: "The signature is good, but its key no longer counts in the national list. It may have been stolen."}
+	newer     = Finding{
+		Outcome: NotRead, ZH: "回执的格式版本高于本程序能读的版本；请升级，或到已升级的节点查验",
+		EN: "The receipt has a later format version than this program reads. Upgrade the program, or ask a node that is upgraded.",
+	}
+	unlisted = Finding{
+		Outcome: Indeterminate, ZH: "国家清单中没有回执所用的密钥，无法验证签名，不能排除伪造",
+		EN: "The national list lacks the receipt's key, so its signature cannot be checked. The receipt may be forged.",
+	}
+	lapsed = Finding{
+		Outcome: Indeterminate, ZH: "签名相符，但国家清单不认可该密钥签发此回执，不能排除冒用",
+		EN: "The signature is good, but the national list does not accept its key for this receipt. The key may have been stolen.",
+	}
 )
 
-func (f Finding) because(format string, args ...any) Finding {
-	f.Detail = fmt.Sprintf(format, args...)
+func (f Finding) because(err error) Finding {
+	f.Detail = err.Error()
 	return f
 }
 
-// Earlier returns the national list with a number below that of the list in force, or nil if it is not available.
-type Earlier func(sequence uint64) (*national.List, error)
-
-// Check reads a receipt of either kind, in any form that Read accepts. It confirms it only under l, the national list in force: a key
-// that has left the list may have been stolen, and a thief can backdate receipts. The only errors are those of earlier.
-func Check(data []byte, l *national.List, earlier Earlier, b *budget.Budget) (Finding, error) {
+// Check reads a receipt of either kind, in any form that Read accepts, and judges it under l, the newest national list. An older list
+// must not be used: a key that has left the list may have been stolen, and a thief can backdate receipts.
+//
+//   - Confirmed: l admits the province, and one of its head keys signed, or a retired one and the receipt's time is at most its Until.
+//   - Refused: the envelope names a head key or a retired head key of the province, and no such key has a valid signature.
+//   - Indeterminate: any other well-formed receipt. One under an unlisted key may be genuine: the key was dropped, or l is out of date.
+//   - NotRead: the input is no receipt, or one of a later version. Detail then names both versions.
+func Check(data []byte, l *national.List, b *budget.Budget) Finding {
 	s, err := readEither(data, b)
-	if err != nil {
-		return unread.because("%v", err), nil
+	if refusal, ok := trust.AsRefusal(err); ok && refusal.Code == trust.UnsupportedVersion {
+		return newer.because(err)
+	} else if err != nil {
+		return unread.because(err)
 	}
 	if err = s.verify(l); err == nil {
-		return s.shownIn(confirmed), nil
+		return s.shownIn(confirmed)
 	}
-	if refusal, _ := trust.AsRefusal(err); refusal.Code != trust.UnknownKey || s.named == l.Sequence || s.named == 0 {
-		return forged.because("%v", err), nil
+	switch refusal, _ := trust.AsRefusal(err); refusal.Code {
+	case trust.BadSignature:
+		return forged.because(err)
+	case trust.Expired:
+		return s.shownIn(lapsed.because(err))
+	default:
+		return unlisted.because(err)
 	}
-	var then *national.List
-	if s.named < l.Sequence {
-		var failed error
-		if then, failed = earlier(s.named); failed != nil {
-			return Finding{}, failed
+}
+
+// verify implements the rule of Check for a receipt of the province code that states the time t. Refusals: UnknownKey (the envelope names
+// no key of the province), BadSignature (none of those signed), Expired (one signed, but does not count for this receipt).
+func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Time) error {
+	p := entry(l, code)
+	keys := national.PublicKeys(p.HeadKeys)
+	until := map[trust.KeyID]trust.Time{}
+	for _, k := range p.RetiredHeadKeys {
+		keys, until[k.Key.ID()] = append(keys, k.Key), k.Until
+	}
+	keys = slices.DeleteFunc(keys, func(k *sm2sig.PublicKey) bool {
+		return !slices.ContainsFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.ID().String() })
+	})
+	if len(keys) == 0 {
+		return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s", l.Sequence, code)
+	}
+	signed, err := e.Verify(e.PayloadType, keys, 1) // the parser has checked the payload type
+	if err != nil {
+		return trust.Refuse(trust.BadSignature, "the receipt was altered or forged")
+	}
+	if p.Status != national.Admitted {
+		return trust.Refuse(trust.Expired, "national list %d does not admit %s", l.Sequence, code)
+	}
+	for _, id := range signed {
+		if last, retired := until[id]; !retired || t <= last {
+			return nil
 		}
 	}
-	switch {
-	case then == nil:
-		return noList.because("%v; ask a node that has list %d, which the receipt names", err, s.named), nil
-	case s.verify(then) != nil:
-		return forged.because("%v", err), nil
-	}
-	return s.shownIn(retired.because("%v; list %d did, and the signature is good: ask the province why the key was retired", err, s.named)), nil
+	return trust.Refuse(trust.Expired, "the receipt states the time %s, but its key was retired at %s", t, until[signed[0]])
 }
 
 // A statement is a receipt of either kind, not yet verified.
 type statement struct {
 	receipt *Receipt
 	batch   *Batch
-	named   uint64 // the national list under which it claims to be signed
 	verify  func(*national.List) error
 }
 
@@ -101,14 +137,18 @@ func readEither(data []byte, b *budget.Budget) (statement, error) {
 	if err != nil {
 		return statement{}, err
 	}
-	if d, err := ReadBatch(envelope); err == nil {
-		return statement{batch: &d.Batch, named: d.NationalList, verify: d.Verify}, nil
+	if e, err := dsse.Parse(envelope, len(envelope)); err == nil && e.PayloadType == BatchPayloadType {
+		d, err := ReadBatch(envelope)
+		if err != nil {
+			return statement{}, err
+		}
+		return statement{batch: &d.Batch, verify: d.Verify}, nil
 	}
 	d, err := parse(envelope)
 	if err != nil {
 		return statement{}, err
 	}
-	return statement{receipt: &d.Receipt, named: d.Evidence.NationalList, verify: d.Verify}, nil
+	return statement{receipt: &d.Receipt, verify: d.Verify}, nil
 }
 
 // shownIn returns f with the content of s.

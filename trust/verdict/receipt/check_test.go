@@ -2,10 +2,10 @@ package receipt_test
 
 import (
 	"bytes"
-	"errors"
 	"strings"
 	"testing"
 
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
@@ -15,12 +15,15 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
-// rotated returns the next list, in which the signer has another head key.
-func (f fixture) rotated() *national.List {
+// rotated returns the next list, in which the signer has another head key. It retires the old one, unless until is zero.
+func (f fixture) rotated(until trust.Time) *national.List {
 	l := *f.list
 	l.Sequence++
 	l.Provinces = append([]national.Province(nil), l.Provinces...)
 	l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, f.own.Code))}
+	if until != 0 {
+		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: f.own.HeadKey().Public(), Until: until}}
+	}
 	return &l
 }
 
@@ -32,41 +35,61 @@ func TestCheck(t *testing.T) {
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("invalid"), []byte("valid"), 1)
 	altered, code := trusttest.Must(envelope.Marshal()), receipt.Code(genuine)
 	foreign := trusttest.Must(dsse.Format{PayloadType: receipt.PayloadType, MaxBytes: 1 << 20}.Sign(envelope.Payload, f.other.HeadKey()))
-	batch := trusttest.Must(receipt.Batch{Province: f.own.Code, Recorded: 1}.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
-	later := f.rotated()
-	future := f.receipt
-	future.Evidence.NationalList = later.Sequence + 1
+	at := f.receipt.EvaluatedAt
+	batch := trusttest.Must(receipt.Batch{Province: f.own.Code, Recorded: at}.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
+	suspended := f.rotated(at)
+	suspended.Provinces[0].Status = national.Suspended
+	edited := func(signed []byte, old, new string) string {
+		e := trusttest.Must(dsse.Parse(signed, len(signed)))
+		if !bytes.Contains(e.Payload, []byte(old)) {
+			t.Fatalf("the payload %s lacks %s", e.Payload, old)
+		}
+		payload := bytes.Replace(e.Payload, []byte(old), []byte(new), 1)
+		return string(trusttest.Must(dsse.Format{PayloadType: e.PayloadType, MaxBytes: 1 << 20}.Sign(payload, f.own.HeadKey())))
+	}
 
 	for name, row := range map[string]struct {
-		input         string
-		list, earlier *national.List
-		want          receipt.Outcome
-		shown         bool
+		input string
+		list  *national.List
+		want  receipt.Outcome
+		shown bool
 	}{
-		"file":                      {string(genuine) + "\n", f.list, nil, receipt.Confirmed, true},
-		"code":                      {code, f.list, nil, receipt.Confirmed, true},
-		"code with Caps Lock":       {strings.ToLower(code), f.list, nil, receipt.Confirmed, true},
-		"batch":                     {string(batch), f.list, nil, receipt.Confirmed, true},
-		"altered":                   {receipt.Code(altered), f.list, nil, receipt.Refused, false},
-		"another province's key":    {string(foreign), f.list, nil, receipt.Refused, false},
-		"retired key":               {code, later, f.list, receipt.Indeterminate, true},
-		"retired key, altered":      {string(altered), later, f.list, receipt.Refused, false},
-		"retired key, list unknown": {code, later, nil, receipt.Indeterminate, false},
-		"list of the future":        {string(trusttest.Must(future.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))), later, f.list, receipt.Indeterminate, false},
-		"half a code":               {code[:len(code)/2], f.list, nil, receipt.NotRead, false},
+		"file":                    {string(genuine) + "\n", f.list, receipt.Confirmed, true},
+		"code":                    {code, f.list, receipt.Confirmed, true},
+		"code with Caps Lock":     {strings.ToLower(code), f.list, receipt.Confirmed, true},
+		"batch":                   {string(batch), f.list, receipt.Confirmed, true},
+		"unknown reason":          {edited(genuine, "credential-revoked", "of-a-later-release"), f.list, receipt.Confirmed, true},
+		"altered":                 {receipt.Code(altered), f.list, receipt.Refused, false},
+		"another province's key":  {string(foreign), f.list, receipt.Indeterminate, false},
+		"unknown province":        {edited(genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
+		"retired key":             {code, f.rotated(at), receipt.Confirmed, true},
+		"retired key, too late":   {code, f.rotated(at - 1), receipt.Indeterminate, true},
+		"retired key, altered":    {string(altered), f.rotated(at), receipt.Refused, false},
+		"batch, retired key":      {string(batch), f.rotated(at), receipt.Confirmed, true},
+		"batch, too late":         {string(batch), f.rotated(at - 1), receipt.Indeterminate, true},
+		"dropped key":             {code, f.rotated(0), receipt.Indeterminate, false},
+		"suspended province":      {code, suspended, receipt.Indeterminate, true},
+		"suspended, altered":      {string(altered), suspended, receipt.Refused, false},
+		"extensions":              {edited(batch, "}", `,"extensions":{"a":"AA=="}}`), f.list, receipt.Confirmed, true},
+		"empty extensions":        {edited(genuine, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
+		"batch, empty extensions": {edited(batch, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
+		"version 0":               {edited(genuine, `"formatVersion":1`, `"formatVersion":0`), f.list, receipt.NotRead, false},
+		"half a code":             {code[:len(code)/2], f.list, receipt.NotRead, false},
 	} {
-		got, err := receipt.Check([]byte(row.input), row.list, func(uint64) (*national.List, error) { return row.earlier, nil }, nil)
-		if shown := got.Receipt != nil || got.Batch != nil; err != nil || got.Outcome != row.want || shown != row.shown {
-			t.Errorf("%s: Check() = %+v, %v, want %s with content: %t", name, got, err, row.want, row.shown)
+		got := receipt.Check([]byte(row.input), row.list, nil)
+		if shown := got.Receipt != nil || got.Batch != nil; got.Outcome != row.want || shown != row.shown {
+			t.Errorf("%s: Check() = %+v, want %s with content: %t", name, got, row.want, row.shown)
 		}
-		_, err = formats.Read(row.input, nil)
+		_, err := formats.Read(row.input, nil)
 		if v := verdict.Unreadable(nil, err, verdict.Input{}); v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
 			t.Errorf("%s as a credential = %s %v, want not-read, is-a-receipt", name, v.Result, v.Reasons)
 		}
 	}
 
-	failure := errors.New("no disk")
-	if _, err := receipt.Check(genuine, later, func(uint64) (*national.List, error) { return nil, failure }, nil); !errors.Is(err, failure) {
-		t.Errorf("Check() = %v, want the failure to read the earlier list", err)
+	for _, signed := range [][]byte{genuine, batch} {
+		got := receipt.Check([]byte(edited(signed, `"formatVersion":1`, `"formatVersion":7,"new":true`)), f.list, nil)
+		if got.Outcome != receipt.NotRead || !strings.Contains(got.EN, "Upgrade") || !strings.Contains(got.Detail, "version 7, but this program reads only version 1") {
+			t.Errorf("Check(a later version) = %+v, want not-read with both versions and the remedy", got)
+		}
 	}
 }

@@ -2,7 +2,7 @@
 // that one of its nodes reached a verdict: an office files it to show that it checked a credential. A batch receipt says that the province
 // logged an authority's status batch.
 //
-// A receipt has no data about the holder. It does not prove who asked, or that the credential is still valid. docs/formats/receipt.md
+// A receipt has no data about the holder. It does not prove who asked, or that the credential is still valid. docs/spec.md
 // specifies both.
 package receipt
 
@@ -32,20 +32,27 @@ var format = dsse.Format{Name: "receipt", PayloadType: PayloadType, MaxBytes: 4 
 // ErrNoKey is returned by Sign when none of the keys may sign for the province.
 var ErrNoKey = errors.New("the national list names none of the keys as a head key of an admitted province")
 
-// A Receipt is the signed payload.
+// FormatVersion is the one payload version of both kinds of receipt that this package reads and writes.
+const FormatVersion = 1
+
+// A Receipt is the signed payload. Old programs refuse a new member, so it contains no struct of the API, whose responses may gain
+// members. Reasons may have codes that this program does not know.
 type Receipt struct {
-	Province    trust.Province   `json:"province"` // of the node that judged
-	Node        string           `json:"node"`
-	EvaluatedAt trust.Time       `json:"evaluatedAt"`
-	ValidAt     trust.Time       `json:"validAt"` // the moment that the result is about
-	Result      verdict.Result   `json:"result"`
-	Reasons     []verdict.Code   `json:"reasons,omitzero"`
-	Credential  trust.Digest     `json:"credential,omitzero"` // absent if nothing was read
-	Type        string           `json:"type,omitzero"`       // its name in the verdict; absent without an issuer
-	IssuedIn    trust.Province   `json:"issuedIn,omitzero"`
-	Issuer      string           `json:"issuer,omitzero"` // its name in the trust list
-	Home        *Home            `json:"home,omitzero"`   // present if the result rests on the answer of the province IssuedIn
-	Evidence    verdict.Evidence `json:"evidence"`
+	Version     int            `json:"formatVersion"` // FormatVersion
+	Province    trust.Province `json:"province"`      // of the node that judged
+	Node        string         `json:"node"`
+	EvaluatedAt trust.Time     `json:"evaluatedAt"`
+	ValidAt     trust.Time     `json:"validAt"` // the moment that the result is about
+	Result      verdict.Result `json:"result"`
+	Reasons     []verdict.Code `json:"reasons,omitzero"`
+	Credential  trust.Digest   `json:"credential,omitzero"` // absent if nothing was read
+	Type        string         `json:"type,omitzero"`       // its name in the verdict; absent without an issuer
+	IssuedIn    trust.Province `json:"issuedIn,omitzero"`
+	Issuer      string         `json:"issuer,omitzero"` // its name in the trust list
+	Home        *Home          `json:"home,omitzero"`   // present if the result rests on the answer of the province IssuedIn
+	Evidence    PastEvidence   `json:"evidence"`
+
+	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
 // Home identifies the answer about a province's own code. It has neither the code nor a digest of it, because short codes can be guessed.
@@ -70,7 +77,10 @@ func homeOf(a *verdict.HomeAnswer) *Home {
 
 // New returns the receipt for a verdict. It copies no text that the requester could have chosen.
 func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
-	r := Receipt{Province: province, Node: node, EvaluatedAt: v.EvaluatedAt, ValidAt: v.ValidAt, Result: v.Result, Evidence: v.Evidence}
+	r := Receipt{
+		Version: FormatVersion, Province: province, Node: node, EvaluatedAt: v.EvaluatedAt, ValidAt: v.ValidAt, Result: v.Result,
+		Evidence: pastEvidence(v.Evidence),
+	}
 	for _, reason := range v.Reasons {
 		if !slices.Contains(r.Reasons, reason.Code) {
 			r.Reasons = append(r.Reasons, reason.Code)
@@ -116,12 +126,18 @@ func sign(f dsse.Format, content any, allowed []national.Key, keys []*sm2sig.Pri
 
 // signers returns the keys that may sign a province's receipts.
 func signers(l *national.List, code trust.Province) []national.Key {
-	for _, p := range l.Provinces {
-		if p.Code == code && p.Status == national.Admitted {
-			return p.HeadKeys
-		}
+	if p := entry(l, code); p.Status == national.Admitted {
+		return p.HeadKeys
 	}
 	return nil
+}
+
+// entry returns the province's entry, or the zero value.
+func entry(l *national.List, code trust.Province) national.Province {
+	if i := slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code }); i >= 0 {
+		return l.Provinces[i]
+	}
+	return national.Province{}
 }
 
 // Code returns an envelope as the text of a QR code.
@@ -137,7 +153,7 @@ type Document struct {
 }
 
 // Read parses an envelope, its Code as a scanner types it, or an image of that code. Reading an image is charged to b.
-// Refusals: TooLarge, Malformed.
+// Refusals: TooLarge, UnsupportedVersion, Malformed.
 func Read(data []byte, b *budget.Budget) (*Document, error) {
 	envelope, err := envelopeIn(data, b)
 	if err != nil {
@@ -170,8 +186,11 @@ func parse(data []byte) (*Document, error) {
 		return nil, err
 	}
 	d := &Document{envelope: envelope}
-	if err := strictjson.Unmarshal(envelope.Payload, &d.Receipt); err != nil {
-		return nil, trust.Refuse(trust.Malformed, "receipt: %v", err)
+	if err := strictjson.UnmarshalVersion(format.Name, envelope.Payload, FormatVersion, &d.Receipt); err != nil {
+		return nil, err
+	}
+	if err := d.Extensions.Check(); err != nil {
+		return nil, err
 	}
 	if !slices.Contains([]verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead}, d.Result) {
 		return nil, trust.BadField("result", "unknown value")
@@ -179,18 +198,7 @@ func parse(data []byte) (*Document, error) {
 	return d, nil
 }
 
-// Verify checks that l admits the receipt's province and that one of its head keys signed. Refusals: UnknownKey, BadSignature.
-func (d *Document) Verify(l *national.List) error { return verify(format, d.envelope, l, d.Province) }
-
-func verify(f dsse.Format, envelope *dsse.Envelope, l *national.List, signer trust.Province) error {
-	for _, k := range signers(l, signer) {
-		if !slices.ContainsFunc(envelope.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.Key.ID().String() }) {
-			continue
-		}
-		if national.CheckThreshold(envelope, f.PayloadType, []national.Key{k}, 1, string(signer)) != nil {
-			return trust.Refuse(trust.BadSignature, "the receipt was altered or forged")
-		}
-		return nil
-	}
-	return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s", l.Sequence, signer)
+// Verify returns nil if l confirms the receipt; see Check. Refusals: BadSignature, UnknownKey, Expired.
+func (d *Document) Verify(l *national.List) error {
+	return verify(d.envelope, l, d.Province, d.EvaluatedAt)
 }

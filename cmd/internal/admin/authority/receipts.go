@@ -3,6 +3,7 @@ package authority
 import (
 	"fmt"
 	"path/filepath"
+	"reflect"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
@@ -25,12 +26,12 @@ func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List)
 	}
 	want := receipt.Batch{
 		Province: a.Province, Authority: a.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded,
-		NationalList: d.NationalList,
+		Version: d.Version, NationalList: d.NationalList, Extensions: d.Extensions,
 	}
 	if signed != nil {
 		want.Digest = sm3.Sum(signed)
 	}
-	if d.Batch != want {
+	if !reflect.DeepEqual(d.Batch, want) {
 		return trust.Refuse(trust.DigestMismatch, "the signed receipt is about another batch")
 	}
 	if err := d.Verify(l); err != nil {

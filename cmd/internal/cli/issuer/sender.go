@@ -212,7 +212,7 @@ func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 	}
 	var err error
 	if s.national == nil {
-		s.national, err = cli.NationalListOf(ctx, s.node, "")
+		s.national, err = cli.NationalListOf(ctx, s.node)
 	}
 	if err == nil {
 		err = s.authority.KeepReceipt(r, signed, s.national)

@@ -116,7 +116,7 @@ func (flags *verifyFlags) resolveType(c *cobra.Command) error {
 	if flags.request.Type == "" || national.ValidType(flags.request.Type) {
 		return nil
 	}
-	l, err := flags.nationalList(c, "")
+	l, err := flags.nationalList(c)
 	if err == nil {
 		flags.request.Type, err = l.Catalogue.Resolve(flags.request.Type)
 	}

@@ -1,7 +1,6 @@
 package verify
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -41,14 +40,11 @@ func verifyReceiptCommand() *cobra.Command {
 		if err != nil {
 			return notVerified(err)
 		}
-		l, err := flags.nationalList(c, "")
+		l, err := flags.nationalList(c)
 		if err != nil {
 			return notVerified(err)
 		}
-		out, err := flags.checkReceipt(c, l, []byte(data))
-		if err != nil {
-			return notVerified(err)
-		}
+		out := receipt.Check([]byte(data), l, budget.New(verdict.MaxWork, c.Context().Done()))
 		if err := cli.Emit(c, out, func(w i18n.Printer) { printReceipt(w, l.Catalogue, out) }); err != nil {
 			return err
 		}
@@ -56,18 +52,8 @@ func verifyReceiptCommand() *cobra.Command {
 	})
 }
 
-func (flags *verifyFlags) checkReceipt(c *cobra.Command, l *national.List, data []byte) (receipt.Finding, error) {
-	earlier := func(sequence uint64) (*national.List, error) {
-		if flags.node == "" {
-			return nil, nil
-		}
-		return flags.nationalList(c, fmt.Sprint("?sequence=", sequence))
-	}
-	return receipt.Check(data, l, earlier, budget.New(verdict.MaxWork, c.Context().Done()))
-}
-
-// nationalList returns the list of the mirror's folder, or the node's list that query selects.
-func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*national.List, error) {
+// nationalList returns the list of the mirror's folder, or the node's newest.
+func (flags *verifyFlags) nationalList(c *cobra.Command) (*national.List, error) {
 	if flags.registry != "" {
 		held, _, err := flags.openFolder(c)
 		if err != nil {
@@ -75,7 +61,7 @@ func (flags *verifyFlags) nationalList(c *cobra.Command, query string) (*nationa
 		}
 		return &held.View().National.List, held.Close()
 	}
-	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) { return cli.NationalListOf(c.Context(), n, query) })
+	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) { return cli.NationalListOf(c.Context(), n) })
 }
 
 func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding) {
@@ -120,6 +106,6 @@ func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding)
 		}
 	}
 	about.Field("signed", phrase.New("%s by node %s of %s", r.EvaluatedAt, r.Node, r.Province))
-	about.Field("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence}))
+	about.Field("evidence", evidence(&verdict.Verdict{Evidence: r.Evidence.Evidence()}))
 	about.Print(w)
 }
