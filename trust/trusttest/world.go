@@ -127,8 +127,13 @@ func (w *World) NextNational(change func(*national.List)) *national.Document {
 	if len(w.Chain) > 0 {
 		prev = w.National()
 	}
-	w.Chain, w.admitted = append(w.Chain, w.Successor(prev, change)), nil
-	return w.National()
+	return w.RecordNational(w.Successor(prev, change))
+}
+
+// RecordNational appends a signed draft to Chain, and returns it.
+func (w *World) RecordNational(d *national.Document) *national.Document {
+	w.Chain, w.admitted = append(w.Chain, d), nil
+	return d
 }
 
 // Rival returns another validly signed list with the sequence number of the latest one. Chain must have at least two lists.
@@ -138,6 +143,15 @@ func (w *World) Rival(change func(*national.List)) *national.Document {
 
 // Successor signs the national list that follows prev, or the first list if prev is nil. Unlike NextNational, it does not record the list.
 func (w *World) Successor(prev *national.Document, change func(*national.List)) *national.Document {
+	l := w.DraftNational(prev)
+	if change != nil {
+		change(l)
+	}
+	return Must(national.Read(Must(l.Sign(w.NationalKeys[:nationalThreshold]...))))
+}
+
+// DraftNational returns the list that Successor signs.
+func (w *World) DraftNational(prev *national.Document) *national.List {
 	l := national.List{Version: national.FormatVersion, Operator: "coordinator", Threshold: nationalThreshold, Roots: w.cfg.Roots, Policy: w.cfg.Policy}
 	if prev == nil {
 		for _, key := range w.NationalKeys {
@@ -155,8 +169,5 @@ func (w *World) Successor(prev *national.Document, change func(*national.List)) 
 		l.Provinces = append(l.Provinces, p.Entry)
 	}
 	slices.SortFunc(l.Provinces, func(a, b national.Province) int { return cmp.Compare(a.Code, b.Code) })
-	if change != nil {
-		change(&l)
-	}
-	return Must(national.Read(Must(l.Sign(w.NationalKeys[:nationalThreshold]...))))
+	return &l
 }

@@ -1,0 +1,214 @@
+package consensus_test
+
+import (
+	"cmp"
+	"encoding/hex"
+	"maps"
+	"os"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hutong-project/hutong/consensus/standalone"
+	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest/vector"
+	"github.com/hutong-project/hutong/trust/verdict"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
+)
+
+// TestVectors offers the inputs of each file in docs/vectors to the registry of a new mirror, and answers its query from that registry.
+func TestVectors(t *testing.T) {
+	all, err := vector.ReadAll(os.DirFS("../docs/vectors"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range slices.Sorted(maps.Keys(all)) {
+		t.Run(path, func(t *testing.T) { runVector(t, all[path]) })
+	}
+}
+
+// A vectorReader is the reader to which a vector is offered.
+type vectorReader struct {
+	*standalone.Registry
+	t     *testing.T
+	clock atomic.Int64
+	keys  map[trust.Digest]*statuslog.SubjectKey
+}
+
+func (r *vectorReader) SubjectKey(digest trust.Digest) *statuslog.SubjectKey { return r.keys[digest] }
+
+func (r *vectorReader) now() trust.Time { return trust.Time(r.clock.Load()) }
+
+func (r *vectorReader) check(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// A vectorAnswer is the part of a vector that follows its query.
+type vectorAnswer struct {
+	Result, Reason string
+	Since          trust.Time
+}
+
+func runVector(t *testing.T, v *vector.Vector) {
+	r := &vectorReader{t: t, keys: map[trust.Digest]*statuslog.SubjectKey{}}
+	for _, secret := range v.SubjectKeys {
+		key, err := statuslog.ReadSubjectKey(secret)
+		r.check(err)
+		r.keys[key.Digest()] = key
+	}
+	var err error
+	r.Registry, err = standalone.Open(standalone.Config{
+		Dir: "/mirror", Pin: v.Pin, FS: vfs.NewMem(), Clock: func() time.Time { return r.now().Std() },
+		Exit: func(code int) { t.Errorf("the mirror exits with %d", code) },
+	})
+	r.check(err)
+	defer r.Close()
+
+	for i, in := range v.Inputs {
+		r.clock.Store(int64(cmp.Or(in.Clock, v.Clock)))
+		got, err := vector.Accepted, r.offer(&in)
+		if refusal, ok := trust.AsRefusal(err); ok {
+			got = string(refusal.Code)
+		} else if err != nil {
+			t.Fatalf("input %d: %v, want %s", i, err, in.Expect)
+		}
+		if got != in.Expect {
+			t.Fatalf("input %d: %s (%v), want %s", i, got, err, in.Expect)
+		} else if err != nil {
+			t.Logf("input %d: %v", i, err)
+		}
+	}
+	r.clock.Store(int64(v.Clock))
+	if got, want := r.answer(v.Query), (vectorAnswer{v.Result, v.Reason, v.Since}); got != want {
+		t.Errorf("answer = %+v, want %+v", got, want)
+	}
+}
+
+func (r *vectorReader) offer(in *vector.Input) error {
+	ctx := r.t.Context()
+	switch {
+	case in.NationalList != nil:
+		return r.AcceptNational(ctx, [][]byte{in.Document()})
+	case in.Head != nil:
+		u := registry.Update{Province: in.Province, Head: in.Document(), List: in.TrustList, Leaves: in.Leaves}
+		if p := r.View().Provinces[in.Province]; p != nil {
+			u.From = p.Log.Size
+		}
+		return r.AcceptUpdate(ctx, u)
+	}
+	file, err := evidence.Read(in.Document())
+	if err != nil {
+		return err
+	}
+	for _, proof := range file.Proofs {
+		if proof.Kind == evidence.NationalLists { // a registry learns of such a fork from the list itself
+			_, err = proof.Check(r.View().National)
+		} else {
+			err = r.AcceptProof(ctx, proof)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *vectorReader) answer(q vector.Query) vectorAnswer {
+	tx := r.ReadTx()
+	defer tx.Close()
+	switch {
+	case q.Status != nil:
+		return r.status(tx, q.Status, q.ValidAt)
+	case q.Anchor != nil:
+		return r.anchor(tx.View.Provinces[q.Anchor.Province], q.Anchor.ID)
+	case q.Receipt != nil:
+		return r.receipt(tx.View, q.Receipt)
+	}
+	return r.verdict(tx, q)
+}
+
+func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.Time) vectorAnswer {
+	unavailable := vectorAnswer{Result: vector.Unavailable, Reason: vector.Unavailable}
+	log, err := tx.Log(r.t.Context(), q.Province, r.now())
+	if _, refused := trust.AsRefusal(err); refused {
+		r.t.Log(err)
+		return unavailable
+	}
+	r.check(err)
+	subjects, missing := []trust.Subject{q.Subject}, 0
+	if q.Handle != "" {
+		subjects[0] = statuslog.HandleSubject(must(hex.DecodeString(q.Handle)))
+	} else if q.Identifier != "" {
+		subjects, missing = log.Province.Subjects(r, q.Identifier)
+	}
+	if missing > 0 || len(subjects) == 0 {
+		return unavailable
+	}
+	entries, err := log.Events(q.Authority, q.Kind, subjects...)
+	r.check(err)
+	s, err := log.State(entries, cmp.Or(validAt, log.Now))
+	r.check(err)
+	if s.Status == 0 {
+		return vectorAnswer{Result: vector.None, Reason: string(log.Standing)}
+	}
+	return vectorAnswer{s.Status.String(), string(log.Standing), s.Since}
+}
+
+func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
+	if p.Counts() {
+		e := p.List.Evaluated()
+		if slices.ContainsFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == id }) {
+			return vectorAnswer{Result: vector.Counts}
+		}
+		if i := slices.IndexFunc(e.Refused, func(a list.RefusedAnchor) bool { return a.Entry.ID == id }); i >= 0 {
+			r.t.Log(e.Refused[i].Detail)
+			return vectorAnswer{Result: vector.Rejected, Reason: string(e.Refused[i].Code)}
+		}
+	}
+	return vectorAnswer{Result: vector.Unavailable}
+}
+
+func (r *vectorReader) receipt(v *registry.View, envelope []byte) vectorAnswer {
+	if v.National == nil {
+		r.t.Fatal("a receipt needs a national list")
+	}
+	f := receipt.Check(envelope, &v.National.List, budget.New(verdict.MaxWork, nil))
+	r.t.Log(f.Detail)
+	return vectorAnswer{Result: string(f.Outcome)}
+}
+
+func (r *vectorReader) verdict(tx *state.ReadTx, q vector.Query) vectorAnswer {
+	in := verdict.Input{
+		Request: verdict.Request{ValidAt: q.ValidAt, AcceptStale: q.AcceptStale}, Now: r.now(), SubjectKeys: r, Budget: budget.New(verdict.MaxWork, nil),
+	}
+	var v *verdict.Verdict
+	if c, err := formats.Read(string(q.Credential), in.Budget); err != nil {
+		v = verdict.Unreadable(tx.View, err, in)
+	} else {
+		if c.Format != q.Format {
+			r.t.Errorf("the credential has the format %s, want %s", c.Format, q.Format)
+		}
+		v = verdict.Judge(tx.View, tx, c, in)
+	}
+	for _, reason := range v.Reasons {
+		r.t.Logf("%s: %s", reason.Code, reason.Detail)
+	}
+	answer := vectorAnswer{Result: string(v.Result)}
+	if len(v.Reasons) > 0 {
+		answer.Reason = string(v.Reasons[0].Code)
+	}
+	return answer
+}

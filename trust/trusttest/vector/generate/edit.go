@@ -1,0 +1,152 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+)
+
+// A draft is a JSON document before it is signed.
+type draft struct {
+	text        []byte
+	payloadType string
+	keys        []*sm2sig.PrivateKey
+	after       []edit // apply to the envelope
+}
+
+// An edit changes a draft. Edits apply in order, and panic if they find nothing to change.
+type edit func(*draft)
+
+// A document is a signed envelope, which may be malformed.
+type document struct {
+	raw    []byte
+	digest trust.Digest // of the payload that was signed
+}
+
+// sign returns the JSON of content in an envelope. It validates nothing.
+func sign(payloadType string, content any, keys []*sm2sig.PrivateKey, edits ...edit) document {
+	d := draft{text: must(strictjson.Marshal(content)), payloadType: payloadType, keys: keys}
+	d.apply(edits)
+	e := dsse.New(d.payloadType, d.text)
+	for _, key := range d.keys {
+		e.Signatures = append(e.Signatures, signature(key, dsse.PAE(e.PayloadType, e.Payload)))
+	}
+	return document{edited(e, d.after...), sm3.Sum(d.text)}
+}
+
+func signature(key *sm2sig.PrivateKey, message []byte) dsse.Signature {
+	id := key.Public().ID().String()
+	return dsse.Signature{KeyID: id, Sig: shared(id+string(message), func() []byte { return must(key.Sign(message)) })}
+}
+
+// edited returns the JSON of content after the edits.
+func edited(content any, edits ...edit) []byte {
+	d := draft{text: must(strictjson.Marshal(content))}
+	d.apply(edits)
+	return d.text
+}
+
+func (d *draft) apply(edits []edit) {
+	for _, e := range edits {
+		e(d)
+	}
+}
+
+// signedBy replaces the signers.
+func signedBy(keys ...*sm2sig.PrivateKey) edit { return func(d *draft) { d.keys = keys } }
+
+// signedAs replaces the payload type.
+func signedAs(payloadType string) edit { return func(d *draft) { d.payloadType = payloadType } }
+
+// inEnvelope applies edits to the envelope, after signing.
+func inEnvelope(edits ...edit) edit { return func(d *draft) { d.after = append(d.after, edits...) } }
+
+// change edits the text as a value of its Go type.
+func change[T any](f func(*T)) edit {
+	return func(d *draft) {
+		v := new(T)
+		if err := strictjson.Unmarshal(d.text, v); err != nil {
+			panic(err)
+		}
+		f(v)
+		d.text = must(strictjson.Marshal(v))
+	}
+}
+
+// rewrite edits the text as bytes.
+func rewrite(f func([]byte) []byte) edit { return func(d *draft) { d.text = f(d.text) } }
+
+// replace replaces the first occurrence of old in the text.
+func replace(old, with string) edit {
+	return rewrite(func(text []byte) []byte {
+		if !bytes.Contains(text, []byte(old)) {
+			panic(fmt.Sprintf("the text has no %q", old))
+		}
+		return bytes.Replace(text, []byte(old), []byte(with), 1)
+	})
+}
+
+// A literal is a value for set that is inserted as it is, even if it is not JSON.
+type literal string
+
+// set sets the value at a path such as provinces.0.epoch. A new member or the item after the last is appended.
+func set(path string, value any) edit {
+	text, ok := value.(literal)
+	if !ok {
+		text = literal(must(strictjson.Marshal(value)))
+	}
+	return rewrite(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), []byte(text)) })
+}
+
+// drop removes the member or item at a path.
+func drop(path string) edit {
+	return rewrite(func(old []byte) []byte { return setAt(old, strings.Split(path, "."), nil) })
+}
+
+// setAt returns text with value at path, or without that path if value is nil. It keeps the order of members.
+func setAt(text []byte, path []string, value []byte) []byte {
+	if len(path) == 0 {
+		return value
+	}
+	dec := json.NewDecoder(bytes.NewReader(text))
+	isObject := must(dec.Token()) == json.Delim('{')
+	var names []string
+	var values [][]byte
+	for dec.More() {
+		name := strconv.Itoa(len(names))
+		if isObject {
+			name = must(dec.Token()).(string)
+		}
+		var v json.RawMessage
+		if err := dec.Decode(&v); err != nil {
+			panic(err)
+		}
+		names, values = append(names, name), append(values, v)
+	}
+	switch i := slices.Index(names, path[0]); {
+	case i >= 0:
+		values[i] = setAt(values[i], path[1:], value)
+	case len(path) == 1 && value != nil && (isObject || path[0] == strconv.Itoa(len(names))):
+		names, values = append(names, path[0]), append(values, value)
+	default:
+		panic(fmt.Sprintf("the text has no %q", path[0]))
+	}
+	var parts [][]byte
+	for i, v := range values {
+		if v != nil && isObject {
+			parts = append(parts, fmt.Appendf(nil, "%q:%s", names[i], v))
+		} else if v != nil {
+			parts = append(parts, v)
+		}
+	}
+	return slices.Concat(text[:1], bytes.Join(parts, []byte{','}), text[len(text)-1:])
+}

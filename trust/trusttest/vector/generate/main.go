@@ -1,0 +1,100 @@
+// Generate writes the test vectors of the specification that docs/vectors lacks. Run it in the repository's root:
+//
+//	go run ./trust/trusttest/vector/generate [PATTERN]
+//
+// PATTERN is a regular expression that selects vectors by their name, such as N7-rollback. A file that exists is never written again,
+// because a released vector never changes, and because keys and signatures differ in each run.
+//
+// Each section of docs/spec.md has a file of definitions. Their expectations are written by hand from the specification, and the
+// documents are signed without being validated, so that the code under test has no part in what a vector expects.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust/trusttest/vector"
+)
+
+// definitions returns all vectors, in the order of the specification.
+func definitions() []definition {
+	return slices.Concat(
+		nationalLists(),
+	)
+}
+
+// A definition describes one vector.
+type definition struct {
+	name        string // the rule, a hyphen and some words, such as N7-rollback
+	passes      bool
+	description string
+	steps       func(*world)
+}
+
+// passes defines a vector whose input meets the rule.
+func passes(name, description string, steps func(*world)) definition {
+	return definition{name, true, description, steps}
+}
+
+// refused defines a vector that breaks the rule. It must have exactly one fault, so that the order of checks cannot change its code.
+func refused(name, description string, steps func(*world)) definition {
+	return definition{name, false, description, steps}
+}
+
+// build returns the vector and its path below docs/vectors.
+func (d definition) build() (v *vector.Vector, path string) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			panic(fmt.Sprintf("building %s: %v", d.name, cause))
+		}
+	}()
+	w := newWorld()
+	d.steps(w)
+	rule, name, _ := strings.Cut(d.name, "-")
+	v = w.finish()
+	v.Rule, v.Passes, v.Description = rule, d.passes, d.description
+	return v, v.Path(name)
+}
+
+func main() {
+	if err := writeMissing("docs/vectors", strings.Join(os.Args[1:], "|")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func writeMissing(dir, pattern string) error {
+	selected, err := regexp.Compile(pattern)
+	if err != nil {
+		return err
+	}
+	for _, d := range definitions() {
+		if !selected.MatchString(d.name) {
+			continue
+		}
+		v, path := d.build()
+		if err := create(filepath.Join(dir, path), v); err != nil && !errors.Is(err, fs.ErrExist) {
+			return fmt.Errorf("writing %s: %w", d.name, err)
+		}
+	}
+	return nil
+}
+
+func create(path string, v *vector.Vector) error {
+	data, err := v.Marshal()
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,218 @@
+// Package vector reads and writes the test vectors of the specification: files with trust data, a clock, a query and the expected result.
+// docs/vectors/README.md describes the format.
+//
+// The program in the directory generate makes the files, and TestVectors of package consensus runs them.
+package vector
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// FormatVersion is the one version of a vector file that this package reads and writes.
+const FormatVersion = 1
+
+// Accepted is the expectation of an input that is not refused. Every other expectation is a trust.RefusalCode.
+const Accepted = "accepted"
+
+// Results that are not words of another package.
+const (
+	None        = "none"        // status: no event is effective
+	Unavailable = "unavailable" // status, anchor: the reader lacks the data
+	Counts      = "counts"      // anchor
+	Rejected    = "rejected"    // anchor; the reason is the refusal code
+)
+
+// A Vector tests one rule of docs/spec.md.
+type Vector struct {
+	Version     int          `json:"formatVersion"` // FormatVersion
+	Rule        string       `json:"rule"`
+	Passes      bool         `json:"passes"` // false: the rule refuses an input, or makes the result not valid
+	Description string       `json:"description"`
+	Pin         trust.Digest `json:"pin"`    // of the first national list
+	Inputs      []Input      `json:"inputs"` // offered to a new reader, in order
+	SubjectKeys [][]byte     `json:"subjectKeys,omitzero"`
+	Clock       trust.Time   `json:"clock"` // at the query, and at each input without its own
+	Query       Query        `json:"query"`
+
+	Result string     `json:"result"`
+	Reason string     `json:"reason"`
+	Since  trust.Time `json:"since,omitzero"` // of a status, if the subject has a state
+}
+
+// An Input has exactly one of NationalList, Head and Evidence.
+type Input struct {
+	NationalList []byte         `json:"nationalList,omitzero"`
+	Province     trust.Province `json:"province,omitzero"` // for which Head is offered
+	Head         []byte         `json:"head,omitzero"`
+	TrustList    []byte         `json:"trustList,omitzero"` // with Head; nil: the stored one
+	Leaves       [][]byte       `json:"leaves,omitzero"`    // with Head; they follow the stored ones
+	Evidence     []byte         `json:"evidence,omitzero"`
+	PadTo        int            `json:"padTo,omitzero"` // bytes; see Document
+	Clock        trust.Time     `json:"clock,omitzero"`
+	Expect       string         `json:"expect"` // Accepted or a refusal code
+}
+
+// Document returns the national list, head or evidence file, with spaces appended until it has PadTo bytes.
+func (in *Input) Document() []byte {
+	d := slices.Concat(in.NationalList, in.Head, in.Evidence)
+	return append(d, bytes.Repeat([]byte{' '}, max(0, in.PadTo-len(d)))...)
+}
+
+// A Query has exactly one of Status, Anchor, Receipt and Credential.
+type Query struct {
+	Status      *Status    `json:"status,omitzero"`
+	Anchor      *Anchor    `json:"anchor,omitzero"`
+	Receipt     []byte     `json:"receipt,omitzero"`
+	Credential  []byte     `json:"credential,omitzero"`  // the text of a code, or a file
+	Format      string     `json:"format,omitzero"`      // of Credential: HT1, OFD or PDF
+	ValidAt     trust.Time `json:"validAt,omitzero"`     // with Status or Credential
+	AcceptStale bool       `json:"acceptStale,omitzero"` // with Credential
+}
+
+// A Status asks what one authority says about a subject. It has exactly one of Subject, Handle and Identifier.
+type Status struct {
+	Province   trust.Province `json:"province"`
+	Authority  string         `json:"authority"`
+	Kind       statuslog.Kind `json:"kind"`
+	Subject    trust.Subject  `json:"subject,omitzero"`
+	Handle     string         `json:"handle,omitzero"` // hexadecimal
+	Identifier string         `json:"identifier,omitzero"`
+}
+
+// An Anchor asks whether an anchor counts.
+type Anchor struct {
+	Province trust.Province `json:"province"`
+	ID       string         `json:"id"`
+}
+
+var (
+	ruleForm   = regexp.MustCompile(`^[A-Z][1-9][0-9]*$`)
+	handleForm = regexp.MustCompile(`^([0-9a-f]{32})?$`)
+)
+
+// Read parses a vector file strictly. It does not look into the signed documents.
+func Read(data []byte) (*Vector, error) {
+	v := new(Vector)
+	if err := strictjson.Unmarshal(data, v); err != nil {
+		return nil, err
+	}
+	if err := v.check(); err != nil {
+		return nil, err
+	}
+	return v, nil
+}
+
+func (v *Vector) check() error {
+	switch {
+	case v.Version != FormatVersion:
+		return fmt.Errorf("formatVersion %d, want %d", v.Version, FormatVersion)
+	case !ruleForm.MatchString(v.Rule):
+		return fmt.Errorf("rule %q, want a letter and a number", v.Rule)
+	case v.Description == "" || v.Result == "":
+		return errors.New("the description or the result is empty")
+	case !v.Since.IsZero() && v.Query.Status == nil:
+		return errors.New("since belongs to a status")
+	}
+	for i := range v.Inputs {
+		if err := v.Inputs[i].check(); err != nil {
+			return fmt.Errorf("inputs[%d]: %w", i, err)
+		}
+	}
+	return v.Query.check()
+}
+
+func (in *Input) check() error {
+	switch isHead := in.Head != nil; {
+	case !exactlyOne(in.NationalList != nil, isHead, in.Evidence != nil):
+		return errors.New("want exactly one of nationalList, head and evidence")
+	case isHead != (in.Province != ""), !isHead && (in.TrustList != nil || in.Leaves != nil):
+		return errors.New("a head needs a province, and only a head has province, trustList or leaves")
+	case in.Expect == "":
+		return errors.New("expect is empty")
+	}
+	return nil
+}
+
+func (q *Query) check() error {
+	switch s, isCredential := q.Status, q.Credential != nil; {
+	case !exactlyOne(s != nil, q.Anchor != nil, q.Receipt != nil, isCredential):
+		return errors.New("query: want exactly one of status, anchor, receipt and credential")
+	case isCredential && !slices.Contains([]string{"HT1", "OFD", "PDF"}, q.Format):
+		return fmt.Errorf("query: format %q, want HT1, OFD or PDF", q.Format)
+	case !isCredential && (q.Format != "" || q.AcceptStale || s == nil && !q.ValidAt.IsZero()):
+		return errors.New("query: format, acceptStale or validAt does not belong to this kind of query")
+	case s != nil && !exactlyOne(!s.Subject.IsZero(), s.Handle != "", s.Identifier != ""):
+		return errors.New("query.status: want exactly one of subject, handle and identifier")
+	case s != nil && !handleForm.MatchString(s.Handle):
+		return fmt.Errorf("query.status: handle %q, want 32 hexadecimal digits", s.Handle)
+	}
+	return nil
+}
+
+func exactlyOne(present ...bool) bool {
+	first := slices.Index(present, true)
+	return first >= 0 && !slices.Contains(present[first+1:], true)
+}
+
+// Marshal returns the file. It rejects the same vectors as Read.
+func (v *Vector) Marshal() ([]byte, error) {
+	if err := v.check(); err != nil {
+		return nil, err
+	}
+	compact, err := strictjson.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	var file bytes.Buffer
+	err = json.Indent(&file, append(compact, '\n'), "", "  ")
+	return file.Bytes(), err
+}
+
+// Path returns the slash-separated path below docs/vectors of the vector with this name.
+func (v *Vector) Path(name string) string {
+	dir := "core"
+	if v.Query.Credential != nil {
+		dir = "credentials"
+	}
+	return path.Join(dir, v.Rule+"-"+name+".json")
+}
+
+// ReadAll returns the vectors in dir by their Path. It fails if there is none, or if any file but README.md is no vector in its right place.
+func ReadAll(dir fs.FS) (map[string]*Vector, error) {
+	all := map[string]*Vector{}
+	err := fs.WalkDir(dir, ".", func(file string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || file == "README.md" {
+			return err
+		}
+		data, err := fs.ReadFile(dir, file)
+		if err != nil {
+			return err
+		}
+		v, err := Read(data)
+		if err != nil {
+			return fmt.Errorf("reading %s: %w", file, err)
+		}
+		_, name, _ := strings.Cut(strings.TrimSuffix(d.Name(), ".json"), "-")
+		if want := v.Path(name); file != want {
+			return fmt.Errorf("%s belongs at %s", file, want)
+		}
+		all[file] = v
+		return nil
+	})
+	if err == nil && len(all) == 0 {
+		err = errors.New("found no vector")
+	}
+	return all, err
+}
