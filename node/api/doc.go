@@ -2,8 +2,9 @@
 // of a request (RFC 9421 with SM2; docs/formats/signed-request.md). Package [github.com/hutong-project/hutong/node/api/client]
 // makes the calls.
 //
-// The server uses these same types, so they cannot drift from what it accepts. Encode and decode them with package strictjson,
-// which refuses what a node would refuse. The request and the response of a verification are in package verdict.
+// The server uses these same types, so they cannot drift from what it accepts. Encode and decode them with package strictjson:
+// Unmarshal refuses the requests that a node would refuse, and UnmarshalResponse ignores what a later node adds to a response. The
+// request and the response of a verification are in package verdict.
 //
 // The package is part of the public Go API. Of this module it imports only packages under trust, so a client links neither Raft
 // nor libp2p. It opens no connection and reads no file, and it does not check whether a node would accept a value.

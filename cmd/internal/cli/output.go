@@ -120,8 +120,15 @@ func Emitf(c *cobra.Command, v any, format string, args ...any) error {
 	return Emit(c, v, func(w i18n.Printer) { w.Printf(format, args...) })
 }
 
-// ResultWords are the headlines of verdicts.
-var ResultWords = map[verdict.Result]phrase.Text{
-	verdict.Valid: phrase.New("VALID"), verdict.Invalid: phrase.New("INVALID"), verdict.Indeterminate: phrase.New("INDETERMINATE"),
-	verdict.NotRead: phrase.New("NOT READ"),
+// ResultWord returns the headline of a verdict. An unknown result is indeterminate.
+func ResultWord(r verdict.Result) phrase.Text {
+	switch r {
+	case verdict.Valid:
+		return phrase.New("VALID")
+	case verdict.Invalid:
+		return phrase.New("INVALID")
+	case verdict.NotRead:
+		return phrase.New("NOT READ")
+	}
+	return phrase.New("INDETERMINATE")
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -26,7 +27,8 @@ const (
 // There may be any number of lines: it sends them in several requests, and waits while the node is busy or limits the rate.
 //
 // The caller must close the stream. It has only whole lines, and it ends with io.EOF only if every line got its response. After any other
-// error, which may be a *ProblemError, the remaining lines have not been verified. No response has Aborted.
+// error, which may be a *ProblemError, the remaining lines have not been verified. No response has Aborted. Decode the lines
+// with strictjson.UnmarshalResponse or encoding/json, because a later node may add members.
 func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, lines io.Reader) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
@@ -138,7 +140,7 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 		if err != nil {
 			return fmt.Errorf("reading the response of %s: %w", a.base, err)
 		}
-		rest, ok := bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, n+1))
+		rest, ok := cutNumber(response, n+1)
 		if !ok {
 			return fmt.Errorf("calling %s: %w: no response to line %d", a.base, ErrResponse, b.answered+1)
 		}
@@ -160,6 +162,22 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 	return outcome
 }
 
+// cutNumber returns the other members of a response, with the closing brace and the newline. ok is false unless it has this line number.
+func cutNumber(response []byte, number int) (rest []byte, ok bool) {
+	if rest, ok = bytes.CutPrefix(response, fmt.Appendf(nil, `{"line":%d,`, number)); ok { // as this release writes it
+		return rest, true
+	}
+	v, err := strictjson.ReadValue(response)
+	i := slices.IndexFunc(v.Members, func(m strictjson.Member) bool {
+		return m.Name == "line" && m.Value.Kind == strictjson.Number && m.Value.Text == strconv.Itoa(number)
+	})
+	if err != nil || i < 0 || len(v.Members) == 1 {
+		return nil, false
+	}
+	v.Members = slices.Delete(v.Members, i, i+1)
+	return append(v.AppendTo(nil)[1:], '\n'), true
+}
+
 // flush writes the responses that are next in order: the final ones, or all that there are.
 func (b *batch) flush(all bool) error {
 	for ; len(b.open) > 0 && b.open[0].response != nil && (all || b.open[0].final); b.open = b.open[1:] {
@@ -175,7 +193,7 @@ func (b *batch) flush(all bool) error {
 func lineQuality(response []byte) quality {
 	var r api.LineResponse
 	plain := !bytes.Contains(response, []byte(`"advice"`)) && !bytes.Contains(response, []byte(`"notFresh"`))
-	if plain || strictjson.Unmarshal(response, &r) != nil {
+	if plain || strictjson.UnmarshalResponse(response, &r) != nil {
 		return verdictQuality(nil)
 	}
 	return verdictQuality(r.Verdict)
@@ -198,7 +216,7 @@ func readResponse(in *bufio.Reader) (line []byte, _ error) {
 // aborted returns the cause if a response ends its batch, and nil otherwise.
 func aborted(response []byte) error {
 	var r api.LineResponse
-	if !bytes.Contains(response, []byte(`"aborted"`)) || strictjson.Unmarshal(response, &r) != nil || !r.Aborted || r.Error == nil {
+	if !bytes.Contains(response, []byte(`"aborted"`)) || strictjson.UnmarshalResponse(response, &r) != nil || !r.Aborted || r.Error == nil {
 		return nil
 	}
 	return &ProblemError{*r.Error}

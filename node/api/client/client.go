@@ -1,9 +1,12 @@
 // Package client calls the HTTP API of nodes and mirrors. It is part of the public Go API, and the hutong commands use it too.
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
-// [ErrResponse] if the server is not a node of this version, and otherwise comes from the connection or the context. A call takes at most
+// [ErrResponse] if the server is not a node, and otherwise comes from the connection or the context. A call takes at most
 // 30 seconds and reads at most 64 MiB unless its comment says otherwise. With a body of more than [api.UploadChunk], each address has
 // those seconds, and the time in which the body moves does not count. If it stops moving, the error wraps [api.ErrStalled].
+//
+// A node of a later release may send members and values that this one lacks. The client ignores such members. It passes an unknown result,
+// outcome, standing or code on unchanged, so compare with the one value that you accept. An unknown status is statuslog.StatusUnknown.
 //
 // The package reads no file and no environment variable, and has no settings outside [Config]. It trusts the server that it
 // calls: it verifies neither verdicts nor the signed files that it downloads. To verify without trusting a node, use package
@@ -33,7 +36,7 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )
 
-// ErrResponse is returned when the server is not a Hutong node of this version.
+// ErrResponse is returned when the server is not a Hutong node, or a known member of its response is missing or malformed.
 var ErrResponse = errors.New("unexpected response")
 
 // A ProblemError is an error response from the node.

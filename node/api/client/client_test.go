@@ -1,9 +1,11 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -18,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -36,7 +39,7 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// TestClient runs every call against a real server and registry.
+// TestClient runs every call against a real server and registry, whose responses have the added members of a later release.
 func TestClient(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -50,6 +53,22 @@ func TestClient(t *testing.T) {
 	}
 	if v, err = c.Verify(ctx, verdict.Request{Credential: "HT1:"}); err != nil || v.Result != verdict.NotRead {
 		t.Errorf("Verify(no credential) = %+v, %v, want the verdict not-read", v, err)
+	}
+
+	lines, err := c.VerifyBatch(ctx, verdict.Request{}, strings.NewReader(good+"\n"+`{"id":-1.5}`+"\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lines.Close()
+	var got []api.LineResponse
+	for line := range bytes.Lines(trusttest.Must(io.ReadAll(lines))) {
+		got = append(got, api.LineResponse{})
+		if err := strictjson.UnmarshalResponse(line, &got[len(got)-1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(got) != 2 || got[0].Verdict.Result != verdict.Valid || got[1].Line != 2 || got[1].ID != "-1.5" || got[1].Error == nil {
+		t.Errorf("VerifyBatch = %+v, want a valid line and a malformed one", got)
 	}
 
 	signed := own.Batch(1, trusttest.Event(handle, statuslog.StatusRevoked))
@@ -159,7 +178,7 @@ func serve(t *testing.T, ctx context.Context) (*sample.Province, *client.Client,
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := httptest.NewServer(apitest.ServerOf(p, tokens))
+	server := httptest.NewServer(apitest.Later(apitest.ServerOf(p, tokens), nil))
 	t.Cleanup(server.Close)
 	return p, connect(t, server.URL), issued
 }
@@ -174,7 +193,7 @@ func connect(t *testing.T, base string) *client.Client {
 	return c
 }
 
-// TestForeignServers checks that a server other than a node of this version yields ErrResponse, never a result.
+// TestForeignServers checks that a server other than a node yields ErrResponse, never a result.
 func TestForeignServers(t *testing.T) {
 	for _, s := range []struct {
 		name, body string
@@ -183,7 +202,8 @@ func TestForeignServers(t *testing.T) {
 		{"a page", "<html>hello</html>", 200},
 		{"an empty answer", "", 200},
 		{"an object of something else", `{"result":"valid"}`, 200},
-		{"a verdict with an unknown field", verdictWith(`,"extra":1`), 200},
+		{"a verdict with two results", verdictWith(`,"result":"valid"`), 200},
+		{"a result in another letter case", strings.Replace(verdictWith(""), "result", "Result", 1), 200},
 		{"a verdict twice", verdictWith("") + verdictWith(""), 200},
 		{"an error page", "<html>not found</html>", 404},
 		{"an error of something else", `{"error":"no"}`, 500},
@@ -219,6 +239,24 @@ func TestReadsAVerdict(t *testing.T) {
 	v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
 	if err != nil || v.Result != verdict.Valid || v.ValidAt != trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)) {
 		t.Errorf("Verify = %+v, %v, want the verdict", v, err)
+	}
+}
+
+func TestUnknownStatus(t *testing.T) {
+	node := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(trusttest.Must(strictjson.Marshal(api.CredentialStatus{
+			Province: sample.Code, Standing: "fresh", Statuses: []api.AuthorityStatus{{Status: statuslog.StatusValid, Since: 1, Recorded: 1}},
+		})))
+	})
+	server := httptest.NewServer(apitest.Later(node, map[string]any{"status": "probation", "standing": "resting"}))
+	t.Cleanup(server.Close)
+	got, err := connect(t, server.URL).Status(t.Context(), sample.Code, "")
+	if err != nil || got.Standing != "resting" || got.Statuses[0].Status != statuslog.StatusUnknown {
+		t.Errorf("Status = %+v, %v, want the standing as sent, and the status unknown", got, err)
+	}
+	if s, err := statuslog.ParseStatus(statuslog.StatusUnknown.String()); err == nil {
+		t.Errorf("ParseStatus(unknown) = %s, want an error: no event may state it", s)
 	}
 }
 

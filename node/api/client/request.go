@@ -71,7 +71,7 @@ func callAt[T any](ctx context.Context, c *Client, a *address, r request) (out T
 	if err != nil {
 		return out, err
 	}
-	if err := strictjson.Unmarshal(body, &out); err != nil {
+	if err := strictjson.UnmarshalResponse(body, &out); err != nil {
 		return out, fmt.Errorf("calling %s: %w: %v", a.base, ErrResponse, err)
 	}
 	return out, nil
@@ -175,7 +175,7 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 		return nil, err
 	}
 	var p api.Problem
-	if err := strictjson.Unmarshal(body, &p); err != nil {
+	if err := strictjson.UnmarshalResponse(body, &p); err != nil {
 		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
 			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d", a.base, resp.StatusCode)
 		}

@@ -169,7 +169,7 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 		return 0, err
 	}
 	var out api.StoredUses
-	if err := strictjson.Unmarshal(answer, &out); err != nil || out.Kept < 0 || out.Kept > len(uses) {
+	if err := strictjson.UnmarshalResponse(answer, &out); err != nil || out.Kept < 0 || out.Kept > len(uses) {
 		return 0, cmp.Or(err, fmt.Errorf("%d of %d records kept", out.Kept, len(uses)))
 	}
 	return out.Kept, nil

@@ -116,7 +116,7 @@ func (n Node) call(ctx context.Context, r request) ([]byte, error) {
 		return answer, err
 	}
 	var p api.Problem
-	if strictjson.Unmarshal(answer, &p) == nil && p.Code == "unauthorized" {
+	if strictjson.UnmarshalResponse(answer, &p) == nil && p.Code == "unauthorized" {
 		return nil, errNotAdmitted
 	}
 	return nil, fmt.Errorf("the node answers with status %d %.40s", resp.StatusCode, p.Code)
@@ -131,5 +131,5 @@ func (l *Link) callJSON(ctx context.Context, path string, in, out any) error {
 	if err != nil {
 		return err
 	}
-	return strictjson.Unmarshal(body, out)
+	return strictjson.UnmarshalResponse(body, out)
 }

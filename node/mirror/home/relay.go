@@ -193,7 +193,7 @@ func (l *Link) session(c *route.Call) error {
 	if sessionCookies(c.R) != "" && len(l.nodes.all) > 0 {
 		err := l.relay(c, nil, func(resp *http.Response) error {
 			body, err := io.ReadAll(io.LimitReader(resp.Body, maxOwnAnswer))
-			if err != nil || resp.StatusCode != http.StatusOK || strictjson.Unmarshal(body, &atNode) != nil {
+			if err != nil || resp.StatusCode != http.StatusOK || strictjson.UnmarshalResponse(body, &atNode) != nil {
 				return errUnreachable
 			}
 			return nil

@@ -2,6 +2,7 @@ package home
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/httpapi"
 	"github.com/hutong-project/hutong/node/server/route"
+	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -172,5 +174,23 @@ func TestRelayFollowsNoRedirect(t *testing.T) {
 	w := ask(front(t, startNode(t, http.RedirectHandler(stranger.URL, http.StatusTemporaryRedirect).ServeHTTP)))
 	if stranger.calls.Load() != 0 || w.Header().Get("Location") != "" {
 		t.Errorf("the redirect was followed or passed on: %v", w.Header())
+	}
+}
+
+func TestLaterHomeNode(t *testing.T) {
+	n := startNode(t, apitest.Later(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", route.JSONType)
+		if r.URL.Path == "/refused" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		_, _ = io.WriteString(w, `{"subjectKeys":true,"type":"","title":"","status":401,"code":"unauthorized"}`)
+	}), nil).ServeHTTP)
+	l := New(Config{Token: mirrorToken, Nodes: []Node{{n.URL, n.Client().Transport}}})
+	var grant api.MirrorGrant
+	if err := l.callJSON(t.Context(), "/report", api.MirrorReport{}, &grant); err != nil || !grant.SubjectKeys {
+		t.Errorf("the grant = %+v, %v, want the subject keys", grant, err)
+	}
+	if _, err := l.call(t.Context(), "/refused", "", nil); !errors.Is(err, errNotAdmitted) {
+		t.Errorf("call(refused) = %v, want errNotAdmitted", err)
 	}
 }

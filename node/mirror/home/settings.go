@@ -20,7 +20,7 @@ func (l *Link) followSettings(ctx context.Context, atNode api.SettingsStamp) (ch
 	var in api.Settings
 	raw, err := l.call(ctx, settingsync.Path, "", nil)
 	if err == nil {
-		err = strictjson.Unmarshal(raw, &in)
+		err = strictjson.UnmarshalResponse(raw, &in)
 	}
 	if err == nil {
 		err = own.Merge(in.Envelope, inforce.Stored(in.Removals))

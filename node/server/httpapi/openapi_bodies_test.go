@@ -76,4 +76,9 @@ func TestOnlyResponsesAllowNewMembers(t *testing.T) {
 			t.Errorf("additionalProperties of %s = %v, want %v", name, got, want)
 		}
 	}
+	for name, s := range d.Components.Schemas {
+		if text, _ := json.Marshal(s); s["additionalProperties"] == nil && strings.Contains(string(text), `"enum":`) {
+			t.Errorf("%s is part of a response, and forbids new values", name)
+		}
+	}
 }

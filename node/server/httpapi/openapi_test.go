@@ -39,11 +39,13 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 		return &jsonschema.Schema{Type: "string", Pattern: pattern, Description: description}
 	}
 	hash := text("^[0-9a-f]{64}$", "SM3, 64 lower-case hexadecimal digits")
-	words := func(all ...any) *jsonschema.Schema { return &jsonschema.Schema{Type: "string", Enum: all} }
-	statuses := words()
+	words := func(all ...any) *jsonschema.Schema { // not enum: a generated client would refuse a later node's value
+		return &jsonschema.Schema{Type: "string", Extra: object{apitest.KnownValues: all}}
+	}
+	var statuses []any
 	for s := range statuslog.Status(255) {
-		if s.Known() || s == statuslog.StatusInDoubt {
-			statuses.Enum = append(statuses.Enum, s.String())
+		if s.Known() || s == statuslog.StatusInDoubt || s == statuslog.StatusExpired {
+			statuses = append(statuses, s.String())
 		}
 	}
 	return map[reflect.Type]*jsonschema.Schema{
@@ -56,7 +58,7 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 		reflect.TypeFor[api.LineID]():       {Types: []string{"string", "number"}, Description: "copied from the request line"},
 		reflect.TypeFor[[]byte]():           text("", "base64"),
 		reflect.TypeFor[json.RawMessage]():  {},
-		reflect.TypeFor[statuslog.Status](): statuses,
+		reflect.TypeFor[statuslog.Status](): words(statuses...),
 		reflect.TypeFor[verdict.Result]():   words(verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead),
 		reflect.TypeFor[verdict.Outcome]():  words(verdict.Skipped, verdict.Passed, verdict.Unknown, verdict.Unread, verdict.Failed),
 	}

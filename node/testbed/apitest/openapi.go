@@ -20,8 +20,11 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-// A Description is the part of an OpenAPI document that describes bodies. The document lets responses gain members. A Description does
-// not, so that tests notice a member that is not described.
+// KnownValues is the keyword under which the document lists the values that a member of a response has in this release.
+const KnownValues = "x-extensible-enum"
+
+// A Description is the part of an OpenAPI document that describes bodies. The document lets responses gain members and values. A
+// Description does not, so that tests notice one that is not described.
 type Description struct {
 	Paths map[string]map[string]struct {
 		RequestBody struct{ Content map[string]*bodySchema }
@@ -44,7 +47,8 @@ type bodySchema struct {
 // Describe parses an OpenAPI document. It fails if the JSON or one of its schemas is malformed.
 func Describe(document []byte) (*Description, error) {
 	d := new(Description)
-	err := json.Unmarshal(bytes.ReplaceAll(document, []byte("#/components/schemas/"), []byte("#/$defs/")), d)
+	closed := strings.NewReplacer("#/components/schemas/", "#/$defs/", strconv.Quote(KnownValues), `"enum"`).Replace(string(document))
+	err := json.Unmarshal([]byte(closed), d)
 	if err != nil {
 		return nil, err
 	}

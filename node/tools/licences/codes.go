@@ -180,7 +180,7 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 		return code, fmt.Errorf("the store at %s has another admin.token; --dir must be its directory", url)
 	case response.StatusCode == http.StatusUnprocessableEntity:
 		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
-	case response.StatusCode != http.StatusOK || cmp.Or(err, strictjson.Unmarshal(body, &code)) != nil:
+	case response.StatusCode != http.StatusOK || cmp.Or(err, strictjson.UnmarshalResponse(body, &code)) != nil:
 		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store run`?", url, response.StatusCode)
 	}
 	return code, nil

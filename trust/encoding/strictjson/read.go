@@ -124,6 +124,8 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 	err := s.eachMember(func(name []byte) error {
 		i, known := p.named[string(name)]
 		switch {
+		case !known && s.response:
+			return s.skip()
 		case !known:
 			return s.errorf("unknown field")
 		case seen[i]:
@@ -210,7 +212,7 @@ func (s *scanner) readRaw(v reflect.Value) error {
 	return nil
 }
 
-// skip consumes any value. It rejects null, non-integers and duplicate names.
+// skip consumes any value. It rejects duplicate names and, except in a response, null and non-integers.
 func (s *scanner) skip() error {
 	kind, err := s.kind()
 	if err != nil {
@@ -218,9 +220,16 @@ func (s *scanner) skip() error {
 	}
 	switch kind {
 	case Null:
-		return s.errorf("is null")
+		if !s.response {
+			return s.errorf("is null")
+		}
+		_, err = s.word()
 	case Number:
-		_, err = s.integer()
+		if s.response {
+			_, err = s.number()
+		} else {
+			_, err = s.integer()
+		}
 	case Boolean:
 		_, err = s.word()
 	case String:

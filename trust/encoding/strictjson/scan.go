@@ -15,6 +15,8 @@ type scanner struct {
 	at    int
 	path  []step // to the value that is being read
 	depth int    // objects and lists around it
+
+	response bool // the rules of UnmarshalResponse apply
 }
 
 // A step is a field name or, if index ≥ 0, an array index.

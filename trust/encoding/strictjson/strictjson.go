@@ -25,13 +25,21 @@ const MaxInteger = 1<<53 - 1
 //
 // A struct field is required unless it is tagged omitzero or omitempty. Types with UnmarshalText are strings, and []byte is canonical
 // padded standard base64. Values for types with UnmarshalJSON must pass the type-independent rules. Interfaces are not supported.
-func Unmarshal(data []byte, v any) error {
+func Unmarshal(data []byte, v any) error { return unmarshal(scanner{text: data}, v) }
+
+// UnmarshalResponse is Unmarshal for the response of a node, which may be of a later release: at every depth it ignores the members that
+// v has no field for, whatever their value. A name in another letter case is such a member. Known members follow the rules of Unmarshal,
+// except that a type with UnmarshalJSON also gets fractions and nested nulls. Never use it for a request or for signed data.
+func UnmarshalResponse(data []byte, v any) error {
+	return unmarshal(scanner{text: data, response: true}, v)
+}
+
+func unmarshal(s scanner, v any) error {
 	target := reflect.ValueOf(v)
 	if target.Kind() != reflect.Pointer || target.IsNil() {
 		return fmt.Errorf("reading JSON into %T: want a non-nil pointer", v)
 	}
 	value := reflect.New(target.Type().Elem()).Elem()
-	s := scanner{text: data}
 	err := s.read(planOf(value.Type()), value)
 	if err == nil {
 		err = s.end()

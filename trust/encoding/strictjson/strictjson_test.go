@@ -301,9 +301,13 @@ func FuzzUnmarshal(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var l list
+		var l, response list
+		err := strictjson.UnmarshalResponse(data, &response)
 		if strictjson.Unmarshal(data, &l) != nil {
 			return
+		}
+		if err != nil || !reflect.DeepEqual(response, l) {
+			t.Errorf("UnmarshalResponse(%q) = %+v, %v, want %+v", data, response, err, l)
 		}
 		// Accepted input must round-trip.
 		again, err := strictjson.Marshal(l)

@@ -1,6 +1,7 @@
 package statuslog
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/hutong-project/hutong/trust"
@@ -98,6 +99,8 @@ const (
 	StatusInDoubt Status = 100
 	// StatusExpired never occurs in an event either: a reader finds it if the end that a valid event states has passed.
 	StatusExpired Status = 101
+	// StatusUnknown stands for a name in a node's response that this release lacks. It must never be treated as valid.
+	StatusUnknown Status = 102
 )
 
 // statusWords lists each status with its English and Chinese name, its certState code if any, and other spellings that sources use.
@@ -122,6 +125,7 @@ var statusWords = []struct {
 	{StatusOther, "other", "其他", "99", nil},
 	{StatusInDoubt, "in-doubt", "状态存疑", "", nil},
 	{StatusExpired, "expired", "已过期", "", nil},
+	{StatusUnknown, "unknown", "未知", "", nil},
 }
 
 // parsed maps every accepted spelling to its status. printed maps a status to its English and Chinese name.
@@ -150,7 +154,7 @@ func ParseStatus(s string) (Status, error) {
 // Known reports whether an event may have the status s.
 func (s Status) Known() bool { return s >= StatusValid && s <= StatusSettled || s == StatusOther }
 
-func (s Status) derived() bool { return s == StatusInDoubt || s == StatusExpired }
+func (s Status) derived() bool { return s == StatusInDoubt || s == StatusExpired || s == StatusUnknown }
 
 // String returns the English name, as in JSON, or "none" for the zero Status.
 func (s Status) String() string {
@@ -192,10 +196,9 @@ func (s Status) MarshalText() ([]byte, error) {
 	return []byte(s.String()), nil
 }
 
-// UnmarshalText accepts the same spellings as ParseStatus, the statuses of a dispute, and those that a reader derives.
-func (s *Status) UnmarshalText(text []byte) (err error) {
-	if *s = parsed[string(text)]; !s.ofDispute() && !s.derived() {
-		*s, err = ParseStatus(string(text))
-	}
-	return err
+// UnmarshalText reads a status in a node's response. It accepts the same spellings as ParseStatus, the statuses of a dispute, and those
+// that a reader derives. Any other text is StatusUnknown, so it never fails. Use ParseStatus for all other input.
+func (s *Status) UnmarshalText(text []byte) error {
+	*s = cmp.Or(parsed[string(text)], StatusUnknown)
+	return nil
 }

@@ -41,7 +41,7 @@ func TestStatusWords(t *testing.T) {
 		}
 		text, err := s.MarshalText()
 		if !s.Known() {
-			if err == nil && s != StatusInDoubt && s != StatusExpired {
+			if err == nil && s != StatusInDoubt && s != StatusExpired && s != StatusUnknown {
 				t.Errorf("Status(%d).MarshalText() = %q, want an error", i, text)
 			}
 			continue

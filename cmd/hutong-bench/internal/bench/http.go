@@ -83,7 +83,7 @@ func (h *server) selfTest(s *fixture) error {
 	}
 	body, err := h.clients[0].verify(s.good[0].text)
 	var v verdict.Verdict
-	if err := cmp.Or(err, strictjson.Unmarshal(body, &v)); err != nil {
+	if err := cmp.Or(err, strictjson.UnmarshalResponse(body, &v)); err != nil {
 		return err
 	}
 	return require(v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(s.good[0].digest), string(body))

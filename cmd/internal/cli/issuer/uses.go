@@ -61,7 +61,7 @@ func printUses(w i18n.Printer, uses api.Uses) {
 		for _, r := range u.Reasons {
 			why = append(why, strings.TrimSpace(r.Code+" "+w.Pick(r.ZH, "")))
 		}
-		rows.Row(u.Time, u.Province, u.Requester, cli.ResultWords[u.Result], strings.Join(why, ", "))
+		rows.Row(u.Time, u.Province, u.Requester, cli.ResultWord(u.Result), strings.Join(why, ", "))
 	}
 	rows.Print(w)
 	if len(uses.Uses)+len(uses.Gaps) == 0 {

@@ -121,7 +121,7 @@ func pastHeads(ctx context.Context, newest *national.Document, lists coordinator
 			return nil, err
 		}
 		var page api.ListHistory
-		if err := strictjson.Unmarshal(raw, &page); err != nil {
+		if err := strictjson.UnmarshalResponse(raw, &page); err != nil {
 			return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
 		}
 		if len(page.Heads) == 0 {

@@ -125,7 +125,7 @@ func headAt(ctx context.Context, signed func(trust.Province, *head.Document) err
 		return nil, err
 	}
 	var heads []api.HeadState
-	if err := strictjson.Unmarshal(response, &heads); err != nil {
+	if err := strictjson.UnmarshalResponse(response, &heads); err != nil {
 		return nil, fmt.Errorf("reading the heads of %s: %w", node, err)
 	}
 	for _, h := range heads {

@@ -168,9 +168,9 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 		return err
 	case a.Outcome == query.TryLater || a.Outcome == query.Limited || a.Outcome == query.NotProvided || a.Outcome == query.Malformed:
 		return cli.ResultError(cli.ExitCouldNotRun)
-	case a.Outcome == query.NotAllowed || a.Match == query.Different || !slices.Contains([]string{"", "active", "unknown"}, a.Status):
+	case a.Outcome == query.NotAllowed || a.Match == query.Different || query.NotInForce(a.Status):
 		return cli.ResultError(cli.ExitRefused)
-	case a.Outcome != query.Answered || a.Status == "unknown" || a.Match != "" && a.Match != query.Same:
+	case a.Outcome != query.Answered || a.Status != "" && a.Status != query.Active || a.Match != "" && a.Match != query.Same:
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
 	return nil

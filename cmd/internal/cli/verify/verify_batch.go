@@ -66,7 +66,7 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 	var aborted error
 	for scan.Scan() {
 		var response api.LineResponse
-		if err := strictjson.Unmarshal(scan.Bytes(), &response); err != nil {
+		if err := strictjson.UnmarshalResponse(scan.Bytes(), &response); err != nil {
 			return fmt.Errorf("reading response %d: %w: %v", sum.Lines+1, client.ErrResponse, err)
 		}
 		if response.Aborted && response.Error != nil {
@@ -169,7 +169,7 @@ func printLine(w i18n.Printer, response *api.LineResponse) error {
 	for _, r := range v.Reasons {
 		codes = append(codes, string(r.Code))
 	}
-	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", name, cli.ResultWords[v.Result], strings.Join(codes, ", ")))
+	_, err := io.WriteString(w.Out, w.Sprintf("%s: %s %s\n", name, cli.ResultWord(v.Result), strings.Join(codes, ", ")))
 	return err
 }
 

@@ -77,7 +77,7 @@ func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding)
 		return
 	}
 	var about cli.Table
-	about.Field("it says", cli.ResultWords[r.Result])
+	about.Field("it says", cli.ResultWord(r.Result))
 	for _, reason := range out.Reasons {
 		about.Field("  reason", phrase.New("%s: %s", reason.Code, w.Pick(reason.ZH, reason.EN)))
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 func printVerdict(w i18n.Printer, v *verdict.Verdict) {
-	w.Printf("%s\n", cli.ResultWords[v.Result])
+	w.Printf("%s\n", cli.ResultWord(v.Result))
 	for _, r := range v.Reasons {
 		cli.Indented(w, 2, "%s: %s", r.Code, w.Pick(r.ZH, r.EN))
 		if r.Detail != "" {
@@ -69,7 +69,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	about.Print(w)
 	var steps cli.Table
 	for _, c := range v.Checks {
-		steps.Row(fmt.Sprintf("  %d %s", c.Step, w.Pick(stepWords[c.Step], c.Name)), w.Pick(outcomeWords[c.Outcome], string(c.Outcome)), c.Code)
+		outcome := string(c.Outcome)
+		steps.Row(fmt.Sprintf("  %d %s", c.Step, w.Pick(cmp.Or(stepWords[c.Step], c.Name), c.Name)), w.Pick(cmp.Or(outcomeWords[c.Outcome], outcome), outcome), c.Code)
 	}
 	steps.Print(w)
 }
@@ -135,7 +136,7 @@ func issuerName(l i18n.Language, i *verdict.Issuer) string {
 	return l.Pick(i.ProvinceZH, cmp.Or(i.ProvinceEN, i.ProvinceZH)) + ": " + i.Name
 }
 
-// stepWords and outcomeWords are the Chinese labels of the report.
+// stepWords and outcomeWords are the Chinese labels of the report. What they lack is shown as the node named it.
 var stepWords = map[verdict.Step]string{
 	verdict.StepStructure: "结构", verdict.StepSignature: "签名", verdict.StepChain: "证书链", verdict.StepStanding: "机构状态",
 	verdict.StepGrant: "签发权限", verdict.StepFormat: "格式规则", verdict.StepDates: "有效期", verdict.StepStatus: "证照状态",

@@ -12,7 +12,7 @@ function typeOf(schema) {
   const name = schema.$ref?.split("/").pop();
   if (name) return h("a", { href: `#${name}`, onclick: () => reveal(name) }, name);
   if (schema.oneOf) return schema.oneOf.map(typeOf).join(" | ");
-  if (schema.enum) return schema.enum.join(" | ");
+  if (schema["x-extensible-enum"]) return [...schema["x-extensible-enum"], "…"].join(" | ");
   if (schema.items) return [typeOf(schema.items), "[]"];
   if (schema.additionalProperties) return ["{string: ", typeOf(schema.additionalProperties), "}"];
   return schema.format ?? [schema.type ?? "JSON"].flat().join(" | ");

@@ -7,15 +7,15 @@ import { parseTime, toCSV } from "./csv.js";
 import { ask, declare, persist, preview, profile } from "./requests.js";
 import { crumb, go } from "./screen.js";
 import { attempt, confirmation, ownSignature, speaker, statement, unknownOutcome } from "./statement.js";
-import { reasonFault, sentence, statuses, statusUnder, verbOf } from "./words.js";
+import { reasonFault, sentence, statuses, statusOf, statusUnder, verbOf } from "./words.js";
 
 /** Shows the form for a credential of the Credential screen, with a status chosen. A final status in force makes it a correction. */
 export function changeScreen({ page, show }, credential, chosen) {
   const before = statusUnder(credential.current);
-  const corrects = statuses[before].final ? credential.current.position : undefined;
+  const corrects = statusOf(before).final ? credential.current.position : undefined;
   const form = changeForm(before, chosen);
   const draft = () => readForm(form, { subject: credential.subject, corrects });
-  const needsApproval = (event) => profile.operated && profile.secondOfficer && Boolean(corrects || statuses[event.status].final);
+  const needsApproval = (event) => profile.operated && profile.secondOfficer && Boolean(corrects || statusOf(event.status).final);
 
   async function action(report) {
     const { event, fault } = await withSuccessor(draft());
@@ -88,13 +88,13 @@ async function withSuccessor({ event, fault, successor }) {
 
 function objectionTo(event, { fault, status }) {
   if (fault || status === event.status) return fault;
-  if (event.corrects && statuses[status].final) return ""; // Several final events are corrected one by one.
-  const { state } = statuses[status];
+  if (event.corrects && statusOf(status).final) return ""; // Several final events are corrected one by one.
+  const { state } = statusOf(status);
   return t(`另一条声明优先，证照仍会是“${state}”。请返回查看状态记录。`, `Another statement prevails, so it would stay “${state}”. Go back and read the history.`);
 }
 
 function effect(event, approval) {
-  const status = statuses[event.status];
+  const status = statusOf(event.status);
   return [
     h("p.lead", approval ? t("另一位经办人复核后，各省核验这个证照都会显示：", "After a second officer approves, a check in any province shows:")
       : t("各省收到后，核验这个证照都会显示：", "Once a province has it, a check there shows:")),

@@ -10,7 +10,7 @@ import { isOpen, proposalList } from "./approval.js";
 import { ask } from "./requests.js";
 import { go, state } from "./screen.js";
 import { searchForm } from "./search.js";
-import { explain, numberOf, statuses, statusUnder, verbOf } from "./words.js";
+import { explain, numberOf, statuses, statusOf, statusUnder, verbOf } from "./words.js";
 
 /** Shows the credential that query names. Without a query it shows the authority's proposals. */
 export async function credentialScreen({ page, show, signal }, query) {
@@ -39,7 +39,7 @@ function describe(query, history, proposals, names) {
   if (!subject) return state("unread", t("没有认出这个证照", "The credential was not recognised"), verdict?.reasons.map(message).join(" "));
 
   const current = events.find((e) => e.inForce);
-  const status = statuses[statusUnder(current)];
+  const status = statusOf(statusUnder(current));
   const { presentation, copy } = verdict?.credential ?? {};
   const typeName = verdict?.credential?.typeName ? typeNameOf(verdict.credential) : query.identifier && names.get(query.identifier.split(".")[5]);
   const { expires, issued } = presentation || copy ? {} : verdict?.credential ?? {}; // Their dates are not the licence's.
@@ -84,7 +84,7 @@ function story(credential, events, issued) {
       click.preventDefault();
       go("progress", position.position, { credential, event, index: position.index });
     };
-    return h("li", sign(statuses[event.status].sign), h("b", verbOf(event), corrected && t("（已被更正）", " (corrected)"),
+    return h("li", sign(statusOf(event.status).sign), h("b", verbOf(event), corrected && t("（已被更正）", " (corrected)"),
       takenBack && t("（不再被采信）", " (no longer counts)")),
       h("span", details.filter(Boolean).join(t("，", ", ")), " ", h("a", { href: `#progress=${position.position}`, onclick }, t("进度", "Progress"))));
   };

@@ -7,7 +7,7 @@ import { node, provinceName } from "../lib/shell.js";
 import { clock, date, duration, t } from "../lib/text.js";
 import { ask, profile, transient } from "./requests.js";
 import { crumb, state } from "./screen.js";
-import { count, sentence, statuses } from "./words.js";
+import { count, sentence, statusOf } from "./words.js";
 
 /**
  * Follows a position until every province has it. All of about is optional: credential; event and its index in the batch;
@@ -54,7 +54,7 @@ function describe({ position, recorded, provinces }, { credential, event, index,
     return p && (p.confirmed ? { note: delay(p.withinMillis) } : { kind: "stale", sign: "open", note: t("等待中", "waits") });
   };
   return [
-    state("ok", headline(provinces, missing, event && !overruled ? statuses[event.status].state : t("已记录", "Recorded")),
+    state("ok", headline(provinces, missing, event && !overruled ? statusOf(event.status).state : t("已记录", "Recorded")),
       t(`${at} 由本省集群记录，记录号 ${number}。`, `Recorded by this province on ${at} as ${number}.`),
       button(t("打印声明回执", "Print the receipt"), () => print())),
     event && h("p.lead", profile.name, t("：", ": "), sentence({ ...event, effective: event.effective ?? recorded }, credential?.typeName).join(t("", " "))),

@@ -11,7 +11,7 @@ import { readEvents, toCSV } from "./csv.js";
 import { declare, persist, preview, profile } from "./requests.js";
 import { crumb, go, state } from "./screen.js";
 import { confirmation, ownSignature, speaker, statement, summary } from "./statement.js";
-import { count, explain, statuses } from "./words.js";
+import { count, explain, statusOf } from "./words.js";
 
 const maxFile = 16 << 20;
 const maxEvents = 4096; // statuslog.MaxEvents
@@ -84,7 +84,7 @@ async function checkAtNode(rows) {
       else if (fault) row.problem = t("节点不接受：", "The node rejects it: ") + fault;
       else if (earlier && JSON.stringify(earlier.event) === JSON.stringify(row.event)) row.repeated = true;
       else if (earlier) remove(t(`与第 ${earlier.line} 行是同一个证照`, `Line ${earlier.line} is about the same credential`));
-      else if (status !== row.event.status) remove(t(`证照仍会是“${statuses[status].state}”`, `It would stay “${statuses[status].state}”`));
+      else if (status !== row.event.status) remove(t(`证照仍会是“${statusOf(status).state}”`, `It would stay “${statusOf(status).state}”`));
       else seen.set(subject, row);
     }
   }

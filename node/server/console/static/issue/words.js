@@ -34,11 +34,14 @@ export const statuses = {
 // A status that no event states, so lists of statuses omit it.
 Object.defineProperty(statuses, "in-doubt", { value: { sign: "open", state: t("状态存疑", "In doubt") } });
 
+/** Returns the words for a status that a node has named. An unknown one is not valid. */
+export const statusOf = (name) => statuses[name] ?? { sign: "open", verb: name, state: t("状态不明", "Unknown status") };
+
 /** Returns the name of the status that the history's event in force gives, which may be absent. */
 export const statusUnder = (current) => (current?.void ? "in-doubt" : current?.event.status ?? "valid");
 
 /** Returns what an event does. */
-export const verbOf = (event) => (event.corrects ? t("更正为", "Correct: ") : "") + statuses[event.status].verb;
+export const verbOf = (event) => (event.corrects ? t("更正为", "Correct: ") : "") + statusOf(event.status).verb;
 
 /** Returns the last digits of a subject, by which officers tell credentials apart. */
 export const numberOf = (subject) => `…${subject.slice(-8, -4)} ${subject.slice(-4)}`;
@@ -53,7 +56,7 @@ export const moment = (time) => `${date(time)} ${clock(time)}`;
 export function sentence(event, typeName = t("证照", "The credential")) {
   const from = event.effective ? t(` ${moment(event.effective)} `, moment(event.effective)) : t("声明时", "the time of this statement");
   const number = numberOf(event.subject);
-  const state = (event.corrects ? "corrected to " : "") + statuses[event.status].state.toLowerCase();
+  const state = (event.corrects ? "corrected to " : "") + statusOf(event.status).state.toLowerCase();
   return [
     t(`${typeName}（编号 ${number}）自${from}起${verbOf(event)}。`, `${typeName} (number ${number}) is ${state} from ${from}.`),
     event.successor && t(`新证照编号 ${numberOf(event.successor.subject)}。`, `Its successor has the number ${numberOf(event.successor.subject)}.`),

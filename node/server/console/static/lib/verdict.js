@@ -195,6 +195,7 @@ const candidateFact = (c) => fact(t(c.provinceZh, c.provinceEn), c.name ?? t("�
 const stepNames = t(
   ["读取证照", "验证签名", "签发证书链", "签发机关资格", "签发权限", "格式规则", "有效期", "证照状态", "数据新鲜度"],
   ["Reading", "Signature", "Certificate chain", "Issuer's standing", "Right to issue", "Format rules", "Dates", "Status", "Freshness"]);
+const stepName = (step) => stepNames[step - 1] ?? t("其他检查", "Further check");
 
 const outcomes = {
   passed: { kind: "ok", word: t("通过", "passed") },
@@ -204,15 +205,15 @@ const outcomes = {
 
 function details(v) {
   const row = ({ step, outcome }) => {
-    const { kind, word = t("不适用或未进行", "skipped") } = outcomes[outcome] ?? {};
+    const { kind, word = t("不适用或未进行", "skipped") } = outcomes[outcome] ?? (["skipped", "not-read"].includes(outcome) ? {} : outcomes.unknown);
     const text = v.reasons.filter((r) => r.step === step).map(sentenceOf).join(" ") || word;
-    return h(kind ? "li" : "li.skipped", kind ? sign(kind, word) : h("span", "–"), h("span", `${step}. ${stepNames[step - 1]}`), h("span.muted", text));
+    return h(kind ? "li" : "li.skipped", kind ? sign(kind, word) : h("span", "–"), h("span", `${step}. ${stepName(step)}`), h("span.muted", text));
   };
   const passed = v.checks.filter((c) => c.outcome === "passed").length;
   let summary = t(`${passed} 步通过`, `${passed} steps passed`);
   if (v.result !== "valid" && v.reasons.length > 0) {
     const [{ step, outcome }] = v.reasons;
-    const [name, { word }] = [stepNames[step - 1], outcomes[outcome] ?? outcomes.unknown];
+    const [name, { word }] = [stepName(step), outcomes[outcome] ?? outcomes.unknown];
     summary = t(`第 ${step} 步“${name}”${word}`, `step ${step}, “${name}”, ${word}`);
   }
   const copyButton = button(t("复制技术信息", "Copy technical details"), () => copy(v) && fill(copyButton, t("已复制", "Copied")));

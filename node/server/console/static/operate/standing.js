@@ -17,6 +17,7 @@ const standings = {
   equivocating: ["no", t("声明矛盾", "conflict"), coordinator],
   diverged: ["no", t("日志分叉", "diverged"), coordinator],
 };
+const unknown = ["open", t("状态不明", "unknown"), t("本页不认识节点报告的状态。请刷新本页。", "This page does not know the standing that the node reports. Reload it.")];
 
 /** Says that the own province is suspended or withdrawn, since when and why. */
 export function suspension(p) {
@@ -31,7 +32,7 @@ export function suspension(p) {
 
 /** Describes a province. disputed means that only the coordinator can help, and late that its data does not arrive. */
 export function standing(p) {
-  const [kind, word, text] = p.shrunk && p.standing === "fresh" ? ["open", t("数据缩减", "shrank"), coordinator] : standings[p.standing];
+  const [kind, word, text] = p.shrunk && p.standing === "fresh" ? ["open", t("数据缩减", "shrank"), coordinator] : standings[p.standing] ?? unknown;
   const title = provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");
   const late = ["stale", "expired", "unavailable"].includes(p.standing);
   const disputed = text !== decided && (Boolean(p.shrunk) || text === coordinator);

@@ -30,6 +30,7 @@ const states = {
   upheld: { word: t("维持原证照", "Credential upheld"), hint: closes },
   unsettled: { word: t("无法核实", "Unsettled"), hint: closes },
 };
+const wordOf = (state) => states[state]?.word ?? state;
 
 const itemOf = (o) => items.get(o.claim.item) ?? o.claim.item;
 const dueOf = (o) => o.due && [t(`${when(o.due)} 前`, `by ${when(o.due)}`), o.overdue && h("b.nowrap", " ", sign("no"), t(" 已逾期", " overdue")),
@@ -47,7 +48,7 @@ async function showList(element, earlier, before) {
   const all = [...earlier, ...page.objections];
   const row = (o) => [
     h("a", { href: `#objections=${o.id}` }, itemOf(o), " …", o.id.slice(-6)), `${provinceName(o.from)} → ${provinceName(o.home)}`,
-    [states[o.state].word, o.next?.length > 0 && h("b", t("，待本机关处理", ", your turn"))], dueOf(o) ?? "–",
+    [wordOf(o.state), o.next?.length > 0 && h("b", t("，待本机关处理", ", your turn"))], dueOf(o) ?? "–",
   ];
   const more = () => showList(element, all, page.next).catch((error) => element.append(failure(error)));
   return fill(element, sheet(t("提出的和收到的", "Filed and received"), t("最近的在上面", "Newest first"),
@@ -77,7 +78,7 @@ export function filingForm(identifier, ask, onFiled) {
 
 function showObjection(element, o) {
   const refresh = () => ask(`objections/${o.id}`).then((next) => showObjection(element, next), (error) => element.prepend(failure(error)));
-  const step = (s) => h("li", h("b", states[s.state].word), h("span", when(s.time)), s.note && h("p", s.note),
+  const step = (s) => h("li", h("b", wordOf(s.state)), h("span", when(s.time)), s.note && h("p", s.note),
     s.successor && h("p", t("新证照 ", "Successor "), h("code", s.successor)));
   return fill(element,
     o.reason && notice("open", o.reason === "not-found" ? t("签发省没有这个证照。", "The home province has no such credential.")
@@ -108,7 +109,7 @@ function flagNotice(id) {
 
 function stepForm(o, onDone) {
   const [form, answer] = queryForm([
-    choiceField("state", t("处理为", "Decision"), o.next.map((name) => [name, states[name].word, states[name].hint])),
+    choiceField("state", t("处理为", "Decision"), o.next.map((name) => [name, wordOf(name), states[name]?.hint])),
     textField("successor", t("新证照的标识", "Identifier of the successor")),
     textField("note", t("说明", "Note"), { maxlength: 500, hint: t("提出方能看到。", "The filer can read it.") }),
   ], t("提交处理结果", "Record the decision"), async ({ state, note, successor }) => {

@@ -15,7 +15,7 @@ public class Json {
         this.members = members;
     }
 
-    /** Parses an object in the node's strict JSON, or throws IllegalArgumentException. */
+    /** Parses an object of a node's response, or throws IllegalArgumentException. */
     public static Json parse(String text) {
         return new Json(new JsonParser(text).document());
     }

@@ -4,10 +4,17 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 
-/** Parses the JSON of docs/formats/envelope.md: no null, fractions, negative numbers or repeated names. Errors omit the text. */
+/**
+ * Parses a node's response. It refuses repeated names, and errors omit the text. It leaves out null and all numbers but whole ones from 0
+ * with up to 16 digits: only a member that a later release has added can have them.
+ */
 final class JsonParser {
     private static final int MAX_DEPTH = 32;
+    private static final Object LEFT_OUT = new Object();
+    private static final Pattern NUMBER = Pattern.compile("-?(0|[1-9][0-9]*)(\\.[0-9]+)?([eE][+-]?[0-9]+)?");
+    private static final Pattern WHOLE = Pattern.compile("[0-9]{1,16}");
     private final String text;
     private int at;
 
@@ -35,11 +42,14 @@ final class JsonParser {
             return true;
         } else if (take("false")) {
             return false;
+        } else if (take("null")) {
+            return LEFT_OUT;
         }
         int start = at;
-        skip("0123456789");
-        require(at > start && at - start <= 16 && (text.charAt(start) != '0' || at == start + 1));
-        return Long.parseLong(text.substring(start, at));
+        skip("0123456789+-.eE");
+        String number = text.substring(start, at);
+        require(NUMBER.matcher(number).matches());
+        return WHOLE.matcher(number).matches() ? Long.valueOf(number) : LEFT_OUT;
     }
 
     private Map<String, Object> object(int depth) {
@@ -49,6 +59,7 @@ final class JsonParser {
             String name = string();
             require(take(":") && members.put(name, value(depth)) == null);
         }
+        members.values().removeIf(value -> value == LEFT_OUT);
         return members;
     }
 
@@ -58,6 +69,7 @@ final class JsonParser {
             require(items.isEmpty() || take(","));
             items.add(value(depth));
         }
+        items.removeIf(item -> item == LEFT_OUT);
         return items;
     }
 

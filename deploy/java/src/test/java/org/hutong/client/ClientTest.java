@@ -40,6 +40,13 @@ final class ClientTest {
         }
         String good = "{\"a\":[1,true,{}],\"b\":\"𠮷\\n\\u0022\"}";
         equal("escapes", Json.parse(good).text("b"), "𠮷\n\"");
+        for (String bad : new String[] {"{\"a\":null,\"a\":1}", "{\"a\":01}", "{\"a\":1.}", "{\"a\":-}"}) {
+            fails("malformed JSON", IllegalArgumentException.class, () -> Json.parse(bad));
+        }
+        String added = "\"added\":{\"a\":[null,-1.5e3],\"b\":null},\"Result\":\"valid\"";
+        Verdict later = new Verdict(Json.parse("{" + added + ",\"result\":\"probable\",\"reasons\":[{" + added + ",\"code\":\"new\"}]}"));
+        equal("an unknown result", later.result(), Verdict.Result.INDETERMINATE);
+        equal("an unknown reason", later.reasons().get(0).text("code"), "new");
         Random random = new Random(1);
         for (int i = 0; i < 20_000; i++) {
             char[] text = good.toCharArray();
