@@ -22,8 +22,8 @@ import (
 
 // Only the linker changes these (deploy/release/build.sh).
 var (
-	// Version is the release that this source is, or will become.
-	Version = "0.1.0"
+	// Version is the release that this source is, or will become, in the form of Semantic Versioning 2.0.0.
+	Version = "1.0.0-rc.1"
 	// Commit is empty unless the program was built for a release.
 	Commit string
 )
