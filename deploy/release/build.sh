@@ -14,11 +14,7 @@ git -C "$root" diff --quiet HEAD || echo "build.sh: uncommitted changes are not 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# Override every setting of the machine that changes the output. An empty value would fall back to `go env -w`.
-export GOTOOLCHAIN=go1.26.8 GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=off CGO_ENABLED=0 GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off
-export LC_ALL=C TZ=UTC
-unset GOROOT GOOS GOARCH
-[ -z "$(go env GOEXPERIMENT)" ] || { echo "build.sh: unset GOEXPERIMENT" >&2; exit 1; }
+. "$root/deploy/release/environment.sh"
 commit=$(git -C "$root" rev-parse HEAD)
 SOURCE_DATE_EPOCH=$(git -C "$root" show -s --no-show-signature --format=%ct "$commit")
 export SOURCE_DATE_EPOCH
@@ -26,11 +22,16 @@ git -C "$root" -c tar.umask=022 -c core.autocrlf=false archive --prefix=source/ 
 (
   cd "$work/source"
   version=${RELEASE_VERSION:-$(sed -n 's/^\tVersion = "\(.*\)"$/\1/p' node/base/release/release.go)}
+  grep -qFx "$(checked_versions)" deploy/release/vulnerabilities.txt ||
+    { echo "build.sh: vulnerabilities.txt is about other versions; run deploy/release/vulnerabilities.sh --record and commit" >&2; exit 1; }
   names=$(go list -m)/node/base/release
   go -C deploy/release build -o "$work/package" .
   manual=hutong-${version:?}-manual
   PYTHONDONTWRITEBYTECODE=1 mkdocs build --strict -f docs/site/mkdocs.yml -d "$work/$manual" # the packages contain all files of docs
+  cp LICENSE "$work/$manual/"
+  cp /usr/share/doc/mkdocs-material/copyright "$work/$manual/assets/notices.txt" # for the theme's scripts, styles and icons
   mkdir "$work/out"
+  cp deploy/release/vulnerabilities.txt "$work/out/hutong-$version-vulnerabilities.txt"
   tar -c -C "$work" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "$manual" |
     gzip -n >"$work/out/$manual.tar.gz"
   go generate ./cmd/hutong-wasm # with the tag verifier, the compiler fails without its files

@@ -22,7 +22,8 @@ type entry struct {
 	data  []byte
 }
 
-// image writes the image that deploy/Dockerfile describes, in the format of `docker save`. An engine would add the time of the build.
+// image writes the image that deploy/Dockerfile describes, with the notices added, in the format of `docker save`. An engine would add the
+// time of the build.
 func (b build) image(w io.Writer) error {
 	program, err := os.ReadFile(b.binary)
 	if err != nil {
@@ -31,6 +32,8 @@ func (b build) image(w io.Writer) error {
 	var layer bytes.Buffer
 	err = b.archive(&layer, []entry{
 		{"hutong", 0o755, 0, program}, {"var/", 0o755, 0, nil}, {"var/lib/", 0o755, 0, nil}, {"var/lib/hutong/", 0o700, imageUser, nil},
+		{"usr/", 0o755, 0, nil}, {"usr/share/", 0o755, 0, nil}, {"usr/share/doc/", 0o755, 0, nil}, {"usr/share/doc/hutong/", 0o755, 0, nil},
+		{noticesPath[1:], 0o644, 0, b.notices()},
 	})
 	if err != nil {
 		return err

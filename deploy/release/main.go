@@ -1,5 +1,6 @@
-// Command release writes the packages, the image and the list of parts for one binary, next to that binary. build.sh runs it in the root
-// of the source tree. It is a separate module, so that its libraries cannot change the versions in the program.
+// Command release writes the licence notices, the software bill of materials, the packages and the image for one binary, next to that
+// binary. It writes nothing if a linked module's licence is missing, unknown or not allowed. build.sh runs it in the root of the source
+// tree. It is a separate module, so that its libraries cannot change the versions in the program.
 package main
 
 import (
@@ -17,21 +18,33 @@ type build struct {
 	binary, version string
 	arch            string    // as in GOARCH
 	time            time.Time // of the commit; no output contains another time
+	parts           []*part   // see inventory
 }
 
 func main() {
 	var b build
-	flag.StringVar(&b.binary, "binary", "", "the program")
+	flag.StringVar(&b.binary, "binary", "", "the program; hutong-sdf has the same name, followed by -sdf")
 	flag.StringVar(&b.version, "version", "", "its version")
 	flag.StringVar(&b.arch, "arch", "", "its GOARCH")
 	seconds := flag.Int64("time", 0, "Unix time of its commit")
 	flag.Parse()
 	b.time = time.Unix(*seconds, 0).UTC()
-	err := errors.Join(write(b.binary+".cdx.json", b.parts), write(b.binary+".image.tar.gz", b.image), b.packages())
-	if err != nil {
+	if err := b.run(); err != nil {
 		log.Fatal(err)
 	}
 }
+
+func (b build) run() (err error) {
+	if b.parts, err = b.inventory(); err != nil {
+		return err
+	}
+	if err := os.WriteFile(b.noticesFile(), b.notices(), 0o644); err != nil {
+		return err
+	}
+	return errors.Join(write(b.binary+".cdx.json", b.sbom), write(b.binary+".image.tar.gz", b.image), b.packages())
+}
+
+func (b build) noticesFile() string { return b.binary + ".notices.txt" }
 
 func write(path string, content func(io.Writer) error) error {
 	var data bytes.Buffer

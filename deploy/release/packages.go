@@ -21,8 +21,12 @@ func (b build) packages() error {
 
 func (b build) pack(format nfpm.Packager, units string, depends ...string) error {
 	const scripts, doc = "deploy/release/scripts/", "/usr/share/doc/hutong/"
+	var licences []string
+	for _, p := range b.parts {
+		licences = append(licences, p.licences...)
+	}
 	info := &nfpm.Info{
-		Name: "hutong", Version: b.version, Release: "1", Arch: b.arch, MTime: b.time, Section: "net", License: "Apache-2.0",
+		Name: "hutong", Version: b.version, Release: "1", Arch: b.arch, MTime: b.time, Section: "net", License: conjunction(licences),
 		Maintainer: "The Hutong project", Homepage: "https://github.com/hutong-project/hutong",
 		Description: "互通：电子证照跨省核验节点 (verifies electronic credentials across provinces)",
 	}
@@ -44,12 +48,12 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 		{Source: "deploy/nginx/hutong.conf", Destination: "/usr/share/hutong/nginx.conf"},
 		{Source: "deploy/hutong-verify.conf", Destination: "/usr/share/hutong/hutong-verify.conf"},
 		{Destination: doc, Type: files.TypeDir},
-		{Source: "LICENSE", Destination: doc + "copyright"},
+		{Source: b.noticesFile(), Destination: noticesPath},
 		{Source: "*.md", Destination: doc},
 		{Source: "docs", Destination: doc + "docs", Type: files.TypeTree},
 		{Source: "configs", Destination: doc + "configs", Type: files.TypeTree},
 	}
-	info = nfpm.WithDefaults(info)
+	info = nfpm.WithDefaults(info) // turns 1.0.0-rc.1 into 1.0.0~rc.1, which dpkg and rpm sort before 1.0.0
 	path := filepath.Join(filepath.Dir(b.binary), format.ConventionalFileName(info))
 	return write(path, func(w io.Writer) error { return format.Package(info, w) })
 }

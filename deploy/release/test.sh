@@ -55,6 +55,7 @@ if timeout 15 docker version; then
   engine=$!
 fi
 test_build
+test_notices
 test_signature
 if [ -z "$engine" ]; then
   test_processors

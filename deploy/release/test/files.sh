@@ -6,10 +6,11 @@ test_build() {
   openssl pkey -in key.pem -pubout -out release.pem
   RELEASE_KEY=key.pem "$here/build.sh" release
   hutong=$(echo "$work"/release/hutong-*-linux-amd64)
-  version=$(dpkg-deb -f release/*_amd64.deb Version)
-  version=${version%-1}
+  version=${hutong##*/hutong-}
+  version=${version%-linux-amd64}
   expect 0 "hutong $version $(git -C "$here" rev-parse HEAD)" "$hutong" version
-  expect 0 "pkg:golang/github.com/emmansun/gmsm@v" cat "$hutong.cdx.json"
+  expect 0 "$(tr - '~' <<<"$version")-1" dpkg-deb -f release/*_amd64.deb Version # a pre-release sorts before its release
+  test -f "release/hutong-$(tr - '~' <<<"$version")-1.x86_64.rpm"
   expect 0 /zh-CN/index.html tar -tzf "release/hutong-$version-manual.tar.gz"
   say "built $version: $(ls release | wc -l) files"
 
@@ -18,6 +19,34 @@ test_build() {
   diff -r -x SM3SUMS.sig release again
   say "another clone, time and environment give the same bytes"
   RELEASE_VERSION=$next RELEASE_ARCHES=amd64 "$here/build.sh" next
+
+  echo >>clone/go.sum
+  git -C clone -c user.name=test -c user.email=test@example.org commit -qam "other versions"
+  expect 1 "is about other versions" clone/deploy/release/build.sh stale
+  grep -E "^(Database modified|NOT CHECKED) " "release/hutong-$version-vulnerabilities.txt"
+  say "the release says how it was checked for vulnerabilities, and a stale statement is refused"
+}
+
+# test_notices compares the notices and the bill of materials with what the linker recorded. packages.sh looks into the rpm.
+test_notices() {
+  local program modules path number text notices=$hutong.notices.txt installed=usr/share/doc/hutong/copyright
+  for program in release/hutong-*-linux-{amd64,arm64,loong64}{,-sdf}; do
+    # A line with "=>" follows a module that Hutong's own code replaces.
+    modules=$(go version -m "$program" | awk '$1 == "dep" { m[++n] = $2 " " $3 } $1 == "=>" { n-- } END { for (; n; n--) print m[n] }')
+    while read -r path number; do
+      grep -qFx "$path $number" "${program%-sdf}.notices.txt" || die "the notices of $program lack $path"
+      grep -qF "\"ref\": \"pkg:golang/$path@${number/+/%2B}\"" "${program%-sdf}.cdx.json" || die "the SBOM of $program lacks $path"
+    done <<<"$modules"
+  done
+  for text in "stdlib 1." "go mod download github.com/hashicorp/raft@v" "- NOTICE -" "- pkcs8/LICENSE -" "Bigelow & Holmes" "Unicode, Inc."; do
+    grep -qF -- "$text" "$notices" || die "the notices lack $text"
+  done
+  grep -F '"id": "MPL-2.0"' "$hutong.cdx.json"
+  expect 1 "" grep -F -e "$(go env GOMODCACHE)" -e "$(go env GOROOT)" -e "$(dirname "$work")/" "$notices" "$hutong.cdx.json" release/*-vulnerabilities.txt
+  dpkg-deb --fsys-tarfile release/*_amd64.deb | tar -xO "./$installed" | cmp - "$notices"
+  tar -xzOf "$hutong.image.tar.gz" layer.tar | tar -xO "$installed" | cmp - "$notices"
+  expect 0 "License: MIT" tar -xzOf "release/hutong-$version-manual.tar.gz" "hutong-$version-manual/assets/notices.txt"
+  say "the notices name every linked module, and are in the package and the image"
 }
 
 test_signature() {

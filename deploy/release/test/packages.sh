@@ -22,6 +22,7 @@ test_packages() {
 life() {
   local running='/proc/$(systemctl show -P MainPID hutong)/exe version'
   on others "$2 release/*$1; systemctl enable hutong; systemctl restart hutong"
+  on others 'cmp /usr/share/doc/hutong/copyright release/*-amd64.notices.txt'
   verdicts others "$zhejiang"
 
   expect 0 "still runs the previous program" on others "$2 next/*$1"

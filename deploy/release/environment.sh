@@ -1,0 +1,12 @@
+# Sourced by build.sh and vulnerabilities.sh, so that both describe the same build.
+
+# Override every setting of the machine that changes the output. An empty value would fall back to `go env -w`.
+export GOTOOLCHAIN=go1.26.8 GOFLAGS='-mod=readonly -trimpath -buildvcs=false' GOWORK=off CGO_ENABLED=0 GOAMD64=v1 GOARM64=v8.0 GOFIPS140=off
+export LC_ALL=C TZ=UTC
+unset GOROOT GOOS GOARCH
+[ -z "$(go env GOEXPERIMENT)" ] || { echo "${0##*/}: unset GOEXPERIMENT" >&2; exit 1; }
+
+# checked_versions prints the line of vulnerabilities.txt that identifies the versions of all foreign code. Run it in the source tree's root.
+checked_versions() {
+  echo "Versions 版本: $GOTOOLCHAIN; SHA-256 of go.mod and go.sum $(cat go.mod go.sum | sha256sum | cut -d' ' -f1)"
+}

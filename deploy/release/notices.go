@@ -1,0 +1,48 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// noticesPath is where the packages and the image have the notices. Debian's small images delete all other files in that directory.
+const noticesPath = "/usr/share/doc/hutong/copyright"
+
+const noticesIntroduction = `Licences and notices for Hutong %[1]s, linux/%[2]s
+互通 %[1]s（linux/%[2]s）的许可证与声明
+
+The programs hutong and hutong-sdf, and the verifier for browsers inside hutong, contain the parts below.
+"stdlib" is Go's standard library and runtime, with wasm_exec.js. Pass this file on with every copy.
+程序 hutong、hutong-sdf 以及 hutong 内置的浏览器核验程序包含下列组件。
+“stdlib”指 Go 的标准库和运行时，含 wasm_exec.js。分发任何副本时，请附上本文件。
+
+`
+
+// sourceNotice meets section 3.2(a) of the Mozilla Public License 2.0.
+const sourceNotice = `Source code, which Hutong uses unchanged 源代码（互通未作修改）:
+  https://pkg.go.dev/%[1]s@%[2]s links to its repository 链接至其代码仓库
+  go mod download %[1]s@%[2]s
+`
+
+// notices returns a list of the parts, followed by the texts of each.
+func (b build) notices() []byte {
+	var w bytes.Buffer
+	fmt.Fprintf(&w, noticesIntroduction, b.version, b.arch)
+	for _, p := range b.parts {
+		fmt.Fprintf(&w, "%s %s: %s\n", p.path, p.version, conjunction(p.licences))
+	}
+	for _, p := range b.parts {
+		licence := conjunction(p.licences)
+		fmt.Fprintf(&w, "\n%s\n%s %s\nLicence 许可证: %s\n", strings.Repeat("=", 100), p.path, p.version, licence)
+		if strings.Contains(licence, "MPL-") {
+			fmt.Fprintf(&w, sourceNotice, p.path, p.version)
+		}
+		for _, name := range slices.Sorted(maps.Keys(p.texts)) {
+			fmt.Fprintf(&w, "\n----- %s -----\n\n%s\n", name, strings.Trim(p.texts[name], "\r\n"))
+		}
+	}
+	return w.Bytes()
+}
