@@ -32,7 +32,7 @@ nav:
       [operate/install.md, operate/enrol.md, operate/routine.md, operate/backup.md, operate/nodes.md, operate/mirrors.md, operate/stores.md, operate/runbook.md, operate/*.md]
   - Coordinator | 协调方: [coordinate/found.md, coordinate/routine.md, coordinate/*.md]
   - Integrator | 系统集成: [integrate/http.md, integrate/*.md]
-  - Security | 安全: [secure/*.md]
+  - Security | 安全: [secure/threat-model.md, secure/*.md]
   - Reference | 参考:
       - reference/*.md
       - Formats | 格式: [formats/README.md, formats/*.md, examples/README.md]
