@@ -411,8 +411,8 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 	}
 }
 
-// A node of build 7ef8cff uses protocol 1. It gets a rejection that it can decode and log, and the new node logs it too.
-func TestOldNodeIsRejected(t *testing.T) {
+// A node with a later protocol, whose hello has other fields, gets a rejection that it can decode and log. The listener logs it too.
+func TestNewerNodeIsRejected(t *testing.T) {
 	w, log := newTCPCluster(t, "n1", "n2"), newMessages()
 	cfg := w.configs["n1"]
 	cfg.Logger = slog.New(log)
@@ -423,22 +423,22 @@ func TestOldNodeIsRejected(t *testing.T) {
 	conn.SetDeadline(time.Now().Add(time.Minute))
 
 	nonce := [16]byte{7}
-	hello := []any{1, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
+	hello := []any{2, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
 	var reply [5]any
 	if err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply)); err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
-		t.Fatalf("reply to the old hello = %v, %v, want the nonce echoed", reply, err)
+		t.Fatalf("reply to the later hello = %v, %v, want the nonce echoed", reply, err)
 	}
 	var got handshakeResult
 	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
-	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 1, n1 uses 5: install the same version of hutong on all nodes`}); got != want {
+	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 2, n1 uses 1: install the same version of hutong on all nodes`}); got != want {
 		t.Errorf("result = %+v, want %+v", got, want)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("Read() after the rejection = %v, want EOF", err)
 	}
 	if n, met := log.count("a node was rejected"), identity(w.nodes["n1"]).Met; n != 1 || len(met) != 0 {
-		t.Errorf("the new node logged %d rejections and noted %v, want 1 and nothing", n, met)
+		t.Errorf("the listener logged %d rejections and noted %v, want 1 and nothing", n, met)
 	}
 }

@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -214,6 +215,23 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 		w.holds(zj, sh)
 		if got := w.at[zj].counted("refusals_total"); got != 0 {
 			t.Errorf("refusals = %d, want none: nothing was wrong with the head", got)
+		}
+	})
+}
+
+func TestPeerOfALaterProtocol(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t, sh, zj)
+		for _, code := range w.order {
+			w.at[code].addHost()
+		}
+		w.at[zj].swallow(wire.Protocol{ID: "/hutong/exchange/2"})
+		w.linkAll()
+		w.at[sh].start()
+		later(time.Second)
+		err := w.at[sh].node.net.WithStream(t.Context(), w.at[zj].id, wire.ExchangeProtocol, func(network.Stream) error { return nil })
+		if want := "only version 2 of this protocol, and this node version 1; install a newer release"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("WithStream() = %v, want %q", err, want)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -36,4 +37,13 @@ func (e Extensions) Check() error {
 		}
 	}
 	return nil
+}
+
+// Lines describes each member, in order of name, for a signer's review. A reader cannot interpret a value, so a line has all of it in
+// hexadecimal.
+func (e Extensions) Lines() (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(e)) {
+		lines = append(lines, fmt.Sprintf("%s %x", name, e[name]))
+	}
+	return lines
 }

@@ -8,9 +8,15 @@ package trust
 func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](what string, version, supported N) error {
 	switch {
 	case version > supported:
-		return Refuse(UnsupportedVersion, "%s: format version %d, but this program reads only version %d; upgrade it", what, version, supported)
+		return Refuse(UnsupportedVersion, "%s: format version %d, but this program reads only version %d; install a newer release", what, version, supported)
 	case version < supported:
 		return Refuse(Malformed, "%s: format version %d, want %d", what, version, supported)
 	}
 	return nil
+}
+
+// IsNewer reports whether err is an UnsupportedVersion refusal. A reader that calls all other faults damage must pass this one on.
+func IsNewer(err error) bool {
+	r, ok := AsRefusal(err)
+	return ok && r.Code == UnsupportedVersion
 }

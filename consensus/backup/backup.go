@@ -11,12 +11,12 @@
 //
 // The label is readable without any key, so that whoever finds a file can tell whose it is. Numbers are big-endian, and sizes in bytes.
 //
-//	16  "HUTONGBACKUP", 0, 0, 0, 3; the last byte is the format version
+//	16  "HUTONGBACKUP", 0, 0, 0, 1; the last byte is the format version
 //	 4  length of the label, at most 4096
 //	 …  the label, in JSON
 //	32  SM3 of everything before
 //	 …  if the label has "records": chunks, each its length (4) and its bytes; 0 (4); SM3 of the chunks' bytes (32)
-//	 …  the snapshot archive: "HUTONGSTATE", 0, 0, 0, 0, 3; cluster (32), index (8), term (8), size of the archive (8);
+//	 …  the snapshot archive: "HUTONGSTATE", 0, 0, 0, 0, 1; cluster (32), index (8), term (8), size of the archive (8);
 //	    for each file the length of its name (2), name, size (8), content; 0 (2); SM3 of the archive (32)
 //
 // The chunks together are a sequence of CBOR arrays, each with up to 1,024 records of queries. Their subjects and ids are shortened as in
@@ -24,7 +24,7 @@
 //
 // If the label has "storageKey", the archive and the bytes of the chunks are each an encrypted stream of package atrest. The purposes are
 // "backup/" and "backup-records/", followed by the file up to the digest of its label. The archive then starts with "HUTONGSTATE", 0, 0, 0,
-// 1, 3, and ends with its CRC-32C and 28 zeros instead of its SM3, because the stream already authenticates it.
+// 1, 1, and ends with its CRC-32C and 28 zeros instead of its SM3, because the stream already authenticates it.
 package backup
 
 import (
@@ -48,16 +48,16 @@ import (
 
 // A backup file is, with numbers big-endian:
 //
-//	magic "HUTONGBACKUP\x00\x00\x00\x03" (16 bytes; the last one is the format's version)
+//	magic "HUTONGBACKUP\x00\x00\x00\x01" (16 bytes; the last one is the format's version)
 //	length of the label (4), the label (JSON), SM3 of everything before (32)
 //	if the label says so, records of use; see Records
 //	a snapshot archive of consensus/storage/store, which ends with its own SM3
 //
 // If the label names a storage key, the archive is an encrypted stream whose purpose contains the label.
-const backupMagic = "HUTONGBACKUP\x00\x00\x00\x03"
+const backupMagic = "HUTONGBACKUP\x00\x00\x00\x01"
 
 // Version is the version of the format that is written and read.
-const Version = 3
+const Version = 1
 
 const maxLabel = 4 << 10
 
@@ -167,13 +167,12 @@ func ReadLabel(r io.Reader) (l Label, err error) {
 	if _, err := io.ReadFull(r, head); err != nil {
 		return l, fmt.Errorf("%w: reading its beginning: %v", ErrInvalid, err)
 	}
-	if magic := string(head[:len(backupMagic)]); magic != backupMagic {
-		if magic[:12] == backupMagic[:12] {
-			return l, fmt.Errorf("%w: it has format %d, want %d: it was written by a build whose stored and signed formats this version cannot read; "+
-				"restore it with that build (docs/operate/backup.md, \"Data of an older format\")",
-				ErrInvalid, binary.BigEndian.Uint32(head[12:]), Version)
-		}
+	const versionAt = len(backupMagic) - 4
+	if string(head[:versionAt]) != backupMagic[:versionAt] {
 		return l, fmt.Errorf("%w: it does not start with the magic bytes", ErrInvalid)
+	}
+	if err := trust.CheckVersion("backup", binary.BigEndian.Uint32(head[versionAt:]), Version); err != nil {
+		return l, fmt.Errorf("%w: %v", ErrInvalid, err)
 	}
 	n := binary.BigEndian.Uint32(head[len(backupMagic):])
 	if n > maxLabel {

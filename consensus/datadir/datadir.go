@@ -29,7 +29,7 @@ import (
 
 const (
 	identityFile   = "identity.json"
-	identityFormat = 5 // of the whole directory; lower ones predate the first release, and later changes raise Identity.Version
+	identityFormat = 1 // of the whole directory; a change within a major release raises Identity.Version
 	maxIdentity    = 4 << 10
 )
 
@@ -145,8 +145,12 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 	if err != nil {
 		return have, fmt.Errorf("reading the identity of the data directory: %w", err)
 	}
-	var later struct{ ClusterVersion uint64 } // a later version may have members that the strict parser rejects
+	// A later version may have members that the strict parser rejects. That parser also reports a missing format.
+	later := struct{ Format, ClusterVersion uint64 }{Format: identityFormat}
 	if json.Unmarshal(raw, &later) == nil {
+		if err := trust.CheckVersion(path, later.Format, identityFormat); err != nil {
+			return have, fmt.Errorf("%w: %v", ErrFormat, err)
+		}
 		if err := state.CheckVersion(later.ClusterVersion, newest); err != nil {
 			return have, fmt.Errorf("%s: %w", path, err)
 		}
@@ -154,11 +158,6 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 	if err := strictjson.Unmarshal(raw, &have); err != nil {
 		return have, fmt.Errorf("%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
 			ErrWrong, identityFile, path, err)
-	}
-	if have.Format != identityFormat {
-		return have, fmt.Errorf("%w: %s has format %d, want %d: it was written by a build whose stored and signed formats this version cannot read, and is unchanged; "+
-			"use that build, or name an empty directory (docs/operate/backup.md, \"Data of an older format\")",
-			ErrFormat, path, have.Format, identityFormat)
 	}
 	return have, nil
 }

@@ -94,6 +94,32 @@ func TestLeavesInParts(t *testing.T) {
 	}
 }
 
+// Extensions follow the last event of a batch, so they belong to its last part.
+func TestPartsKeepExtensions(t *testing.T) {
+	r := newReplicas(t, 1, 0)
+	own := r.world.Provinces[consensustest.Own]
+	for _, size := range []int{1, partEvents, partEvents + 1} {
+		b := statuslog.Batch{
+			Province: own.Code, Authority: consensustest.Police, Number: r.all[0].View().Provinces[own.Code].Log.End + 1, Time: r.world.Now(),
+			Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionBytes)},
+		}
+		for i := range size {
+			b.Events = append(b.Events, consensustest.Revoked(fmt.Sprint(size, "-", i)))
+		}
+		signed := consensustest.Must(b.Sign(own.Authorities[0].StatusKey))
+		r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
+		v, p := r.read()
+		leaf := statuslog.Leaf{Position: p.Log.End - 1, Recorded: later, Signed: signed}
+		if got, err := Leaf(v, p.Code, leaf.Position); err != nil || !bytes.Equal(got, leaf.Marshal()) {
+			t.Errorf("Leaf(%d events) = %d bytes, %v, want it unchanged", size, len(got), err)
+		}
+		last := b.Events[size-1]
+		if got, err := Events(v, p, "", last.Kind, last.Subject); err != nil || len(got) != 1 || got[0].Event != last {
+			t.Errorf("Events(the last of %d) = %+v, %v, want %+v", size, got, err, last)
+		}
+	}
+}
+
 func TestSubjectsWithOneKey(t *testing.T) {
 	const kind = statuslog.KindCredential
 	if !bytes.Equal(store.EventPrefix("", 1, twins[0]), store.EventPrefix("", 1, twins[1])) {

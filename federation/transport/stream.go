@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -176,6 +177,9 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, 
 	if err != nil {
 		if strings.Contains(err.Error(), noHandshake) {
 			err = fmt.Errorf("%w: %w", ErrNoHandshake, err)
+		} else if t.Connected(id) {
+			served, _ := t.host.Peerstore().GetProtocols(id) // as the peer announced them; without them, libp2p's error stays
+			err = cmp.Or(p.CheckServed(served), err)
 		}
 		return fmt.Errorf("%w: %w", ErrNoStream, err)
 	}

@@ -6,6 +6,10 @@
 package wire
 
 import (
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/protocol"
@@ -22,10 +26,31 @@ type Protocol struct {
 	PerPeer, PerAccount int
 }
 
+// CheckServed returns an error with both versions and the remedy if a peer serves a later version of p, but not p itself.
+func (p Protocol) CheckServed(served []protocol.ID) error {
+	name, number := path.Split(string(p.ID))
+	own, _ := strconv.Atoi(number)
+	newest := own
+	for _, id := range served {
+		if id == p.ID {
+			return nil
+		}
+		if number, ok := strings.CutPrefix(string(id), name); ok {
+			if version, err := strconv.Atoi(number); err == nil {
+				newest = max(newest, version)
+			}
+		}
+	}
+	if newest == own {
+		return nil
+	}
+	return fmt.Errorf("the peer serves only version %d of this protocol, and this node version %d; install a newer release", newest, own)
+}
+
 // The protocols. An incompatible change gets a new number.
 var (
-	HeadProtocol       = Protocol{"/hutong/head/2", 15 * time.Second, 0, 8, 16}
-	ExchangeProtocol   = Protocol{"/hutong/exchange/4", 10 * time.Second, 4 * time.Second, 2, 8}
+	HeadProtocol       = Protocol{"/hutong/head/1", 15 * time.Second, 0, 8, 16}
+	ExchangeProtocol   = Protocol{"/hutong/exchange/1", 10 * time.Second, 4 * time.Second, 2, 8}
 	NationalProtocol   = Protocol{"/hutong/national/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	OfferProtocol      = Protocol{"/hutong/offer/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	ListProtocol       = Protocol{"/hutong/list/1", 30 * time.Second, 4 * time.Second, 2, 8}

@@ -94,8 +94,11 @@ func TestWhatIsDue(t *testing.T) {
 		}, api.LevelUnknown, "not-admitted, suspended 310000"},
 		"itself cut off":  {func(s *scene) { s.later(301, second, third) }, api.LevelUnknown, "disconnected"},
 		"itself in doubt": {func(s *scene) { s.doubt = "no leader"; s.later(301, second) }, api.LevelUnknown, "node"},
-		"old build":       {func(s *scene) { s.formats = map[trust.Province]uint64{second: 1} }, api.LevelUrgent, "unfit-build 320000"},
-		"list ends":       {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
+		"old build": {func(s *scene) {
+			s.view.Reads, s.view.National.Policy.FormatVersion = 2, 2
+			s.formats = map[trust.Province]uint64{second: 1}
+		}, api.LevelUrgent, "unfit-build 320000"},
+		"list ends": {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
 		"emergency before a warning": {func(s *scene) {
 			s.config.Warnings = func() []api.ChangeWarning { return []api.ChangeWarning{{Province: second}} }
 			s.config.Drafts = func() []api.NationalDraft { return []api.NationalDraft{{Number: 3, Missing: 1, Emergency: true}} }

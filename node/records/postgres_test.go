@@ -63,7 +63,8 @@ func refusing(fault, remedy, message string) func(*testing.T, suite) {
 var forPostgreSQL = map[string]func(*testing.T, suite){
 	"read-only": refusing(`ALTER DATABASE postgres SET default_transaction_read_only = on`,
 		`BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT`, "read-only"),
-	"older schema": refusing(`UPDATE hutong_records_schema SET version = 0`, `UPDATE hutong_records_schema SET version = 2`, "0, want 2"),
+	"newer schema": refusing(`UPDATE hutong_records_schema SET version = 2`, `UPDATE hutong_records_schema SET version = 1`,
+		"version 2, but this program reads only version 1"),
 	// A trigger stands in for the full disk, in the middle of the transaction.
 	"full": refusing(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
 		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,

@@ -124,7 +124,7 @@ func (a *Verifier) newFindings(ctx context.Context, tx *state.ReadTx, n *nationa
 		if err != nil {
 			return nil, err
 		}
-		if held != nil && held.Digest == doc.Digest && held.Version == f.Version { // the indexes of all lists would not fit into a command
+		if held != nil && held.Digest == doc.Digest { // the indexes of all lists would not fit into a command
 			f = f.WithoutIndex()
 		}
 		all = append(all, state.NewFindings{Province: code, List: doc.Digest, Findings: f})

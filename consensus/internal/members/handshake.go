@@ -23,7 +23,7 @@ import (
 
 const (
 	// protocolVersion changes whenever nodes of two builds can no longer form a cluster.
-	protocolVersion = 5
+	protocolVersion = 1
 	maxFrame        = 1 << 10
 )
 

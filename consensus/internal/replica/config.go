@@ -212,12 +212,11 @@ func (c Config) NewestVersion() uint64 { return cmp.Or(c.Supports, state.NewestC
 
 // ClusterID identifies the cluster by values that never change: Own, Pin, and Founded or else the ids of the members.
 func (c Config) ClusterID() trust.Digest {
-	if !c.Founded.IsZero() {
-		return sm3.Sum([]byte("hutong/cluster/v2\x00"), []byte(c.Own), []byte{0}, c.Pin[:], c.Founded[:])
-	}
-	parts := [][]byte{[]byte("hutong/cluster/v1\x00"), []byte(c.Own), {0}, c.Pin[:]}
-	for _, id := range slices.Sorted(slices.Values(IDs(c.Servers()))) {
-		parts = append(parts, []byte(id), []byte{0})
+	parts := [][]byte{[]byte("hutong/cluster/v1\x00"), []byte(c.Own), {0}, c.Pin[:], c.Founded[:]}
+	if c.Founded.IsZero() {
+		for _, id := range slices.Sorted(slices.Values(IDs(c.Servers()))) {
+			parts = append(parts, []byte(id), []byte{0})
+		}
 	}
 	return sm3.Sum(parts...)
 }

@@ -109,7 +109,7 @@ func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Provin
 		return err
 	}
 	entry, listed := n.Province(code)
-	if !listed || stored.Findings.Version != list.FindingsVersion {
+	if !listed {
 		return nil
 	}
 	raw, err := v.Load(store.ListKey(code, stored.Summary.Digest))

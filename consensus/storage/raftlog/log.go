@@ -32,7 +32,7 @@ var (
 	_ raft.StableStore = (*Log)(nil)
 )
 
-const format = 2 // of keys, checksums and records
+const format = 1 // of keys, checksums and records
 
 // lockWait is how long Open waits for another process to release the file.
 const lockWait = 2 * time.Second
@@ -97,7 +97,7 @@ func (l *Log) load() error {
 		return l.store(nil, 0)
 	}
 	if last != endKey || !known {
-		return disk.Damaged(l.path, errors.New("it has no record of its last entry or of its term: it is truncated or was written by a version without checksums"))
+		return disk.Damaged(l.path, errors.New("it has no record of its last entry or of its term: it is truncated or was written by another program"))
 	}
 	return l.loadEnd()
 }

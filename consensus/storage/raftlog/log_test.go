@@ -2,9 +2,12 @@ package raftlog
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -164,6 +167,21 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	}
 	if _, err := Open(path); !disk.IsDamaged(err) {
 		t.Errorf("Open(a log without checksums) = %v, want a damaged file", err)
+	}
+}
+
+func TestLogOfALaterFormatIsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	record := []byte{format + 1}
+	if err := errors.Join(l.bolt.Set(stableKey, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli))), l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 { // the first attempt must not replace the record
+		_, err := Open(path)
+		if want := "format version 2, but this program reads only version 1"; err == nil || disk.IsDamaged(err) || !strings.Contains(err.Error(), want) {
+			t.Errorf("Open() = %v, want %q and no damage", err, want)
+		}
 	}
 }
 

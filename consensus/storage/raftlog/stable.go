@@ -12,6 +12,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/hutong-project/hutong/consensus/storage/disk"
+	"github.com/hutong-project/hutong/trust"
 )
 
 // stable caches Raft's stored term and vote.
@@ -34,7 +35,9 @@ func (l *Log) loadStable() (known bool, err error) {
 		return false, err
 	}
 	values, err := parseStable(raw)
-	if err != nil {
+	if trust.IsNewer(err) {
+		return false, fmt.Errorf("%s: %v", l.path, err)
+	} else if err != nil {
 		return false, disk.Damaged(l.path, fmt.Errorf("reading its term and vote: %w", err))
 	}
 	l.values = values
@@ -43,8 +46,11 @@ func (l *Log) loadStable() (known bool, err error) {
 
 func parseStable(raw []byte) (map[string][]byte, error) {
 	n := len(raw) - 4
-	if n < 1 || raw[0] != format || binary.BigEndian.Uint32(raw[n:]) != crc32.Checksum(raw[:n], castagnoli) {
+	if n < 1 || binary.BigEndian.Uint32(raw[n:]) != crc32.Checksum(raw[:n], castagnoli) {
 		return nil, fmt.Errorf("checksum mismatch in %d bytes", len(raw))
+	}
+	if err := trust.CheckVersion("Raft log", raw[0], format); err != nil {
+		return nil, err
 	}
 	values := map[string][]byte{}
 	for rest := raw[1:n]; len(rest) > 0; {

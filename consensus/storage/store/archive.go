@@ -3,6 +3,7 @@ package store
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash"
 	"hash/crc32"
@@ -15,17 +16,17 @@ import (
 
 // A snapshot archive is, with all numbers big-endian:
 //
-//	magic "HUTONGSTATE\x00\x00\x00\x00\x03" (16 bytes; the last one is the version)
+//	magic "HUTONGSTATE\x00\x00\x00\x00\x01" (16 bytes; the last one is the version)
 //	cluster (32), applied index (8), applied term (8), bytes of the whole archive (8)
 //	for each file in order of its name: length of the name (2), name, size (8), content
 //	0 (2), SM3 of everything before (32)
 //
 // The applied index and term come from the database inside: an archive cannot claim an entry that it lacks.
-const magic = "HUTONGSTATE\x00\x00\x00\x00\x03"
+const magic = "HUTONGSTATE\x00\x00\x00\x00\x01"
 
 // crcMagic starts the archives of an encrypted store. They end with a CRC-32C and 28 zeros instead of the SM3, which costs twice as much
 // as the encryption. Either detects only accidents; SM4-GCM authenticates a backup, and the cluster's channel a snapshot.
-const crcMagic = "HUTONGSTATE\x00\x00\x00\x01\x03"
+const crcMagic = "HUTONGSTATE\x00\x00\x00\x01\x01"
 
 const (
 	headerSize = len(magic) + trust.HashSize + 24
@@ -61,6 +62,11 @@ func ReadHeader(r io.Reader) (h Header, err error) {
 	var b [headerSize]byte
 	if _, err := io.ReadFull(r, b[:]); err != nil {
 		return h, fmt.Errorf("reading the header of an archive: %w", err)
+	}
+	if last := len(magic) - 1; string(b[:last]) == magic[:last] || string(b[:last]) == crcMagic[:last] {
+		if err := trust.CheckVersion("archive", b[last], magic[last]); err != nil {
+			return h, errors.New(err.Error()) // not a refusal of a caller's input
+		}
 	}
 	if h.crc = string(b[:len(magic)]) == crcMagic; !h.crc && string(b[:len(magic)]) != magic {
 		return h, fmt.Errorf("reading the header of an archive: it starts with %q, want %q", b[:len(magic)], magic)

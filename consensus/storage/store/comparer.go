@@ -7,7 +7,7 @@ import "github.com/cockroachdb/pebble/v2"
 // layout.
 var comparer = func() *pebble.Comparer {
 	c := *pebble.DefaultComparer
-	c.Name = "hutong.registry.3"
+	c.Name = "hutong.registry.1"
 	c.Split = split
 	c.ImmediateSuccessor = immediateSuccessor
 	return &c

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -216,6 +217,12 @@ func TestRestoreRefuses(t *testing.T) {
 	name := bytes.Clone(archive)
 	copy(name[headerSize+2:], "../")
 	cases["a path out"] = name
+	newer := bytes.Clone(archive)
+	newer[len(magic)-1]++
+	cases["a later version"] = newer
+	if _, err := ReadHeader(bytes.NewReader(newer)); !strings.Contains(fmt.Sprint(err), "version 2, but this program reads only version 1") {
+		t.Errorf("ReadHeader(a later version) = %v, want both versions", err)
+	}
 	for what, b := range cases {
 		if err := to.Restore(bytes.NewReader(b)); err == nil {
 			t.Errorf("Restore(%s) = nil, want an error", what)

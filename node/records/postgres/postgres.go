@@ -37,7 +37,7 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
 )
 
-const schemaVersion = 2
+const schemaVersion = 1
 
 const schema = `
 CREATE TABLE hutong_records_schema (version integer PRIMARY KEY, keys bytea[] NOT NULL);
@@ -140,8 +140,8 @@ func (s *Store) key(ctx context.Context, tx pgx.Tx) (key []byte, lacking []*sm4.
 	if err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &encrypted); err != nil {
 		return nil, nil, err
 	}
-	if version != schemaVersion {
-		return nil, nil, fmt.Errorf("%w: %d, want %d", ErrSchema, version, schemaVersion)
+	if err := trust.CheckVersion("hutong_records_schema", version, schemaVersion); err != nil {
+		return nil, nil, fmt.Errorf("%w: %v", ErrSchema, err)
 	}
 secrets:
 	for _, secret := range s.secrets {

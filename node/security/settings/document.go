@@ -29,7 +29,7 @@ var format = dsse.Format{Name: "province settings", PayloadType: PayloadType, Ma
 
 // A Document is the content of the province settings.
 type Document struct {
-	Version  int                `json:"version"`
+	Version  int                `json:"formatVersion"`
 	Province trust.Province     `json:"province"`
 	Cluster  string             `json:"cluster"` // the cluster's id, as in node.yaml
 	Number   uint64             `json:"number"`  // starts at 1 and rises; it may skip
@@ -60,7 +60,7 @@ func Sign(d Document, key *sm2sig.PrivateKey) ([]byte, error) {
 	return raw, err
 }
 
-// Read parses an envelope. It does not verify the signature. Refusals: TooLarge, Malformed.
+// Read parses an envelope. It does not verify the signature. Refusals: TooLarge, UnsupportedVersion, Malformed.
 func Read(raw []byte) (*Signed, error) {
 	d, envelope, err := dsse.Read(format, raw, readPayload)
 	if err != nil {
@@ -71,11 +71,9 @@ func Read(raw []byte) (*Signed, error) {
 
 func readPayload(payload []byte) (*Document, error) {
 	d := new(Document)
-	switch err := strictjson.Unmarshal(payload, d); {
+	switch err := strictjson.UnmarshalVersion(format.Name, payload, Version, d); {
 	case err != nil:
-		return nil, trust.BadField(format.Name, "%v", err)
-	case d.Version != Version:
-		return nil, trust.BadField(format.Name, "version %d, want %d", d.Version, Version)
+		return nil, err
 	case len(d.Access) > MaxEntries:
 		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, want at most %d", len(d.Access), MaxEntries)
 	case !d.Province.Valid() || d.Number == 0:

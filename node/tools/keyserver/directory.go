@@ -117,11 +117,11 @@ func readMaster(path string) (*masterFile, error) {
 	defer file.Close()
 	data, err := io.ReadAll(io.LimitReader(file, 16<<10))
 	f := new(masterFile)
-	if err := cmp.Or(err, strictjson.Unmarshal(data, f)); err != nil {
+	if err := cmp.Or(err, strictjson.UnmarshalVersion(masterName, data, 1, f)); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
-	if f.Version != 1 || f.Device == nil && (f.Rounds < 1 || f.Rounds > maxRounds) {
-		return nil, fmt.Errorf("reading %s: want version 1 and 1 to %d rounds", path, maxRounds)
+	if f.Device == nil && (f.Rounds < 1 || f.Rounds > maxRounds) {
+		return nil, fmt.Errorf("reading %s: want 1 to %d rounds", path, maxRounds)
 	}
 	return f, nil
 }

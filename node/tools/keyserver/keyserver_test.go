@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/keyservertest"
 	"github.com/hutong-project/hutong/node/tools/keyserver"
 	"github.com/hutong-project/hutong/node/tools/keyserver/keylog"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -208,4 +209,14 @@ func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
 	keyservertest.Serve(t, cfg).Stop()
 	want(t, "deleting", os.RemoveAll(record), nil)
 	want(t, "Open", errOf(keyserver.Open(cfg)), keylog.ErrDamaged)
+}
+
+func TestMasterFileOfALaterVersion(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "keyserver.json"), []byte(`{"formatVersion":2,"unknown":1}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := keyserver.Open(keyserver.Config{Dir: dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles}); !trust.IsNewer(err) {
+		t.Errorf("Open() = %v, want %s", err, trust.UnsupportedVersion)
+	}
 }

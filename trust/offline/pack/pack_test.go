@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
+	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
@@ -180,7 +181,6 @@ func TestDamageIsRefused(t *testing.T) {
 func TestSignedDefectsAreRefused(t *testing.T) {
 	other := newFixture()
 	for name, change := range map[string]func(*fixture){
-		"version":        func(f *fixture) { f.Version++ },
 		"no chain":       func(f *fixture) { f.National = nil },
 		"broken chain":   func(f *fixture) { f.National = other.National; f.addNational(f.world.NextNational(nil).Raw) },
 		"foreign key":    func(f *fixture) { f.province = other.province },
@@ -296,5 +296,22 @@ func TestTheCatalogueHoldsOffline(t *testing.T) {
 		if c := v.Credential; v.Result != verdict.Valid || c.TypeName != "示例证" || len(c.Counter) != len(opened) {
 			t.Errorf("opened %q: %s %v, named %q, counter %v, want valid, the name, and the field only if opened", opened, v.Result, v.Reasons, c.TypeName, c.Counter)
 		}
+	}
+}
+
+func TestLaterVersionIsNamed(t *testing.T) {
+	f := newFixture()
+	f.Version++
+	if _, err := f.verify(); !trust.IsNewer(err) {
+		t.Errorf("Verify() = %v, want %s", err, trust.UnsupportedVersion)
+	}
+}
+
+func TestListPartKeepsExtensions(t *testing.T) {
+	f := newFixture()
+	f.setList(f.province.NextList(func(l *list.List) { l.Extensions = trust.Extensions{"x": {1}} }))
+	f.part.Head = f.province.NextHead(f.Issued, func(h *head.Head) { h.Extensions = trust.Extensions{"x": {2}} }).Raw
+	if _, err := f.verify(); err != nil { // a lost byte would break a signature
+		t.Errorf("Verify() = %v, want nil", err)
 	}
 }

@@ -37,6 +37,19 @@ func TestCompactRoundTrip(t *testing.T) {
 	}
 }
 
+func extended() *head.Head {
+	h := first()
+	h.Extensions = trust.Extensions{"x": {1}}
+	return h
+}
+
+func TestExtensionsHaveNoCompactForm(t *testing.T) {
+	raw := must(extended().Sign(keys()[0]))
+	if got := must(head.Read(raw)).Compact(); !bytes.Equal(got, raw) {
+		t.Errorf("Compact() = %q, want the envelope", got)
+	}
+}
+
 // An envelope with another program's formatting is sent unchanged, so its signature stays valid.
 func TestCompactKeepsForeignFormatting(t *testing.T) {
 	payload := string(must(first().Payload()))
@@ -108,6 +121,7 @@ func TestFlippedBitsOfCompact(t *testing.T) {
 }
 
 func FuzzReadCompact(f *testing.F) {
+	f.Add(must(extended().Sign(keys()[0])))
 	f.Add(must(head.Read(must(first().Sign(keys()[0])))).Compact())
 	f.Add(must(first().Sign(keys()[0])))
 	f.Fuzz(func(t *testing.T, carried []byte) {

@@ -213,6 +213,7 @@ func TestAge(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	f.Add(must(first().Payload()))
+	f.Add(must(extended().Payload()))
 	f.Add(must(first().Sign(keys()[0])))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) == 0 {

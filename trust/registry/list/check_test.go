@@ -209,6 +209,8 @@ func FuzzRead(f *testing.F) {
 	l := list1()
 	l.Anchors = l.Anchors[2:]
 	f.Add(must(l.Payload()))
+	l.Extensions = trust.Extensions{"x": {1}}
+	f.Add(must(l.Payload()))
 	f.Add([]byte(`{}`))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if len(payload) == 0 {

@@ -17,7 +17,7 @@ import (
 )
 
 // FindingsVersion versions both the encoding of Findings and the rules of Evaluate.
-const FindingsVersion = 2
+const FindingsVersion = 1
 
 // Findings are the result of Evaluate as a cluster replicates and stores it. They show which anchors count without any signature
 // checks.

@@ -55,8 +55,8 @@ func (h *Indexed) table() *table {
 }
 
 func (f *Findings) open() (*table, error) {
-	if f.Version != FindingsVersion {
-		return nil, fmt.Errorf("findings of version %d, want %d", f.Version, FindingsVersion)
+	if err := trust.CheckVersion("findings", f.Version, FindingsVersion); err != nil {
+		return nil, errors.New(err.Error()) // stored data, so not a refusal of anybody's input
 	}
 	t := new(table)
 	tail, err := decoder.UnmarshalFirst(f.Outcomes, &t.outcomes)

@@ -33,6 +33,7 @@ func Diff(old, new *List) []phrase.Text {
 	c.value("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
 	c.add(phrase.SetChanges("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
 	c.catalogue(old.Catalogue, new.Catalogue)
+	c.add(phrase.SetChanges("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	c.provinces(old.Provinces, new.Provinces)
 	return c.lines
 }

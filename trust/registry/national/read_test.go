@@ -194,6 +194,9 @@ func FuzzRead(f *testing.F) {
 func FuzzPayload(f *testing.F) {
 	f.Add([]byte(payloadOf(list1())))
 	f.Add([]byte(payloadOf(revoking())))
+	extended := list1()
+	extended.Extensions = trust.Extensions{"x": {1}}
+	f.Add([]byte(payloadOf(extended)))
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if len(payload) == 0 {
 			return

@@ -128,6 +128,7 @@ func Compare(old, new *list.List) *Difference {
 	}
 	d.note(routine, "", phrase.SetChanges("supply point", old.SupplyPoints, new.SupplyPoints)...)
 	d.note(routine, "", phrase.SetChanges("peer", peers(old), peers(new))...)
+	d.note(routine, "", phrase.SetChanges("extension", old.Extensions.Lines(), new.Extensions.Lines())...)
 	slices.SortStableFunc(d.changes, func(a, b change) int { return cmp.Compare(a.risk, b.risk) })
 	return d
 }

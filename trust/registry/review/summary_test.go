@@ -43,6 +43,7 @@ func fullList() *list.List {
 		OperatorStatusKeys: []list.StatusKey{{Key: keys[1], Until: new(uint64(9))}}, EncryptionKey: keys[2], ApprovalAbove: 50,
 		Peers:         []national.Peer{{ID: "peer", Addrs: []string{"/ip4/10.0.0.1/tcp/1"}}},
 		CompleteTypes: []string{"u"},
+		Extensions:    trust.Extensions{"x": {1}},
 		OpenedTypes:   []string{"u"},
 		Counter:       []list.CounterFields{{Type: "t", Fields: []string{"f"}}},
 		Codes:         []pattern.Pattern{{ID: "c", Name: "码", Start: "https://c.example/", MinLength: 30, MaxLength: 40, Alphabet: pattern.Digits, End: "#", Kind: pattern.Live}},
@@ -66,6 +67,10 @@ func leaves(t *testing.T, v reflect.Value, path string, visit func(path string, 
 		return
 	case trust.Digest:
 		visit(path, func() { v.Set(reflect.ValueOf(trust.Digest{9})) })
+		return
+	case trust.Extensions:
+		visit(path, func() { value["x"] = []byte{2} })
+		visit(path+" emptied", v.SetZero)
 		return
 	case []byte:
 		visit(path, func() { v.SetBytes(append(slices.Clone(value), 0)) })

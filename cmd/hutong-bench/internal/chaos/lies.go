@@ -23,7 +23,7 @@ import (
 )
 
 // The liar has its own copy of the cluster protocol, as an attacker would. The control in liar_control.go fails when the copy is outdated.
-const protocolVersion = 5
+const protocolVersion = 1
 
 // Numbers of forwarded requests; see consensus/requests.go.
 const askBatch, askEvents, askRemove, askRegister, askCommitIndex = 3, 20, 43, 60, 61

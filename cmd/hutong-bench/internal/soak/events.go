@@ -22,6 +22,9 @@ const (
 	lossLasts  = maxHeadDays + 3
 )
 
+// nextFormat is the format version that the soak puts in force. It has the rules of the newest real one.
+const nextFormat = national.NewestFormat + 1
+
 // A fault is a node that is dead or frozen.
 type fault struct {
 	until int // day
@@ -97,7 +100,7 @@ func (w *world) runProject(ctx context.Context) error {
 	return nil
 }
 
-// upgrade restarts the given nodes of each old cluster with support for the newest formats, one at a time.
+// upgrade restarts the given nodes of each old cluster with support for nextFormat, one at a time.
 func (w *world) upgrade(ctx context.Context, nodes ...int) error {
 	for _, i := range nodes {
 		err := localnet.Parallel(w.members[1:], func(m *member) error {
@@ -117,7 +120,7 @@ func (w *world) upgrade(ctx context.Context, nodes ...int) error {
 }
 
 func (w *world) raiseFormat(ctx context.Context) error {
-	if err := w.coordinator.RaiseFormat(national.NewestFormat, nil, w.now()); err != nil {
+	if err := w.coordinator.RaiseFormat(nextFormat, nil, w.now()); err != nil {
 		return err
 	}
 	return w.publishNational(ctx)

@@ -41,15 +41,15 @@ func (c clock) now() time.Time {
 	return time.Now().Add(-time.Duration(info.Size()) * day)
 }
 
-// Serve runs a node on the clock of the soak until ctx ends. If old is set, the node supports only the first version of the signed
+// Serve runs a node on the clock of the soak until ctx ends. Unless old is set, the node claims to read the next version of the signed
 // formats. It serves its profiles at the address profiles.
 func Serve(ctx context.Context, file, profiles string, old bool) error {
 	cfg, err := config.Load(file)
 	if err != nil {
 		return err
 	}
-	if old {
-		cfg.Reads = 1
+	if !old {
+		cfg.Reads = nextFormat
 	}
 	c, err := openClock(filepath.Join(filepath.Dir(file), "../../..")) // file is PROVINCE/machines/NODE/node.yaml
 	if err != nil {

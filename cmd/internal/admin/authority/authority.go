@@ -61,7 +61,7 @@ func IsKeyDir(dir string) bool {
 // dir may have other files, but no request and no keys of another role: the error is then keydir.ErrNotEmpty. The request is written
 // last, and Create continues with the keys of an interrupted call.
 func Create(dir string, protector keyfile.Protector, province trust.Province, authority, name, id string) (*Authority, error) {
-	r := Request{Version: 1, Province: province, Authority: authority, Name: name, ID: id}
+	r := Request{Version: keydir.RequestVersion, Province: province, Authority: authority, Name: name, ID: id}
 	if err := r.check(); err != nil {
 		return nil, err
 	}

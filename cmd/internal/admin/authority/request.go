@@ -20,7 +20,7 @@ const RequestType = "application/vnd.hutong.issuer-request+json"
 
 // A Request asks a province to list an authority. It contains only public data.
 type Request struct {
-	Version       int               `json:"formatVersion"` // 1
+	Version       int               `json:"formatVersion"` // keydir.RequestVersion
 	Province      trust.Province    `json:"province"`
 	Authority     string            `json:"authority"` // 统一社会信用代码
 	Name          string            `json:"name"`      // display name
@@ -43,9 +43,6 @@ func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 }
 
 func (r *Request) check() error {
-	if r.Version != 1 {
-		return trust.Refuse(trust.Malformed, "request: formatVersion %d, want 1", r.Version)
-	}
 	if !r.Province.Valid() {
 		return trust.Refuse(trust.Malformed, "request: province %.20q, want six digits such as 310000", r.Province)
 	}

@@ -124,7 +124,13 @@ func Read(raw []byte) (*Bundle, error) {
 func ReadManifest(raw []byte) (*Manifest, error) {
 	m := new(Manifest)
 	envelope, err := dsse.Parse(raw, maxManifestBytes)
-	if err != nil || strictjson.Unmarshal(envelope.Payload, m) != nil || m.Version != 1 || len(m.Keys) == 0 || slices.Contains(m.Keys, nil) {
+	if err == nil {
+		err = strictjson.UnmarshalVersion(ManifestFile, envelope.Payload, 1, m)
+	}
+	if trust.IsNewer(err) {
+		return nil, err
+	}
+	if err != nil || len(m.Keys) == 0 || slices.Contains(m.Keys, nil) {
 		return nil, damaged(ManifestFile)
 	}
 	if _, err := envelope.Verify(PayloadType, m.Keys, len(m.Keys)); err != nil {

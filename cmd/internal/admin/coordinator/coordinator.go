@@ -67,6 +67,7 @@ type Draft struct {
 	RevokedCertificates []national.RootCRL `json:"revokedCertificates,omitzero"`
 	OutsideCodes        []pattern.Outside  `json:"outsideCodes,omitzero"`
 	Catalogue           national.Catalogue `json:"catalogue,omitzero"`
+	Extensions          trust.Extensions   `json:"extensions,omitzero"` // no command sets them; they are kept from the list before
 	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
 	Behind []trust.Province `json:"behind,omitzero"`
 }

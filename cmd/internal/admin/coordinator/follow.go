@@ -59,6 +59,7 @@ func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ err
 	take(&m, "revokedCertificates", &draft.RevokedCertificates, was.RevokedCertificates, is.RevokedCertificates)
 	take(&m, "outsideCodes", &draft.OutsideCodes, was.OutsideCodes, is.OutsideCodes)
 	take(&m, "catalogue", &draft.Catalogue, was.Catalogue, is.Catalogue)
+	take(&m, "extensions", &draft.Extensions, was.Extensions, is.Extensions)
 	signers := quorumOf(draft)
 	take(&m, "keys", &signers, quorumOf(was), quorumOf(is))
 	draft.Keys, draft.Threshold = signers.Keys, signers.Threshold

@@ -1,12 +1,15 @@
 package coordinator_test
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
 	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -45,6 +48,28 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 	}
 	if again, err := (coordinator.Emergency{Province: "310000", Reason: "again"}).After(d, now+2, 1); again != nil || err != nil {
 		t.Errorf("After() = a list or %v, want neither for a suspended province", err)
+	}
+}
+
+// A later release published a list with extensions. Every list that this one builds after it keeps them.
+func TestExtensionsAreKept(t *testing.T) {
+	c, dir := create(t)
+	admit(t, c, request(t, "310000"))
+	l := trusttest.Must(c.Next(now, signing.DefaultDays)).List
+	l.Extensions = trust.Extensions{"x": {1}}
+	key := func(i int) *sm2sig.PrivateKey { return trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector)) }
+	trusttest.Must(c.Follow(trusttest.Must(national.Read(trusttest.Must(l.Sign(key(0), key(1)))))))
+	c = trusttest.Must(coordinator.Load(dir))
+	built := map[string]*national.Document{"next": trusttest.Must(c.Next(now+1, signing.DefaultDays))}
+	built["emergency"] = trusttest.Must(coordinator.Emergency{Province: "310000", Reason: "theft"}.After(c.Last(), now+1, signing.DefaultDays))
+	if err := c.DiscardDraft(now + 1); err != nil {
+		t.Fatal(err)
+	}
+	built["discarded"] = trusttest.Must(c.Next(now+1, signing.DefaultDays))
+	for name, d := range built {
+		if !reflect.DeepEqual(d.Extensions, l.Extensions) {
+			t.Errorf("%s: extensions = %v, want %v", name, d.Extensions, l.Extensions)
+		}
 	}
 }
 

@@ -181,7 +181,7 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 
 func (p *Province) writeFirstRequest(threshold int, lists []*sm2sig.PrivateKey, head, ca *sm2sig.PrivateKey) (err error) {
 	r := Request{
-		Version: 1, Code: p.Code, NameZH: p.NameZH, NameEN: p.NameEN, Authority: p.Authority, ListThreshold: threshold, CAKey: ca.Public(),
+		Version: keydir.RequestVersion, Code: p.Code, NameZH: p.NameZH, NameEN: p.NameEN, Authority: p.Authority, ListThreshold: threshold, CAKey: ca.Public(),
 		ListKeys: make([]national.Key, len(lists)), HeadKeys: make([]national.Key, 1),
 	}
 	if err := p.describeNodes(&r, p.dir); err != nil {

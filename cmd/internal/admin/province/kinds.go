@@ -163,21 +163,12 @@ func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector,
 		draft.SubjectKeyDigest = trust.Digest(k.ID)
 		err = p.List.saveDraft(draft, now)
 	case EncryptionKey:
-		err = p.draftEncryptionKey(now)
+		draft.EncryptionKey = k.Public
+		err = p.List.saveDraft(draft, now)
 	case AuditKey:
 		err = p.writeAuditKeys(mirror)
 	}
 	return k, err
-}
-
-// draftEncryptionKey enters the newest encryption key in the draft, as soon as the national list allows one.
-func (p *Province) draftEncryptionKey(now trust.Time) error {
-	draft, key := p.List.Draft.clone(), p.newest(EncryptionKey, "").Public
-	if p.National == nil || draft.EncryptionKey != nil && key.Equal(draft.EncryptionKey) {
-		return nil
-	}
-	draft.EncryptionKey = key
-	return p.List.saveDraft(draft, now)
 }
 
 // needed reports whether a node or mirror needs k. An earlier key that only decrypts is not needed once the operator has destroyed it.

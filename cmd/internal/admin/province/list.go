@@ -59,14 +59,16 @@ type Draft struct {
 	ApprovalAbove      uint32               `json:"approvalAbove,omitzero"`
 	CompleteTypes      []string             `json:"completeTypes,omitzero"`
 	OpenedTypes        []string             `json:"openedTypes,omitzero"`
-	Counter            []list.CounterFields `json:"counter,omitzero"` // in ascending order of type
-	Codes              []pattern.Pattern    `json:"codes,omitzero"`   // in ascending order of ID
+	Counter            []list.CounterFields `json:"counter,omitzero"`    // in ascending order of type
+	Codes              []pattern.Pattern    `json:"codes,omitzero"`      // in ascending order of ID
+	Extensions         trust.Extensions     `json:"extensions,omitzero"` // no command sets them; they are kept from the list before
 }
 
 func (s *State) firstDraft() Draft {
 	d := Draft{Anchors: []list.Anchor{}, SupplyPoints: []string{}}
 	d.OperatorStatusKeys = []list.StatusKey{{Key: s.newest(OperatorKey, "").Public}}
 	d.SubjectKeyDigest = trust.Digest(s.newest(SubjectKey, "").ID)
+	d.EncryptionKey = s.newest(EncryptionKey, "").Public
 	return d
 }
 
@@ -149,6 +151,7 @@ func draftOf(d *list.Document) Draft {
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints,
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
 		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
+		Extensions: d.Extensions,
 	}
 }
 
@@ -159,6 +162,7 @@ func (l *TrustList) content(d Draft) *list.List {
 		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
 		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
 		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
+		Extensions: d.Extensions,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Epoch = entry.Epoch

@@ -2,7 +2,6 @@ package province
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/trust"
@@ -46,7 +45,7 @@ func (p *Province) importNational(raw []byte, repin bool) (*national.Document, e
 			return nil, err
 		}
 	}
-	return d, p.draftEncryptionKey(trust.TimeOf(time.Now()))
+	return d, nil
 }
 
 // pinned returns the national list that the cluster starts from.

@@ -100,7 +100,9 @@ func Exists(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile
 // Load reads the key directory dir. It decrypts no key.
 func Load(dir string) (*Province, error) {
 	p := &Province{Enrollment: &Enrollment{dir: dir}}
-	decode := func(text []byte) (any, error) { return nil, strictjson.Unmarshal(text, &p.State) }
+	decode := func(text []byte) (any, error) {
+		return nil, strictjson.UnmarshalVersion("key directory", text, 1, &p.State)
+	}
 	if _, err := keydir.Parse(filepath.Join(dir, stateFile), decode); err != nil {
 		return nil, fmt.Errorf("loading a province's key directory: %w", keydir.Remedy(err, "hutong province init"))
 	}

@@ -69,18 +69,18 @@ func ReadPublication(path string) (*Publication, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, ok := parsePublication(text)
-	if !ok {
+	var file publicationFile
+	if err = strictjson.UnmarshalVersion(path, text, 1, &file); trust.IsNewer(err) {
+		return nil, err
+	}
+	f, ok := file.parse()
+	if err != nil || !ok {
 		return nil, trust.Refuse(trust.Malformed, "%s is damaged or not a publication; write one with `hutong province publish --out FILE`", path)
 	}
 	return f, nil
 }
 
-func parsePublication(text []byte) (f *Publication, ok bool) {
-	var file publicationFile
-	if strictjson.Unmarshal(text, &file) != nil || file.Version != 1 {
-		return nil, false
-	}
+func (file *publicationFile) parse() (f *Publication, ok bool) {
 	f = &Publication{Province: file.Province, Partial: file.Partial}
 	var errs [4]error
 	f.National, errs[0] = national.Read(file.National)

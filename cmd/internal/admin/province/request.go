@@ -18,7 +18,7 @@ const RequestType = "application/vnd.hutong.province-request+json"
 
 // A Request asks the national coordinator to admit a province. It contains only public data.
 type Request struct {
-	Version       int               `json:"formatVersion"` // 1
+	Version       int               `json:"formatVersion"` // keydir.RequestVersion
 	Code          trust.Province    `json:"code"`
 	NameZH        string            `json:"nameZh"`
 	NameEN        string            `json:"nameEn"`
@@ -43,9 +43,6 @@ func ReadRequest(raw []byte) (*Request, trust.Digest, error) {
 }
 
 func (r *Request) check() error {
-	if r.Version != 1 {
-		return trust.Refuse(trust.Malformed, "request: formatVersion %d, want 1", r.Version)
-	}
 	if !r.Code.Valid() {
 		return trust.Refuse(trust.UnknownProvince, "request: code %.20q, want six digits such as 310000", r.Code)
 	}

@@ -49,7 +49,13 @@ func ParseFile(data []byte) (*File, error) {
 	var version uint8
 	var role, name cryptobyte.String
 	s := cryptobyte.String(block.Bytes)
-	if !s.ReadUint8(&version) || version != fileVersion || !s.ReadUint8LengthPrefixed(&role) || !s.ReadUint8LengthPrefixed(&name) ||
+	if !s.ReadUint8(&version) {
+		return nil, errFile
+	}
+	if err := trust.CheckVersion("wrapped key", version, fileVersion); err != nil {
+		return nil, err
+	}
+	if !s.ReadUint8LengthPrefixed(&role) || !s.ReadUint8LengthPrefixed(&name) ||
 		s.Empty() || !slices.Contains(AllRoles, Role(role)) {
 		return nil, errFile
 	}

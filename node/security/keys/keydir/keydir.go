@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/atomicfile"
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
@@ -108,6 +109,8 @@ func Remedy(err error, create string) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return err
+	case trust.IsNewer(err): // the file is intact, and the text has the remedy
+		return errors.New(err.Error())
 	case errors.Is(err, fs.ErrNotExist) && create != "":
 		return fmt.Errorf("%w; create the key directory with `%s`", err, create)
 	}

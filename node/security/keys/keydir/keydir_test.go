@@ -149,6 +149,10 @@ func TestLock(t *testing.T) {
 
 const requestType = "application/vnd.hutong.test+json"
 
+type request struct {
+	Version int `json:"formatVersion"`
+}
+
 func TestRequestNeedsEveryKey(t *testing.T) {
 	a, errA := sm2sig.Generate(nil)
 	b, errB := sm2sig.Generate(nil)
@@ -156,7 +160,7 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	read := func(raw []byte, keys ...*sm2sig.PublicKey) trust.RefusalCode {
-		_, err := keydir.ReadRequest(raw, requestType, new(sample), func() []*sm2sig.PublicKey { return keys })
+		_, err := keydir.ReadRequest(raw, requestType, new(request), func() []*sm2sig.PublicKey { return keys })
 		if r, ok := trust.AsRefusal(err); ok {
 			return r.Code
 		}
@@ -165,15 +169,15 @@ func TestRequestNeedsEveryKey(t *testing.T) {
 		}
 		return ""
 	}
-	both, err := keydir.SignRequest(requestType, sample{"x", 1, a.Public()}, a, b)
+	both, err := keydir.SignRequest(requestType, request{1}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	one, err := keydir.SignRequest(requestType, sample{"x", 1, a.Public()}, a)
+	one, err := keydir.SignRequest(requestType, request{1}, a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := keydir.SignRequest(requestType+"2", sample{"x", 1, a.Public()}, a, b)
+	other, err := keydir.SignRequest(requestType+"2", request{1}, a, b)
 	if err != nil {
 		t.Fatal(err)
 	}

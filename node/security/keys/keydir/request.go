@@ -10,6 +10,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
+// RequestVersion is the formatVersion of every request.
+const RequestVersion = 1
+
 // MaxRequestBytes bounds a request in its envelope.
 const MaxRequestBytes = 1 << 20
 
@@ -45,8 +48,8 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 	if envelope.PayloadType != payloadType {
 		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: payloadType %.100q, want %q", envelope.PayloadType, payloadType)
 	}
-	if err := strictjson.Unmarshal(envelope.Payload, request); err != nil {
-		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: %v", err)
+	if err := strictjson.UnmarshalVersion("request", envelope.Payload, RequestVersion, request); err != nil {
+		return trust.Digest{}, err
 	}
 	named := keys()
 	distinct := map[trust.KeyID]bool{}

@@ -21,42 +21,45 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
-// A data directory of an earlier format is rejected with one line before anything is opened.
-func TestOldDataDirectoryIsRejected(t *testing.T) {
+const newerFormat = "format version 2, but this program reads only version 1; install a newer release"
+
+// A data directory of a later format is rejected with one line before anything is opened.
+func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
-	if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 4 }); err != nil {
+	consensustest.Must(replica.Claim(cfg))
+	if err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":2}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, err := Open(cfg)
-	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "use that build, or name an empty directory") {
-		t.Errorf("Open(format 4) = %v, want ErrWrongDir and a remedy on one line", err)
+	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), newerFormat) {
+		t.Errorf("Open(format 2) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {
 		t.Errorf("the directory has %v, want identity.json alone", files)
 	}
 }
 
-func TestForcedRestoreLeavesAnOldDataDirectory(t *testing.T) {
+func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
 		m := c.published()
 		cfg := c.config(m)
 		cfg.FS, cfg.Logs = vfs.NewMem(), raft.NewInmemStore()
-		if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 4 }); err != nil {
+		if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 2 }); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true}); !errors.Is(err, datadir.ErrFormat) {
-			t.Errorf("Restore(over format 4) = %v, want ErrFormat", err)
+			t.Errorf("Restore(over format 2) = %v, want ErrFormat", err)
 		}
 		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrFormat) {
-			t.Errorf("ReadIdentity() after the restore = %v, want the old directory in place", err)
+			t.Errorf("ReadIdentity() after the restore = %v, want the directory in place", err)
 		}
 	})
 }
 
 // Neither a backup of format 2 nor one with valid digests and an unreadable state may become a data directory.
-func TestOldBackupIsRejected(t *testing.T) {
+func TestNewerBackupIsRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditRate = -1 })
 		c.begin()
@@ -72,10 +75,10 @@ func TestOldBackupIsRejected(t *testing.T) {
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "the version of hutong that wrote it") {
 			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)
 		}
-		old := backupOf(t, m)
-		old[15] = 2
-		_, err = repair.Restore(cfg, bytes.NewReader(old), repair.RestoreOptions{})
-		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "format 2") || !strings.Contains(err.Error(), "restore it with that build") {
+		newer := backupOf(t, m)
+		newer[15] = 2
+		_, err = repair.Restore(cfg, bytes.NewReader(newer), repair.RestoreOptions{})
+		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), newerFormat) {
 			t.Errorf("Restore(format 2) = %v, want ErrInvalid, the format and a remedy", err)
 		}
 		if left := names(t, cfg.FS); len(left) > 0 {

@@ -1,0 +1,74 @@
+package admin_test
+
+import (
+	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fxamacker/cbor/v2"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/cmd/internal/admin/bundle"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/security/settings"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry/evidence"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func errOf[T any](_ T, err error) error { return err }
+
+// Each reader names both versions and the remedy, although the data has an unknown member and lacks all others.
+func TestLaterVersionsAreRefused(t *testing.T) {
+	text := []byte(`{"unknown":1,"formatVersion":2}`)
+	enveloped := func(payloadType string) []byte { return trusttest.Must(dsse.New(payloadType, text).Marshal()) }
+	encode := func(v any) []byte {
+		return trusttest.Must(trusttest.Must(cbor.CoreDetEncOptions().EncMode()).Marshal(v))
+	}
+	array := encode([]any{2, "unknown"})
+	sum := sm3.Sum(array)
+	summed := slices.Concat(array, sum[:])
+	batch := encode(cbor.Tag{Number: 18, Content: []any{
+		encode(map[int]any{1: statuslog.Algorithm, 4: sum[:], 16: statuslog.PayloadType}), struct{}{}, encode(map[int]int{1: 2, 99: 0}), make([]byte, 64),
+	}})
+	dir := t.TempDir()
+	file := filepath.Join(dir, "province.json")
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, _, ofProvince := province.ReadRequest(enveloped(province.RequestType))
+	_, _, ofAuthority := authority.ReadRequest(enveloped(authority.RequestType))
+	for name, err := range map[string]error{
+		"national list":           errOf(national.Read(enveloped(national.PayloadType))),
+		"trust list":              errOf(list.Read(enveloped(list.PayloadType))),
+		"head":                    errOf(head.Read(enveloped(head.PayloadType))),
+		"status batch":            errOf(statuslog.ReadBatch(batch)),
+		"evidence":                errOf(evidence.Read(text)),
+		"pointer":                 errOf(delta.ReadPointer(summed)),
+		"delta":                   errOf(delta.ReadManifest(summed)),
+		"settings":                errOf(settings.Read(enveloped(settings.PayloadType))),
+		"bundle":                  errOf(bundle.ReadManifest(enveloped(bundle.PayloadType))),
+		"publication":             errOf(province.ReadPublication(file)),
+		"key directory":           errOf(province.Load(dir)),
+		"wrapped key":             errOf(keyclient.ParseFile(pem.EncodeToMemory(&pem.Block{Type: "HUTONG WRAPPED KEY", Bytes: []byte{2}}))),
+		"request of a province":   ofProvince,
+		"request of an authority": ofAuthority,
+	} {
+		if want := "version 2, but this program reads only version 1; install a newer release"; !strings.HasSuffix(fmt.Sprint(err), want) ||
+			!strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {
+			t.Errorf("%s: %v, want %s and %q", name, err, trust.UnsupportedVersion, want)
+		}
+	}
+}
