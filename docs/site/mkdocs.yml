@@ -35,5 +35,6 @@ nav:
   - Security | 安全: [secure/threat-model.md, secure/*.md]
   - Reference | 参考:
       - reference/*.md
+      - spec.md
       - Formats | 格式: [formats/README.md, formats/*.md, examples/README.md]
   - Background | 背景: [architecture.md, evidence/*.md, decisions/README.md, dependencies.md]

@@ -11,10 +11,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-// example returns the bytes of a named example in docs/formats/certificates.md.
+// example returns the bytes of a named example in docs/spec.md.
 func example(t *testing.T, heading string) []byte {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/formats/certificates.md")
+	page, err := os.ReadFile("../../../docs/spec.md")
 	if err != nil {
 		t.Fatal(err)
 	}

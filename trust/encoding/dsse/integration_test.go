@@ -25,13 +25,13 @@ func TestFormatPageCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../../docs/formats/envelope.md")
+	page, err := os.ReadFile("../../../docs/spec.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	command := regexp.MustCompile(`(?m)^openssl pkeyutl .*$`).FindString(string(page))
 	if command == "" {
-		t.Fatal("docs/formats/envelope.md has no openssl command")
+		t.Fatal("docs/spec.md has no openssl command")
 	}
 	keys := pageKeys(t, example["keys"])
 	dir := t.TempDir()

@@ -19,7 +19,7 @@ var fence = regexp.MustCompile("(?s)```[a-z]+ ([a-z0-9-]+)\n(.*?)\n```")
 // pageExample returns the named blocks of the format page.
 func pageExample(t *testing.T) map[string]string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/formats/envelope.md")
+	page, err := os.ReadFile("../../../docs/spec.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func pageExample(t *testing.T) map[string]string {
 	}
 	for _, name := range []string{"payload", "digest", "pae", "pae-sm3", "keys", "envelope"} {
 		if blocks[name] == "" {
-			t.Fatalf("docs/formats/envelope.md has no block %q", name)
+			t.Fatalf("docs/spec.md has no block %q", name)
 		}
 	}
 	return blocks

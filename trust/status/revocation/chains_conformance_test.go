@@ -191,7 +191,7 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 	return cases
 }
 
-// Each result that differs from the suite must be explained by an applicable rule of docs/formats/certificates.md.
+// Each result that differs from the suite must be explained by an applicable rule of docs/evidence/correctness.md.
 func TestConformanceChains(t *testing.T) {
 	documented := documentedRules(t)
 	for suite, cases := range map[string][]*chainCase{"PKITS": readPKITS(t), "x509-limbo": readLimbo(t)} {
@@ -204,7 +204,7 @@ func TestConformanceChains(t *testing.T) {
 			}
 			rule := c.rule(err == nil)
 			if by[rule]++; !documented[rule] {
-				t.Errorf("%s: %v, want valid: %v, and no rule of docs/formats/certificates.md says why (%q)", c.id, err, c.valid, rule)
+				t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)", c.id, err, c.valid, rule)
 			}
 		}
 		t.Logf("%s: %d of %d agree; the others by rule: %v", suite, agreed, len(cases), by)
