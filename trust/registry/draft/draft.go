@@ -154,6 +154,9 @@ func (d *Draft) Stops() (members []trust.Province) {
 		}
 		changed := !reflect.DeepEqual(p.Compromised, was.Compromised)
 		p.Compromised = was.Compromised
+		if changed && p.RetiredHeadKeys == nil { // a compromise drops them
+			p.RetiredHeadKeys = was.RetiredHeadKeys
+		}
 		if was.Status == national.Admitted && p.Status == national.Suspended && len(p.History) == len(was.History)+1 {
 			p.Status, p.Since, p.Reason, p.History, changed = was.Status, was.Since, was.Reason, was.History, true
 		}

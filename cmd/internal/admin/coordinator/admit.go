@@ -25,23 +25,28 @@ type Terms struct {
 	RSA *bool // whether its sealed documents and time stamps may use RS256; default: no
 
 	// Replacing allows the request to replace all list keys or all head keys, as after a theft. Normally one of each must remain, so that
-	// existing signatures stay valid until a new key has signed.
+	// existing signatures stay valid until a new key has signed. No head key is retired then.
 	Replacing bool
+	// Stolen names retired head keys, or head keys that the request lacks, by the first digits of their ids. They leave the list, so their
+	// receipts can no longer be confirmed.
+	Stolen []string
 }
 
 // An Admission is the result of Admit.
 type Admission struct {
 	Entry    national.Province
-	Digest   trust.Digest // of the request; compare it with the province over a separate channel
-	Replaced bool         // the province was already in the draft
+	Digest   trust.Digest  // of the request; compare it with the province over a separate channel
+	Replaced bool          // the province was already in the draft
+	Retired  []trust.KeyID // the head keys that this admission has retired
 }
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,
-// epoch and history. It issues the CA certificate under the coordinator's own root, unless the province already
+// epoch and history. It retires the head keys that the request lacks.
+// It issues the CA certificate under the coordinator's own root, unless the province already
 // has a certificate for that key that is not due. It renews that root if it is due. Without such a root, the entry names the CA key instead.
 //
 // Refusals: UnknownProvince (not in GB/T 2260), Malformed (undialable peers), WrongSuccession (no key remains and Replacing is not
-// set).
+// set), UnknownKey (Stolen).
 func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector, now trust.Time) (*Admission, error) {
 	if err := c.CheckEditable(); err != nil {
 		return nil, err
@@ -58,6 +63,9 @@ func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector
 	old := c.entry(r.Code)
 	a.Replaced = old != nil
 	a.Entry = entryOf(r, old, t)
+	if a.Entry.RetiredHeadKeys, a.Retired, err = c.retiredKeys(old, &a.Entry, t); err != nil {
+		return nil, err
+	}
 	held := a.Entry.CACertificate
 	a.Entry.CAKey, a.Entry.CACertificate = r.CAKey, nil
 	if !c.HasOwnRoot() {

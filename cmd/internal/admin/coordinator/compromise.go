@@ -12,7 +12,7 @@ import (
 )
 
 // Compromised makes last the province's last head that counts, and returns the entry. It suspends an admitted province for the given
-// reason. A withdrawn province can be marked too.
+// reason, and drops its retired head keys. A withdrawn province can be marked too.
 //
 // Refusals: UnknownProvince, those of CheckPastHead, and WrongSuccession (a head of another epoch, a later head than the one already
 // pinned, or a new epoch in the draft).
@@ -39,7 +39,7 @@ func (m Emergency) applyTo(e national.Province, now trust.Time) national.Provinc
 		e = Change{Status: national.Suspended, Reason: m.Reason}.applyTo(e, now)
 	}
 	if m.LastHead != nil {
-		e.Compromised = new(m.LastHead.Compromise())
+		e.Compromised, e.RetiredHeadKeys = new(m.LastHead.Compromise()), nil // the thief may have the old key files too
 	}
 	return e
 }
@@ -70,7 +70,8 @@ func (m Emergency) Is(d *draft.Draft) bool {
 	was, _ := d.Before.Province(m.Province)
 	is, _ := d.Province(m.Province)
 	want := m.applyTo(*was, is.Since)
-	return is.Status == want.Status && reflect.DeepEqual(is.Compromised, want.Compromised)
+	return is.Status == want.Status && reflect.DeepEqual(is.Compromised, want.Compromised) &&
+		len(is.RetiredHeadKeys) == len(want.RetiredHeadKeys)
 }
 
 // Lists returns the national list with a number.

@@ -15,7 +15,7 @@ import (
 
 // Changed reports whether the draft differs from the last published list.
 func (c *Coordinator) Changed() bool {
-	draft := c.Draft
+	draft := c.Draft.dated(c.Last(), 0)
 	draft.Behind = nil
 	return c.Last() == nil || !same(draft, draftOf(c.Last()))
 }
@@ -48,6 +48,7 @@ func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ err
 	if err := c.checkComplete(d); err != nil {
 		return nil, err
 	}
+	c.Draft = c.Draft.dated(c.Last(), 0).dated(d, 0) // a time that a list has added is no change
 	was, is, draft := Draft{}, draftOf(d), c.Draft
 	if last := c.Last(); last != nil {
 		was = draftOf(last)

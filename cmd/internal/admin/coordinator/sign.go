@@ -39,6 +39,7 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 			l.Issued = p.Since
 		}
 	}
+	l.Provinces = d.dated(last, l.Issued.Add(retireAfter)).Provinces
 	l.NextUpdate = l.Issued.Add(time.Duration(days) * 24 * time.Hour)
 	raw, err := l.Sign()
 	if err != nil {

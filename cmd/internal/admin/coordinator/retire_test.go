@@ -1,0 +1,90 @@
+package coordinator_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/coordinator"
+	"github.com/hutong-project/hutong/cmd/internal/admin/province"
+	"github.com/hutong-project/hutong/cmd/internal/admin/signing"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/draft"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+func TestRetiredHeadKeys(t *testing.T) {
+	c, _ := create(t)
+	dir, _ := provinceFolder(t, "310000")
+	p := trusttest.Must(province.Load(dir))
+	change := func(k province.KeyChange) []byte {
+		k.Role = national.RoleHead
+		return trusttest.Must(os.ReadFile(trusttest.Must(p.ChangeKeys(k, protector)).Request))
+	}
+	publish := func(at trust.Time) []national.RetiredKey {
+		t.Helper()
+		sign(t, c, 2, at)
+		if err := c.Published(); err != nil || c.Changed() {
+			t.Fatalf("Published() = %v, Changed() = %t, want nil and false", err, c.Changed())
+		}
+		return c.Last().Provinces[0].RetiredHeadKeys
+	}
+	both := change(province.KeyChange{Add: true})
+	old := admit(t, c, both).Entry.HeadKeys[0].Key
+	onlyNew := change(province.KeyChange{Drop: old.ID().String()})
+	wantNone := func(what string, terms coordinator.Terms) {
+		t.Helper()
+		if a := trusttest.Must(c.Admit(onlyNew, terms, protector, now)); a.Entry.RetiredHeadKeys != nil || len(a.Retired) > 0 {
+			t.Errorf("%s: Admit() retires %v, want none", what, a.Entry.RetiredHeadKeys)
+		}
+		admit(t, c, both)
+	}
+	wantNone("a key that was never published", coordinator.Terms{})
+	publish(now)
+	wantNone("replacing", coordinator.Terms{Replacing: true})
+	wantNone("stolen", coordinator.Terms{Stolen: []string{old.ID().Short()}})
+	admit(t, c, onlyNew)
+	if a := admit(t, c, both); a.Entry.RetiredHeadKeys != nil {
+		t.Errorf("Admit() keeps %v retired, which the request lists again", a.Entry.RetiredHeadKeys)
+	}
+
+	// The time depends on the issue of the first list that retires the key, not on the admission or on later lists.
+	admit(t, c, onlyNew)
+	const week = 7 * 24 * time.Hour
+	issued := now.Add(2 * week)
+	for _, at := range []trust.Time{issued, issued.Add(week)} {
+		if got := publish(at); len(got) != 1 || !got[0].Key.Equal(old) || got[0].Until != issued.Add(week) {
+			t.Fatalf("the list of %s retires %v, want the old key until %s", at, got, issued.Add(week))
+		}
+	}
+
+	// A compromise drops the key, and is still an emergency. The keys that it replaces are not retired.
+	last, at := c.Last(), issued.Add(week)
+	h := head.Head{
+		Version: 1, Province: "310000", Epoch: 1, Sequence: 1, Issued: at, TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}},
+		Log: national.LogState{Root: statuslog.EmptyRoot()}, NationalList: head.NationalRef{Sequence: last.Sequence, Digest: last.Digest},
+	}
+	key := trusttest.Must(keyfile.LoadSM2(filepath.Join(dir, "keys/head-2.pem"), protector))
+	m := coordinator.Emergency{Province: "310000", Reason: "theft", LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key))))}
+	d := trusttest.Must(m.After(last, at, signing.DefaultDays))
+	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Is(&draft.Draft{Document: d, Before: last}) {
+		t.Errorf("the emergency retires %v or is not recognized, want no key", got)
+	}
+	raw := d.Raw
+	for i := range 2 {
+		raw = trusttest.Must(signing.AddSignature(raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector))))
+	}
+	if dropped, err := c.Follow(trusttest.Must(national.Read(raw))); err != nil || len(dropped) > 0 {
+		t.Fatalf("Follow() = %v, %v, want no dropped change", dropped, err)
+	}
+	trusttest.Must(c.Admit(change(province.KeyChange{Add: true}), coordinator.Terms{}, protector, at))
+	a := trusttest.Must(c.Admit(change(province.KeyChange{Drop: key.Public().ID().String()}), coordinator.Terms{}, protector, at))
+	if a.Entry.RetiredHeadKeys != nil {
+		t.Errorf("Admit() after a compromise retires %v, want none", a.Entry.RetiredHeadKeys)
+	}
+}
