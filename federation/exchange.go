@@ -34,17 +34,27 @@ const (
 
 // An exchanger compares summaries with peers and swaps the heads that either side lacks.
 type exchanger struct {
-	registry Registry
-	net      *transport.Transport
-	fetcher  *fetcher
-	receiver *receiver
-	pusher   *pusher
-	report   *reporter
-	clock    func() time.Time
-	log      *slog.Logger
+	registry    Registry
+	net         *transport.Transport
+	fetcher     *fetcher
+	receiver    *receiver
+	pusher      *pusher
+	report      *reporter
+	clock       func() time.Time
+	log         *slog.Logger
+	mirrorsRead func() uint64 // see Config
 
 	backlog  admission.StreamCounts // inbound exchanges that are still being processed
 	periodic atomic.Bool            // exchangeRandomly is running
+}
+
+// summary is summarize with the format version that the province's mirrors read too. Other provinces do not hear from them.
+func (x *exchanger) summary(view *registry.View) wire.Summary {
+	s := summarize(view)
+	if x.mirrorsRead != nil {
+		s.Reads = min(s.Reads, cmp.Or(x.mirrorsRead(), s.Reads))
+	}
+	return s
 }
 
 func summarize(view *registry.View) wire.Summary {
@@ -115,7 +125,7 @@ func above(doc *head.Document, line wire.ProvinceSummary) bool {
 
 // exchangeWith runs one exchange with a peer. The caller processes the response.
 func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.ExchangeResponse, error) {
-	mine := summarize(x.registry.View())
+	mine := x.summary(x.registry.View())
 	var reply wire.ExchangeResponse
 	err := x.net.WithStream(ctx, id, wire.ExchangeProtocol, func(s network.Stream) error {
 		sent := x.clock()
@@ -153,7 +163,7 @@ func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s 
 	x.net.Update(from.ID, func(p *transport.PeerState) { p.Reads = theirs.Reads })
 	reply := &wire.ExchangeResponse{Current: theirs.Recovering && x.linearize(ctx)}
 	view := x.registry.View()
-	reply.Summary, reply.Heads, reply.Time = summarize(view), headsBeyond(view, &theirs), uint64(max(0, x.clock().UnixMilli()))
+	reply.Summary, reply.Heads, reply.Time = x.summary(view), headsBeyond(view, &theirs), uint64(max(0, x.clock().UnixMilli()))
 	if err := wire.Write(s, reply); err != nil {
 		return err
 	}

@@ -53,7 +53,10 @@ func New(cfg Config) (*Node, error) {
 	}
 	receive := &receiver{registry: reg, net: net, fetcher: fetch, report: report, clock: cfg.Clock, log: log}
 	push := newPusher(reg, net, report, log)
-	exchange := &exchanger{registry: reg, net: net, fetcher: fetch, receiver: receive, pusher: push, report: report, clock: cfg.Clock, log: log}
+	exchange := &exchanger{
+		registry: reg, net: net, fetcher: fetch, receiver: receive, pusher: push, report: report, clock: cfg.Clock, log: log,
+		mirrorsRead: cfg.MirrorsRead,
+	}
 	serve := &server{own: cfg.Own, registry: reg, net: net, keys: cfg.SubjectKeys, records: cfg.Records}
 
 	offer := &offerer{own: cfg.Own, pin: cfg.Pin, registry: reg, net: net, fetcher: fetch}

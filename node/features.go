@@ -80,10 +80,10 @@ func (n *Node) features() []feature.Feature {
 		uses.Feature(records.FeatureConfig{Federation: peers}),
 		reporter.Feature(operate.ReporterConfig{Federation: peers, Records: recorder, Deadlines: n.deadlines}),
 		objected.Feature(objections.FeatureConfig{Queries: asked, SubjectKeys: subjectKeys}),
-		n.federationFeature(subjectKeys, recorder),
 		mirrored.Feature(mirrors.FeatureConfig{
 			Records: recorder, SubjectKey: subjectKeys.Listed, Settings: func() api.SettingsStamp { return s.Settings.Current().Stamp },
 		}),
+		n.federationFeature(subjectKeys, recorder, mirrored.FormatVersion),
 		directoryFeature(),
 		stores.Feature(),
 		asked.Feature(queries.FeatureConfig{Federation: peers, SubjectKeys: subjectKeys, Stores: stores.All, Objections: objected, Records: recorder}),

@@ -22,14 +22,14 @@ type peers struct {
 }
 
 // federationFeature has no Close: Node.Close closes the federation before the features that it calls. records may be nil.
-func (n *Node) federationFeature(subjectKeys registry.SubjectKeys, records federation.Records) feature.Feature {
+func (n *Node) federationFeature(subjectKeys registry.SubjectKeys, records federation.Records, mirrorsRead func() uint64) feature.Feature {
 	return feature.Feature{
 		Step: "starting the federation",
 		Open: func(h *feature.Host) (err error) {
 			f := h.Config.Federation
 			c := federation.Config{
 				Listen: f.Listen, Own: h.Config.Code(), Pin: h.Config.Pin(), Registry: h.Published, SubjectKeys: subjectKeys, Records: records,
-				Identity: n.identity, Network: h.Network, Allow: f.Ranges(), Via: f.Gateways(),
+				Identity: n.identity, Network: h.Network, Allow: f.Ranges(), Via: f.Gateways(), MirrorsRead: mirrorsRead,
 				Exchange: time.Duration(f.Exchange), Clock: h.Clock, Logger: h.Log.With("part", "federation"), Registerer: h.Metrics,
 			}
 			if n.federationTLCP != nil {

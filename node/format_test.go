@@ -1,11 +1,18 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"net/http"
 	"testing"
 
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
@@ -49,6 +56,27 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		}
 		wait("what the provinces read, at home", reads(p.here, next, next-1))
 		wait("what the provinces read, elsewhere", reads(p.there, next, next-1))
+
+		// A mirror counts like a node, also for the provinces that never hear from it.
+		mirror := trusttest.Must(p.here.AddToken(access.Principal{Role: access.RoleMirror, Name: "pudong", Region: "310115"}))
+		report := func(release string, version uint64) int {
+			body := trusttest.Must(json.Marshal(api.MirrorReport{Release: release, FormatVersion: version, Heads: []api.MirrorHead{}}))
+			r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, p.here.URL()+mirrors.ReportPath, bytes.NewReader(body)))
+			r.Header = http.Header{"Authorization": {"Bearer " + mirror}, "Content-Type": {"application/json"}}
+			response := trusttest.Must((&http.Transport{DialContext: p.Network.DialContext, DisableKeepAlives: true}).RoundTrip(r))
+			defer response.Body.Close()
+			return response.StatusCode
+		}
+		if a, b := report("1.0.0", 0), report("\x1b[2J", next); a != http.StatusBadRequest || b != http.StatusBadRequest {
+			t.Errorf("reports without a format version and with a bad release = %d, %d, want 400", a, b)
+		}
+		for _, version := range []uint64{next - 1, next} {
+			if status := report("1.0.0-rc.1", version); status != http.StatusOK {
+				t.Fatalf("the mirror's report = %d, want 200", status)
+			}
+			wait("what the mirror reads, at home", reads(p.here, version, next-1))
+			wait("what the mirror reads, elsewhere", reads(p.there, version, next-1))
+		}
 
 		raise := p.NextNational(func(l *national.List) { l.Policy.FormatVersion = next })
 		if _, err := p.here.Client.PublishNational(ctx, raise.Raw); err != nil {

@@ -83,7 +83,7 @@ type Summary struct {
 	NationalSequence uint64
 	NationalDigest   trust.Digest
 	Provinces        []ProvinceSummary
-	Reads            uint64         // the newest format version that the node supports
+	Reads            uint64         // the newest format version that the node and the mirrors of its province support
 	Rivals           []trust.Digest // of the proven forks of the national list; at most MaxRivals
 	Recovering       bool           // the cluster may lack data that it published
 }

@@ -76,7 +76,7 @@ type Member struct {
 	Holds      registry.ListComparison `json:"holds"`
 	Issued     trust.Time              `json:"issued,omitzero"` // of its newest head; absent without one
 	AgeSeconds int64                   `json:"ageSeconds"`      // of that head
-	// FormatVersion is the newest version that all its nodes that were heard from can read; 0 if unknown.
+	// FormatVersion is the newest version that all its nodes and mirrors that were heard from can read; 0 if unknown.
 	FormatVersion uint64 `json:"formatVersion"`
 
 	TrustList      uint64           `json:"trustList"` // number; 0 if the node has none, and the counts below are then unknown

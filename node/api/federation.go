@@ -44,7 +44,7 @@ type FederationProvince struct {
 	NationalList uint64                  `json:"nationalList"`
 	Holds        registry.ListComparison `json:"holds"`
 
-	// FormatVersion is the newest version that all nodes of the province have announced support for; 0 if none has announced one.
+	// FormatVersion is the newest version that all nodes and mirrors of the province have announced support for; 0 if none has announced one.
 	FormatVersion uint64 `json:"formatVersion"`
 
 	// For operators only.
@@ -76,6 +76,6 @@ type PeerState struct {
 	LastError string     `json:"lastError,omitzero"`
 	// Undialable is true if the lists have no usable address for the peer.
 	Undialable bool `json:"undialable,omitzero"`
-	// FormatVersion is the newest version that the peer supports; absent if it has not announced one.
+	// FormatVersion is the newest version that the peer and the mirrors of its province support; absent if it has not announced one.
 	FormatVersion uint64 `json:"formatVersion,omitzero"`
 }

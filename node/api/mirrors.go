@@ -20,6 +20,8 @@ func HasCredential(r *http.Request) bool {
 
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.
 type MirrorReport struct {
+	Release        string        `json:"release"`       // of the mirror's program, such as 1.0.0; at most 64 bytes
+	FormatVersion  uint64        `json:"formatVersion"` // the newest that the mirror reads, from 1
 	Heads          []MirrorHead  `json:"heads"`
 	NationalList   uint64        `json:"nationalList,omitzero"` // number of the list in force
 	WaitingSeconds int64         `json:"waitingSeconds"`        // age of the oldest undelivered record of use
@@ -65,9 +67,11 @@ type AdmittedMirror struct {
 	Region         string       `json:"region"`
 	Health         MirrorHealth `json:"health"`
 	LastContact    trust.Time   `json:"lastContact,omitzero"` // absent if no node has had a report
-	LagSeconds     int64        `json:"lagSeconds"`           // behind the node, in the province where it lags most
-	Lacking        int          `json:"lacking"`              // number of provinces of which it has no head
-	WaitingSeconds int64        `json:"waitingSeconds"`       // see MirrorReport
+	Release        string       `json:"release,omitzero"`     // see MirrorReport
+	FormatVersion  uint64       `json:"formatVersion,omitzero"`
+	LagSeconds     int64        `json:"lagSeconds"`     // behind the node, in the province where it lags most
+	Lacking        int          `json:"lacking"`        // number of provinces of which it has no head
+	WaitingSeconds int64        `json:"waitingSeconds"` // see MirrorReport
 	RecordsLost    uint64       `json:"recordsLost"`
 }
 

@@ -66,13 +66,13 @@ var suspended = &problem{
 
 var unfitBuild = &problem{
 	kind: "unfit-build", level: api.LevelUrgent, who: itsOperator,
-	word: phrase.New("unfit build"), title: phrase.New("a node cannot read the format version in force"),
-	text: phrase.New("Such a node gives no verdicts until it is upgraded."),
+	word: phrase.New("unfit build"), title: phrase.New("a node or mirror cannot read the format version in force"),
+	text: phrase.New("Such a server gives no verdicts until it is upgraded."),
 }
 
 var oldBuild = &problem{
 	kind: "old-build", level: api.LevelNotice, who: itsOperator,
-	word: phrase.New("older build"), title: phrase.New("a node cannot read the newest format version"),
+	word: phrase.New("older build"), title: phrase.New("a node or mirror cannot read the newest format version"),
 	text: phrase.New("Upgrade it before the national list puts that version in force."),
 }
 

@@ -28,6 +28,7 @@ import (
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/mirror/mirrors"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
@@ -36,6 +37,7 @@ import (
 	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -123,7 +125,10 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 
 func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	v := l.cfg.Registry.View()
-	r := api.MirrorReport{Heads: mirrors.Heads(v), Settings: l.cfg.Settings.Current().Stamp}
+	r := api.MirrorReport{
+		Release: release.Version, FormatVersion: uint64(cmp.Or(v.Reads, national.NewestFormat)),
+		Heads: mirrors.Heads(v), Settings: l.cfg.Settings.Current().Stamp,
+	}
 	if v.National != nil {
 		r.NationalList = v.National.Sequence
 	}

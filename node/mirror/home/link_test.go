@@ -22,6 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/base/release"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
@@ -33,6 +34,7 @@ import (
 	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -195,7 +197,8 @@ func (c *city) lag(t *testing.T) {
 	check(t, nodetest.Until(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
 		state, err := c.node.Client.Node(c.ctx)
 		m := state.Mirrors
-		return len(m) == 2 && m[0].Health == api.MirrorCurrent && m[1].Health == api.MirrorNeverReported, err
+		return len(m) == 2 && m[0].Health == api.MirrorCurrent && m[0].Release == release.Version && m[0].FormatVersion == national.NewestFormat &&
+			m[1].Health == api.MirrorNeverReported, err
 	}))
 	findings := doctor.Examine(c.ctx, doctor.Options{Node: c.node.URL(), Client: connect.Config{Dial: c.Network.DialContext}, Now: c.Now()}).Findings
 	if findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Check != "mirror" }); len(findings) != 1 || !strings.Contains(findings[0].Symptom, "xuhui") {
@@ -264,7 +267,7 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
 		token := trusttest.Must(f.Nodes()[0].AddToken(access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}))
-		report := strings.NewReader(`{"heads":[],"waitingSeconds":0,"recordsLost":0}`)
+		report := strings.NewReader(`{"release":"1.0.0","formatVersion":1,"heads":[],"waitingSeconds":0,"recordsLost":0}`)
 		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, f.Nodes()[0].URL()+"/v1/mirrors/report", report))
 		r.Header.Set("Authorization", "Bearer "+token)
 		resp := trusttest.Must(f.HTTP.Do(r))

@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/characters"
 	"github.com/hutong-project/hutong/trust/registry"
 )
 
@@ -27,6 +28,9 @@ const BytesType = "application/octet-stream"
 
 // maxUsesBody exceeds the longest frame with records of use, in bytes.
 const maxUsesBody = 3 << 20
+
+// maxRelease bounds the name of a mirror's release, in bytes.
+const maxRelease = 64
 
 var chosenMirrors = route.RequireToken(func(p access.Principal) bool { return p.Mirror() && p.SubjectKeys },
 	route.Forbidden("This requires the access token of a mirror that may hold subject keys"))
@@ -69,6 +73,9 @@ func (h handler) report(c *route.Call) error {
 	var in api.MirrorReport
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
+	}
+	if in.FormatVersion < 1 || !characters.Only(in.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxRelease) {
+		return trust.Refuse(trust.Malformed, "want the mirror's release and format version")
 	}
 	h.tracker.Note(c.Principal.Name, &in)
 	c.Audit.Routine()

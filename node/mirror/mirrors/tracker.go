@@ -1,6 +1,6 @@
 // Package mirrors is a node's side of the link to the mirrors of its province. Package home is the mirror's side.
 //
-// The province's signed settings say which mirrors exist. Each periodically reports the heads that it has to one node, which
+// The province's signed settings say which mirrors exist. Each periodically reports its version and its heads to one node, which
 // computes its lag. The nodes copy these reports from each other, so an operator sees all mirrors at any node. Reports are not
 // part of the Raft state, and no verdict depends on one.
 //
@@ -90,7 +90,7 @@ func (t *Tracker) open(cfg Config) {
 func (t *Tracker) Note(name string, r *api.MirrorReport) {
 	v := t.cfg.View()
 	m := report{AdmittedMirror: api.AdmittedMirror{LastContact: t.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
-	m.Settings = r.Settings
+	m.Release, m.FormatVersion, m.Settings = r.Release, r.FormatVersion, r.Settings
 	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.LastContact)
 	if v.Recovering != nil {
 		m.Recovery, m.NationalList = v.Recovering.Since, r.NationalList
@@ -161,6 +161,17 @@ func (t *Tracker) States() (all []api.AdmittedMirror) {
 		all = append(all, m.AdmittedMirror)
 	}
 	return all
+}
+
+// FormatVersion returns the newest format version that all admitted mirrors read, by their last reports, or 0 if none has reported. A
+// mirror behind a one-way gate never reports, so it cannot count.
+func (t *Tracker) FormatVersion() (lowest uint64) {
+	for _, m := range t.States() {
+		if m.FormatVersion > 0 && (lowest == 0 || m.FormatVersion < lowest) {
+			lowest = m.FormatVersion
+		}
+	}
+	return lowest
 }
 
 // Settings returns the province settings that the admitted mirrors have reported, ordered by name.

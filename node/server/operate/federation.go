@@ -39,20 +39,20 @@ func (h *Handler) federation(c *route.Call) error {
 		if p.Entry == nil {
 			continue
 		}
-		f := federationProvince(v, p, sync[code], now, c.Principal.Operator())
+		f := h.federationProvince(v, p, sync[code], now, c.Principal.Operator())
 		route.Translate(c.W, c.R, &f.LastError)
 		state.Provinces = append(state.Provinces, f)
 	}
 	return c.WriteJSON(state)
 }
 
-func federationProvince(v *registry.View, p *registry.Province, sync ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
+func (h *Handler) federationProvince(v *registry.View, p *registry.Province, sync ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
 	known := provinceState(v, p, now)
 	f := api.FederationProvince{
 		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
 		Oldest: known.Oldest, Epoch: known.Epoch, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
 		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
-		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: formatVersion(v, p, sync.Peers),
+		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: h.formatVersion(v, p, sync.Peers),
 		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Flagged(list.Uncovered).Count(0),
 		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
 	}
@@ -67,17 +67,22 @@ func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
 	all, sync := map[trust.Province]uint64{}, h.syncStates()
 	for code, p := range v.Provinces {
 		if p.Entry != nil {
-			all[code] = formatVersion(v, p, sync[code].Peers)
+			all[code] = h.formatVersion(v, p, sync[code].Peers)
 		}
 	}
 	return all
 }
 
-// formatVersion returns the lowest format version announced by the peers of a province.
-func formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
+// formatVersion returns the lowest format version announced by the peers of a province. A peer's covers the mirrors of its province.
+func (h *Handler) formatVersion(v *registry.View, p *registry.Province, peers []api.PeerState) uint64 {
 	lowest := uint64(0)
 	if p.Local {
 		lowest = uint64(cmp.Or(v.Reads, national.NewestFormat))
+		if h.cfg.Mirrors != nil {
+			for _, m := range h.cfg.Mirrors() {
+				lowest = min(lowest, cmp.Or(m.FormatVersion, lowest))
+			}
+		}
 	}
 	for _, peer := range peers {
 		if peer.FormatVersion > 0 && (lowest == 0 || peer.FormatVersion < lowest) {

@@ -85,7 +85,7 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 	}
 	if version := d.Policy.FormatVersion; old != nil && version > old.Policy.FormatVersion {
 		for _, code := range behind {
-			p.Changes = append(p.Changes, phrase.New("%s: NOT ALL OF ITS NODES READ format version %d: its credentials are indeterminate until they are upgraded", code, version))
+			p.Changes = append(p.Changes, phrase.New("%s: NOT ALL OF ITS NODES AND MIRRORS READ format version %d: its credentials are indeterminate until they are upgraded", code, version))
 		}
 	}
 	return p

@@ -64,7 +64,7 @@ func behindFormat(state *api.FederationState, version uint64, leave []string) (b
 		}
 	}
 	if len(unnamed) > 0 {
-		return nil, trust.Refuse(trust.NotReady, "not all nodes read format version %d: %v; upgrade them first, or name them with --leave-behind", version, unnamed)
+		return nil, trust.Refuse(trust.NotReady, "not all nodes and mirrors read format version %d: %v; upgrade them first, or name them with --leave-behind", version, unnamed)
 	}
 	return behind, nil
 }

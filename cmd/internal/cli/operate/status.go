@@ -136,6 +136,9 @@ func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
 		} else {
 			w.Printf("  mirror %s is current, lag %d s\n", m.Name, m.LagSeconds)
 		}
+		if m.Release != "" {
+			cli.Hanging(w, 2, "mirror %s runs release %s and reads format version %d", m.Name, m.Release, m.FormatVersion)
+		}
 	}
 }
 

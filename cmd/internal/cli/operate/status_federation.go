@@ -81,7 +81,7 @@ func lagOf(p *api.FederationProvince) phrase.Text {
 // remarks returns the problems of a province that need an operator's attention.
 func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 	if p.FormatVersion > 0 && p.FormatVersion < newest {
-		lines = append(lines, phrase.New("not all of its nodes read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
+		lines = append(lines, phrase.New("not all of its nodes and mirrors read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
 	}
 	if p.Holds == registry.ListOlder && p.Status == string(national.Admitted) {
 		lines = append(lines, phrase.New("it still has national list %d", p.NationalList))

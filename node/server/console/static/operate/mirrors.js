@@ -28,13 +28,14 @@ export function mirrorTasks({ node: { mirrors = [] } }) {
 function row(m) {
   const never = m.health === "never-reported";
   const state = never ? t("从未报告", "never heard of") : problem(m) || t("正常", "current");
-  return h("tr", h("td", m.name), h("td", m.region), h("td", never || m.health === "silent" ? "—" : duration(m.lagSeconds)), h("td", problem(m) ? h("b", state) : state));
+  const version = m.release ? t(`${m.release}，格式 ${m.formatVersion}`, `${m.release}, format ${m.formatVersion}`) : "—";
+  return h("tr", h("td", m.name), h("td", m.region), h("td", version), h("td", never || m.health === "silent" ? "—" : duration(m.lagSeconds)), h("td", problem(m) ? h("b", state) : state));
 }
 
 /** Lists the mirrors, those with problems first. */
 export function mirrorSheet({ node: { mirrors = [] } }) {
   const current = mirrors.filter((m) => m.health === "current").length;
   return mirrors.length > 0 && sheet(title, h("span.muted", t(`${mirrors.length} 个中 ${current} 个数据及时`, `${current} of ${mirrors.length} keep up`)),
-    scrolling(title, h("table", columns(t("名称", "Name"), t("地区", "Region"), t("落后", "Lag"), t("状态", "Health")),
+    scrolling(title, h("table", columns(t("名称", "Name"), t("地区", "Region"), t("版本", "Version"), t("落后", "Lag"), t("状态", "Health")),
       h("tbody", [...mirrors.filter(problem), ...mirrors.filter((m) => !problem(m))].map(row)))));
 }
