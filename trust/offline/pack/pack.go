@@ -12,7 +12,7 @@ package pack
 
 import (
 	"bytes"
-	"fmt"
+	"encoding/base64"
 	"slices"
 
 	"github.com/fxamacker/cbor/v2"
@@ -23,7 +23,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/dsse"
 )
 
-// MediaType is the media type of a node's answer. It is also the payload type under the signature of a manifest.
+// MediaType is the media type of a node's answer. It is also the payload type of a manifest's envelope.
 const MediaType = "application/vnd.hutong.offline-pack+cbor"
 
 // FormatVersion is the only version that this package reads and writes.
@@ -31,7 +31,7 @@ const FormatVersion = 1
 
 // Size limits in bytes.
 const (
-	MaxManifest = 8 << 20
+	MaxManifest = 8 << 20  // in its envelope
 	MaxPart     = 32 << 20 // enough for 12 million revocations of one province
 )
 
@@ -72,35 +72,24 @@ func (m *Manifest) Parts() []Ref {
 	})
 }
 
-// An envelope is a signed manifest.
-type envelope struct {
-	_                  struct{} `cbor:",toarray"`
-	Payload, Signature []byte
-}
+var format = dsse.Format{Name: "offline pack", PayloadType: MediaType, MaxBytes: MaxManifest}
 
-// Sign returns the signed manifest. It refuses a manifest or a part above its limit as TooLarge.
+// Sign returns the manifest in an envelope. It refuses an envelope or a part above its limit as TooLarge.
 func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
-	const framing = 128 // bytes, at most, of signature and CBOR headers
+	const framing = 512 // bytes, at most, of the envelope without its payload
 	payload, err := encode(m)
 	if err != nil {
 		return nil, err
 	}
-	if len(payload) > MaxManifest-framing || slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPart }) {
+	if base64.StdEncoding.EncodedLen(len(payload)) > MaxManifest-framing || slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPart }) {
 		return nil, trust.Refuse(trust.TooLarge, "offline pack: its manifest or a part is too large; choose fewer provinces or authorities")
 	}
-	signature, err := key.Sign(dsse.PAE(MediaType, payload))
-	if err != nil {
-		return nil, fmt.Errorf("signing an offline pack: %w", err)
-	}
-	return encode(envelope{Payload: payload, Signature: signature})
+	return format.Sign(payload, key)
 }
 
 // readManifest parses a signed manifest. It verifies nothing.
-func readManifest(signed []byte) (e envelope, m Manifest, _ error) {
-	if err := checkSize(signed, MaxManifest); err != nil {
-		return e, m, err
-	}
-	if err := decode(signed, &e); err != nil {
+func readManifest(signed []byte) (e *dsse.Envelope, m Manifest, err error) {
+	if e, err = format.Parse(signed); err != nil {
 		return e, m, err
 	}
 	if err := cborversion.Check("offline pack", e.Payload, FormatVersion); err != nil {

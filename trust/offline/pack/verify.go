@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hutong-project/hutong/trust"
-	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/head"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -62,9 +61,8 @@ func open(signed []byte, store Store, readNational func([]byte) (*national.Docum
 			return nil, err
 		}
 	}
-	message := dsse.PAE(MediaType, e.Payload)
 	signer, listed := v.national.Province(m.Signer)
-	if !listed || !slices.ContainsFunc(signer.HeadKeys, func(k national.Key) bool { return k.Key.Verify(message, e.Signature) }) {
+	if !listed || national.CheckThreshold(e, MediaType, signer.HeadKeys, 1, string(m.Signer)) != nil {
 		return nil, trust.Refuse(trust.BadSignature, "offline pack: no head key of %.20q signed it", m.Signer)
 	}
 	if signer.InCompromisedEpoch() {
