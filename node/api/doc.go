@@ -6,6 +6,6 @@
 // Unmarshal refuses the requests that a node would refuse, and UnmarshalResponse ignores what a later node adds to a response. The
 // request and the response of a verification are in package verdict.
 //
-// The package is part of the public Go API. Of this module it imports only packages under trust, so a client links neither Raft
+// docs/reference/stability.md names the stable part. Of this module it imports only packages under trust, so a client links neither Raft
 // nor libp2p. It opens no connection and reads no file, and it does not check whether a node would accept a value.
 package api

@@ -1,4 +1,4 @@
-// Package client calls the HTTP API of nodes and mirrors. It is part of the public Go API, and the hutong commands use it too.
+// Package client calls the HTTP API of nodes and mirrors. The hutong commands use it too. docs/reference/stability.md names its stable part.
 //
 // A credential that fails a check is a verdict, not an error. An error is a [*ProblemError] if the node refused the request, wraps
 // [ErrResponse] if the server is not a node, and otherwise comes from the connection or the context. A call takes at most

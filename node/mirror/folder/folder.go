@@ -5,7 +5,7 @@
 // the directory. The verdicts are those that the mirror would give from the same data. A snapshot does not see later revocations:
 // open a new one for that. The package writes nothing and uses no network.
 //
-// It is part of the public Go API.
+// It is public, but provisional (docs/reference/stability.md).
 package folder
 
 import (

@@ -1,0 +1,315 @@
+package lint
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io/fs"
+	"maps"
+	"path"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
+)
+
+// A release collects the facts of a source tree. It parses the source instead of linking it, so it also sees unexported encodings.
+type release struct {
+	t        *testing.T
+	tree     fs.FS
+	packages map[string]map[string]declaration // by directory and name; a method is Type.Name
+	visited  map[string]bool
+	facts    []string
+}
+
+// A declaration is a *ast.TypeSpec, *ast.ValueSpec or *ast.FuncDecl. The zero value means none.
+type declaration struct {
+	node ast.Node
+	dir  string
+	file *ast.File
+}
+
+// describe returns the sorted facts about some parts of a tree.
+func describe(t *testing.T, tree fs.FS, parts ...func(*release)) []string {
+	r := &release{t: t, tree: tree, packages: map[string]map[string]declaration{}, visited: map[string]bool{}}
+	for _, part := range parts {
+		part(r)
+	}
+	slices.Sort(r.facts)
+	return slices.Compact(r.facts)
+}
+
+func (r *release) add(format string, args ...any) {
+	r.facts = append(r.facts, fmt.Sprintf(format, args...))
+}
+
+// first reports whether key has not been visited before.
+func (r *release) first(key string) bool {
+	seen := r.visited[key]
+	r.visited[key] = true
+	return !seen
+}
+
+func (r *release) read(name string) []byte {
+	text, err := fs.ReadFile(r.tree, name)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return text
+}
+
+// parsedFiles spares TestStableFindsBreaks from parsing one text many times.
+var parsedFiles = map[string]*ast.File{}
+
+func (r *release) declarations(dir string) map[string]declaration {
+	if all := r.packages[dir]; all != nil {
+		return all
+	}
+	all := map[string]declaration{}
+	names, _ := fs.Glob(r.tree, dir+"/*.go") // the pattern is well-formed
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		text := string(r.read(name))
+		file := parsedFiles[text]
+		if file == nil {
+			var err error
+			if file, err = parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution); err != nil {
+				r.t.Fatal(err)
+			}
+			parsedFiles[text] = file
+		}
+		ast.Inspect(file, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.TypeSpec:
+				all[n.Name.Name] = declaration{n, dir, file}
+			case *ast.ValueSpec:
+				all[n.Names[0].Name] = declaration{n, dir, file}
+			case *ast.FuncDecl:
+				receiver := ""
+				if n.Recv != nil {
+					receiver = strings.TrimPrefix(types.ExprString(n.Recv.List[0].Type), "*") + "."
+				}
+				all[receiver+n.Name.Name] = declaration{n, dir, file}
+			default:
+				return true
+			}
+			return false
+		})
+	}
+	r.packages[dir] = all
+	return all
+}
+
+// find returns the declaration of a name such as trust/verdict.Result, which must exist.
+func (r *release) find(name string) declaration {
+	dir, name, _ := strings.Cut(name, ".")
+	d := r.declarations(dir)[name]
+	if d.node == nil {
+		r.t.Fatalf("%s no longer declares %s", dir, name)
+	}
+	return d
+}
+
+// resolve returns the type of this module that x names inside the declaration in, or nil.
+func (r *release) resolve(in declaration, x ast.Expr) (d declaration, spec *ast.TypeSpec) {
+	switch x := x.(type) {
+	case *ast.Ident:
+		d = r.declarations(in.dir)[x.Name]
+	case *ast.SelectorExpr:
+		for _, i := range in.file.Imports {
+			dir, own := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), module+"/")
+			if name := types.ExprString(x.X); own && (i.Name == nil && path.Base(dir) == name || i.Name != nil && i.Name.Name == name) {
+				d = r.declarations(dir)[x.Sel.Name]
+			}
+		}
+	}
+	spec, _ = d.node.(*ast.TypeSpec)
+	return d, spec
+}
+
+// constants returns the values of the exported constants of a type, by name. It leaves out those that are no literal.
+func (r *release) constants(dir, typeName string) map[string]string {
+	all := map[string]string{}
+	for name, d := range r.declarations(dir) {
+		if v, ok := d.node.(*ast.ValueSpec); ok && ast.IsExported(name) && v.Type != nil && types.ExprString(v.Type) == typeName && v.Values != nil {
+			if literal, ok := v.Values[0].(*ast.BasicLit); ok {
+				all[name] = literal.Value
+			}
+		}
+	}
+	return all
+}
+
+func (r *release) value(name string) ast.Expr { return r.find(name).node.(*ast.ValueSpec).Values[0] }
+
+func tagOf(f *ast.Field) reflect.StructTag {
+	if f.Tag == nil {
+		return ""
+	}
+	return reflect.StructTag(strings.Trim(f.Tag.Value, "`"))
+}
+
+func (r *release) codes() {
+	for value := range maps.Values(r.constants("trust/verdict", "Result")) {
+		r.add("result %s", value)
+	}
+	outcomes := r.constants("trust/verdict", "Outcome")
+	for _, d := range r.declarations("trust/verdict") {
+		if _, ok := d.node.(*ast.ValueSpec); !ok {
+			continue
+		}
+		for n := range ast.Preorder(d.node) {
+			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "define" {
+				r.add("reason %s has the outcome %s", types.ExprString(call.Args[0]), outcomes[types.ExprString(call.Args[1])])
+			}
+		}
+	}
+	for _, name := range []string{"ExitDone", "ExitRefused", "ExitIndeterminate", "ExitCouldNotRun", "ExitNotRead"} {
+		r.add("exit code %s is %s", types.ExprString(r.value("cmd/internal/cli."+name)), name)
+	}
+}
+
+func (r *release) goAPI() {
+	for _, name := range stableGo {
+		d := r.find("node/api/client." + name)
+		switch n := d.node.(type) {
+		case *ast.FuncDecl:
+			r.add("go func client.%s(%s) (%s)", name, r.goTypes(d, n.Type.Params), r.goTypes(d, n.Type.Results))
+		case *ast.TypeSpec:
+			r.goType(d, n.Name)
+		default:
+			r.add("go var client.%s", name)
+		}
+	}
+}
+
+func (r *release) goTypes(in declaration, fields *ast.FieldList) string {
+	if fields == nil {
+		return ""
+	}
+	var all []string
+	for _, f := range fields.List {
+		all = append(all, slices.Repeat([]string{r.goType(in, f.Type)}, max(len(f.Names), 1))...)
+	}
+	return strings.Join(all, ", ")
+}
+
+// goType returns x as Go, and adds the fields and constants of the types that it names.
+func (r *release) goType(in declaration, x ast.Expr) string {
+	switch x := x.(type) {
+	case *ast.StarExpr:
+		return "*" + r.goType(in, x.X)
+	case *ast.ArrayType:
+		if x.Len == nil {
+			return "[]" + r.goType(in, x.Elt)
+		}
+	}
+	d, spec := r.resolve(in, x)
+	if spec == nil {
+		return types.ExprString(x)
+	}
+	name := d.dir + "." + spec.Name.Name
+	if !r.first("go " + name) {
+		return name
+	}
+	form, ok := spec.Type.(*ast.StructType)
+	if !ok {
+		r.add("go type %s %s", name, r.goType(d, spec.Type))
+		for constant, value := range r.constants(d.dir, spec.Name.Name) {
+			r.add("go const %s.%s = %s", d.dir, constant, value)
+		}
+		return name
+	}
+	for _, f := range form.Fields.List {
+		if f.Names == nil {
+			r.add("go type %s embeds %s", name, r.goType(d, f.Type))
+		}
+		for _, field := range f.Names {
+			if field.IsExported() && tagOf(f).Get("json") != "-" && !isProvisional(spec.Name.Name, field.Name) {
+				r.add("go field %s.%s %s", name, field.Name, r.goType(d, f.Type))
+			}
+		}
+	}
+	return name
+}
+
+func (r *release) formats() {
+	for format, name := range stableFormats {
+		d := r.find(name)
+		r.encoding("format "+format, d, d.node.(*ast.TypeSpec).Name)
+	}
+	for _, name := range []string{"registry/national.", "registry/list.", "registry/head.", "status/statuslog.", "verdict/receipt.", "verdict/receipt.Batch"} {
+		r.add("payload type %s", types.ExprString(r.value("trust/"+name+"PayloadType")))
+	}
+}
+
+func (r *release) protocols() {
+	for name, messages := range stableProtocols {
+		id := strings.Trim(types.ExprString(r.value("federation/wire." + name).(*ast.CompositeLit).Elts[0]), `"`)
+		for message := range strings.FieldsSeq(messages) {
+			d := r.find("federation/wire." + message)
+			r.encoding("protocol "+id+" "+message, d, d.node.(*ast.TypeSpec).Name)
+		}
+	}
+}
+
+// encoding adds how the value at a path is encoded, if its Go type is x.
+func (r *release) encoding(at string, in declaration, x ast.Expr) {
+	switch x := x.(type) {
+	case *ast.StarExpr:
+		r.encoding(at, in, x.X)
+		return
+	case *ast.ArrayType:
+		if types.ExprString(x.Elt) != "byte" {
+			r.encoding(at+"[]", in, x.Elt)
+			return
+		}
+	case *ast.StructType:
+		r.add("%s has %d members", at, r.members(at, in, x))
+		return
+	}
+	switch d, spec := r.resolve(in, x); {
+	case spec == nil:
+		r.add("%s is %s", at, types.ExprString(x))
+	case r.declarations(d.dir)[spec.Name.Name+".MarshalText"].node != nil:
+		r.add("%s is %s", at, spec.Name.Name)
+	default:
+		r.encoding(at, d, spec.Type)
+	}
+}
+
+// members adds the members of a JSON object, CBOR map or CBOR array, and returns their number.
+func (r *release) members(at string, in declaration, form *ast.StructType) (count int) {
+	for _, f := range form.Fields.List {
+		name, options, _ := strings.Cut(tagOf(f).Get("json")+tagOf(f).Get("cbor"), ",")
+		if d, spec := r.resolve(in, f.Type); f.Names == nil && spec != nil {
+			count += r.members(at, d, spec.Type.(*ast.StructType))
+		}
+		for _, field := range f.Names {
+			if !field.IsExported() || name == "-" {
+				continue
+			}
+			member := name
+			if name == "" || types.ExprString(form.Fields.List[0].Type) == "struct{}" { // toarray
+				member = strconv.Itoa(count) + "-" + field.Name
+			}
+			if strings.Contains(options, "omit") {
+				member += "?"
+			}
+			r.encoding(at+"."+member, in, f.Type)
+			count++
+		}
+	}
+	return count
+}
+
+func (r *release) vectors() {
+	names, _ := fs.Glob(r.tree, "docs/vectors/core/*") // the pattern is well-formed
+	for _, name := range names {
+		r.add("vector %s has the SM3 %s", path.Base(name), sm3.Sum(r.read(name)))
+	}
+}

@@ -1,0 +1,132 @@
+package lint
+
+import (
+	"bytes"
+	"flag"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+var update = flag.Bool("update", false, "add new facts to "+stableFile+"; it never removes one")
+
+// stableFile has one line for each fact that docs/reference/stability.md promises. A break is a line that is no longer true. Where an
+// addition would break, the line states the whole set: the required members of a request, and the number of members in a format.
+const stableFile = "docs/reference/stable.txt"
+
+const openAPIFile = "node/server/httpapi/openapi.json"
+
+var stableRoutes = []string{
+	"POST /v1/verify", "POST /v1/verify/batch", "POST /v1/status-batches", "GET /v1/credentials/status", "POST /v1/credentials/status",
+	"GET /v1/national-list", "GET /v1/trust-lists/{province}",
+}
+
+// stableGo lists the declarations of node/api/client. The types that they name are stable too.
+var stableGo = strings.Fields(`New NewKey ErrResponse ProblemError
+	Client.Close Client.Verify Client.Status Client.LookupStatus Client.PushBatch Client.PushEventsOnce`)
+
+// provisional lists the members of stable types that are not promised, in lower case: those of queries, and a client's further settings.
+// A member of Request is also a parameter of the routes.
+var provisional = strings.Fields(`verdict.home verdict.candidates credential.copy
+	request.purpose request.clerk request.matter request.mattername request.case request.pattern
+	config.signer config.region config.discover config.probetimeout`)
+
+// stableFormats names the Go type of each core format.
+var stableFormats = map[string]string{
+	"envelope": "trust/encoding/dsse.Envelope", "national-list": "trust/registry/national.List", "trust-list": "trust/registry/list.List",
+	"head": "trust/registry/head.Head", "compact-head": "trust/registry/head.compact", "evidence": "trust/registry/evidence.File",
+	"batch": "trust/status/statuslog.sign1", "batch-header": "trust/status/statuslog.protectedMap", "batch-payload": "trust/status/statuslog.batchMap",
+	"leaf": "trust/status/statuslog.leafTriple", "receipt": "trust/verdict/receipt.Receipt", "batch-receipt": "trust/verdict/receipt.Batch",
+}
+
+// stableProtocols names the messages of each protocol in federation/wire.
+var stableProtocols = map[string]string{
+	"HeadProtocol": "Push PushResponse", "ExchangeProtocol": "Summary ExchangeResponse ExchangeRest", "OfferProtocol": "Offer",
+	"NationalProtocol": "NationalRequest NationalResponse", "ListProtocol": "ListRequest ListResponse", "LogProtocol": "LogRequest LogResponse",
+	"EvidenceProtocol": "EvidenceRequest EvidenceResponse", "SubjectKeyProtocol": "SubjectKeyRequest SubjectKeyResponse",
+}
+
+func isProvisional(owner, member string) bool {
+	return slices.Contains(provisional, strings.ToLower(owner+"."+member))
+}
+
+// broken returns the promised facts that are missing from the sorted facts.
+func broken(promised, facts []string) []string {
+	return slices.DeleteFunc(slices.Clone(promised), func(line string) bool {
+		_, found := slices.BinarySearch(facts, line)
+		return found
+	})
+}
+
+// TestStable checks that the source keeps every promise of the release.
+func TestStable(t *testing.T) {
+	t.Chdir(repository)
+	facts := describe(t, os.DirFS("."), (*release).routes, (*release).goAPI, (*release).codes, (*release).formats, (*release).protocols, (*release).vectors)
+	text, err := os.ReadFile(stableFile)
+	if len(text) == 0 && !*update {
+		t.Fatalf("%s promises nothing: %v", stableFile, err)
+	}
+	for _, line := range broken(strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }), facts) {
+		t.Errorf("no longer true, but promised through 1.x: %s", line)
+	}
+	if *update && !t.Failed() {
+		if err := os.WriteFile(stableFile, []byte(strings.Join(facts, "\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// An edited file system has one replacement in one file: that of the first occurrence of old after the text after.
+type edited struct {
+	fs.FS
+	path, after, old, new string
+}
+
+func (e edited) ReadFile(path string) ([]byte, error) {
+	text, err := fs.ReadFile(e.FS, path)
+	if err != nil || path != e.path {
+		return text, err
+	}
+	start, rest, _ := bytes.Cut(text, []byte(e.after))
+	return slices.Concat(start, []byte(e.after), bytes.Replace(rest, []byte(e.old), []byte(e.new), 1)), nil
+}
+
+func TestStableFindsBreaks(t *testing.T) {
+	t.Chdir(repository)
+	const members, added = `"properties": {`, `"properties": {"added": {"type": "string"},`
+	source, routes := os.DirFS("."), (*release).routes
+	vectors := fstest.MapFS{"docs/vectors/core/a.json": {Data: []byte("valid")}}
+	for _, c := range []struct {
+		name   string
+		part   func(*release)
+		edit   edited
+		breaks bool
+	}{
+		{"a route is gone", routes, edited{source, openAPIFile, "", `"/v1/verify/batch":`, `"/v1/verify/lines":`}, true},
+		{"a new response member", routes, edited{source, openAPIFile, `"Verdict": {`, members, added}, false},
+		{"a response member is renamed", routes, edited{source, openAPIFile, `"Verdict": {`, `"statusSince"`, `"since"`}, true},
+		{"a response member becomes optional", routes, edited{source, openAPIFile, `"Verdict": {`, `"result",`, ``}, true},
+		{"a member has another type", routes, edited{source, openAPIFile, `"LogVersion": {`, `"integer"`, `"string"`}, true},
+		{"a new optional request member", routes, edited{source, openAPIFile, `"Events": {`, members, added}, false},
+		{"a new required request member", routes, edited{source, openAPIFile, `"Events": {`, `"required": [`, `"required": ["number",`}, true},
+		{"a new reason", (*release).codes, edited{source, "trust/verdict/codes.go", "", "var (", `var (_ = define("new", Failed)`}, false},
+		{"a reason has another outcome", (*release).codes, edited{source, "trust/verdict/codes.go", "define(", "Failed", "Unknown"}, true},
+		{"a result is renamed", (*release).codes, edited{source, "trust/verdict/verdict.go", "", `"indeterminate"`, `"open"`}, true},
+		{"another exit code", (*release).codes, edited{source, "cmd/internal/cli/exit.go", "ExitNotRead", "4", "5"}, true},
+		{"a new Go field", (*release).goAPI, edited{source, "node/api/client/client.go", "type Config", "{", "{Added int"}, false},
+		{"another Go signature", (*release).goAPI, edited{source, "node/api/client/client.go", "func New(", "Config", "*Config"}, true},
+		{"a new optional member of a head", (*release).formats, edited{source, "trust/registry/head/types.go", "type Head struct", "{", "{A int `json:\"a,omitzero\"`"}, true},
+		{"a new key in an event", (*release).formats, edited{source, "trust/status/statuslog/payload.go", "type eventMap", "{", "{A int `cbor:\"99,keyasint,omitempty\"`"}, true},
+		{"another protocol id", (*release).protocols, edited{source, "federation/wire/protocol.go", "", "/hutong/log/1", "/hutong/log/2"}, true},
+		{"a new element in a message", (*release).protocols, edited{source, "federation/wire/documents.go", "type ListRequest", "}\n", "A int}\n"}, true},
+		{"a vector changes", (*release).vectors, edited{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"}, true},
+	} {
+		before, after := describe(t, c.edit.FS, c.part), describe(t, c.edit, c.part)
+		if got := broken(before, after); slices.Equal(before, after) || (len(got) > 0) != c.breaks {
+			t.Errorf("%s: %d facts become %d and break %q, want a change with breaks = %v", c.name, len(before), len(after), got, c.breaks)
+		}
+	}
+}
