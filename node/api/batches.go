@@ -24,7 +24,7 @@ type Receipt struct {
 	Overruled []int `json:"overruled,omitzero"`
 	// Warnings say, in the language of the request, which names or files of a licence the events do not reach.
 	Warnings []string `json:"warnings,omitzero"`
-	// Envelope is the province's signed statement of this receipt (docs/formats/receipt.md). It is absent if the node cannot sign now.
+	// Envelope is the province's signed statement of this receipt (docs/spec.md). It is absent if the node cannot sign now.
 	Envelope string `json:"envelope,omitzero"`
 }
 

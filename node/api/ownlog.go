@@ -24,7 +24,7 @@ type OwnBatch struct {
 	Position uint64     `json:"position"`
 	Recorded trust.Time `json:"recorded"`
 	Void     bool       `json:"void,omitzero"` // it no longer counts, and its adverse events are void
-	Signed   []byte     `json:"signed"`        // see docs/formats/status-batch.md
+	Signed   []byte     `json:"signed"`        // see docs/spec.md
 }
 
 // Entries parses the batch and returns the entries that take part in a fold. It verifies no signature.

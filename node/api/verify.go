@@ -34,7 +34,7 @@ func (id *LineID) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// A SignedVerdict is a verdict with its verification receipt (docs/formats/receipt.md).
+// A SignedVerdict is a verdict with its verification receipt (docs/spec.md).
 type SignedVerdict struct {
 	Verdict  *verdict.Verdict `json:"verdict"`
 	Province trust.Province   `json:"province"` // of the node that signed

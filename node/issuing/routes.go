@@ -1,6 +1,6 @@
 // Package issuing serves the routes of issuing authorities, the agencies that issue credentials and later suspend or revoke them.
 //
-// An authority records such changes as events in its province's status log (docs/formats/status-log.md): directly, as a proposal
+// An authority records such changes as events in its province's status log (docs/spec.md): directly, as a proposal
 // that a second officer must approve, or by delivering a CRL. It sends issuer heartbeats, which state that it has no unreported
 // changes. It can also look up the status and the history of a credential, and follow how far a change has spread to the other
 // provinces.

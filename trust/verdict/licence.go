@@ -54,7 +54,7 @@ type name struct {
 	shared   bool            // a licence of another type may have it too, so a status under it only casts doubt
 }
 
-// licenceNames are all names of a licence. docs/formats/status-batch.md lists them under "Names of a licence".
+// licenceNames are all names of a licence. Rule V11 of docs/spec.md lists them.
 type licenceNames struct {
 	kind   statuslog.Kind  // of the events under own
 	own    []trust.Subject // of its identifier and its handle, or of the range that a bare file's affirmation names

@@ -6,7 +6,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.zip.Adler32;
 
-/** Encodings: CBOR (docs/formats/status-batch.md), and the zlib and base45 of a QR code (docs/formats/qrcode.md). */
+/** Encodings: CBOR (docs/spec.md), and the zlib and base45 of a QR code (docs/formats/qrcode.md). */
 final class Bytes {
     private static final String BASE45 = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:";
 

@@ -192,7 +192,7 @@ final class Hutong {
         }
     }
 
-    /** A signed statement: docs/formats/envelope.md. */
+    /** A signed statement: docs/spec.md. */
     record Envelope(Map<?, ?> members) {
         byte[] payload() {
             return unbase64((String) members.get("payload"));

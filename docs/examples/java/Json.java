@@ -3,7 +3,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 
-/** Reads JSON as strictly as docs/formats/envelope.md requires: into Map, List, String, Long and Boolean. */
+/** Reads JSON as strictly as docs/spec.md requires: into Map, List, String, Long and Boolean. */
 final class Json {
     private final String text;
     private int at;

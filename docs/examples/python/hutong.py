@@ -26,7 +26,7 @@ MEDIA = "application/vnd.hutong."
 FILE = "authority.json"
 
 
-# Strict JSON, base64 and the envelope: docs/formats/envelope.md
+# Strict JSON, base64 and the envelope: docs/spec.md
 
 def parse(text):
     """Reads JSON as strictly as envelope.md requires."""
@@ -105,7 +105,7 @@ def verify(envelope, kind, keys, threshold):
         raise ValueError(f"{kind}: {len(good)} good signatures, want {threshold}")
 
 
-# CBOR and COSE: docs/formats/status-batch.md
+# CBOR and COSE: docs/spec.md
 
 def cbor(value, tag=None):
     """Core deterministic encoding (RFC 8949 section 4.2.1) of integers, booleans, bytes, texts, lists and maps."""

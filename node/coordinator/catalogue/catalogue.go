@@ -1,6 +1,6 @@
 // Package catalogue serves the national catalogue of credential types, and tells which members of the federation issue each type.
 //
-// The catalogue is part of the national list (docs/formats/national-list.md). Who issues a type is derived from the members'
+// The catalogue is part of the national list (docs/spec.md). Who issues a type is derived from the members'
 // trust lists. Both are signed and public, so the route needs no token. Because anybody may call it and a trust list can have
 // thousands of entries, the package reads each trust list once, and caches a response until a list changes.
 package catalogue

@@ -1,6 +1,6 @@
 // Package lists serves and accepts the two kinds of signed list that define whom the federation trusts. The national list names
-// the provinces and their keys (docs/formats/national-list.md). Each province's trust list names the certificates of its issuing
-// authorities (docs/formats/trust-list.md).
+// the provinces and their keys (docs/spec.md). Each province's trust list names the certificates of its issuing
+// authorities (docs/spec.md).
 //
 // Reading needs no token, because the lists are public. Publishing needs none either: a list is authorized by its signatures,
 // which the cluster verifies before it accepts the list.

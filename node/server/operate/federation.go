@@ -103,7 +103,7 @@ func endingAnchors(p *registry.Province, now trust.Time) []api.EndingAnchor {
 	return ending
 }
 
-// evidence responds with the stored proofs of equivocation (docs/formats/evidence.md).
+// evidence responds with the stored proofs of equivocation (docs/spec.md).
 func (h *Handler) evidence(c *route.Call) error {
 	tx := h.Source.ReadTx()
 	defer tx.Close()

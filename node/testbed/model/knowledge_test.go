@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The examples of docs/formats/status-log.md.
+// The examples of docs/spec.md.
 func TestFold(t *testing.T) {
 	event := func(status string, since int64) *Fact { return &Fact{Status: status, Since: since} }
 	wrong := event("revoked", 5)

@@ -2,7 +2,7 @@ package model
 
 import "slices"
 
-// An Outsider says how a credential that no anchor covers relates to the lists. See docs/formats/verdict.md.
+// An Outsider says how a credential that no anchor covers relates to the lists. See rule V4 of docs/spec.md.
 type Outsider int
 
 // The kinds of outsider. The zero value is a credential under an anchor.

@@ -61,7 +61,7 @@ type Kind int
 
 // The kinds. Each comment names Fact.About and the values of Fact.Status.
 const (
-	Event             Kind = iota // a licence; a status of docs/formats/status-batch.md
+	Event             Kind = iota // a licence; a status of docs/spec.md
 	Affirmation                   // a sealed PDF; valid, from its own authority
 	Hearsay                       // a sealed PDF; such a status, from another authority
 	Certificate                   // an anchor; such a status, from the anchor's own authority
@@ -183,7 +183,7 @@ func Final(status string) bool {
 	return slices.Contains([]string{"rescinded", "cancelled", "lapsed", "revoked", "superseded"}, status)
 }
 
-// fold returns the event that decides, or nil: see "The fold" in docs/formats/status-log.md. No event takes effect in the future.
+// fold returns the event that decides, or nil: see rules L5 to L8 of docs/spec.md. No event takes effect in the future.
 func fold(events []*Fact) (decides *Fact) {
 	for _, e := range events {
 		switch {
@@ -226,7 +226,7 @@ func judgeEvents(events []*Fact, now int64) Answer {
 	return Invalid
 }
 
-// judgeCertificate follows step 8 of docs/formats/verdict.md. An earlier, milder status does not hide a revocation, which means theft.
+// judgeCertificate follows step 8 of docs/spec.md. An earlier, milder status does not hide a revocation, which means theft.
 func judgeCertificate(c Credential, events []*Fact) Answer {
 	switch e := fold(events); {
 	case e == nil || e.Status == "valid":
@@ -251,7 +251,7 @@ func judgeCA(c Credential, events []*Fact) Answer {
 	return a
 }
 
-// judgeAnchor follows step 4 of docs/formats/verdict.md.
+// judgeAnchor follows step 4 of docs/spec.md.
 func judgeAnchor(c Credential, periods, thefts []*Fact) Answer {
 	a := atIssue(c, periods, Invalid)
 	for _, theft := range thefts {

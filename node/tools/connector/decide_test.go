@@ -215,7 +215,7 @@ func TestComparisonsFollowTheInterval(t *testing.T) {
 	}
 }
 
-// TestSeveralKeys follows the three rules of docs/formats/status-batch.md.
+// TestSeveralKeys follows the three rules of docs/formats/writers.md.
 func TestSeveralKeys(t *testing.T) {
 	s, id := trusttest.Must(openStore(t.TempDir())), licenceOf(own)
 	defer s.db.Close()

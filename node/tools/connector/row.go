@@ -192,7 +192,7 @@ func plain(text string) string {
 	}, text)
 }
 
-// identify returns the subject of an identifier under the oldest key, or zero. It follows "Several keys" in docs/formats/status-batch.md.
+// identify returns the subject of an identifier under the oldest key, or zero. It follows "Several keys" in docs/formats/writers.md.
 func (p *parser) identify(r *row) trust.Subject {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(r.name))
 	if err != nil {

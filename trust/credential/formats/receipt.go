@@ -2,7 +2,7 @@ package formats
 
 import "strings"
 
-// ReceiptPrefix starts the code on a printed receipt (docs/formats/receipt.md).
+// ReceiptPrefix starts the code on a printed receipt (docs/spec.md).
 const ReceiptPrefix = "HR1:"
 
 // maxReceipt is the size in bytes of the largest receipt's envelope.

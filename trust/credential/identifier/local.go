@@ -11,7 +11,7 @@ import (
 const localPrefix = "LOCAL:"
 
 // A Name is one of the two names of a licence: its identifier, or LOCAL:TYPE:ISSUER:NUMBER. The type and the issuer are part of a local
-// name because numbers repeat among them. The zero value means none. See docs/formats/status-batch.md.
+// name because numbers repeat among them. The zero value means none. See docs/spec.md.
 type Name struct {
 	Type   string
 	Issuer string // empty only in a local name that a requester left open

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/der"
 )
 
-// A Name is an X.509 name in canonical DER (docs/formats/certificates.md), so equivalent names compare equal. Strings become
+// A Name is an X.509 name in canonical DER (docs/spec.md), so equivalent names compare equal. Strings become
 // UTF8String, ASCII letters become lower case, and whitespace is trimmed and collapsed. No Unicode tables are used, so all builds
 // agree.
 type Name string

@@ -9,5 +9,5 @@
 //
 // It implements parts of RFC 5280 and the GM/T 0015 and GB/T 20518 profile, with SM2-with-SM3 (1.2.156.10197.1.501, default user ID), RSA
 // for sealed files, and ECDSA for the keys of CAs. It rejects paths with name constraints or critical policy constraints, which it does not
-// implement. docs/formats/certificates.md has all rules.
+// implement. docs/spec.md has all rules.
 package certs

@@ -31,7 +31,7 @@ type PathOptions struct {
 	SignedBy *Certificate
 }
 
-// Path returns a shortest path from c to a root, starting with c, by the rules of docs/formats/certificates.md. If c is a root, the
+// Path returns a shortest path from c to a root, starting with c, by the rules of docs/spec.md. If c is a root, the
 // path contains only c.
 //
 // The error wraps ErrNoPath and the reason, or an error from b. After a budget error, a path may still exist. A nil b is unlimited. For

@@ -63,6 +63,6 @@ func TestPrintableCount(t *testing.T) {
 	}
 	const wantN, wantSum = 253_721, 34_069_407_092
 	if n != wantN || sum != wantSum {
-		t.Errorf("%d characters are printable, their sum is %d; want %d, %d: docs/formats/characters.md says how the set may change", n, sum, wantN, wantSum)
+		t.Errorf("%d characters are printable, their sum is %d; want %d, %d: rule J4 of docs/spec.md fixes the set", n, sum, wantN, wantSum)
 	}
 }

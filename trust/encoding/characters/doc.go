@@ -3,5 +3,5 @@
 //
 // If one node accepted a list that another rejects, their registries would differ. Go's Unicode tables and address parsers change between
 // versions and settings, so the package uses neither, and its results depend only on the input. It does not check that a name is true or an
-// address is reachable. docs/formats/characters.md has the rules.
+// address is reachable. docs/spec.md has the rules.
 package characters

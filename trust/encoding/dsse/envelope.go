@@ -5,7 +5,7 @@
 // signature on one kind of document cannot be reused for another. A payload is accepted only if a threshold of distinct listed keys signed
 // exactly these bytes with exactly this type.
 //
-// The caller supplies the keys and the parser of the payload. docs/formats/envelope.md specifies the format.
+// The caller supplies the keys and the parser of the payload. docs/spec.md specifies the format.
 package dsse
 
 import (

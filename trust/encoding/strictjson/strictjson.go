@@ -6,7 +6,7 @@
 // the first problem, such as provinces[3].code. The caller limits the size and checks ranges and references.
 //
 // The package has its own parser because all builds must parse alike for replicas to agree. encoding/json, and libraries that delegate to
-// it, change with the toolchain. docs/formats/envelope.md specifies the rules.
+// it, change with the toolchain. docs/spec.md specifies the rules.
 package strictjson
 
 import (

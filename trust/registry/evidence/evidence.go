@@ -6,7 +6,7 @@
 // list with the signer's keys, so nobody has to trust the node that found it.
 //
 // If Check accepts a proof, listed keys signed a contradiction. The proof does not show which document is right or whether a key was
-// stolen. docs/formats/evidence.md specifies the format.
+// stolen. docs/spec.md specifies the format.
 package evidence
 
 import (

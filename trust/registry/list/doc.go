@@ -7,5 +7,5 @@
 // thousands of anchors, so a node keeps it as an Indexed, which parses an anchor only when a search finds it.
 //
 // The package does not know which list is in force or which head pins it. Package verdict decides whether an anchor may issue at a given
-// time. docs/formats/trust-list.md specifies the format.
+// time. docs/spec.md specifies the format.
 package list

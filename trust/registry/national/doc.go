@@ -7,5 +7,5 @@
 // reachable thresholds and ordered histories.
 //
 // The package has no state and reads no clock. The caller must detect a fork of the chain (see Document.Contradicts).
-// docs/formats/national-list.md specifies the format.
+// docs/spec.md specifies the format.
 package national

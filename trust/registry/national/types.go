@@ -144,7 +144,7 @@ type Policy struct {
 
 // NewestFormat is the highest policy.formatVersion that this program implements. It implements all lower ones too. The rules of a
 // version never change. New rules need a higher number, which the national list activates for all provinces at once
-// (docs/formats/national-list.md).
+// (docs/spec.md).
 const NewestFormat = 1
 
 // maxFormat bounds policy.formatVersion to catch typing errors.

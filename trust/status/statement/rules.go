@@ -6,7 +6,7 @@
 // knows, and links them.
 //
 // Expand applies the rules to a request. The connector, which compares an authority's database with the log name by name, calls the single
-// rules. See "One status under all names" in docs/formats/status-batch.md.
+// rules. See "One status under all names" in docs/formats/writers.md.
 package statement
 
 import (

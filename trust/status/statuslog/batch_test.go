@@ -87,7 +87,7 @@ func TestBatchRoundTrip(t *testing.T) {
 }
 
 // TestPayloadBytes pins the encoding: a change here is a change of the format. The bytes were written by hand from
-// docs/formats/status-batch.md.
+// docs/formats/writers.md.
 func TestPayloadBytes(t *testing.T) {
 	b := &Batch{Province: "310000", Authority: "A", Number: 1, Time: 1000, Events: []Event{{
 		Kind: KindCredential, Subject: trust.Subject{31: 1}, Status: StatusOther, Effective: 24, Reason: "r",

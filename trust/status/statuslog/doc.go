@@ -10,6 +10,6 @@
 // agree. An ambiguous history never folds to valid. The package stores nothing and does not authorize writers. Package verdict judges whole
 // credentials.
 //
-// docs/formats/status-batch.md and docs/formats/status-log.md specify the formats. They use CBOR (RFC 8949, section 4.2.1), COSE_Sign1 (RFC
+// docs/spec.md specifies the formats. They use CBOR (RFC 8949, section 4.2.1), COSE_Sign1 (RFC
 // 9052, typ header of RFC 9596), SM2 (GB/T 32918) and the Merkle tree of RFC 6962 with SM3.
 package statuslog

@@ -33,7 +33,7 @@ type State struct {
 //
 // An event applies from its effective time; its recorded time is ignored. A final event prevails unless a later event corrects it.
 // Otherwise a later event replaces an earlier one. A backdated event is the exception: it applies only if it ends a valid status. So a
-// late 有效 does not lift a newer 暂扣, but a backdated 暂扣 applies. docs/formats/status-log.md has the full rule.
+// late 有效 does not lift a newer 暂扣, but a backdated 暂扣 applies. docs/spec.md has the full rule.
 //
 // A subject that would be valid or without a status is StatusInDoubt if it has a void entry that the valid event does not settle.
 func Fold(entries []Entry, at trust.Time) State {

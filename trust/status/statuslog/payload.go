@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/cborversion"
 )
 
-// docs/formats/status-batch.md has the CDDL of these maps. Required keys are always encoded, so decode detects a missing one.
+// docs/spec.md has the CDDL of these maps. Required keys are always encoded, so decode detects a missing one.
 
 type batchMap struct {
 	Version   uint64     `cbor:"1,keyasint"`

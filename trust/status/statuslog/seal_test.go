@@ -4,7 +4,7 @@ import "testing"
 
 func TestSealSubject(t *testing.T) {
 	const code = "31010100000001"
-	// Computed with OpenSSL, as docs/formats/status-batch.md describes.
+	// Computed with OpenSSL, as docs/formats/signed-values.md describes.
 	if got, want := SealSubject(code, "").String(), "6b11620b4873d9d8da637c1ff6820d87d0d6927701b16392288672dbebc707b5"; got != want {
 		t.Errorf("SealSubject(%s) = %s, want %s", code, got, want)
 	}

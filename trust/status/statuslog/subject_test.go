@@ -86,7 +86,7 @@ func TestIdentifierSubjectTakesEitherCase(t *testing.T) {
 	}
 }
 
-// The known answer of docs/formats/status-batch.md was computed with OpenSSL.
+// The known answer of docs/formats/writers.md was computed with OpenSSL.
 func TestFileSubject(t *testing.T) {
 	const want = "2fd02479132c74b99eda3b79548dcf9e0228136fd2a4c6779328be7d12955d5f"
 	if got := FileSubject([]byte("subject key"), [32]byte{31: 1}).String(); got != want {

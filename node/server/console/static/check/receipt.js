@@ -1,4 +1,4 @@
-// Shows a signed receipt (docs/formats/receipt.md) for printing on A5.
+// Shows a signed receipt (docs/spec.md) for printing on A5.
 
 import { button, download, h, sign } from "../lib/dom.js";
 import { provinceName } from "../lib/shell.js";

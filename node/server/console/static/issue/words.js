@@ -4,7 +4,7 @@ import { clock, date, t } from "../lib/text.js";
 
 const status = (zh, verb, state, more) => ({ zh, verb: t(zh, verb), state, sign: "no", ...more });
 
-/** The statuses of docs/formats/status-batch.md. shown is the reason that a verdict gives. */
+/** The statuses of docs/spec.md. shown is the reason that a verdict gives. */
 export const statuses = {
   valid: status("恢复有效", "Reinstate", t("有效", "Valid"), { sign: "ok", also: ["有效", "01"] }),
   suspended: status("暂扣", "Suspend", t("已暂扣", "Suspended"), {

@@ -14,7 +14,7 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Signs status batches with an authority's own status key (docs/formats/status-batch.md). It is safe for concurrent use.
+ * Signs status batches with an authority's own status key (docs/spec.md). It is safe for concurrent use.
  *
  * <p>Only this class needs a registered security provider with SM3 and SM3withSM2, such as BouncyCastle.
  */

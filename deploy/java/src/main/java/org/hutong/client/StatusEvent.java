@@ -5,7 +5,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.Locale;
 import java.util.Map;
 
-/** A change of one credential's status (docs/formats/status-batch.md). The setters return this event. */
+/** A change of one credential's status (docs/spec.md). The setters return this event. */
 public final class StatusEvent {
     /** 有效, 暂扣, 撤销, 注销, 失效, 转出, 吊销, 已变更, 未激活, 其他. */
     public enum Status {
