@@ -62,7 +62,9 @@ func Fold(entries []Entry, at trust.Time) State {
 			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked { // only this status stops backdated signatures
 				theft = e
 			}
-		case standing == nil || e.Effective >= standing.Effective || standing.Status == StatusValid && e.Status != StatusValid:
+		case standing != nil && standing.overflows(): // e is under another subject key, and the unread events may have a final one
+			continue
+		case standing == nil || e.overflows() || e.Effective >= standing.Effective || standing.Status == StatusValid && e.Status != StatusValid:
 			standing = e
 			if e.Status == StatusValid && final == nil {
 				successor = nil

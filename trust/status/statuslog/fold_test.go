@@ -244,3 +244,16 @@ func TestRenewalWithoutAnEnd(t *testing.T) {
 		}
 	}
 }
+
+// A reader folds the histories under all subject keys of a licence together. The unread events of an Overflow may have a revocation.
+func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
+	for status, want := range map[Status]Status{StatusValid: StatusOther, StatusSuspended: StatusOther, StatusRevoked: StatusRevoked} {
+		for _, position := range []uint64{0, 2} { // before and after the event
+			entries := append(story(ev(status, 5)), Overflow("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...)
+			SortEntries(entries)
+			if got := Fold(entries, 9*day).Status; got != want {
+				t.Errorf("Fold(%s at position 1, an overflow at %d) = %s, want %s", status, position, got, want)
+			}
+		}
+	}
+}

@@ -26,9 +26,12 @@ func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef
 
 const overflowCode = "too-many-events"
 
+// overflows reports whether e is the first entry of an Overflow.
+func (e *Entry) overflows() bool { return e.Recorded == FirstEffective && e.SourceCode == overflowCode }
+
 // HistoryLength returns the number of events that one authority's entries stand for. It is above MaxHistory for an Overflow.
 func HistoryLength(entries []Entry) int {
-	if len(entries) > 0 && entries[0].SourceCode == overflowCode && entries[0].Recorded == FirstEffective {
+	if len(entries) > 0 && entries[0].overflows() {
 		return MaxHistory + 1
 	}
 	n := 0
