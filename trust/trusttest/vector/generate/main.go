@@ -26,6 +26,16 @@ import (
 func definitions() []definition {
 	return slices.Concat(
 		nationalLists(),
+		statusBatches(),
+		logLeaves(),
+		logStates(),
+		freshnessOfData(),
+		verdictResults(),
+		verdictSigners(),
+		verdictLicences(),
+		verdictCertificates(),
+		sealedFiles(),
+		signedReceipts(),
 	)
 }
 
