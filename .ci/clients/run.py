@@ -5,6 +5,7 @@ Usage: python3 run.py PATH/TO/hutong. Needs a JDK and BouncyCastle ($BOUNCYCASTL
 import contextlib
 import json
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -85,7 +86,8 @@ def with_an_own_key():
     for key in 1, 2:
         hutong(f"national sign --dir national --key national/keys/national-{key}.pem --yes")
     hutong("province join --dir sh national/national.json")
-    Path("police.json").write_text(run(sys.executable, "-B", ROOT / "docs/examples/python/hutong.py", "request", "310000", authority, "police", "police"))
+    run("javac", "-encoding", "UTF-8", "-cp", BOUNCYCASTLE, "-d", "example", *(ROOT / "docs/examples/java").glob("*.java"))
+    Path("police.json").write_text(run("java", "-cp", "example:" + BOUNCYCASTLE, "Hutong", "request", "310000", authority, "police", "police"))
     hutong("province anchor import --interval 0 --dir sh police.json --type 11100000000013338W011")
     os.environ["HUTONG_TOKEN"] = hutong(f"province access add police --out - --dir sh --authority {authority}").strip()
     Path("passphrase").touch(0o600)
@@ -94,7 +96,8 @@ def with_an_own_key():
     with running("node run --dir sh-1 --passphrase-file passphrase", stderr=subprocess.DEVNULL):
         hutong(f"status --ready --node {node} --wait 60s")
         hutong("province publish --yes --dir sh")
-        java("SignerTest", node, authority, "%x" % json.loads(Path("authority.json").read_text())["statusKey"], library=BOUNCYCASTLE)
+        key = re.search(r"^statusKey=(\w+)", Path("authority.properties").read_text(), re.MULTILINE)[1]
+        java("SignerTest", node, authority, key, library=BOUNCYCASTLE)
 
 
 with tempfile.TemporaryDirectory() as work:

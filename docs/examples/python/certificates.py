@@ -1,0 +1,164 @@
+"""Certificates (C1 to C5; RFC 5280). RSA and ECDSA keys are recognized, but only SM2 signatures ever verify."""
+import re
+from datetime import datetime
+from functools import cache
+
+import sm2
+from encoding import Refused, der, need, parse_der, sm3
+
+BOOLEAN, INTEGER, BITS, OCTETS, OID, UTF8, SEQUENCE, SET = 1, 2, 3, 4, 6, 12, 0x30, 0x31
+CODECS = {12: "utf-8", 18: "utf-8", 19: "utf-8", 20: "utf-8", 22: "utf-8", 26: "utf-8", 28: "utf-32-be", 30: "utf-16-be"}
+SM2_WITH_SM3, RSA, EC = "1.2.156.10197.1.501", "1.2.840.113549.1.1.1", "1.2.840.10045.2.1"
+NIST_CURVES = {"1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"}
+KEY_USAGE, BASIC_CONSTRAINTS, NAME_CONSTRAINTS, EXTENDED_KEY_USAGE = "2.5.29.15", "2.5.29.19", "2.5.29.30", "2.5.29.37"
+ORGANIZATION_CODE = "1.2.156.10260.4.1.4"
+MAY_BE_CRITICAL = {KEY_USAGE, BASIC_CONSTRAINTS, EXTENDED_KEY_USAGE, ORGANIZATION_CODE,
+                   "2.5.29.14", "2.5.29.35", "2.5.29.17", "2.5.29.18", "2.5.29.32"}
+DIGITAL_SIGNATURE, NON_REPUDIATION, KEY_CERT_SIGN = 0x80, 0x40, 0x04
+
+
+def content(element, tag):
+    need(element.tag == tag, "C1: unexpected element")
+    return element.content
+
+
+def children(element, tag=SEQUENCE):
+    return parse_der(content(element, tag))
+
+
+def single(data):
+    elements = parse_der(data)
+    need(len(elements) == 1, "C1: not one element")
+    return elements[0]
+
+
+def _oid(element):
+    arcs, arc = [], 0
+    for byte in content(element, OID):
+        need(arc or byte != 0x80, "C1: object identifier")
+        arc = arc << 7 | byte & 127
+        if byte < 128:
+            arcs, arc = arcs + [arc], 0
+    need(arcs and not arc, "C1: object identifier")
+    first = min(arcs[0] // 40, 2)
+    return ".".join(map(str, [first, arcs[0] - 40 * first, *arcs[1:]]))
+
+
+def _time(element):
+    value = element.content.decode("ascii")
+    if element.tag == 0x17:
+        value = ("20" if value < "50" else "19") + value
+    need(element.tag in (0x17, 0x18) and re.fullmatch(r"\d{14}Z", value), "C1: time")
+    return int(datetime.fromisoformat(f"{value[:8]}T{value[8:]}").timestamp())
+
+
+def _as_utf8(element):
+    """C2, step 1: None for another type or an invalid encoding."""
+    try:
+        return element.content.decode(CODECS[element.tag]).encode()
+    except (KeyError, UnicodeError):
+        return None
+
+
+def canonical_name(name):
+    """C2. On bytes, lower() and split() concern ASCII alone."""
+    rdns = []
+    for rdn in children(single(name)):
+        attributes = []
+        for attribute in children(rdn, SET):
+            parts = children(attribute)
+            need(len(parts) == 2 and parts[0].tag == OID, "C2: attribute")
+            value = _as_utf8(parts[1])
+            value = parts[1].raw if value is None else der(UTF8, b" ".join(value.lower().split()))
+            attributes.append(der(SEQUENCE, parts[0].raw + value))
+        if attributes:
+            rdns.append(der(SET, b"".join(sorted(attributes))))
+    return der(SEQUENCE, b"".join(rdns))
+
+
+class Certificate:
+    def __init__(self, data):
+        need(len(data) <= 64 << 10, "C1: size")
+        tbs, algorithm, signature = children(single(data))
+        fields = children(tbs)
+        version = content(single(fields.pop(0).content), INTEGER) if fields[0].tag == 0xA0 else b"\0"
+        serial, inner_algorithm, issuer, validity, subject, key, *rest = fields
+        tags = [element.tag for element in rest]
+        need(version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm, "C1: form")
+        need(tags == [tag for tag in (0x81, 0x82, 0xA3) if tag in tags] and (0xA3 not in tags or version == b"\2"), "C1: form")
+        self.der, self.signed, self.serial, self.key, self.key_id = data, tbs.raw, serial, key.raw, sm3(key.raw)
+        self.signature_algorithm, self.signature = _oid(children(algorithm)[0]), content(signature, BITS)
+        self.issuer, self.subject, self.subject_digest = canonical_name(issuer.raw), canonical_name(subject.raw), sm3(subject.raw)
+        self.not_before, self.not_after = map(_time, children(validity))
+        self._read_extensions(children(single(rest[-1].content)) if 0xA3 in tags else [])
+        self.algorithm = self._key_algorithm(key)
+
+    def _read_extensions(self, extensions):
+        values, self.allowed_in_path = {}, True
+        for extension in extensions:
+            name, *critical, value = children(extension)
+            name = _oid(name)
+            need(name not in values and len(critical) < 2, "C1: extension")
+            values[name] = content(value, OCTETS)
+            if name == NAME_CONSTRAINTS or critical and any(content(critical[0], BOOLEAN)) and name not in MAY_BE_CRITICAL:
+                self.allowed_in_path = False  # C5
+        constraints = children(single(values.get(BASIC_CONSTRAINTS, b"\x30\0")))
+        self.is_ca = any(e.tag == BOOLEAN and any(e.content) for e in constraints)
+        self.path_length = next((int.from_bytes(e.content, signed=True) for e in constraints if e.tag == INTEGER), None)
+        self.key_usage = self.purposes = self.organization_code = None
+        if KEY_USAGE in values:
+            self.key_usage = int.from_bytes(content(single(values[KEY_USAGE]), BITS)[1:2])
+        if EXTENDED_KEY_USAGE in values:
+            self.purposes = set(map(_oid, children(single(values[EXTENDED_KEY_USAGE]))))
+        if ORGANIZATION_CODE in values:
+            self.organization_code = (_as_utf8(single(values[ORGANIZATION_CODE])) or b"").decode()
+
+    def _key_algorithm(self, key):
+        """C1; the names are those of an entry's `algorithms`."""
+        if sm2.point_of(key.raw):
+            return "SM2"
+        algorithm, bits = children(key)
+        name, *parameters = children(algorithm)
+        if _oid(name) == RSA:
+            modulus, _ = children(single(content(bits, BITS)[1:]))
+            need(2048 <= int.from_bytes(content(modulus, INTEGER)).bit_length() <= 8192, "C1: size of an RSA key")
+            return "RS256"
+        need(_oid(name) == EC and _oid(parameters[0]) in NIST_CURVES and self.is_ca, "C1: key")
+        return "ECDSA"
+
+    def may(self, usages):
+        return self.key_usage is None or bool(self.key_usage & usages)
+
+    def issued_by(self, issuer):
+        """C3, and C4 without the path length."""
+        return (self.issuer == issuer.subject != der(SEQUENCE, b"") and issuer.is_ca and issuer.may(KEY_CERT_SIGN)
+                and self.signature_algorithm == SM2_WITH_SM3 and self.signature[:1] == b"\0"
+                and sm2.verify_der(issuer.key, self.signed, self.signature[1:]))
+
+
+@cache
+def certificate(data):
+    """C1. Equal bytes give the same object, so certificates can be compared by identity."""
+    try:
+        return Certificate(data)
+    except (ValueError, IndexError) as error:
+        raise Refused("malformed", "C1: no certificate") from error
+
+
+def is_sound(path):
+    """The length (C3), the path length constraints (C4) and the extensions (C5) of a path."""
+    return len(path) <= 6 and all(
+        c.allowed_in_path and (i == 0 or c.path_length is None or c.path_length >= sum(b.is_ca and b.issuer != b.subject for b in path[:i]))
+        for i, c in enumerate(path))
+
+
+def paths(start, helpers, ends):
+    """C3: every path that continues the certificates `start` through `helpers` to one of `ends`."""
+    if not is_sound(start):
+        return
+    if start[-1] in ends:
+        yield start
+        return
+    for issuer in dict.fromkeys([*ends, *helpers]):
+        if issuer not in start and start[-1].issued_by(issuer):
+            yield from paths([*start, issuer], helpers, ends)

@@ -1,0 +1,252 @@
+"""The JSON documents, and the rules that each must meet by itself: national list, trust list, head, evidence file, receipts."""
+from itertools import islice
+
+import sm2
+from certificates import canonical_name, certificate
+from encoding import (address, also, anchor_id, any_object, array, binary, credential_type, digest, distinct, extensions, filled_string,
+                      matching, need, number, one_of, parse_json, pattern, peer, province, reason, record, rising, sm3, string, text,
+                      time, versioned)
+from signatures import Envelope, key
+
+EMPTY_ROOT = sm3(b"")
+EXTENSIONS = {"extensions?": extensions(binary)}
+LOG_STATE = record({"size": number(), "root": digest})
+
+
+def _periods(*statuses):
+    period = {"status": one_of(*statuses), "since": time, "reason?": reason}
+    return {**period, "history": array(record(period), 0, 1024)}
+
+
+def periods(holder):
+    """The periods of an entry or an anchor, oldest first."""
+    return [(p.status, p.since, p.reason) for p in (*holder.history, holder)]
+
+
+def status_at(holder, when):
+    return next((status for status, since, _ in reversed(periods(holder)) if since <= when), None)
+
+
+def _open(data, name, limit, document_form):
+    envelope = Envelope(data, f"application/vnd.hutong.{name}+json", limit)
+    document = document_form(parse_json(envelope.payload))
+    document.envelope, document.digest = envelope, envelope.digest
+    return document
+
+
+def _consistent(condition, detail):
+    need(condition, detail, "contradiction")
+
+
+def _check_log_state(state):
+    """N2, H1."""
+    _consistent((state.root == EMPTY_ROOT) == (state.size == 0), "root of no leaves")
+
+
+def _ascending(element, member, high):
+    """An array in the order of a member. Equal neighbours are left to N2 and T2."""
+    return also(array(element, 0, high), lambda all_: all(vars(a)[member] <= vars(b)[member] for a, b in zip(all_, all_[1:])), "order")
+
+
+PROVED_KEYS = array(record({"key": key, "proof": binary()}), 1, 32)
+CLOCKS = record({"headInterval": number(1, 3600), "maxHeadAge": number(0, 604800), "grace": number(0, 31622400)})
+HEAD_NAME = record({"epoch": number(1), "sequence": number(1), "digest": digest})
+ENTRY = record({
+    "code": province, "nameZh": text, "nameEn": text, **_periods("admitted", "suspended", "withdrawn"),
+    "lastHead?": HEAD_NAME, "compromised?": record({"head": HEAD_NAME, "trustList": digest, "log": LOG_STATE}),
+    "listKeys": PROVED_KEYS, "listThreshold": number(1), "headKeys": PROVED_KEYS,
+    "retiredHeadKeys?": array(record({"key": key, "until": time}), 1, 256),
+    "epoch": number(1), "logState?": LOG_STATE, "peers": array(peer, 0, 64), "algorithms": array(one_of("SM2", "RS256"), 1),
+    "types": array(pattern(), 0, 1024), "authorities?": array(pattern(8), 1, 1024), "clocks?": CLOCKS,
+    "caKey?": key, "caCertificate?": binary(1, 4096),
+    "api?": record({"urls": array(address("https?", path=False), 1, 64), "cas?": array(binary(1, 4096), 1, 16)}),
+    "codeStarts?": array(any_object, 1, 32)})
+REVOCATION_REASONS = {  # N4, with their meanings in V13
+    "unspecified": "revoked", "keyCompromise": "revoked", "cACompromise": "revoked", "aACompromise": "revoked",
+    "certificateHold": "suspended", "superseded": "superseded",
+    "affiliationChanged": "cancelled", "cessationOfOperation": "cancelled", "privilegeWithdrawn": "cancelled"}
+SERIES = record({
+    "issuer": lambda value: canonical_name(binary(1, 1024)(value)), "series": digest, "thisUpdate": time,
+    "entries": array(record({"serial": matching("(?!00[0-7]|ff[89a-f])(?:[0-9a-f]{2}){1,64}"), "since": time,
+                             "reason": one_of(*REVOCATION_REASONS)}))})
+NATIONAL_LIST = versioned({
+    "sequence": number(1), "issued": time, "nextUpdate": time, "previous?": digest, "operator": text,
+    "keys": PROVED_KEYS, "threshold": number(1), "roots": array(lambda value: certificate(binary()(value)), 0, 64),
+    "provinces": _ascending(ENTRY, "code", 256),
+    "policy": record({"clocks": CLOCKS, "skew": number(1, 3600), "formatVersion": number(1, 1000)}),
+    "revokedCertificates?": array(SERIES, 1, 128), "outsideCodes?": array(any_object, 1, 32), "catalogue?": array(any_object, 1, 2048),
+    **EXTENSIONS})
+
+
+def is_compromised(entry):
+    return entry.compromised is not None and entry.compromised.head.epoch == entry.epoch
+
+
+def signing_keys(entry):
+    return [k.key for k in (*entry.listKeys, *entry.headKeys, *(entry.retiredHeadKeys or ()))]
+
+
+def _check_entry(entry, issued):
+    """N2 for one entry."""
+    withdrawn, compromised = entry.status == "withdrawn", entry.compromised
+    _consistent(entry.listThreshold <= len(entry.listKeys), "N2: listThreshold")
+    _consistent(all(map(distinct, (entry.algorithms, entry.types, entry.authorities or ()))), "N2: repeated element")
+    _consistent(rising(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history), "N2: periods")
+    _consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead")
+    _consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: withdrawal")
+    _consistent(not (entry.caKey and entry.caCertificate), "N2: caKey")
+    _consistent(bool(entry.logState) == (entry.epoch > 1), "N2: logState")
+    _consistent(not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised")
+    _consistent(not (is_compromised(entry) and entry.status == "admitted"), "N2: admitted in a compromised epoch")
+    for state in filter(None, (entry.logState, compromised and compromised.log)):
+        _check_log_state(state)
+
+
+def _check_proofs(proved_keys, role, code):
+    """N3."""
+    message = f"hutong/key-proof/v1\0{role}\0{code}".encode()
+    need(all(sm2.verify_der(proved.key, message, proved.proof) for proved in proved_keys), "N3", "bad-signature")
+
+
+def national_list(data):
+    """N1 to N4."""
+    doc = _open(data, "national-list", 2 << 20, NATIONAL_LIST)
+    entries, all_series = doc.provinces, doc.revokedCertificates or ()
+    need(distinct(s.series for s in all_series) and sum(len(s.entries) for s in all_series) <= 4096, "N4")
+    for series in all_series:
+        _consistent(rising(e.serial for e in series.entries) and all(e.since <= series.thisUpdate for e in series.entries), "N4")
+    _consistent(doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: nextUpdate or previous")
+    _consistent(doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: threshold or roots")
+    _consistent(all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: clocks")
+    keys = [k.key for k in doc.keys] + [k for e in entries for k in (*signing_keys(e), e.caKey) if k]
+    _consistent(all(map(distinct, (keys, doc.roots, (e.code for e in entries), (p.id for e in entries for p in e.peers)))), "N2: repeated")
+    _check_proofs(doc.keys, "national", "")
+    for entry in entries:
+        _check_entry(entry, doc.issued)
+        _check_proofs(entry.listKeys, "list", entry.code)
+        _check_proofs(entry.headKeys, "head", entry.code)
+    doc.entries = {entry.code: entry for entry in entries}
+    return doc
+
+
+STATUS_KEYS = array(record({"key": key, ("from", "start"): number(), "until?": number(1)}), 0, 64)
+COVERAGE = record({"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400)})
+ANCHOR = record({
+    "id": anchor_id, "name": text, "authority": text,
+    "roles": also(array(one_of("issuer", "sealMaker", "timeStamp", "copyMaker", "ca"), 1, 3),
+                  lambda roles: len(set(roles)) == 1 or not {"copyMaker", "ca"} & set(roles), "roles that go together"),
+    "certificate": binary(), "subjects": array(matching("[A-Za-z0-9-]{1,64}"), 0, 65536),
+    "credentialTypes": array(credential_type, 0, 4096), "formats": array(matching("[A-Za-z0-9.+-]{1,16}"), 0, 16),
+    **_periods("granted", "suspended", "withdrawn"), "compromisedSince?": time, "lastTrustedIndex?": number(),
+    "statusKeys": STATUS_KEYS, "statusSigner": one_of("self", "operator"),
+    "statusCoverage": also(COVERAGE, lambda c: c.since if c.kind == "log" else not (c.since or c.interval), "a coverage"),
+    "crls?": array(filled_string, 1, 8)})
+TRUST_LIST = versioned({
+    "province": province, "epoch": number(1), "version": number(1), "issued": time, "nextUpdate": time, "previous?": digest,
+    "anchors": _ascending(ANCHOR, "id", 100000), "operatorStatusKeys": STATUS_KEYS,
+    "subjectKeyDigest?": digest, "earlierSubjectKeys?": array(digest, 1, 16),
+    "supplyPoints": array(address(), 0, 64), "peers": array(peer, 0, 64), "encryptionKey?": key, "approvalAbove?": number(1, 2**32 - 1),
+    "openedTypes?": array(credential_type, 1, 4096), "completeTypes?": array(credential_type, 1, 4096),
+    "counter?": array(record({"type": credential_type, "fields": array(lambda value: value)}), 1, 4096),
+    "codes?": array(any_object, 1, 32), **EXTENSIONS})
+
+
+def _check_anchor(anchor):
+    """T2 for one anchor."""
+    arrays = anchor.roles, anchor.subjects, anchor.credentialTypes, anchor.formats, anchor.crls or ()
+    _consistent(all(map(distinct, arrays)), "T2: repeated")
+    _consistent(rising(since for _, since, _ in periods(anchor)), "T2: periods")
+    _consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: lastTrustedIndex")
+    if anchor.roles[0] in ("copyMaker", "ca"):
+        _consistent(not anchor.statusKeys and anchor.statusSigner == "self" and anchor.statusCoverage.kind == "none", "T2: statuses")
+    if anchor.roles[0] == "ca":
+        _consistent(not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: role ca")
+
+
+def trust_list(data):
+    """T1, T2. Adds `status_keys`, `subject_keys`, and the heartbeat `intervals` by authority (F5)."""
+    doc = _open(data, "trust-list", 16 << 20, TRUST_LIST)
+    doc.status_keys = doc.operatorStatusKeys + [k for anchor in doc.anchors for k in anchor.statusKeys]
+    doc.subject_keys = [d for d in (*(doc.earlierSubjectKeys or ()), doc.subjectKeyDigest) if d]
+    doc.intervals = {}
+    for anchor in doc.anchors:
+        _check_anchor(anchor)
+        if interval := anchor.statusCoverage.interval:
+            doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
+    _consistent(doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: nextUpdate or previous")
+    _consistent(all(map(distinct, (
+        (a.id for a in doc.anchors), [doc.encryptionKey, *(k.key for k in doc.status_keys)], doc.subject_keys, (p.id for p in doc.peers),
+        *(p.addrs for p in doc.peers), doc.supplyPoints, doc.openedTypes or (), doc.completeTypes or (),
+        (c.type for c in doc.counter or ())))), "T2: repeated")
+    _consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys")
+    _consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: span")
+    _consistent(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T2: totals")
+    return doc
+
+
+HEAD = versioned({
+    "province": province, "epoch": number(1), "sequence": number(1), "issued": time,
+    "trustList": record({"version": number(1), "digest": digest}), "log": LOG_STATE,
+    "nationalList": record({"sequence": number(1), "digest": digest}), "heartbeats?": binary(1), **EXTENSIONS})
+
+
+def _leb128(data):
+    value = shift = 0
+    for byte in data:
+        need((byte or not shift) and shift < 64, "H1: LEB128")
+        value, shift = value | (byte & 127) << shift, shift + 7
+        if byte < 128:
+            yield value
+            value = shift = 0
+    need(not shift, "H1: LEB128")
+
+
+def head(data):
+    """H1. Adds `beats`: for each entry of `heartbeats`, (first, latest) or None."""
+    doc = _open(data, "head", 48 << 10, HEAD)
+    doc.beats, numbers = [], _leb128(doc.heartbeats or b"")
+    for age in numbers:
+        times = [doc.issued - n for n in (*islice(numbers, 1), age - 1)] if age else None
+        need(times is None or len(times) == 2 and min(times) > 0, "H1: heartbeats")
+        doc.beats.append(times)
+    need(len(doc.beats) <= 2048, "H1: heartbeats")
+    _check_log_state(doc.log)
+    return doc
+
+
+SIDE = record({"leaf": binary(), "path": array(digest, 0, 53)})
+PROOF = also(record({"kind": one_of("heads", "leaves", "nationalLists"), "province?": province, "a": binary(), "b": binary(),
+                     "fork?": record({"index": number(), "a": SIDE, "b": SIDE})}),
+             lambda p: (p.province is None) == (p.kind == "nationalLists") and (p.fork is None) == (p.kind != "leaves"), "a proof")
+
+
+def evidence_file(data):
+    """E2."""
+    need(len(data) <= 32 << 20, "E2", "too-large")
+    return versioned({"proofs": array(PROOF, 0, 512)})(parse_json(data))
+
+
+STRINGS = array(string, 1)
+RECEIPT = versioned({
+    "province": province, "node": string, "evaluatedAt": time, "validAt": time,
+    "result": one_of("valid", "invalid", "indeterminate", "not-read"), "reasons?": STRINGS, "credential?": digest,
+    "type?": filled_string, "issuedIn?": province, "issuer?": filled_string,
+    "home?": record({"query": string, "pattern": string, "compared?": STRINGS, "match?": filled_string,
+                     "types?": lambda value: array(array(credential_type), 1)(list(any_object(value).values()))}),
+    "evidence": record({
+        "nationalList?": number(), "trustList?": record({"epoch": number(), "version": number()}),
+        "head?": record({"sequence": number(), "ageSeconds": number()}), "log?": record({"size": number(), "position?": number()}),
+        "authority?": record({"intervalSeconds": number(), "asOf?": time, "ageSeconds?": number()})}),
+    **EXTENSIONS})
+BATCH_RECEIPT = versioned({"province": province, "authority": string, "number": number(), "digest": digest,
+                           "position": number(), "recorded": time, "nationalList": number(), **EXTENSIONS})
+
+
+def receipt(data):
+    """Either kind of receipt: its envelope, its province and its time (R2)."""
+    need(len(data) <= 8 << 10, "S3", "too-large")
+    if any_object(parse_json(data)).get("payloadType") == "application/vnd.hutong.batch-receipt+json":
+        doc = _open(data, "batch-receipt", 8 << 10, BATCH_RECEIPT)
+        return doc.envelope, doc.province, doc.recorded
+    doc = _open(data, "receipt", 4 << 10, RECEIPT)
+    return doc.envelope, doc.province, doc.evaluatedAt

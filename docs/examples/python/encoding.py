@@ -1,0 +1,303 @@
+"""Encodings (J1 to J8). A form is a function that checks a decoded value and returns it in the shape that the reader uses."""
+import base64
+import hashlib
+import ipaddress
+import json
+import re
+from collections import namedtuple
+from datetime import datetime
+from types import SimpleNamespace
+
+MAX_NUMBER = 2**53 - 1
+MAX_TIME = 253402300799  # 9999-12-31T23:59:59Z
+
+
+class Refused(Exception):
+    """An input breaks a rule; `code` is the specification's word for it."""
+
+    def __init__(self, code, detail):
+        super().__init__(f"{code}: {detail}")
+        self.code = code
+
+
+def need(condition, detail, code="malformed"):
+    if not condition:
+        raise Refused(code, detail)
+
+
+def sm3(data):
+    return hashlib.new("sm3", data).digest()
+
+
+def distinct(values):
+    values = list(values)
+    return len(set(values)) == len(values)
+
+
+def rising(values):
+    values = list(values)
+    return all(a < b for a, b in zip(values, values[1:]))
+
+
+def parse_json(data):
+    """J1, and J2 for repeated members. A number that is not digits alone becomes a float, which no form accepts (J3)."""
+    def members(pairs):
+        need(distinct(name for name, _ in pairs), "J2: repeated member")
+        return dict(pairs)
+
+    def walk(value, level):
+        if isinstance(value, str):
+            value.encode()  # fails on half of a surrogate pair
+        elif isinstance(value, (list, dict)):
+            need(level <= 32, "J1: nesting")
+            for inner in [*value, *value.values()] if isinstance(value, dict) else value:
+                walk(inner, level + 1)
+
+    try:
+        value = json.loads(data.decode(), object_pairs_hook=members, parse_constant=lambda _: need(False, "J1: no JSON"),
+                           parse_int=lambda digits: int(digits) if digits.isdigit() else float(digits))
+        walk(value, 1)
+    except (ValueError, RecursionError) as error:
+        raise Refused("malformed", "J1: no JSON") from error
+    return value
+
+
+def form(test, name):
+    def check(value):
+        need(test(value), f"J3: expected {name}")
+        return value
+    return check
+
+
+def number(low=0, high=MAX_NUMBER):
+    return form(lambda value: type(value) is int and low <= value <= high, f"a number from {low} to {high}")
+
+
+def matching(expression):
+    compiled = re.compile(expression, re.ASCII | re.DOTALL)
+    return form(lambda value: type(value) is str and compiled.fullmatch(value), expression)
+
+
+def one_of(*allowed):
+    return form(lambda value: any(type(value) is type(a) and value == a for a in allowed), f"one of {allowed}")
+
+
+def also(first, test, name):
+    """The form `first`, whose result must also pass a test."""
+    return lambda value: form(test, name)(first(value))
+
+
+def array(element, low=0, high=MAX_NUMBER):
+    sized = form(lambda value: type(value) is list and low <= len(value) <= high, f"{low} to {high} elements")
+    return lambda value: [element(inner) for inner in sized(value)]
+
+
+def row(*elements):
+    """An array with one form for each place."""
+    sized = array(lambda value: value, len(elements), len(elements))
+    return lambda value: tuple(element(inner) for element, inner in zip(elements, sized(value)))
+
+
+def record(table):
+    """J2, J6: an object or map. Keys are `name` or `name?`; a CBOR map has (label, name). An absent member becomes None."""
+    fields = [(*(key if type(key) is tuple else (key.rstrip("?"), key)), check) for key, check in table.items()]
+    labels = {label for label, _, _ in fields}
+
+    def check_record(value):
+        need(type(value) is dict and value.keys() <= labels, "J2: no object, or an unknown member")
+        result = {}
+        for label, name, check in fields:
+            need(label in value or name.endswith("?"), f"J2: {name} is missing")
+            result[name.rstrip("?")] = check(value[label]) if label in value else None
+        return SimpleNamespace(**result)
+    return check_record
+
+
+def versioned(table, label="formatVersion"):
+    """J7: the version is judged before any other member."""
+    check = record({(label, "formatVersion"): one_of(1), **table})
+
+    def check_document(value):
+        version = value.get(label) if type(value) is dict else None
+        need(not (type(version) is int and version > 1), "J7", "unsupported-version")
+        return check(value)
+    return check_document
+
+
+def bstr(low=0, high=MAX_NUMBER):
+    return form(lambda value: type(value) is bytes and low <= len(value) <= high, f"{low} to {high} bytes")
+
+
+def tstr(low, high, forbidden):
+    """CBOR text, measured in bytes, without the characters of the class `forbidden`."""
+    return also(matching(f"[^{forbidden}]*"), lambda value: low <= len(value.encode()) <= high, f"{low} to {high} bytes of text")
+
+
+def binary(low=0, high=MAX_NUMBER):
+    """J3, bytes: only the one base64 spelling that an encoder gives."""
+    def check(value):
+        try:
+            data = base64.b64decode(string(value), validate=True)
+        except ValueError as error:
+            raise Refused("malformed", "J3: base64") from error
+        need(base64.b64encode(data).decode() == value, "J3: base64")
+        return bstr(low, high)(data)
+    return check
+
+
+def time(value):
+    """J3, time: returns seconds since 1970."""
+    need(type(value) is str and re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", value, re.ASCII), "J3: time")
+    try:
+        return number(1)(int(datetime.fromisoformat(value).timestamp()))
+    except ValueError as error:
+        raise Refused("malformed", "J3: time") from error
+
+
+def digest(value):
+    return bytes.fromhex(_hex_digest(value))
+
+
+string = matching(".*")
+filled_string = matching(".+")
+any_object = form(lambda value: type(value) is dict, "an object")
+province = matching(r"\d\d0000")
+anchor_id = matching(r"[a-z0-9.-]{1,64}")
+_hex_digest = matching("(?!0{64})[0-9a-f]{64}")
+_TYPE_CHARACTER = r'(?:(?!["\\*])[!-~])'
+credential_type = matching(_TYPE_CHARACTER + "{1,128}")
+
+
+def pattern(fixed=0):
+    return matching(rf"{_TYPE_CHARACTER}{{1,128}}|{_TYPE_CHARACTER}{{{fixed},128}}\*")
+
+
+def matches(patterns, value):
+    return any(value.startswith(p[:-1]) if p.endswith("*") else value == p for p in patterns or ())
+
+
+_NOT_DISPLAYED = re.sub(r"[0-9A-F]+", lambda point: rf"\U{point[0]:0>8}", """
+    0000-001F 007F-00A0 00AD 034F 0600-0605 061C 06DD 070F 0890-0891 08E2 115F-1160 1680 17B4-17B5 180E
+    2000-200F 2028-202F 205F-206F 2800 3164 D800-F8FF FDD0-FDEF FEFF FFA0 FFF0-FFFF 110BD 110CD 13430-1343F
+    1BCA0-1BCA3 1D173-1D17A 1FFFE-1FFFF 2FFFE-2FFFF 3FFFE-E00FF E01F0-10FFFF""").split()
+
+
+def display_text(limit):
+    """J4."""
+    return matching(rf"(?![ \u3000])[^{''.join(_NOT_DISPLAYED)}]{{1,{limit}}}(?<![ \u3000])")
+
+
+text, reason = display_text(128), display_text(256)
+
+
+def _is_host(host):
+    labels = host.split(".")
+    try:
+        if host.startswith("["):
+            ipaddress.IPv6Address(host[1:-1])
+        elif labels[-1].isdigit():
+            ipaddress.IPv4Address(host)
+        else:
+            return len(host) <= 253 and all(re.fullmatch("(?!-).{1,63}(?<!-)", label) for label in labels)
+    except ValueError:
+        return False
+    return True
+
+
+def address(scheme="https", path=True):
+    """J5."""
+    rest = r"(?:[/?](?:[\w/?:@!$&'()*+,;=.~-]|%[0-9A-Fa-f]{2})*)?" if path else ""
+    compiled = re.compile(scheme + r"://([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\])(?::(0|[1-9]\d{0,4}))?" + rest, re.ASCII)
+
+    def is_address(value):
+        found = len(value) <= 512 and compiled.fullmatch(value)
+        return found and _is_host(found[1]) and int(found[2] or 0) <= 65535
+    return also(string, is_address, "an address")
+
+
+peer = record({"id": matching("[A-Za-z0-9]{1,128}"), "addrs": array(matching("(?!.*/(?:p2p|ipfs)/)/[!-~]{1,255}"), 0, 16)})
+
+
+def extensions(content):
+    """J8. `content` is `binary` in JSON and `bstr` in CBOR."""
+    def check(value):
+        array(matching("[a-z0-9.-]{1,64}"), 1, 8)(list(any_object(value)))
+        return {name: content(1, 512)(data) for name, data in value.items()}
+    return check
+
+
+Tag = namedtuple("Tag", "number value")
+Simple = namedtuple("Simple", "encoding")  # a float, null or the like, which no form accepts
+
+
+def cbor_head(major, argument):
+    if argument < 24:
+        return bytes([major << 5 | argument])
+    info = next(i for i in range(4) if argument < 1 << (8 << i))
+    return bytes([major << 5 | 24 + info]) + argument.to_bytes(1 << info)
+
+
+def parse_cbor(data):
+    """J6: one item in the core deterministic encoding (RFC 8949, section 4.2.1)."""
+    at = 0
+
+    def take(count):
+        nonlocal at
+        at += count
+        need(at <= len(data), "J6: truncated")
+        return data[at - count:at]
+
+    def item(level):
+        start = at
+        major, info = divmod(take(1)[0], 32)
+        need(info < 28, "J6: indefinite length")
+        argument = info if info < 24 else int.from_bytes(take(1 << info - 24))
+        if major == 7:
+            return info == 21 if info in (20, 21) else Simple(data[start:at])
+        need(data[start:at] == cbor_head(major, argument), "J6: not the shortest head")
+        if major < 2:
+            return -1 - argument if major else argument
+        if major < 4:
+            return take(argument) if major == 2 else take(argument).decode()
+        need(level <= 6, "J6: nesting")
+        if major == 4:
+            return [item(level + 1) for _ in range(argument)]
+        if major == 6:
+            return Tag(argument, item(level + 1))
+        result, last = {}, b""
+        for _ in range(argument):
+            start, key = at, item(level + 1)
+            need(type(key) in (int, str) and data[start:at] > last, "J6: keys of a map")
+            last = data[start:at]
+            result[key] = item(level + 1)
+        return result
+
+    try:
+        value = item(1)
+    except UnicodeDecodeError as error:
+        raise Refused("malformed", "J6: UTF-8") from error
+    need(at == len(data), "J6: trailing bytes")
+    return value
+
+
+def parse_der(data):
+    """Splits DER into its elements, one level deep."""
+    elements, at = [], 0
+    while at < len(data):
+        need(at + 2 <= len(data) and data[at] & 31 != 31, "DER: tag")
+        start, size = at + 2, data[at + 1]
+        if size > 127:
+            start, size = start + size - 128, int.from_bytes(data[start:start + size - 128])
+        element = Element(data[at], data[start:start + size], data[at:start + size])
+        need(start + size <= len(data) and element.raw == der(element.tag, element.content), "DER: length")
+        elements.append(element)
+        at = start + size
+    return elements
+
+
+Element = namedtuple("Element", "tag content raw")
+
+
+def der(tag, content):
+    size = len(content).to_bytes((len(content).bit_length() + 7) // 8 or 1)
+    return bytes([tag]) + (size if len(content) < 128 else bytes([128 + len(size)]) + size) + content

@@ -1,0 +1,90 @@
+"""Reading an HT1 code (docs/formats/qrcode.md): step 1 of a verification. A refusal has the verdict's reason as its code."""
+import re
+import zlib
+from datetime import datetime
+
+from certificates import certificate
+from encoding import (MAX_TIME, Refused, also, anchor_id, array, bstr, distinct, matching, need, number, one_of, parse_cbor, province,
+                      record, row, tstr)
+from signatures import Sign1
+
+BASE45 = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
+IDENTIFIER = "证照标识", "电子证照标识", "certificateidentifier", "certidentifier", "zzbs"
+NUMBER = "证照编号", "certificatenumber", "certno", "zzbh"
+START = "证照有效期起始日期", "有效期起始日期", "有效期自", "有效期起", "有效起始日期", "certificateeffectivedate", "zzyxqqsrq"
+END = "证照有效期截止日期", "有效期截止日期", "有效期至", "有效期止", "有效截止日期", "有效期限至", "certificateexpiringdate", "zzyxqjzrq"
+CONTROLS = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
+TIME, CODE = number(1, MAX_TIME), matching("[!-~]{1,64}")
+FACE = also(array(row(tstr(1, 64, CONTROLS), tstr(1, 256, CONTROLS)), 0, 16), lambda face: distinct(n for n, _ in face), "unique names")
+CLAIMS = record({
+    (1, "province"): province, (4, "exp?"): TIME, (5, "nbf?"): TIME, (6, "issued"): TIME,
+    (-70001, "own"): row(one_of(1), one_of(0, 1), anchor_id, CODE, CODE, also(bstr(16, 16), any, "a handle"), FACE)})
+
+
+def _base45(text):
+    """RFC 9285."""
+    need(len(text) % 3 != 1 and all(c in BASE45 for c in text), "base45", "scan-incomplete")
+    data = bytearray()
+    for at in range(0, len(text), 3):
+        group = text[at:at + 3]
+        value = sum(BASE45.index(c) * 45**i for i, c in enumerate(group))
+        need(value < 256**(len(group) - 1), "base45", "scan-incomplete")
+        data += value.to_bytes(len(group) - 1)
+    return bytes(data)
+
+
+def _inflate(data):
+    """RFC 1950."""
+    stream = zlib.decompressobj()
+    try:
+        result = stream.decompress(data, 16384 + 1)
+    except zlib.error as error:
+        raise Refused("scan-incomplete", "zlib") from error
+    need(len(result) <= 16384, "decompressed data", "too-large")
+    need(stream.eof and not stream.unused_data, "zlib: not exactly one stream", "scan-incomplete")
+    need(data[2] & 7 != 1 or data[2] == 1, "zlib: padding of a single stored block", "scan-incomplete")
+    return result
+
+
+def _x5chain(value):
+    return [certificate(data) for data in (array(bstr(1, 2048), 2, 3)(value) if type(value) is list else [bstr(1, 2048)(value)])]
+
+
+def _day(value):
+    """The first second of a date in China, or None."""
+    try:
+        return int(datetime.fromisoformat(value + "T00:00:00+08:00").timestamp()) if re.fullmatch(r"\d{4}-\d\d-\d\d", value) else None
+    except ValueError:
+        return None
+
+
+def _claims(message):
+    signed = Sign1(message, "application/vnd.hutong.qr+cwt", {(4, "kid"): bstr(8, 8), (33, "x5chain?"): _x5chain})
+    c = CLAIMS(parse_cbor(signed.payload))
+    _, presentation, c.anchor, c.type, c.authority, c.handle, face = c.own
+    need(c.exp is None or c.exp > max(c.issued, c.nbf or 0), "exp")
+    need(not presentation or c.exp and c.exp - c.issued <= 86400, "exp of a presentation")
+
+    def stated(names):
+        return {value for name, value in face if re.sub("[ \u3000:：_-]", "", name).encode().lower().decode() in names}
+
+    need(len(stated(IDENTIFIER)) < 2, "two identifiers")
+    c.format, c.signed, c.kid, c.carried = "HT1", signed, signed.header.kid, signed.header.x5chain or []
+    c.identifier, c.numbers = min(stated(IDENTIFIER), default=None), sorted(stated(NUMBER))
+    c.presentation_end, exp = (c.exp, None) if presentation else (None, c.exp)
+    starts, ends = [_day(v) for v in stated(START)], [_day(v) for v in stated(END) if v != "长期"]
+    c.unread_date = None in starts and not c.nbf or None in ends and not exp
+    c.start = max([c.issued, c.nbf or 0, *(day for day in starts if day is not None)])
+    c.end = min([exp or MAX_TIME, *(day + 86399 for day in ends if day is not None)])
+    return c
+
+
+def read(text):
+    """The claims of a code, given as bytes."""
+    need(len(text) <= 8192, "text", "too-large")
+    need(text.startswith(b"HT1:"), "prefix", "not-a-credential")
+    message = _inflate(_base45(text[4:]))
+    try:
+        return _claims(message)
+    except Refused as error:
+        raise Refused("unreadable", str(error)) from error

@@ -1,0 +1,196 @@
+"""The status batch (B1 to B5) and the status log (L1 to L12)."""
+import hmac
+from collections import defaultdict, namedtuple
+
+from encoding import (MAX_TIME, also, array, bstr, distinct, extensions, need, number, one_of, parse_cbor, province, record, row, sm3,
+                      tstr, versioned)
+from signatures import Sign1
+
+STATUSES = {1: "valid", 2: "suspended", 3: "rescinded", 4: "cancelled", 5: "lapsed", 6: "transferred", 7: "revoked", 8: "superseded",
+            9: "not-active", 10: "disputed", 11: "settled", 99: "other"}
+FINAL = {"rescinded", "cancelled", "lapsed", "revoked", "superseded"}
+KINDS = dict(enumerate(("credential", "certificate", "seal", "crl", "dispute", "issuance", "file", "affirmation"), 1))
+CRLS, DISPUTES = " crls", " disputes"
+
+
+def _word(words):
+    return lambda value: words[one_of(*words)(value)]
+
+
+def _text(limit):
+    return tstr(1, limit, r"\x00-\x1f\x7f-\x9f\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff")
+
+
+SUBJECT = also(bstr(32, 32), any, "a subject that is not all zero")
+TIME = also(number(-62135596800, MAX_TIME), bool, "a time that is not 0")
+LINK = row(province, SUBJECT)
+EVENT = record({
+    (1, "kind"): _word(KINDS), (2, "subject"): SUBJECT, (3, "status"): _word(STATUSES), (4, "effective"): TIME, (5, "expires?"): TIME,
+    (6, "reason?"): _text(256), (7, "source?"): _text(64), (8, "predecessor?"): LINK, (9, "successor?"): LINK,
+    (10, "corrects?"): row(number(), number(0, 4095)), (11, "licence?"): SUBJECT})
+BATCH = versioned({
+    (2, "province"): province, (3, "authority"): _text(512), (4, "number"): number(1), (5, "made"): number(1, MAX_TIME),
+    (6, "operator"): one_of(False, True), (7, "events"): array(EVENT, 1, 4096), (8, "extensions?"): extensions(bstr)}, label=1)
+LEAF = row(number(), number(1, MAX_TIME), bstr(1, 1 << 20))
+
+
+def _check_event(e, batch, position):
+    """B2, B3."""
+    need(not e.predecessor or e.status == "valid", "B2: predecessor")
+    need(not e.successor or e.status in ("transferred", "superseded"), "B2: successor")
+    need((batch.province, e.subject) not in (e.predecessor, e.successor), "B2: link to itself")
+    need(not e.licence or e.kind == "affirmation" or (e.kind, e.status) == ("credential", "valid"), "B2: licence")
+    if e.kind in ("crl", "issuance", "affirmation"):
+        need(e.status == "valid" and not (e.predecessor or e.successor or e.corrects), "B2: kinds 4, 6 and 8")
+    need((e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires")
+    need(not e.corrects or e.corrects[0] < position, "B2: correction")
+    need(batch.operator or batch.authority not in (CRLS, DISPUTES), "B3: operator")
+    need(e.kind in ("certificate", "crl") if batch.authority == CRLS else e.kind != "crl", "B3: CRLs")
+    need((batch.authority == DISPUTES) == (e.kind == "dispute") == (e.status in ("disputed", "settled")), "B3: disputes")
+    need(e.kind != "dispute" or not (e.expires or e.reason or e.source or e.corrects), "B3: optional key")
+
+
+class Leaf:
+    def __init__(self, data):
+        """The form of a leaf (L1) and of its batch (B1 to B4). Each event learns its batch's number and its place in the log."""
+        self.hash = leaf_hash(data)
+        self.position, self.recorded, signed = LEAF(parse_cbor(data))
+        self.signed = Sign1(signed, "application/vnd.hutong.status-batch+cbor", {(4, "kid"): bstr(32, 32)})
+        self.batch = batch = BATCH(parse_cbor(self.signed.payload))
+        for index, event in enumerate(batch.events):
+            _check_event(event, batch, self.position)
+            event.number, event.recorded, event.place = batch.number, self.recorded, (self.position, index)
+            event.history = batch.authority, event.kind, event.subject
+        need(distinct((e.kind, e.subject, e.effective) for e in batch.events), "B4", "contradiction")
+
+
+def leaf_hash(data):
+    return sm3(b"\0" + data)
+
+
+def _split(size):
+    return 1 << (size - 1).bit_length() - 1
+
+
+def root(leaves):
+    """L2."""
+    if len(leaves) < 2:
+        return leaves[0].hash if leaves else sm3(b"")
+    k = _split(len(leaves))
+    return sm3(b"\1" + root(leaves[:k]) + root(leaves[k:]))
+
+
+def root_by_path(leaf, index, size, path):
+    """The root that an inclusion path gives (RFC 6962, section 2.1.1), or None if it does not fit the index and size."""
+    if index >= size or size == 1 or not path:
+        return leaf_hash(leaf) if (index, size, path) == (0, 1, []) else None
+    k = _split(size)
+    if index < k:
+        left, right = root_by_path(leaf, index, k, path[:-1]), path[-1]
+    else:
+        left, right = path[-1], root_by_path(leaf, index - k, size - k, path[:-1])
+    return left and right and sm3(b"\1" + left + right)
+
+
+def subject_of(label, data):
+    return sm3(f"hutong/{label}/v1\0".encode() + data)
+
+
+def handle_of(subject_key, identifier):
+    """L11. On bytes, upper() concerns ASCII alone."""
+    name = identifier.encode().upper()
+    if name.count(b".") == 4:
+        name = b"1.2.156.3005.2." + name
+    return hmac.digest(subject_key, b"hutong/identifier/v1\0" + name, "sm3")[:16]
+
+
+def can_be_void(event):
+    return event.kind in ("credential", "certificate", "seal", "file") and event.status != "valid"
+
+
+def unreversed(events):
+    """L6."""
+    reversed_ = {e.corrects for e in events}  # B2 has made sure that a correction names something earlier
+    return [e for e in events if e.place not in reversed_]
+
+
+def _order(event):
+    return event.recorded, event.place
+
+
+State = namedtuple("State", "status since event")
+
+
+def state_of(history, void, when):
+    """L5 to L10 and L12: the state at a time, or None."""
+    if len(history) > 64 and history[0].kind != "crl":
+        last = history[-1]
+        return State(last.status if last.status in FINAL and last.effective <= when else "other", last.effective, last)
+    events = unreversed([e for e in history if e.effective <= when])
+    if final := [e for e in events if e.status in FINAL]:  # L7
+        first = min(final, key=lambda e: e.effective)
+        stolen = first.kind in ("certificate", "seal") and any(e.status == "revoked" for e in final)
+        return State("revoked" if stolen else first.status, first.effective, first)
+    decides = None
+    for event in events:  # L8
+        if not decides or event.effective >= decides.effective or decides.status == "valid" != event.status:
+            decides = event
+    if decides and decides.status != "valid":
+        return State(decides.status, decides.effective, decides)
+    if ends := [e for e in events if e.kind == "credential" and e.status == "valid" and e.expires]:  # L9
+        end = max(reversed(ends), key=lambda e: e.effective).expires
+        if when > end != MAX_TIME:
+            return State("expired", end + 1, decides)
+    for event in void:  # L10
+        settled = decides and decides.effective >= event.effective and _order(decides) > _order(event)
+        if event.effective <= when and not settled:
+            return State("in-doubt", event.effective, event)
+    return decides and State("valid", decides.effective, decides)
+
+
+class Log:
+    """A province's leaves, counted under one trust list (L3, L4, L10). `removed` has the void events that H9 took from the log."""
+
+    def __init__(self, leaves, trust, removed):
+        self.counted, self.void = defaultdict(list), defaultdict(list)
+        own = {(a.authority, sm3(k.key)): k for a in trust.anchors for k in a.statusKeys}
+        operators = {sm3(k.key): k for k in trust.operatorStatusKeys}
+        operated = {CRLS, DISPUTES} | {a.authority for a in trust.anchors if a.statusSigner == "operator"}
+        last_number = defaultdict(int)
+        for leaf in leaves:
+            batch, kid = leaf.batch, leaf.signed.header.kid
+            key = (batch.authority in operated and operators.get(kid)) if batch.operator else own.get((batch.authority, kid))
+            if batch.province != trust.province or key and not leaf.signed.signed_by(key.key):
+                continue
+            in_span = key and key.start <= leaf.position and (key.until is None or leaf.position < key.until)
+            if in_span and batch.number > last_number[batch.authority]:
+                last_number[batch.authority] = batch.number
+                for event in batch.events:
+                    self.counted[event.history].append(event)
+            else:
+                for event in filter(can_be_void, batch.events):
+                    self.void[event.history].append(event)
+        for event in removed:
+            again = self.counted.get(event.history, ())
+            if not any((e.number, e.status, e.effective) == (event.number, event.status, event.effective) for e in again):
+                self.void[event.history].append(event)
+
+    def events(self, authority, kind, subjects):
+        """The history and the void events of some subjects, taken together in log order (L11)."""
+        return [sorted((e for subject in set(subjects) for e in index.get((authority, kind, subject), ())), key=_order)
+                for index in (self.counted, self.void)]
+
+    def history(self, authority, kind, subject):
+        return self.counted.get((authority, kind, subject), [])
+
+    def state(self, authority, kind, subjects, when):
+        return state_of(*self.events(authority, kind, subjects), when)
+
+
+def void_if_removed(leaves, keep, trust):
+    """L10, second case: the events that become void when the log is cut to `keep` leaves."""
+    log, listed = Log(leaves, trust, ()), {sm3(k.key): k.key for k in trust.status_keys}
+    signed = [leaf for leaf in leaves[keep:]
+              if leaf.batch.province == trust.province and leaf.signed.signed_by(listed.get(leaf.signed.header.kid, b""))]
+    return [event for leaf in signed for event in filter(can_be_void, leaf.batch.events)
+            if all(e.corrects != event.place for e in log.history(*event.history))]

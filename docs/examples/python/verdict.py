@@ -1,0 +1,209 @@
+"""The result for a licence (V1 to V10, V15)."""
+import ht1
+import status
+import view
+from certificates import DIGITAL_SIGNATURE, NON_REPUDIATION, paths
+from documents import status_at
+from encoding import Refused, matches, sm3
+from status import FAILED, NOTE, UNKNOWN
+from statuslog import subject_of
+from view import certificate_of
+
+PKIX = "1.3.6.1.5.5.7.3."
+NOT_FOR_DOCUMENTS = {"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.2.1.21", "1.3.6.1.4.1.311.2.1.22"}
+
+
+def verify(reader, code, now, valid_at=None, accept_stale=False):
+    """V1: the result for an HT1 code, and its reason codes."""
+    try:
+        claims = ht1.read(code)
+    except Refused as refusal:
+        return "not-read", [refusal.code]
+    if not reader.ready:
+        return "indeterminate", ["verifier-not-ready"]
+    findings = sorted(Verification(reader, claims, now, valid_at or now).run(accept_stale), key=lambda finding: finding[:2])
+    result = ("invalid", "indeterminate", "valid")[findings[0][0] if findings else NOTE]
+    return result, list(dict.fromkeys(reason for _, _, reason in findings))
+
+
+def is_credit_code(code):
+    """GB 32100."""
+    alphabet = "0123456789ABCDEFGHJKLMNPQRTUWXY"
+    return (len(code) == 18 and all(c in alphabet for c in code)
+            and alphabet.index(code[17]) == -sum(alphabet.index(c) * 3**i for i, c in enumerate(code[:17])) % 31)
+
+
+def _names(anchor, cert):
+    """V3."""
+    return cert.organization_code in anchor.subjects or cert.subject_digest.hex() in anchor.subjects
+
+
+def _usage_fits(path):
+    """V5."""
+    def fits(purposes):
+        return purposes is None or purposes == {PKIX + "2"} or any(
+            p in (PKIX + "4", PKIX + "36") or not p.startswith(PKIX) and p not in NOT_FOR_DOCUMENTS for p in purposes)
+    return path[0].may(DIGITAL_SIGNATURE | NON_REPUDIATION) and all(fits(cert.purposes) for cert in path)
+
+
+class Verification:
+    """Each step yields findings: (FAILED, UNKNOWN or NOTE; the step's number; a reason code)."""
+
+    def __init__(self, reader, claims, now, when):
+        self.claims, self.now, self.when = claims, now, when
+        self.national, self.skew = reader.national, reader.national.policy.skew
+        self.clock_in_doubt = now + self.skew < reader.last_accepted  # V15
+        self.provinces = view.provinces(reader, now)
+        self.listed = [(p, anchor) for p in self.provinces.values() for anchor in p.anchors.values()]
+        self.province = self.provinces.get(claims.province)
+        self.anchor = self.province and self.province.anchors.get(claims.anchor)
+        self.path = None  # from the signer to a root, once step 2 has passed
+
+    def run(self, accept_stale):
+        yield from self.signature()
+        if self.path:
+            for step in self.chain, self.standing, self.theft, self.grant, self.dates:
+                yield from step()
+            for part in status.licence, status.certificates, status.crls:
+                yield from part(self)
+        yield from self.freshness(accept_stale)
+
+    def covered(self, province, anchor):
+        """V2, V3: the paths to a root of the certificates that have the claimed key id and that an anchor covers."""
+        own, carried = certificate_of(anchor), self.claims.carried
+        if not own or "ca" in anchor.roles:
+            return []
+        signers = [cert for cert in dict.fromkeys([own, *carried[:1]]) if cert.key_id.startswith(self.claims.kid)
+                   and (cert is own or not cert.is_ca) and (_names(anchor, cert) if own.is_ca else cert is own)]
+        if not signers or province.rejection(anchor):
+            return []
+        return [path for signer in signers for lower in paths([signer], carried[1:], [own])
+                for path in paths(lower, province.cas, self.national.roots)]
+
+    def in_force(self, path):
+        return all(cert.not_before <= self.claims.issued <= cert.not_after for cert in path)
+
+    def signature(self):
+        """V2."""
+        claims = self.claims
+        if self.province and not self.province.trust:
+            yield UNKNOWN, 2, "trust-list-unavailable"
+            return
+        covered = self.covered(self.province, self.anchor) if self.anchor else []
+        good = [path for path in covered if claims.signed.signed_by(path[0].key)]
+        carried = next((cert for cert in claims.carried[:1] if cert.key_id.startswith(claims.kid)), None)
+        if good:
+            self.path = max(good, key=lambda path: (self.in_force(path), _usage_fits(path)))
+        elif covered or carried and not claims.signed.signed_by(carried.key):
+            yield FAILED, 2, "signature-invalid"
+        else:
+            yield self.not_covered(carried)
+
+    def not_covered(self, signer):
+        """V4. `signer` is the carried certificate under which the signature verifies, if any."""
+        claims, own = self.claims, self.anchor and certificate_of(self.anchor)
+        if self.anchor and self.province.rejection(self.anchor):
+            return UNKNOWN, 2, "enrolment-incomplete"
+        if own and not claims.carried and not own.is_ca and not own.key_id.startswith(claims.kid):
+            return FAILED, 2, "issuer-impersonated"
+        if self.type_is_complete():
+            return FAILED, 2, "improperly-issued"
+        helpers = claims.carried[1:] + [ca for p in self.provinces.values() for ca in p.cas]
+        its_own = signer and signer.organization_code == claims.authority and any(paths([signer], helpers, self.national.roots))
+        elsewhere = any(claims.signed.signed_by(path[0].key) for p, anchor in self.listed for path in self.covered(p, anchor))
+        return UNKNOWN, 2, "issuer-in-doubt" if self.authority_is_listed() and not its_own or elsewhere else "issuer-not-enrolled"
+
+    def type_is_complete(self):
+        """V4, third row."""
+        home, kind = self.provinces.get(view.home_of(self.claims.authority)), self.claims.type
+        return home and home.standing == "fresh" and matches(home.entry.types, kind) and kind in (home.trust.completeTypes or ())
+
+    def authority_is_listed(self):
+        return any(anchor.authority == self.claims.authority for _, anchor in self.listed)
+
+    def chain(self):
+        """V5."""
+        if not self.in_force(self.path):
+            yield FAILED, 3, "improperly-issued"
+        if not _usage_fits(self.path):
+            yield (NOTE, 3, "note") if len(self.path) == 1 and not self.path[0].is_ca else (UNKNOWN, 3, "enrolment-incomplete")
+
+    def standing(self):
+        """V6, V7."""
+        entry = self.province.entry
+        anchor_then, province_then = status_at(self.anchor, self.claims.issued), status_at(entry, self.claims.issued)
+        if anchor_then is None:
+            yield UNKNOWN, 4, "enrolment-incomplete"
+        if anchor_then == "granted" and status_at(self.anchor, self.now) in ("withdrawn", "suspended"):
+            yield NOTE, 4, "signer-ended-later"
+        if "withdrawn" in (anchor_then, province_then):
+            yield FAILED, 4, "signer-revoked"
+        if "suspended" in (anchor_then, province_then):
+            yield UNKNOWN, 4, "signer-unconfirmed"
+        if province_then in (None, "admitted") and not entry.status == status_at(entry, self.now) == "admitted":
+            yield UNKNOWN, 8, "status-unknown"
+
+    def issuances(self):
+        """The events of kind 6 in which the anchor's authority has logged this credential."""
+        signed, log = self.claims.signed, self.province.log
+        return log.history(self.anchor.authority, "issuance", subject_of("issuance", sm3(signed.message) + signed.signature)) if log else []
+
+    def recorded_before(self, time):
+        return any(event.recorded < time for event in self.issuances())
+
+    def theft(self):
+        """V8."""
+        signer, issued, thefts = self.path[0], self.claims.issued, []
+        keys, named = [cert.key for cert in self.path], self.path.index(certificate_of(self.anchor))
+        for province, anchor in self.listed:
+            if not (anchor.compromisedSince and (cert := certificate_of(anchor))):
+                continue
+            if province is self.province:
+                if cert.key in keys[:named + 1] or cert.key in keys and _names(anchor, signer):
+                    thefts.append(anchor)
+            elif cert.key == signer.key and not (issued < anchor.compromisedSince and self.recorded_before(anchor.compromisedSince)):
+                yield UNKNOWN, 8, "signer-unconfirmed"
+        if not thefts:
+            return
+        if issued >= min(anchor.compromisedSince for anchor in thefts):
+            yield FAILED, 4, "signer-revoked"
+        elif any(event.place[0] <= min(anchor.lastTrustedIndex for anchor in thefts) for event in self.issuances()):
+            yield NOTE, 4, "signer-ended-later"
+        else:
+            yield UNKNOWN, 4, "signer-unconfirmed"
+
+    def grant(self):
+        """V9."""
+        claims, anchor = self.claims, self.anchor
+        may_issue = "issuer" in anchor.roles and claims.type in anchor.credentialTypes
+        if not may_issue or claims.format not in anchor.formats:
+            yield UNKNOWN, 5, "enrolment-incomplete"
+        if not may_issue and self.type_is_complete():
+            yield FAILED, 5, "improperly-issued"
+        if claims.authority != anchor.authority:
+            yield (FAILED, 5, "improperly-issued") if self.authority_is_listed() or is_credit_code(claims.authority) else (NOTE, 5, "note")
+
+    def dates(self):
+        """V10. HT1 has no rules for step 6, and the end by L9 is found with the status."""
+        claims = self.claims
+        if self.clock_in_doubt:
+            yield UNKNOWN, 7, "clock-in-doubt"
+            return
+        if self.when > claims.end:
+            yield FAILED, 7, "expired"
+        if claims.presentation_end and self.when > claims.presentation_end:
+            yield FAILED, 7, "presentation-expired"
+        if self.when + self.skew < claims.start:
+            yield FAILED, 7, "not-yet-valid"
+        if claims.unread_date:
+            yield UNKNOWN, 7, "content-unconfirmed"
+
+    def freshness(self, accept_stale):
+        """V15."""
+        freshness = self.province.freshness if self.province else "unavailable"
+        if self.clock_in_doubt:
+            yield UNKNOWN, 9, "clock-in-doubt"
+        elif freshness == "stale":
+            yield (NOTE, 9, "stale-accepted") if accept_stale else (UNKNOWN, 9, self.province.stale_cause)
+        elif freshness != "fresh":
+            yield UNKNOWN, 9, "data-past-grace" if freshness == "expired" else "verifier-not-ready"

@@ -1,0 +1,118 @@
+"""What a reader's stored data means at one moment: anchors (T5 to T8), subject keys (L11) and freshness (F1 to F5)."""
+import re
+from collections import Counter
+from functools import cached_property
+
+from certificates import certificate, paths
+from encoding import Refused, matches
+from statuslog import Log, handle_of
+
+REGIONS = {*range(10, 16), *range(21, 24), *range(31, 38), *range(41, 47), *range(50, 55), *range(61, 66), 71, 81, 82}
+
+
+def home_of(authority):
+    """T7."""
+    region = authority[2:8] if len(authority) == 18 else authority
+    return region[:2] + "0000" if re.fullmatch("[0-9]{6}", region) and int(region[:2]) in REGIONS else None
+
+
+def certificate_of(anchor):
+    try:
+        return certificate(anchor.certificate)
+    except Refused:
+        return None
+
+
+def provinces(reader, now):
+    """A view of each province in the national list in force; none under F4."""
+    return {code: Province(reader, entry, now) for code, entry in reader.national.entries.items()} if reader.ready else {}
+
+
+def _many_are_ahead(reader):
+    """F3. This reader belongs to no province."""
+    admitted = [(entry, reader.provinces[entry.code]) for entry in reader.national.provinces if entry.status == "admitted"]
+    named = [stored.head.nationalList for entry, stored in admitted if stored.head_of(entry) and not stored.equivocated]
+    votes = Counter((n.sequence, n.digest) for n in named if n.sequence > reader.national.sequence)
+    return any(count >= 2 and 3 * count > len(admitted) for count in votes.values())
+
+
+class Province:
+    def __init__(self, reader, entry, now):
+        self.reader, self.national, self.entry, self.now = reader, reader.national, entry, now
+        self.stored = stored = reader.provinces[entry.code]
+        self.clocks = entry.clocks or self.national.policy.clocks
+        self.trust = stored.trust if stored.head and stored.trust.envelope.meets(entry.listThreshold, entry.listKeys) else None  # T5
+        self.anchors = {anchor.id: anchor for anchor in self.trust.anchors} if self.trust else {}
+        self.head = stored.head_of(entry)
+        self.available = bool(self.trust and self.head)  # F1
+
+    @cached_property
+    def log(self):
+        return Log(self.stored.leaves, self.trust, self.stored.removed) if self.available else None
+
+    @cached_property
+    def cas(self):
+        """T8: the certificates that a path may use."""
+        return [c for c in map(certificate_of, self.anchors.values()) if c and c.is_ca and c.algorithm in self.entry.algorithms]
+
+    def rejection(self, anchor):
+        """T6 to T8: the code with which an anchor is rejected, or None if it counts."""
+        cert, entry = certificate_of(anchor), self.entry
+        if not cert:
+            return "malformed"
+        if not cert.is_ca and (anchor.subjects or "ca" in anchor.roles):
+            return "contradiction"
+        foreign = home_of(anchor.authority) not in (None, entry.code) and not matches(entry.authorities, anchor.authority)
+        if (cert.algorithm not in entry.algorithms or not all(matches(entry.types, t) for t in anchor.credentialTypes)
+                or "issuer" in anchor.roles and foreign):
+            return "over-claim"
+        return None if any(paths([cert], self.cas, self.national.roots)) else "not-chained"
+
+    def handles(self, identifier):
+        """L11: the identifier's handle under each subject key, or None if the reader cannot know them all."""
+        named, held = self.trust.subject_keys, self.reader.subject_keys
+        if not named or self.stored.subject_keys - set(named) or not all(digest in held for digest in named):
+            return None
+        return [handle_of(held[digest], identifier) for digest in named]
+
+    @cached_property
+    def _deadlines(self):
+        """F2: (last fresh second, grace) of the national list, then of the trust list and the head if they age."""
+        deadlines, last = [(self.national.nextUpdate, self.national.policy.clocks.grace)], self.entry.lastHead
+        if not last or self.head.sequence < last.sequence:
+            deadlines += [(self.trust.nextUpdate, self.clocks.grace), (self.head.issued + self.clocks.maxHeadAge, self.clocks.grace)]
+        return deadlines
+
+    @cached_property
+    def stale_cause(self):
+        """F2, F3: the code of the first cause (V15) for which the data is not fresh, or None."""
+        passed = [self.now > end for end, _ in self._deadlines]
+        ahead = self.entry.status == "admitted" and self.head.nationalList.sequence > self.national.sequence
+        causes = ((passed[0], "verifier-not-ready"), (self.reader.contested, "equivocation"), (any(passed[1:]), "stale-data"),
+                  (self.stored.equivocated, "equivocation"), (ahead or _many_are_ahead(self.reader), "verifier-not-ready"))
+        return next((code for applies, code in causes if applies), None)
+
+    @property
+    def freshness(self):
+        if not self.available:
+            return "unavailable"
+        if any(self.now > end + grace for end, grace in self._deadlines):
+            return "expired"
+        return "stale" if self.stale_cause else "fresh"
+
+    @property
+    def standing(self):
+        """F3."""
+        if self.entry.status != "admitted":
+            return self.entry.status
+        return "equivocating" if self.stored.equivocated else self.freshness
+
+    def heartbeat(self, authority):
+        """F5: (first, latest), or None."""
+        authorities = sorted(self.trust.intervals, key=str.encode)
+        return dict(zip(authorities, self.head.beats)).get(authority) if len(authorities) == len(self.head.beats) else None
+
+    def overdue(self, authority):
+        """F5."""
+        interval, times = self.trust.intervals.get(authority), self.heartbeat(authority)
+        return interval is not None and (not times or times[1] < self.head.issued - interval)
