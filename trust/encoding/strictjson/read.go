@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"reflect"
 	"strconv"
+
+	"github.com/hutong-project/hutong/trust"
 )
 
 // read decodes the next value into v according to p.
@@ -62,10 +64,28 @@ func (s *scanner) readString(p shape, v reflect.Value) error {
 		if err := reader.UnmarshalText(content); err != nil {
 			return s.errorf("%w", err)
 		}
+		if s.core {
+			return s.checkCoreForm(reader)
+		}
 	case shapeBytes:
 		return s.readBytes(content, v)
 	}
 	return nil
+}
+
+// checkCoreForm rejects the times and digests that the core formats exclude.
+func (s *scanner) checkCoreForm(value any) error {
+	if t, ok := value.(*trust.Time); ok && *t <= 0 {
+		return s.errorf("%s, want a time after 1970", t)
+	}
+	if d, ok := value.(*trust.Digest); ok && d.IsZero() {
+		return s.errorf("is all zero")
+	}
+	return nil
+}
+
+func isEmpty(v reflect.Value) bool {
+	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
 }
 
 // readBytes accepts only canonical base64. Other decoders skip line breaks or ignore the unused bits.
@@ -133,7 +153,12 @@ func (s *scanner) readObject(p *plan, v reflect.Value) error {
 		}
 		seen[i] = true
 		m := &p.members[i]
-		return s.read(m.plan, v.FieldByIndex(m.index))
+		field := v.FieldByIndex(m.index)
+		err := s.read(m.plan, field)
+		if err == nil && s.core && (m.zero || m.empty) && isEmpty(field) {
+			return s.errorf("is empty; omit the field instead")
+		}
+		return err
 	})
 	if err != nil {
 		return err

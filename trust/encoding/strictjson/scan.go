@@ -17,6 +17,7 @@ type scanner struct {
 	depth int    // objects and lists around it
 
 	response bool // the rules of UnmarshalResponse apply
+	core     bool // those of UnmarshalCore apply
 }
 
 // A step is a field name or, if index ≥ 0, an array index.

@@ -59,7 +59,7 @@ func Read(raw []byte) (*File, error) {
 		return nil, trust.Refuse(trust.TooLarge, "evidence: %d bytes, want at most %d", len(raw), MaxBytes)
 	}
 	f := new(File)
-	if err := strictjson.UnmarshalVersion("evidence file", raw, FormatVersion, f); err != nil {
+	if err := strictjson.UnmarshalCore("evidence file", raw, FormatVersion, f); err != nil {
 		return nil, err
 	}
 	if len(f.Proofs) > MaxProofs {

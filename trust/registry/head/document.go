@@ -43,7 +43,7 @@ func ReadPayload(payload []byte) (*Head, error) {
 	}
 	probe.Note(probe.Parse, payload)
 	h := new(Head)
-	if err := strictjson.UnmarshalVersion(format.Name, payload, FormatVersion, h); err != nil {
+	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, h); err != nil {
 		return nil, err
 	}
 	if err := h.check(); err != nil {

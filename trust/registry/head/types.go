@@ -23,8 +23,8 @@ type Head struct {
 	Issued       trust.Time        `json:"issued"`
 	TrustList    ListRef           `json:"trustList"`
 	Log          national.LogState `json:"log"`
-	NationalList NationalRef       `json:"nationalList"`        // the newest that the signer has accepted
-	Heartbeats   []byte            `json:"heartbeats,omitzero"` // see EncodeHeartbeats
+	NationalList NationalRef       `json:"nationalList"`         // the newest that the signer has accepted
+	Heartbeats   []byte            `json:"heartbeats,omitempty"` // see EncodeHeartbeats
 	Extensions   trust.Extensions  `json:"extensions,omitzero"`
 }
 

@@ -33,7 +33,7 @@ func Read(raw []byte) (*Document, error) {
 
 func readPayload(payload []byte) (*List, error) {
 	l := new(List)
-	if err := strictjson.UnmarshalVersion(format.Name, payload, FormatVersion, l); err != nil {
+	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, l); err != nil {
 		return nil, err
 	}
 	if err := l.check(); err != nil {

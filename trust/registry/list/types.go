@@ -29,7 +29,7 @@ type List struct {
 	OperatorStatusKeys []StatusKey    `json:"operatorStatusKeys"`
 	SubjectKeyDigest   trust.Digest   `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key
 	// EarlierSubjectKeys are the SM3 of the previous subject keys, oldest first. Subjects derived from them remain in use.
-	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitzero"`
+	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitempty"`
 	SupplyPoints       []string        `json:"supplyPoints"` // HTTPS addresses, for verifiers
 	Peers              []national.Peer `json:"peers"`        // day-to-day peers
 	// EncryptionKey receives queries and answers (docs/formats/query.md). Without it, the province neither asks nor answers.
@@ -39,13 +39,13 @@ type List struct {
 	ApprovalAbove uint32 `json:"approvalAbove,omitzero"`
 	// CompleteTypes are the credential types of which the province has listed all issuers among its own authorities. A credential of such
 	// a type from an unlisted one is invalid.
-	CompleteTypes []string `json:"completeTypes,omitzero"`
+	CompleteTypes []string `json:"completeTypes,omitempty"`
 	// OpenedTypes are the sensitive types to which the province applies its general settings all the same (see registry.View.Closed).
-	OpenedTypes []string `json:"openedTypes,omitzero"`
+	OpenedTypes []string `json:"openedTypes,omitempty"`
 	// Counter has the fields that a counter sees at once, in ascending order of type. A type without an entry has none.
-	Counter []CounterFields `json:"counter,omitzero"`
+	Counter []CounterFields `json:"counter,omitempty"`
 	// Codes are the shapes of the province's own codes, in ascending order of id. One whose start is not granted does not count.
-	Codes []pattern.Pattern `json:"codes,omitzero"`
+	Codes []pattern.Pattern `json:"codes,omitempty"`
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
@@ -130,6 +130,6 @@ type Anchor struct {
 	StatusKeys       []StatusKey `json:"statusKeys"`
 	StatusSigner     SignerKind  `json:"statusSigner"`
 	StatusCoverage   Coverage    `json:"statusCoverage"`
-	CRLs             []string    `json:"crls,omitzero"` // addresses from which the province fetches the CRLs of the certificate's CA
-	History          []Period    `json:"history"`       // past statuses, oldest first
+	CRLs             []string    `json:"crls,omitempty"` // addresses from which the province fetches the CRLs of the certificate's CA
+	History          []Period    `json:"history"`        // past statuses, oldest first
 }

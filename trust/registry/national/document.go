@@ -63,7 +63,7 @@ func ReadTrusted(raw []byte) (*Document, error) {
 
 func readPayload(payload []byte) (*Document, error) {
 	d := new(Document)
-	if err := strictjson.UnmarshalVersion(format.Name, payload, FormatVersion, &d.List); err != nil {
+	if err := strictjson.UnmarshalCore(format.Name, payload, FormatVersion, &d.List); err != nil {
 		return nil, err
 	}
 	roots, err := d.List.check()

@@ -29,11 +29,11 @@ type List struct {
 	Provinces  []Province   `json:"provinces"`         // in ascending order of Code
 	Policy     Policy       `json:"policy"`
 
-	RevokedCertificates []RootCRL `json:"revokedCertificates,omitzero"` // what the roots have revoked
+	RevokedCertificates []RootCRL `json:"revokedCertificates,omitempty"` // what the roots have revoked
 
-	OutsideCodes []pattern.Outside `json:"outsideCodes,omitzero"` // codes of ministries that have not joined, in ascending order of id
+	OutsideCodes []pattern.Outside `json:"outsideCodes,omitempty"` // codes of ministries that have not joined, in ascending order of id
 
-	Catalogue Catalogue `json:"catalogue,omitzero"` // the names of credential types
+	Catalogue Catalogue `json:"catalogue,omitempty"` // the names of credential types
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
@@ -106,7 +106,7 @@ type Province struct {
 	CACertificate []byte `json:"caCertificate,omitzero"`
 	API           *API   `json:"api,omitzero"`
 	// CodeStarts are the starts of the codes for which its trust list may have patterns, in ascending order.
-	CodeStarts []pattern.Grant `json:"codeStarts,omitzero"`
+	CodeStarts []pattern.Grant `json:"codeStarts,omitempty"`
 }
 
 // A HeadRef names one head of a province.
