@@ -20,6 +20,7 @@ import (
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/evidence"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -54,6 +55,14 @@ func (r *vectorReader) check(err error) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+}
+
+func (r *vectorReader) inForce() *national.Document {
+	n := r.View().National
+	if n == nil {
+		r.t.Fatal("the vector needs a national list")
+	}
+	return n
 }
 
 // A vectorAnswer is the part of a vector that follows its query.
@@ -115,7 +124,7 @@ func (r *vectorReader) offer(in *vector.Input) error {
 	}
 	for _, proof := range file.Proofs {
 		if proof.Kind == evidence.NationalLists { // a registry learns of such a fork from the list itself
-			_, err = proof.Check(r.View().National)
+			_, err = proof.Check(r.inForce())
 		} else {
 			err = r.AcceptProof(ctx, proof)
 		}
@@ -135,7 +144,7 @@ func (r *vectorReader) answer(q vector.Query) vectorAnswer {
 	case q.Anchor != nil:
 		return r.anchor(tx.View.Provinces[q.Anchor.Province], q.Anchor.ID)
 	case q.Receipt != nil:
-		return r.receipt(tx.View, q.Receipt)
+		return r.receipt(q.Receipt)
 	}
 	return r.verdict(tx, q)
 }
@@ -181,11 +190,8 @@ func (r *vectorReader) anchor(p *registry.Province, id string) vectorAnswer {
 	return vectorAnswer{Result: vector.Unavailable}
 }
 
-func (r *vectorReader) receipt(v *registry.View, envelope []byte) vectorAnswer {
-	if v.National == nil {
-		r.t.Fatal("a receipt needs a national list")
-	}
-	f := receipt.Check(envelope, &v.National.List, budget.New(verdict.MaxWork, nil))
+func (r *vectorReader) receipt(envelope []byte) vectorAnswer {
+	f := receipt.Check(envelope, &r.inForce().List, budget.New(verdict.MaxWork, nil))
 	r.t.Log(f.Detail)
 	return vectorAnswer{Result: string(f.Outcome)}
 }

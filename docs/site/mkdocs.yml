@@ -36,5 +36,6 @@ nav:
   - Reference | 参考:
       - reference/*.md
       - spec.md
+      - vectors/README.md
       - Formats | 格式: [formats/README.md, formats/*.md, examples/README.md, examples/python/README.md]
   - Background | 背景: [architecture.md, evidence/*.md, decisions/README.md, dependencies.md]

@@ -87,12 +87,14 @@ func rewrite(f func([]byte) []byte) edit { return func(d *draft) { d.text = f(d.
 
 // replace replaces the first occurrence of old in the text.
 func replace(old, with string) edit {
-	return rewrite(func(text []byte) []byte {
-		if !bytes.Contains(text, []byte(old)) {
-			panic(fmt.Sprintf("the text has no %q", old))
-		}
-		return bytes.Replace(text, []byte(old), []byte(with), 1)
-	})
+	return rewrite(func(text []byte) []byte { return replaced(text, old, with) })
+}
+
+func replaced(text []byte, old, with string) []byte {
+	if !bytes.Contains(text, []byte(old)) {
+		panic(fmt.Sprintf("the text has no %q", old))
+	}
+	return bytes.Replace(text, []byte(old), []byte(with), 1)
 }
 
 // A literal is a value for set that is inserted as it is, even if it is not JSON.

@@ -25,7 +25,13 @@ import (
 // definitions returns all vectors, in the order of the specification.
 func definitions() []definition {
 	return slices.Concat(
+		encodings(),
+		signatures(),
+		certificates(),
 		nationalLists(),
+		trustLists(),
+		heads(),
+		equivocation(),
 		statusBatches(),
 		logLeaves(),
 		logStates(),

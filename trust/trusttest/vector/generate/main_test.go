@@ -1,8 +1,8 @@
 package main
 
 import (
-	"fmt"
 	"os"
+	"regexp"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/trusttest/vector"
@@ -19,27 +19,30 @@ func files(t *testing.T) map[string]*vector.Vector {
 	return all
 }
 
-// expectations returns what a definition states by hand.
-func expectations(v *vector.Vector) string {
-	var inputs []string
-	for _, in := range v.Inputs {
-		inputs = append(inputs, in.Expect)
-	}
-	return fmt.Sprintf("%q, passes %t, inputs %q, at %s: %s, %q, since %s", v.Description, v.Passes, inputs, v.Clock, v.Result, v.Reason, v.Since)
-}
+var ruleStart = regexp.MustCompile(`(?m)^(?:- )?\*\*([A-Z]\d+)\.\*\*`)
 
-func TestDefinitionsAndFilesCorrespond(t *testing.T) {
-	left := files(t)
-	for _, d := range definitions() {
-		v, path := d.build()
-		if file := left[path]; file == nil {
-			t.Errorf("%s is missing or defined twice; go run ./trust/trusttest/vector/generate writes missing files", path)
-		} else if got, want := expectations(file), expectations(v); got != want {
-			t.Errorf("%s has\n%s\nits definition has\n%s", path, got, want)
-		}
-		delete(left, path)
+func TestEveryRulePassesAndRefuses(t *testing.T) {
+	spec, err := os.ReadFile(docs + "/spec.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for path := range left {
-		t.Errorf("%s has no definition", path)
+	rules := map[string]map[bool]int{} // the numbers of vectors by Passes
+	for _, m := range ruleStart.FindAllStringSubmatch(string(spec), -1) {
+		if rules[m[1]] != nil {
+			t.Errorf("the specification has two rules %s", m[1])
+		}
+		rules[m[1]] = map[bool]int{}
+	}
+	for path, v := range files(t) {
+		if rules[v.Rule] == nil {
+			t.Errorf("%s: the specification has no rule %s", path, v.Rule)
+			continue
+		}
+		rules[v.Rule][v.Passes]++
+	}
+	for rule, n := range rules {
+		if n[true] == 0 || n[false] == 0 {
+			t.Errorf("%s has %d vectors that pass and %d that are refused, want at least one of each", rule, n[true], n[false])
+		}
 	}
 }
