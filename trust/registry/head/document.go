@@ -77,12 +77,10 @@ func (h *Head) check() error {
 		return trust.BadField("epoch", "0, want at least 1")
 	case h.Sequence < 1:
 		return trust.BadField("sequence", "0, want at least 1")
-	case h.Issued <= 0:
-		return trust.BadField("issued", "%s, want a time after 1970", h.Issued)
-	case h.TrustList.Number < 1 || h.TrustList.Digest.IsZero():
-		return trust.BadField("trustList", "version %d with digest %s names no list", h.TrustList.Number, h.TrustList.Digest.Short())
-	case h.NationalList.Sequence < 1 || h.NationalList.Digest.IsZero():
-		return trust.BadField("nationalList", "sequence %d with digest %s names no list", h.NationalList.Sequence, h.NationalList.Digest.Short())
+	case h.TrustList.Number < 1:
+		return trust.BadField("trustList", "version 0 names no list")
+	case h.NationalList.Sequence < 1:
+		return trust.BadField("nationalList", "sequence 0 names no list")
 	}
 	if _, err := h.readHeartbeats(); err != nil {
 		return err

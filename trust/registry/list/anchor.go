@@ -82,8 +82,6 @@ func (a *Anchor) checkStatus() error {
 	}
 	compromised := !a.CompromisedSince.IsZero()
 	switch {
-	case a.CompromisedSince < 0:
-		return trust.BadField(a.at()+".compromisedSince", "%s, want a time after 1970", a.CompromisedSince)
 	case compromised && a.LastTrustedIndex == nil:
 		return trust.Inconsistent(a.at(), "compromisedSince without lastTrustedIndex")
 	case !compromised && a.LastTrustedIndex != nil:
@@ -99,8 +97,8 @@ func (a *Anchor) checkSigner() error {
 	switch c := a.StatusCoverage; {
 	case c.Kind != CoverageLog && c.Kind != CoverageNone:
 		return trust.BadField(a.at()+".statusCoverage.kind", "%.20q, want %s or %s", c.Kind, CoverageLog, CoverageNone)
-	case c.Kind == CoverageLog && c.Since <= 0:
-		return trust.Inconsistent(a.at()+".statusCoverage", "log without a since after 1970")
+	case c.Kind == CoverageLog && c.Since.IsZero():
+		return trust.Inconsistent(a.at()+".statusCoverage", "log without a since")
 	case c.Kind == CoverageNone && !c.Since.IsZero():
 		return trust.Inconsistent(a.at()+".statusCoverage", "none with a since")
 	case c.Kind == CoverageNone && c.Interval != 0:

@@ -79,8 +79,6 @@ func (l *List) checkHead() error {
 		return trust.Inconsistent("previous", "is set in list 1, the first of its epoch")
 	case l.Number > 1 && l.Previous.IsZero():
 		return trust.Inconsistent("previous", "is missing in list %d", l.Number)
-	case l.Issued <= 0:
-		return trust.BadField("issued", "%s, want a time after 1970", l.Issued)
 	case l.NextUpdate <= l.Issued:
 		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}

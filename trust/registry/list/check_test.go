@@ -106,7 +106,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"empty format", malformed, "formats", func(l *list.List) { l.Anchors[0].Formats = []string{""} }},
 
 		{"unknown status", malformed, "status", func(l *list.List) { l.Anchors[0].Status = "valid" }},
-		{"no since", contradiction, "since", func(l *list.List) { l.Anchors[0].Since = 0 }},
+		{"no since", malformed, "since", func(l *list.List) { l.Anchors[0].Since = 0 }},
 		{"history that does not end before", contradiction, "since", func(l *list.List) {
 			l.Anchors[0].History = []list.Period{{Status: list.Suspended, Since: l.Anchors[0].Since}}
 		}},

@@ -23,10 +23,7 @@ func (l *List) checkSubjectKeys() error {
 		return trust.Inconsistent(at, "is set without subjectKeyDigest")
 	}
 	for i, d := range l.EarlierSubjectKeys {
-		switch {
-		case d.IsZero():
-			return trust.BadField(at, "a digest is all zero")
-		case d == l.SubjectKeyDigest, slices.Contains(l.EarlierSubjectKeys[:i], d):
+		if d == l.SubjectKeyDigest || slices.Contains(l.EarlierSubjectKeys[:i], d) {
 			return trust.BadField(at, "%s appears twice", d.Short())
 		}
 	}

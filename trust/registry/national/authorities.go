@@ -15,9 +15,6 @@ const shortestAuthorities = 8
 // checkAuthorities rejects patterns that span several regions.
 func (p *Province) checkAuthorities() error {
 	at := p.at() + ".authorities"
-	if p.Authorities != nil && len(p.Authorities) == 0 {
-		return trust.BadField(at, "is empty; omit the field instead")
-	}
 	if len(p.Authorities) > MaxAuthorities {
 		return trust.BadField(at, "%d patterns, want at most %d", len(p.Authorities), MaxAuthorities)
 	}

@@ -86,8 +86,6 @@ func (l *List) checkHead() error {
 		return trust.Inconsistent("previous", "is set in list 1, which has no predecessor")
 	case l.Sequence > 1 && l.Previous.IsZero():
 		return trust.Inconsistent("previous", "is missing in list %d", l.Sequence)
-	case l.Issued <= 0:
-		return trust.BadField("issued", "%s, want a time after 1970", l.Issued)
 	case l.NextUpdate <= l.Issued:
 		return trust.Inconsistent("nextUpdate", "%s is not after issued %s", l.NextUpdate, l.Issued)
 	}
@@ -184,7 +182,7 @@ func (l *List) checkKeys() error {
 	}
 	for i := range l.Provinces {
 		retired, at := l.Provinces[i].RetiredHeadKeys, l.Provinces[i].at()+".retiredHeadKeys"
-		if retired != nil && len(retired) == 0 || len(retired) > MaxRetiredKeys {
+		if len(retired) > MaxRetiredKeys {
 			return trust.BadField(at, "%d keys, want 1 to %d", len(retired), MaxRetiredKeys)
 		}
 		for j, k := range retired {

@@ -168,7 +168,7 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"a code of no known form", malformed, "code", func(l *national.List) { p(l, "330000").Code = "330100" }},
 
 		{"unknown status", malformed, "status", func(l *national.List) { p(l, "310000").Status = "Admitted" }},
-		{"no since", contradiction, "since", func(l *national.List) { p(l, "310000").Since = 0 }},
+		{"no since", malformed, "since", func(l *national.List) { p(l, "310000").Since = 0 }},
 		{"history that does not end before", contradiction, "since", func(l *national.List) {
 			e := p(l, "310000")
 			e.History = []national.Period{{Status: national.Suspended, Since: e.Since}}

@@ -25,8 +25,8 @@ func (p *Province) checkCompromise() error {
 	switch {
 	case c == nil:
 		return nil
-	case c.Head.Epoch < 1 || c.Head.Sequence < 1 || c.Head.Digest.IsZero() || c.TrustList.IsZero():
-		return trust.BadField(at, "names no head or no trust list")
+	case c.Head.Epoch < 1 || c.Head.Sequence < 1:
+		return trust.BadField(at, "names no head")
 	case c.Head.Epoch > p.Epoch:
 		return trust.Inconsistent(at, "epoch %d, want at most the entry's %d", c.Head.Epoch, p.Epoch)
 	case p.InCompromisedEpoch() && p.Status == Admitted:

@@ -43,7 +43,7 @@ func (p *Province) check(l *List) error {
 func (p *Province) checkCA() error {
 	switch n := len(p.CACertificate); {
 	case p.CACertificate == nil:
-	case n == 0 || n > maxCertificate:
+	case n > maxCertificate:
 		return trust.BadField(p.at()+".caCertificate", "%d bytes, want 1 to %d", n, maxCertificate)
 	case p.CAKey != nil:
 		return trust.Inconsistent(p.at(), "has both caKey and caCertificate")
@@ -90,8 +90,8 @@ func (p *Province) checkEpoch() error {
 		if h.Epoch != p.Epoch {
 			return trust.Inconsistent(p.at()+".lastHead", "epoch %d, want the entry's %d", h.Epoch, p.Epoch)
 		}
-		if h.Sequence < 1 || h.Digest.IsZero() {
-			return trust.BadField(p.at()+".lastHead", "sequence %d with digest %s names no head", h.Sequence, h.Digest.Short())
+		if h.Sequence < 1 {
+			return trust.BadField(p.at()+".lastHead", "sequence 0 names no head")
 		}
 	}
 	if p.LogState == nil {

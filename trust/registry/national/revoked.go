@@ -107,8 +107,6 @@ func (l *List) checkRevoked() error {
 			return trust.BadField(at+".issuer", "%d bytes, want 1 to %d", len(crl.Issuer), maxIssuerBytes)
 		case seen[crl.Series]:
 			return trust.BadField(at+".series", "%q appears twice", crl.Series)
-		case crl.ThisUpdate <= 0:
-			return trust.BadField(at+".thisUpdate", "%s, want a time after 1970", crl.ThisUpdate)
 		}
 		seen[crl.Series] = true
 		if err := crl.checkEntries(at + ".entries"); err != nil {
@@ -125,8 +123,8 @@ func (crl *RootCRL) checkEntries(at string) error {
 			return trust.BadField(at, "serial %.70q, want the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal", r.Serial, maxSerialBytes)
 		case i > 0 && crl.Entries[i-1].Serial >= r.Serial:
 			return trust.BadField(at, "serial %s follows %s, want unique ascending serials", r.Serial, crl.Entries[i-1].Serial)
-		case r.Since <= 0 || r.Since > crl.ThisUpdate:
-			return trust.Inconsistent(at, "serial %s since %s, want after 1970 and not after thisUpdate", r.Serial, r.Since)
+		case r.Since > crl.ThisUpdate:
+			return trust.Inconsistent(at, "serial %s since %s, want not after thisUpdate", r.Serial, r.Since)
 		case r.Reason == certs.RemoveFromCRL:
 			return trust.BadField(at, "%.70q is not allowed", r.Reason)
 		}
