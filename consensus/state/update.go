@@ -109,10 +109,10 @@ func (p *province) pinnedList(attached *list.Summary, h *head.Document) (*list.S
 	switch {
 	case d == nil:
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored", p.code, h.TrustList.Number)
-	case attached != nil && (d.Province != p.code || d.Epoch != h.Epoch):
-		return nil, trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want of %s in %d", d.Province, d.Epoch, p.code, h.Epoch)
 	case attached == nil && d.Digest != h.TrustList.Digest:
 		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), the stored one is %d", p.code, h.TrustList.Number, h.TrustList.Digest.Short(), d.Number)
+	case d.Province != p.code || d.Epoch != h.Epoch: // also of a stored list, which a new reader would have to refuse
+		return nil, trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want of %s in %d", d.Province, d.Epoch, p.code, h.Epoch)
 	case d.Digest != h.TrustList.Digest:
 		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.code, d.Digest.Short(), h.TrustList.Digest.Short())
 	case d.Number != h.TrustList.Number:

@@ -207,6 +207,14 @@ func pinnedData() []definition {
 		nextHead(accepted, "H7-stored-list", "An update has no trust list, and its head pins the stored one."),
 		nextHead(trust.Incomplete, "H7-list-missing", "An update has no trust list, and its head pins a new one.", set("trustList.version", 2), set("trustList.digest", someDigest)),
 		nextHead(trust.DigestMismatch, "H7-stored-version", "A head pins the stored trust list under a higher version.", set("trustList.version", 2)),
+		refused("H7-former-epoch", "The first head of an epoch pins the stored trust list of the former epoch.", func(w *world) {
+			w.begin()
+			pinned := w.Heads[0].TrustList
+			w.national(accepted, inEpoch(2, emptyLog))
+			first := w.signHead(set("trustList.digest", pinned.Digest))
+			w.offer(trust.WrongEpoch, vector.Input{Province: w.Code, Head: first.raw})
+			w.wantUnavailable()
+		}),
 		firstHead(trust.DigestMismatch, "H7-other-digest", "The update's trust list has another digest than the head names.", set("trustList.digest", someDigest)),
 		firstHead(trust.DigestMismatch, "H7-other-version", "The update's trust list has another version than the head names.", set("trustList.version", 2)),
 
