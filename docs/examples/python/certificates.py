@@ -1,19 +1,20 @@
-"""Certificates (C1 to C5; RFC 5280). RSA and ECDSA keys are recognized, but only SM2 signatures ever verify."""
+"""Certificates (C1 to C5; RFC 5280)."""
 import re
 from datetime import datetime
-from functools import cache
+from functools import cache, partial
 
+import rsa_ecdsa
 import sm2
-from encoding import Refused, der, need, parse_der, sm3
+from cbor_der import der, parse_der
+from encoding import Refused, need, sm3
 
 BOOLEAN, INTEGER, BITS, OCTETS, OID, UTF8, SEQUENCE, SET = 1, 2, 3, 4, 6, 12, 0x30, 0x31
 CODECS = {12: "utf-8", 18: "utf-8", 19: "utf-8", 20: "utf-8", 22: "utf-8", 26: "utf-8", 28: "utf-32-be", 30: "utf-16-be"}
-SM2_WITH_SM3, RSA, EC = "1.2.156.10197.1.501", "1.2.840.113549.1.1.1", "1.2.840.10045.2.1"
-NIST_CURVES = {"1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"}
+SM2_WITH_SM3 = {der(SEQUENCE, bytes.fromhex("06082a811ccf55018375") + null) for null in (b"", b"\5\0")}  # 1.2.156.10197.1.501
+RSA, EC = "1.2.840.113549.1.1.1", "1.2.840.10045.2.1"
 KEY_USAGE, BASIC_CONSTRAINTS, NAME_CONSTRAINTS, EXTENDED_KEY_USAGE = "2.5.29.15", "2.5.29.19", "2.5.29.30", "2.5.29.37"
-ORGANIZATION_CODE = "1.2.156.10260.4.1.4"
-MAY_BE_CRITICAL = {KEY_USAGE, BASIC_CONSTRAINTS, EXTENDED_KEY_USAGE, ORGANIZATION_CODE,
-                   "2.5.29.14", "2.5.29.35", "2.5.29.17", "2.5.29.18", "2.5.29.32"}
+ORGANIZATION_CODE, DISTRIBUTION_POINTS = "1.2.156.10260.4.1.4", "2.5.29.31"
+MAY_BE_CRITICAL = {KEY_USAGE, BASIC_CONSTRAINTS, EXTENDED_KEY_USAGE, ORGANIZATION_CODE, "2.5.29.14", "2.5.29.35", "2.5.29.17", "2.5.29.32"}
 DIGITAL_SIGNATURE, NON_REPUDIATION, KEY_CERT_SIGN = 0x80, 0x40, 0x04
 
 
@@ -76,6 +77,22 @@ def canonical_name(name):
     return der(SEQUENCE, b"".join(rdns))
 
 
+def _verifier(key):
+    """C1: the key's name in an entry's `algorithms` (T7), and a function that checks (algorithm, message, signature) under it."""
+    if sm2.point_of(key.raw):
+        return "SM2", lambda algorithm, *signed: algorithm in SM2_WITH_SM3 and sm2.verify_der(key.raw, *signed)
+    identifier, bits = children(key)
+    (name, *parameters), data = children(identifier), content(bits, BITS)[1:]
+    if _oid(name) == RSA:
+        modulus, exponent = (int.from_bytes(content(e, INTEGER), signed=True) for e in children(single(data)))
+        if modulus > 0 and modulus.bit_length() in range(2048, 8193, 2) and exponent in range(65537, 2**31, 2):
+            return "RS256", cache(partial(rsa_ecdsa.verify_rsa, modulus, exponent))
+    curve = _oid(name) == EC and parameters and parameters[0].tag == OID and rsa_ecdsa.CURVES.get(_oid(parameters[0]))
+    if curve and curve.point(data):
+        return None, cache(partial(rsa_ecdsa.verify_ecdsa, curve, curve.point(data)))
+    return None, lambda *_: False
+
+
 class Certificate:
     def __init__(self, data):
         need(len(data) <= 64 << 10, "C1: size")
@@ -87,24 +104,25 @@ class Certificate:
         need(version in (b"\0", b"\1", b"\2") and content(serial, INTEGER) and inner_algorithm == algorithm, "C1: form")
         need(tags == [tag for tag in (0x81, 0x82, 0xA3) if tag in tags] and (0xA3 not in tags or version == b"\2"), "C1: form")
         self.der, self.signed, self.serial, self.key, self.key_id = data, tbs.raw, serial, key.raw, sm3(key.raw)
-        self.signature_algorithm, self.signature = _oid(children(algorithm)[0]), content(signature, BITS)
+        self.signature_algorithm, self.signature = algorithm.raw, content(signature, BITS)
         self.issuer, self.subject, self.subject_digest = canonical_name(issuer.raw), canonical_name(subject.raw), sm3(subject.raw)
         self.not_before, self.not_after = map(_time, children(validity))
         self._read_extensions(children(single(rest[-1].content)) if 0xA3 in tags else [])
-        self.algorithm = self._key_algorithm(key)
+        self.algorithm, self.verifies = _verifier(key)
 
     def _read_extensions(self, extensions):
         values, self.allowed_in_path = {}, True
         for extension in extensions:
             name, *critical, value = children(extension)
             name = _oid(name)
-            need(name not in values and len(critical) < 2, "C1: extension")
+            need(name not in values and len(critical) < 2 and len(values) < 64, "C1: extension")
             values[name] = content(value, OCTETS)
             if name == NAME_CONSTRAINTS or critical and any(content(critical[0], BOOLEAN)) and name not in MAY_BE_CRITICAL:
                 self.allowed_in_path = False  # C5
         constraints = children(single(values.get(BASIC_CONSTRAINTS, b"\x30\0")))
         self.is_ca = any(e.tag == BOOLEAN and any(e.content) for e in constraints)
         self.path_length = next((int.from_bytes(e.content, signed=True) for e in constraints if e.tag == INTEGER), None)
+        self.names_crl = DISTRIBUTION_POINTS in values
         self.key_usage = self.purposes = self.organization_code = None
         if KEY_USAGE in values:
             self.key_usage = int.from_bytes(content(single(values[KEY_USAGE]), BITS)[1:2])
@@ -113,27 +131,13 @@ class Certificate:
         if ORGANIZATION_CODE in values:
             self.organization_code = (_as_utf8(single(values[ORGANIZATION_CODE])) or b"").decode()
 
-    def _key_algorithm(self, key):
-        """C1; the names are those of an entry's `algorithms`."""
-        if sm2.point_of(key.raw):
-            return "SM2"
-        algorithm, bits = children(key)
-        name, *parameters = children(algorithm)
-        if _oid(name) == RSA:
-            modulus, _ = children(single(content(bits, BITS)[1:]))
-            need(2048 <= int.from_bytes(content(modulus, INTEGER)).bit_length() <= 8192, "C1: size of an RSA key")
-            return "RS256"
-        need(_oid(name) == EC and _oid(parameters[0]) in NIST_CURVES and self.is_ca, "C1: key")
-        return "ECDSA"
-
     def may(self, usages):
         return self.key_usage is None or bool(self.key_usage & usages)
 
     def issued_by(self, issuer):
         """C3, and C4 without the path length."""
         return (self.issuer == issuer.subject != der(SEQUENCE, b"") and issuer.is_ca and issuer.may(KEY_CERT_SIGN)
-                and self.signature_algorithm == SM2_WITH_SM3 and self.signature[:1] == b"\0"
-                and sm2.verify_der(issuer.key, self.signed, self.signature[1:]))
+                and self.signature[:1] == b"\0" and issuer.verifies(self.signature_algorithm, self.signed, self.signature[1:]))
 
 
 @cache
@@ -143,6 +147,13 @@ def certificate(data):
         return Certificate(data)
     except (ValueError, IndexError) as error:
         raise Refused("malformed", "C1: no certificate") from error
+
+
+def readable(data):
+    try:
+        return certificate(data)
+    except Refused:
+        return None
 
 
 def is_sound(path):

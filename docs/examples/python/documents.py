@@ -1,16 +1,25 @@
 """The JSON documents, and the rules that each must meet by itself: national list, trust list, head, evidence file, receipts."""
+import re
 from itertools import islice
 
 import sm2
 from certificates import canonical_name, certificate
-from encoding import (address, also, anchor_id, any_object, array, binary, credential_type, digest, distinct, extensions, filled_string,
-                      matching, need, number, one_of, parse_json, pattern, peer, province, reason, record, rising, sm3, string, text,
-                      time, versioned)
+from encoding import (address, also, anchor_id, any_object, any_time, array, binary, credential_type, digest, distinct, extensions,
+                      filled_string, matching, need, number, one_of, parse_json, pattern, peer, province, reason, record, rising, sm3,
+                      string, text, time, unique, versioned)
 from signatures import Envelope, key
 
 EMPTY_ROOT = sm3(b"")
 EXTENSIONS = {"extensions?": extensions(binary)}
 LOG_STATE = record({"size": number(), "root": digest})
+PEERS = unique(peer, 0, 64, by=lambda value: value.id)
+REGIONS = {*range(10, 16), *range(21, 24), *range(31, 38), *range(41, 47), *range(50, 55), *range(61, 66), 71, 81, 82}
+
+
+def home_of(authority):
+    """T7."""
+    region = authority[2:8] if len(authority) == 18 else authority
+    return region[:2] + "0000" if re.fullmatch("[0-9]{6}", region) and int(region[:2]) in REGIONS else None
 
 
 def _periods(*statuses):
@@ -44,22 +53,22 @@ def _check_log_state(state):
 
 
 def _ascending(element, member, high):
-    """An array in the order of a member. Equal neighbours are left to N2 and T2."""
-    return also(array(element, 0, high), lambda all_: all(vars(a)[member] <= vars(b)[member] for a, b in zip(all_, all_[1:])), "order")
+    return also(array(element, 0, high), lambda values: rising(getattr(value, member) for value in values), "ascending order")
 
 
 PROVED_KEYS = array(record({"key": key, "proof": binary()}), 1, 32)
 CLOCKS = record({"headInterval": number(1, 3600), "maxHeadAge": number(0, 604800), "grace": number(0, 31622400)})
 HEAD_NAME = record({"epoch": number(1), "sequence": number(1), "digest": digest})
+AUTHORITIES = also(matching(r"[0-9A-Z]+|[0-9A-Z]{8,}\*"), lambda p: home_of(p[:-1].ljust(18, "0") if "*" in p else p), "a home")
 ENTRY = record({
     "code": province, "nameZh": text, "nameEn": text, **_periods("admitted", "suspended", "withdrawn"),
     "lastHead?": HEAD_NAME, "compromised?": record({"head": HEAD_NAME, "trustList": digest, "log": LOG_STATE}),
-    "listKeys": PROVED_KEYS, "listThreshold": number(1), "headKeys": PROVED_KEYS,
+    "listKeys": PROVED_KEYS, "listThreshold": number(), "headKeys": PROVED_KEYS,
     "retiredHeadKeys?": array(record({"key": key, "until": time}), 1, 256),
-    "epoch": number(1), "logState?": LOG_STATE, "peers": array(peer, 0, 64), "algorithms": array(one_of("SM2", "RS256"), 1),
-    "types": array(pattern(), 0, 1024), "authorities?": array(pattern(8), 1, 1024), "clocks?": CLOCKS,
+    "epoch": number(1), "logState?": LOG_STATE, "peers": PEERS, "algorithms": unique(one_of("SM2", "RS256"), 1),
+    "types": unique(pattern, 0, 1024), "authorities?": unique(AUTHORITIES, 1, 1024), "clocks?": CLOCKS,
     "caKey?": key, "caCertificate?": binary(1, 4096),
-    "api?": record({"urls": array(address("https?", path=False), 1, 64), "cas?": array(binary(1, 4096), 1, 16)}),
+    "api?": record({"urls": array(address("https?", path=False, limit=256), 1, 64), "cas?": array(binary(1, 4096), 1, 16)}),
     "codeStarts?": array(any_object, 1, 32)})
 REVOCATION_REASONS = {  # N4, with their meanings in V13
     "unspecified": "revoked", "keyCompromise": "revoked", "cACompromise": "revoked", "aACompromise": "revoked",
@@ -71,7 +80,7 @@ SERIES = record({
                              "reason": one_of(*REVOCATION_REASONS)}))})
 NATIONAL_LIST = versioned({
     "sequence": number(1), "issued": time, "nextUpdate": time, "previous?": digest, "operator": text,
-    "keys": PROVED_KEYS, "threshold": number(1), "roots": array(lambda value: certificate(binary()(value)), 0, 64),
+    "keys": PROVED_KEYS, "threshold": number(), "roots": unique(lambda value: certificate(binary()(value)), 0, 64),
     "provinces": _ascending(ENTRY, "code", 256),
     "policy": record({"clocks": CLOCKS, "skew": number(1, 3600), "formatVersion": number(1, 1000)}),
     "revokedCertificates?": array(SERIES, 1, 128), "outsideCodes?": array(any_object, 1, 32), "catalogue?": array(any_object, 1, 2048),
@@ -89,13 +98,12 @@ def signing_keys(entry):
 def _check_entry(entry, issued):
     """N2 for one entry."""
     withdrawn, compromised = entry.status == "withdrawn", entry.compromised
-    _consistent(entry.listThreshold <= len(entry.listKeys), "N2: listThreshold")
-    _consistent(all(map(distinct, (entry.algorithms, entry.types, entry.authorities or ()))), "N2: repeated element")
+    _consistent(1 <= entry.listThreshold <= len(entry.listKeys), "N2: listThreshold")
     _consistent(rising(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history), "N2: periods")
     _consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead")
     _consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: withdrawal")
     _consistent(not (entry.caKey and entry.caCertificate), "N2: caKey")
-    _consistent(bool(entry.logState) == (entry.epoch > 1), "N2: logState")
+    _consistent(entry.logState or entry.epoch == 1, "N2: logState")
     _consistent(not compromised or compromised.head.epoch <= entry.epoch, "N2: compromised")
     _consistent(not (is_compromised(entry) and entry.status == "admitted"), "N2: admitted in a compromised epoch")
     for state in filter(None, (entry.logState, compromised and compromised.log)):
@@ -114,12 +122,13 @@ def national_list(data):
     entries, all_series = doc.provinces, doc.revokedCertificates or ()
     need(distinct(s.series for s in all_series) and sum(len(s.entries) for s in all_series) <= 4096, "N4")
     for series in all_series:
-        _consistent(rising(e.serial for e in series.entries) and all(e.since <= series.thisUpdate for e in series.entries), "N4")
+        need(rising(e.serial for e in series.entries), "N4")
+        _consistent(all(e.since <= series.thisUpdate for e in series.entries), "N4")
     _consistent(doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: nextUpdate or previous")
-    _consistent(doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: threshold or roots")
+    _consistent(1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: threshold or roots")
     _consistent(all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: clocks")
-    keys = [k.key for k in doc.keys] + [k for e in entries for k in (*signing_keys(e), e.caKey) if k]
-    _consistent(all(map(distinct, (keys, doc.roots, (e.code for e in entries), (p.id for e in entries for p in e.peers)))), "N2: repeated")
+    _consistent(distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: repeated key")
+    _consistent(distinct(p.id for e in entries for p in e.peers), "N2: repeated peer")
     _check_proofs(doc.keys, "national", "")
     for entry in entries:
         _check_entry(entry, doc.issued)
@@ -129,36 +138,35 @@ def national_list(data):
     return doc
 
 
-STATUS_KEYS = array(record({"key": key, ("from", "start"): number(), "until?": number(1)}), 0, 64)
-COVERAGE = record({"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400)})
+STATUS_KEYS = array(record({"key": key, ("from", "start"): number(), "until?": number()}), 0, 64)
 ANCHOR = record({
     "id": anchor_id, "name": text, "authority": text,
-    "roles": also(array(one_of("issuer", "sealMaker", "timeStamp", "copyMaker", "ca"), 1, 3),
-                  lambda roles: len(set(roles)) == 1 or not {"copyMaker", "ca"} & set(roles), "roles that go together"),
-    "certificate": binary(), "subjects": array(matching("[A-Za-z0-9-]{1,64}"), 0, 65536),
-    "credentialTypes": array(credential_type, 0, 4096), "formats": array(matching("[A-Za-z0-9.+-]{1,16}"), 0, 16),
+    "roles": also(unique(one_of("issuer", "sealMaker", "timeStamp", "copyMaker", "ca"), 1, 3),
+                  lambda roles: len(roles) == 1 or not {"copyMaker", "ca"} & set(roles), "roles that go together"),
+    "certificate": binary(), "subjects": unique(matching("[A-Za-z0-9-]{1,64}"), 0, 65536),
+    "credentialTypes": unique(credential_type, 0, 4096), "formats": unique(matching("[A-Za-z0-9.+-]{1,16}"), 0, 16),
     **_periods("granted", "suspended", "withdrawn"), "compromisedSince?": time, "lastTrustedIndex?": number(),
     "statusKeys": STATUS_KEYS, "statusSigner": one_of("self", "operator"),
-    "statusCoverage": also(COVERAGE, lambda c: c.since if c.kind == "log" else not (c.since or c.interval), "a coverage"),
-    "crls?": array(filled_string, 1, 8)})
+    "statusCoverage": record({"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400)}),
+    "crls?": unique(filled_string, 1, 8)})
 TRUST_LIST = versioned({
     "province": province, "epoch": number(1), "version": number(1), "issued": time, "nextUpdate": time, "previous?": digest,
     "anchors": _ascending(ANCHOR, "id", 100000), "operatorStatusKeys": STATUS_KEYS,
     "subjectKeyDigest?": digest, "earlierSubjectKeys?": array(digest, 1, 16),
-    "supplyPoints": array(address(), 0, 64), "peers": array(peer, 0, 64), "encryptionKey?": key, "approvalAbove?": number(1, 2**32 - 1),
-    "openedTypes?": array(credential_type, 1, 4096), "completeTypes?": array(credential_type, 1, 4096),
+    "supplyPoints": unique(address(), 0, 64), "peers": PEERS, "encryptionKey?": key, "approvalAbove?": number(1, 2**32 - 1),
+    "openedTypes?": unique(credential_type, 1, 4096), "completeTypes?": unique(credential_type, 1, 4096),
     "counter?": array(record({"type": credential_type, "fields": array(lambda value: value)}), 1, 4096),
     "codes?": array(any_object, 1, 32), **EXTENSIONS})
 
 
 def _check_anchor(anchor):
     """T2 for one anchor."""
-    arrays = anchor.roles, anchor.subjects, anchor.credentialTypes, anchor.formats, anchor.crls or ()
-    _consistent(all(map(distinct, arrays)), "T2: repeated")
+    coverage = anchor.statusCoverage
+    _consistent(coverage.since if coverage.kind == "log" else not (coverage.since or coverage.interval), "T2: coverage")
     _consistent(rising(since for _, since, _ in periods(anchor)), "T2: periods")
     _consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: lastTrustedIndex")
     if anchor.roles[0] in ("copyMaker", "ca"):
-        _consistent(not anchor.statusKeys and anchor.statusSigner == "self" and anchor.statusCoverage.kind == "none", "T2: statuses")
+        _consistent(not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none", "T2: statuses")
     if anchor.roles[0] == "ca":
         _consistent(not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: role ca")
 
@@ -174,13 +182,11 @@ def trust_list(data):
         if interval := anchor.statusCoverage.interval:
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
     _consistent(doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: nextUpdate or previous")
-    _consistent(all(map(distinct, (
-        (a.id for a in doc.anchors), [doc.encryptionKey, *(k.key for k in doc.status_keys)], doc.subject_keys, (p.id for p in doc.peers),
-        *(p.addrs for p in doc.peers), doc.supplyPoints, doc.openedTypes or (), doc.completeTypes or (),
-        (c.type for c in doc.counter or ())))), "T2: repeated")
+    _consistent(distinct([doc.encryptionKey, *(k.key for k in doc.status_keys)]), "T2: repeated key")
     _consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys")
     _consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: span")
-    _consistent(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T2: totals")
+    need(distinct(doc.subject_keys), "T1: repeated subject key")
+    need(len(doc.intervals) <= 2048 and len({url for a in doc.anchors for url in a.crls or ()}) <= 4096, "T1: totals")
     return doc
 
 
@@ -214,7 +220,14 @@ def head(data):
     return doc
 
 
-SIDE = record({"leaf": binary(), "path": array(digest, 0, 53)})
+def _at_most(count, element):
+    def check(value):
+        need(type(value) is not list or len(value) <= count, "E2", "too-large")
+        return array(element)(value)
+    return check
+
+
+SIDE = record({"leaf": binary(), "path": _at_most(53, digest)})
 PROOF = also(record({"kind": one_of("heads", "leaves", "nationalLists"), "province?": province, "a": binary(), "b": binary(),
                      "fork?": record({"index": number(), "a": SIDE, "b": SIDE})}),
              lambda p: (p.province is None) == (p.kind == "nationalLists") and (p.fork is None) == (p.kind != "leaves"), "a proof")
@@ -223,23 +236,29 @@ PROOF = also(record({"kind": one_of("heads", "leaves", "nationalLists"), "provin
 def evidence_file(data):
     """E2."""
     need(len(data) <= 32 << 20, "E2", "too-large")
-    return versioned({"proofs": array(PROOF, 0, 512)})(parse_json(data))
+    return versioned({"proofs": _at_most(512, PROOF)})(parse_json(data))
 
 
-STRINGS = array(string, 1)
-RECEIPT = versioned({
-    "province": province, "node": string, "evaluatedAt": time, "validAt": time,
-    "result": one_of("valid", "invalid", "indeterminate", "not-read"), "reasons?": STRINGS, "credential?": digest,
-    "type?": filled_string, "issuedIn?": province, "issuer?": filled_string,
-    "home?": record({"query": string, "pattern": string, "compared?": STRINGS, "match?": filled_string,
-                     "types?": lambda value: array(array(credential_type), 1)(list(any_object(value).values()))}),
-    "evidence": record({
+def _lenient(table, make=record):
+    """In a receipt, an optional member that is empty or zero counts as absent."""
+    def absent(name, value):
+        return f"{name}?" in table and type(value) not in (bool, float) and value in ("", [], {}, 0, "0" * 64)
+    return lambda value: make(table)({name: inner for name, inner in any_object(value).items() if not absent(name, inner)})
+
+
+RECEIPT = _lenient({
+    "province": province, "node": string, "evaluatedAt": any_time, "validAt": any_time,
+    "result": one_of("valid", "invalid", "indeterminate", "not-read"), "reasons?": array(string), "credential?": digest,
+    "type?": string, "issuedIn?": province, "issuer?": string,
+    "home?": _lenient({"query": string, "pattern": string, "compared?": array(string), "match?": string,
+                       "types?": lambda value: array(array(credential_type))(list(any_object(value).values()))}),
+    "evidence": _lenient({
         "nationalList?": number(), "trustList?": record({"epoch": number(), "version": number()}),
         "head?": record({"sequence": number(), "ageSeconds": number()}), "log?": record({"size": number(), "position?": number()}),
-        "authority?": record({"intervalSeconds": number(), "asOf?": time, "ageSeconds?": number()})}),
-    **EXTENSIONS})
-BATCH_RECEIPT = versioned({"province": province, "authority": string, "number": number(), "digest": digest,
-                           "position": number(), "recorded": time, "nationalList": number(), **EXTENSIONS})
+        "authority?": _lenient({"intervalSeconds": number(), "asOf?": any_time, "ageSeconds?": number()})}),
+    **EXTENSIONS}, versioned)
+BATCH_RECEIPT = _lenient({"province": province, "authority": string, "number": number(), "digest": digest,
+                          "position": number(), "recorded": any_time, "nationalList": number(), **EXTENSIONS}, versioned)
 
 
 def receipt(data):

@@ -1,10 +1,9 @@
-"""Encodings (J1 to J8). A form is a function that checks a decoded value and returns it in the shape that the reader uses."""
+"""JSON and the forms of values (J1 to J8). A form is a function that checks a decoded value and returns it ready for use."""
 import base64
 import hashlib
 import ipaddress
 import json
 import re
-from collections import namedtuple
 from datetime import datetime
 from types import SimpleNamespace
 
@@ -92,6 +91,11 @@ def array(element, low=0, high=MAX_NUMBER):
     return lambda value: [element(inner) for inner in sized(value)]
 
 
+def unique(element, low=0, high=MAX_NUMBER, by=lambda value: value):
+    """N1, T1: an array in which nothing occurs twice."""
+    return also(array(element, low, high), lambda values: distinct(map(by, values)), "no repetition")
+
+
 def row(*elements):
     """An array with one form for each place."""
     sized = array(lambda value: value, len(elements), len(elements))
@@ -145,11 +149,10 @@ def binary(low=0, high=MAX_NUMBER):
     return check
 
 
-def time(value):
-    """J3, time: returns seconds since 1970."""
-    need(type(value) is str and re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", value, re.ASCII), "J3: time")
+def any_time(value):
+    """A time from the year 1, as seconds since 1970."""
     try:
-        return number(1)(int(datetime.fromisoformat(value).timestamp()))
+        return int(datetime.fromisoformat(matching(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")(value)).timestamp())
     except ValueError as error:
         raise Refused("malformed", "J3: time") from error
 
@@ -158,18 +161,16 @@ def digest(value):
     return bytes.fromhex(_hex_digest(value))
 
 
+time = also(any_time, lambda seconds: seconds > 0, "a time after 1970")
 string = matching(".*")
 filled_string = matching(".+")
 any_object = form(lambda value: type(value) is dict, "an object")
-province = matching(r"\d\d0000")
+province = matching(r"[1-9]\d0000")
 anchor_id = matching(r"[a-z0-9.-]{1,64}")
 _hex_digest = matching("(?!0{64})[0-9a-f]{64}")
 _TYPE_CHARACTER = r'(?:(?!["\\*])[!-~])'
 credential_type = matching(_TYPE_CHARACTER + "{1,128}")
-
-
-def pattern(fixed=0):
-    return matching(rf"{_TYPE_CHARACTER}{{1,128}}|{_TYPE_CHARACTER}{{{fixed},128}}\*")
+pattern = matching(rf"{_TYPE_CHARACTER}{{1,128}}|{_TYPE_CHARACTER}{{0,128}}\*")
 
 
 def matches(patterns, value):
@@ -204,18 +205,18 @@ def _is_host(host):
     return True
 
 
-def address(scheme="https", path=True):
+def address(scheme="https", path=True, limit=512):
     """J5."""
     rest = r"(?:[/?](?:[\w/?:@!$&'()*+,;=.~-]|%[0-9A-Fa-f]{2})*)?" if path else ""
     compiled = re.compile(scheme + r"://([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\])(?::(0|[1-9]\d{0,4}))?" + rest, re.ASCII)
 
     def is_address(value):
-        found = len(value) <= 512 and compiled.fullmatch(value)
+        found = len(value) <= limit and compiled.fullmatch(value)
         return found and _is_host(found[1]) and int(found[2] or 0) <= 65535
     return also(string, is_address, "an address")
 
 
-peer = record({"id": matching("[A-Za-z0-9]{1,128}"), "addrs": array(matching("(?!.*/(?:p2p|ipfs)/)/[!-~]{1,255}"), 0, 16)})
+peer = record({"id": matching("[A-Za-z0-9]{1,128}"), "addrs": unique(matching("(?!.*/(?:p2p|ipfs)/)/[!-~]{1,255}"), 0, 16)})
 
 
 def extensions(content):
@@ -224,80 +225,3 @@ def extensions(content):
         array(matching("[a-z0-9.-]{1,64}"), 1, 8)(list(any_object(value)))
         return {name: content(1, 512)(data) for name, data in value.items()}
     return check
-
-
-Tag = namedtuple("Tag", "number value")
-Simple = namedtuple("Simple", "encoding")  # a float, null or the like, which no form accepts
-
-
-def cbor_head(major, argument):
-    if argument < 24:
-        return bytes([major << 5 | argument])
-    info = next(i for i in range(4) if argument < 1 << (8 << i))
-    return bytes([major << 5 | 24 + info]) + argument.to_bytes(1 << info)
-
-
-def parse_cbor(data):
-    """J6: one item in the core deterministic encoding (RFC 8949, section 4.2.1)."""
-    at = 0
-
-    def take(count):
-        nonlocal at
-        at += count
-        need(at <= len(data), "J6: truncated")
-        return data[at - count:at]
-
-    def item(level):
-        start = at
-        major, info = divmod(take(1)[0], 32)
-        need(info < 28, "J6: indefinite length")
-        argument = info if info < 24 else int.from_bytes(take(1 << info - 24))
-        if major == 7:
-            return info == 21 if info in (20, 21) else Simple(data[start:at])
-        need(data[start:at] == cbor_head(major, argument), "J6: not the shortest head")
-        if major < 2:
-            return -1 - argument if major else argument
-        if major < 4:
-            return take(argument) if major == 2 else take(argument).decode()
-        need(level <= 6, "J6: nesting")
-        if major == 4:
-            return [item(level + 1) for _ in range(argument)]
-        if major == 6:
-            return Tag(argument, item(level + 1))
-        result, last = {}, b""
-        for _ in range(argument):
-            start, key = at, item(level + 1)
-            need(type(key) in (int, str) and data[start:at] > last, "J6: keys of a map")
-            last = data[start:at]
-            result[key] = item(level + 1)
-        return result
-
-    try:
-        value = item(1)
-    except UnicodeDecodeError as error:
-        raise Refused("malformed", "J6: UTF-8") from error
-    need(at == len(data), "J6: trailing bytes")
-    return value
-
-
-def parse_der(data):
-    """Splits DER into its elements, one level deep."""
-    elements, at = [], 0
-    while at < len(data):
-        need(at + 2 <= len(data) and data[at] & 31 != 31, "DER: tag")
-        start, size = at + 2, data[at + 1]
-        if size > 127:
-            start, size = start + size - 128, int.from_bytes(data[start:start + size - 128])
-        element = Element(data[at], data[start:start + size], data[at:start + size])
-        need(start + size <= len(data) and element.raw == der(element.tag, element.content), "DER: length")
-        elements.append(element)
-        at = start + size
-    return elements
-
-
-Element = namedtuple("Element", "tag content raw")
-
-
-def der(tag, content):
-    size = len(content).to_bytes((len(content).bit_length() + 7) // 8 or 1)
-    return bytes([tag]) + (size if len(content) < 128 else bytes([128 + len(size)]) + size) + content

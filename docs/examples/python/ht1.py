@@ -3,9 +3,9 @@ import re
 import zlib
 from datetime import datetime
 
-from certificates import certificate
-from encoding import (MAX_TIME, Refused, also, anchor_id, array, bstr, distinct, matching, need, number, one_of, parse_cbor, province,
-                      record, row, tstr)
+from cbor_der import parse_cbor
+from certificates import readable
+from encoding import MAX_TIME, Refused, also, anchor_id, array, bstr, distinct, matching, need, number, one_of, province, record, row, tstr
 from signatures import Sign1
 
 BASE45 = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
@@ -13,6 +13,7 @@ IDENTIFIER = "证照标识", "电子证照标识", "certificateidentifier", "cer
 NUMBER = "证照编号", "certificatenumber", "certno", "zzbh"
 START = "证照有效期起始日期", "有效期起始日期", "有效期自", "有效期起", "有效起始日期", "certificateeffectivedate", "zzyxqqsrq"
 END = "证照有效期截止日期", "有效期截止日期", "有效期至", "有效期止", "有效截止日期", "有效期限至", "certificateexpiringdate", "zzyxqjzrq"
+NOTHING = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
 CONTROLS = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
 TIME, CODE = number(1, MAX_TIME), matching("[!-~]{1,64}")
 FACE = also(array(row(tstr(1, 64, CONTROLS), tstr(1, 256, CONTROLS)), 0, 16), lambda face: distinct(n for n, _ in face), "unique names")
@@ -47,7 +48,8 @@ def _inflate(data):
 
 
 def _x5chain(value):
-    return [certificate(data) for data in (array(bstr(1, 2048), 2, 3)(value) if type(value) is list else [bstr(1, 2048)(value)])]
+    """None stands for a certificate that cannot be read (V4)."""
+    return [readable(data) for data in (array(bstr(1, 2048), 2, 3)(value) if type(value) is list else [bstr(1, 2048)(value)])]
 
 
 def _day(value):
@@ -66,7 +68,8 @@ def _claims(message):
     need(not presentation or c.exp and c.exp - c.issued <= 86400, "exp of a presentation")
 
     def stated(names):
-        return {value for name, value in face if re.sub("[ \u3000:：_-]", "", name).encode().lower().decode() in names}
+        return {value.strip() for name, value in face
+                if re.sub("[ \u3000:：_-]", "", name).encode().lower().decode() in names and not NOTHING.fullmatch(value.strip())}
 
     need(len(stated(IDENTIFIER)) < 2, "two identifiers")
     c.format, c.signed, c.kid, c.carried = "HT1", signed, signed.header.kid, signed.header.x5chain or []

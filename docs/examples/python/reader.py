@@ -3,6 +3,7 @@ from dataclasses import dataclass, field
 
 import documents
 import statuslog
+from cbor_der import parse_cbor
 from documents import is_compromised, periods, signing_keys
 from encoding import Refused, need, rising, sm3
 
@@ -26,16 +27,15 @@ class Stored:
         if self.trust:
             self.removed += statuslog.void_if_removed(self.leaves, keep, self.trust)
         del self.leaves[keep:]
+        self.equivocated = False
 
-    def drop_after(self, compromised):
-        """H9. The pinned head stays, and so does one that can be its predecessor."""
-        head = self.head
-        if head and head.epoch == compromised.head.epoch and head.digest != compromised.head.digest:
-            if head.sequence >= compromised.head.sequence or head.log.size > compromised.log.size:
-                self.truncate(compromised.log)
-                self.head = None
-                if self.trust.digest != compromised.trustList:
-                    self.trust, self.subject_keys = None, set()
+    def return_to(self, compromised):
+        """H9."""
+        self.truncate(compromised.log)
+        if self.trust and self.trust.digest != compromised.trustList:
+            self.trust, self.subject_keys = None, set()  # L11
+        if self.head and not (self.trust and self.head.digest == compromised.head.digest and self.head.log.size == len(self.leaves)):
+            self.head = None
 
 
 def _meets(doc, signers):
@@ -93,7 +93,7 @@ def _check_progress(head, accepted, entry):
         need(head.sequence > accepted.sequence and head.issued >= accepted.issued
              and head.nationalList.sequence >= accepted.nationalList.sequence, "H5", "rollback")
     sequence, since = (accepted.sequence, accepted.issued) if accepted else (0, periods(entry)[0][1])
-    need(head.sequence - sequence <= 10 * (head.issued - since + 1), "H6", "fast-forward")
+    need(head.sequence - sequence <= 10 * (max(head.issued - since, 0) + 1), "H6", "fast-forward")
     if not accepted and entry.logState:
         need(head.log.size >= entry.logState.size, "H6", "rollback")
         need(head.log.size > entry.logState.size or head.log == entry.logState, "H6", "root-mismatch")
@@ -118,7 +118,8 @@ class Reader:
     def __init__(self, pin, subject_keys=()):
         self.pin, self.subject_keys = pin, {sm3(key): key for key in subject_keys}
         self.national = None  # the list in force
-        self.lists, self.rivals, self.provinces = {}, [], {}
+        self.lists, self.provinces = {}, {}
+        self.rivals = []  # for each rival list, the keys that have signed it (N11)
         self.last_accepted = 0  # the latest time at which it has accepted data (V15)
 
     @property
@@ -129,30 +130,26 @@ class Reader:
     @property
     def contested(self):
         """N11."""
-        return any(_meets(rival, self.national) for rival in self.rivals)
-
-    def _proves_fork(self, doc):
-        """N11."""
-        near = [self.lists[n] for n in (doc.sequence - 1, doc.sequence) if n in self.lists]
-        return any(lists_contradict(doc, accepted) for accepted in near) and _meets(doc, doc) and _meets(doc, near[0])
+        return any(sum(k.key in signers for k in self.national.keys) >= self.national.threshold for signers in self.rivals)
 
     def accept_national_list(self, data, now):
         old = self.national
         need(not old or self.ready, "F4", "not-ready")
         new = documents.national_list(data)
+        near = [self.lists[n] for n in (new.sequence - 1, new.sequence) if n in self.lists]
         if not old:
             need(new.digest == self.pin, "N5", "not-pinned")
         elif new.sequence in self.lists and self.lists[new.sequence].digest == new.digest:
             return
-        elif self._proves_fork(new):
-            self.rivals.append(new)
+        elif any(lists_contradict(new, accepted) for accepted in near):
+            need(_meets(new, new) and _meets(new, near[0]), "N11", "threshold-missed")
+            self.rivals.append({k.key for k in old.keys if new.envelope.signed_by(k.key)})
             raise Refused("equivocation", "N11")
         else:
             need(new.sequence > old.sequence, "N6", "rollback")
             need(new.sequence == old.sequence + 1, "N6", "incomplete")
             need(_meets(new, old), "N7", "threshold-missed")
             need(new.issued >= old.issued and new.policy.formatVersion >= old.policy.formatVersion, "N8", "rollback")
-            need(new.previous == old.digest, "N9: previous", "wrong-succession")
             for entry in old.provinces:
                 _check_succession(entry, new.entries.get(entry.code))
         need(_meets(new, new), "N5, N7", "threshold-missed")
@@ -161,11 +158,11 @@ class Reader:
         self.last_accepted = max(self.last_accepted, now)
         for entry in new.provinces:  # H9
             stored = self.provinces.setdefault(entry.code, Stored())
-            if old and entry.code in old.entries and entry.epoch > old.entries[entry.code].epoch:
+            former = old and old.entries.get(entry.code)
+            if former and entry.epoch > former.epoch:
                 stored.truncate(entry.logState)
-                stored.equivocated = False
-            if is_compromised(entry):
-                stored.drop_after(entry.compromised)
+            if former and is_compromised(entry) and entry.compromised != former.compromised:
+                stored.return_to(entry.compromised)
 
     def _signed_head(self, code, data):
         """H1, H2."""
@@ -187,8 +184,7 @@ class Reader:
             need(new.envelope.meets(entry.listThreshold, entry.listKeys), "T3", "threshold-missed")
             need(new.issued <= now + self.national.policy.skew, "T3", "from-future")
         if old and old.epoch == new.epoch:
-            need(new.version >= old.version and new.issued >= old.issued, "T4", "rollback")
-            need(new.version > old.version or new.digest == old.digest, "T4", "equivocation")
+            need(new.issued >= old.issued, "T4", "rollback")
             need(new.version != old.version + 1 or new.previous == old.digest, "T4", "wrong-succession")
         return new
 
@@ -197,13 +193,14 @@ class Reader:
         entry, stored = self.national.entries[code], self.provinces[code]
         accepted = stored.head_of(entry)
         need(head.epoch == entry.epoch, "H3", "wrong-epoch")
-        need(head.issued <= now + self.national.policy.skew, "H3", "from-future")
-        _check_pinned_head(head, entry)
-        if accepted and accepted.digest == head.digest:  # H5
-            return
+        repeated = accepted and accepted.digest == head.digest
         if accepted and heads_contradict(accepted, head):
             stored.equivocated = True
-        need(not stored.equivocated, "E1", "equivocation")
+        need(repeated or not stored.equivocated, "E1", "equivocation")
+        need(head.issued <= now + self.national.policy.skew, "H3", "from-future")
+        _check_pinned_head(head, entry)
+        if repeated:  # H5
+            return
         _check_progress(head, accepted, entry)
         trust = self._trust_list(trust_data, head, entry, stored.trust, now)
         stored.leaves = _extended_log(stored.leaves, leaves, head, accepted)
@@ -212,34 +209,41 @@ class Reader:
         self.last_accepted = max(self.last_accepted, now)
 
     def accept_evidence(self, data):
-        """E3. Nothing is recorded unless every proof holds."""
-        proofs = documents.evidence_file(data).proofs
-        need(self.ready, "H2, F4", "not-ready")
-        rivals = [rival for proof in proofs if not proof.province for rival in self._rivals_in(proof)]
-        for stored in [self._equivocator_in(proof) for proof in proofs if proof.province]:
-            stored.equivocated = True
-        self.rivals += rivals
+        """E2. Each proof is an input of its own; the file has the code of the first that is refused."""
+        refusals = []
+        for proof in documents.evidence_file(data).proofs:
+            try:
+                (self._accept_proof if proof.province else self._check_fork_of_lists)(proof)
+            except Refused as refusal:
+                refusals.append(refusal)
+        if refusals:
+            raise refusals[0]
 
-    def _equivocator_in(self, proof):
+    def _accept_proof(self, proof):
+        """E3."""
         a, b = self._signed_head(proof.province, proof.a), self._signed_head(proof.province, proof.b)
         if fork := proof.fork:
             need(a.epoch == b.epoch and fork.a.leaf != fork.b.leaf, "E3: no fork")
             for head, side in (a, fork.a), (b, fork.b):
-                need(statuslog.root_by_path(side.leaf, fork.index, head.log.size, side.path) == head.log.root, "E3", "root-mismatch")
+                statuslog.LEAF(parse_cbor(side.leaf))
+                root = statuslog.root_by_path(side.leaf, fork.index, head.log.size, side.path)
+                need(root, "E3: index or length of a path")
+                need(root == head.log.root, "E3", "root-mismatch")
         else:
             need(heads_contradict(a, b), "E3: no contradiction")
         stored = self.provinces[proof.province]
         need(stored.head, "E3", "incomplete")
         need(a.epoch == self.national.entries[proof.province].epoch, "E3", "wrong-epoch")
-        return stored
+        stored.equivocated = True
 
-    def _rivals_in(self, proof):
+    def _check_fork_of_lists(self, proof):
+        """E3."""
+        need(self.ready, "F4", "not-ready")
         a, b = sorted(map(documents.national_list, (proof.a, proof.b)), key=lambda doc: doc.sequence)
         need(lists_contradict(b, a), "E3: no contradiction")
         before = self.lists.get(b.sequence - 1) or self.lists.get(b.sequence)
         need(before, "E3", "incomplete")
         need(all(_meets(doc, doc) and _meets(doc, before) for doc in (a, b)), "E3", "threshold-missed")
-        return filter(self._proves_fork, (a, b))
 
     def judge_receipt(self, data):
         """R1 to R3."""

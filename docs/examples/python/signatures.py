@@ -1,6 +1,7 @@
 """Signed containers: the DSSE envelope (S3 to S5) and COSE_Sign1 (RFC 9052; B5)."""
 import sm2
-from encoding import Tag, also, array, binary, bstr, cbor_head, need, one_of, parse_cbor, parse_json, record, row, sm3, string
+from cbor_der import Tag, cbor_head, parse_cbor
+from encoding import also, array, binary, bstr, need, one_of, parse_json, record, row, sm3, string
 
 key = also(binary(), sm2.point_of, "an SM2 key (S1)")
 _ENVELOPE = record({"payloadType": string, "payload": binary(1), "signatures": array(record({"keyid": string, "sig": binary()}), 0, 64)})
@@ -41,4 +42,4 @@ class Sign1:
         self.message = b"\x84\x6aSignature1" + b"".join(cbor_head(2, len(part)) + part for part in parts)
 
     def signed_by(self, public_key):
-        return sm2.verify(public_key, self.message, self.signature)
+        return sm2.verify(public_key, self.message, int.from_bytes(self.signature[:32]), int.from_bytes(self.signature[32:]))

@@ -3,7 +3,7 @@ import math
 import re
 
 from documents import REVOCATION_REASONS
-from statuslog import CRLS, FINAL, State, state_of, subject_of
+from statuslog import CRLS, FINAL, LONGEST_HISTORY, UNDATED, State, settles, state_of, subject_of
 from view import certificate_of
 
 FAILED, UNKNOWN, NOTE = range(3)  # in the order of V1
@@ -12,37 +12,54 @@ FAILING_STATES = {"revoked": "credential-revoked", "rescinded": "credential-term
                   "suspended": "credential-suspended"}
 
 
-def licence_states(v):
-    """V11: the states of the licence's names that have one."""
-    claims, authority, log = v.claims, v.anchor.authority, v.province.log
+def issuer_in(identifier):
+    """V9, V11: the AUTHORITY of a local name, or the code that follows the type in a 证照标识 (GB/T 36904)."""
+    found = re.fullmatch(r"LOCAL:[^:]*:([^:]*):.*|(?:1\.2\.156\.3005\.2\.)?[^.]*\.([^.]*)(?:\.[^.]*){3}", (identifier or "").upper())
+    return found and (found[1] or found[2])
 
-    def subjects(identifier):
-        return [subject_of("handle", handle) for handle in identifier and v.province.handles(identifier) or ()]
+
+def _licence_states(v):
+    """V11: the state under the handle and identifier, then those under the other names; each with the subjects of its name."""
+    claims, authority, log, identifier = v.claims, v.anchor.authority, v.province.log, v.claims.identifier
+
+    def subjects(name):
+        return [subject_of("handle", handle) for handle in name and v.province.handles(name) or ()]
 
     def of_version(event):
         return "of-version:" in (event.source or "")
 
-    states = [log.state(authority, "credential", [subject_of("handle", claims.handle), *subjects(claims.identifier)], v.when)]
-    for number in claims.numbers:
-        if re.fullmatch("[A-Za-z0-9_/-]{1,64}", number):
-            events = log.events(authority, "credential", subjects(f"LOCAL:{claims.type}:{authority}:{number}"))
-            state = state_of(*events, v.when)
-            if state and claims.identifier and not claims.identifier.upper().startswith("LOCAL:"):
+    names = [subject_of("handle", claims.handle), *subjects(identifier)]
+    yield log.state(authority, "credential", names, v.when), names
+    dotted = "." in (identifier or "")
+    for number in claims.numbers + ([identifier.rpartition(":")[2]] if identifier and not dotted else []):
+        for issuer in dict.fromkeys([authority, issuer_in(identifier) or authority]):
+            local = f"LOCAL:{claims.type}:{issuer}:{number}"
+            names = subjects(local) if re.fullmatch(r"LOCAL:[A-Za-z0-9]{21}:[A-Za-z0-9]{1,32}:[A-Za-z0-9_/-]{1,64}", local) else []
+            history, void = log.events(authority, "credential", names)
+            state = state_of(history, void, v.when)
+            if state and dotted and len(history) <= LONGEST_HISTORY:
                 reused = state.event.status == "valid" and of_version(state.event)
-                state = None if reused else state_of(*([e for e in part if not of_version(e)] for part in events), v.when)
-            states.append(state)
+                state = None if reused else state_of([e for e in history if not of_version(e)], void, v.when)
+            yield state, names
         bare = log.state(authority, "credential", subjects(number), v.when)
-        states.append(bare._replace(status="other") if bare and bare.status != "valid" else bare)
-    return list(filter(None, states))
+        yield bare._replace(status="other") if bare and bare.status != "valid" else bare, []
 
 
-def transfer_arrived(v, event):
-    """V11: whether a history of the successor has the licence as its latest predecessor."""
-    province = event.successor and v.provinces.get(event.successor[0])
-    if not province or not province.available:
-        return False
-    histories = (history for (_, *name), history in province.log.counted.items() if name == ["credential", event.successor[1]])
-    return any([e.predecessor for e in history if e.predecessor][-1:] == [(v.claims.province, event.subject)] for history in histories)
+def _only_links(state):
+    """V12."""
+    return (state.status, state.since, state.event.source) == ("valid", UNDATED, "of-file") and not any(e.expires for e in state.remaining)
+
+
+def _transfer_confirmed(v, state, names):
+    """V11."""
+    successor = next((e.successor for e in reversed(state.remaining) if e.successor or e.status == "valid"), None)
+    province = successor and v.provinces.get(successor[0])
+    for (_, kind, subject), history in province.log.counted.items() if province and province.available else ():
+        if (kind, subject) == ("credential", successor[1]) and (links := [e for e in reversed(history) if e.predecessor]):
+            code, predecessor = max(links, key=lambda e: e.effective).predecessor
+            if code == v.claims.province and predecessor in names:
+                return True
+    return False
 
 
 def licence(v):
@@ -51,9 +68,10 @@ def licence(v):
     if not province.available:
         yield UNKNOWN, 8, "verifier-not-ready"
         return
-    states, overdue, times = licence_states(v), province.overdue(authority), province.heartbeat(authority)
+    states, overdue, times = list(_licence_states(v)), province.overdue(authority), province.heartbeat(authority)
     silent = overdue and times and times[1] + province.trust.intervals[authority] + province.clocks.grace < v.now
-    for status, _, event in states:
+    for state, names in states:
+        status = state.status if state else "valid"
         if status == "expired":
             yield (UNKNOWN, 7, "clock-in-doubt") if v.clock_in_doubt else (FAILED, 7, "expired")
         elif status == "suspended" and (silent or province.freshness == "expired"):
@@ -61,73 +79,100 @@ def licence(v):
         elif status in FAILING_STATES:
             yield FAILED, 8, FAILING_STATES[status]
         elif status == "transferred":
-            yield (FAILED, 8, "credential-superseded") if transfer_arrived(v, event) else (UNKNOWN, 8, "transfer-pending")
+            yield (FAILED, 8, "credential-superseded") if _transfer_confirmed(v, state, names) else (UNKNOWN, 8, "transfer-pending")
         elif status != "valid":
             yield UNKNOWN, 8, "status-unknown"
-    handles = province.handles(claims.identifier or "")
-    cases = (((claims.identifier or claims.numbers) and handles is None, "verifier-not-ready"),
+    own, *others = (state for state, _ in states)
+    unstated = (not own or _only_links(own)) and all(state.status == "valid" for state in others if state)
+    handles = claims.identifier and province.handles(claims.identifier)
+    cases = (((claims.identifier or claims.numbers) and province.lacks_key, "verifier-not-ready"),
+             (unstated and claims.identifier and coverage.kind == "log" and not province.trust.subject_keys, "verifier-not-ready"),
              (overdue, "status-not-reported"),
              (times and v.when < min(v.now, times[0]), "status-unknown"),
              (v.when > v.now + v.skew, "valid-at-in-future"),
-             (claims.identifier and handles and claims.handle not in handles, "status-unknown"),
-             (not states and coverage.since and v.when < coverage.since, "status-unknown"))
+             (handles and claims.handle not in handles, "status-unknown"),
+             (unstated and coverage.since and v.when < coverage.since, "status-unknown"))
     yield from ((UNKNOWN, 8, code) for applies, code in cases if applies)
-    if not states and coverage.kind == "none":
+    if unstated and coverage.kind == "none":
         yield NOTE, 8, "status-not-published"
 
 
-def judged(v):
-    """V13: the certificates of the path, except a root above the anchor, each with its issuer."""
-    pairs = list(zip(v.path, v.path[1:] + v.path[-1:]))
-    return pairs if v.path[-1] is certificate_of(v.anchor) else pairs[:-1]
+def _judged(v):
+    """V13: the certificates of the path, except a root above the anchor."""
+    return v.path if v.path[-1] is certificate_of(v.anchor) else v.path[:-1]
 
 
-def certificate_states(v, cert, province, authority):
-    """V13: the states of a certificate, one for each source that has any."""
-    subjects = [subject_of("certificate", cert.issuer + cert.serial.raw)]
-    for source in (authority, CRLS) if province.available else ():
-        ever, then = (province.log.state(source, "certificate", subjects, when) for when in (math.inf, v.when))
-        if state := ever if ever and ever.status == "revoked" else then:
-            yield state
+def _logged_states(v, cert, authorities):
+    """V13: (state, history, void events) of a certificate, for each authority apart."""
+    for authority in authorities if v.province.available else ():
+        history, void = v.province.log.events(authority, "certificate", [subject_of("certificate", cert.issuer + cert.serial.raw)])
+        ever = state_of(history, void, math.inf)
+        if ever and ever.status in ("revoked", "in-doubt"):
+            yield ever, history, void
+        if ever and ever.status != "revoked" and (state := state_of(history, void, v.when)):
+            yield state, history, void
+
+
+def _certificate_states(v, cert):
+    """V13: the same for the three sources."""
+    yield from _logged_states(v, cert, (v.anchor.authority, CRLS))
     for series in v.national.revokedCertificates or ():
         for entry in series.entries if series.issuer == cert.issuer else ():
             status = REVOCATION_REASONS[entry.reason]
             if entry.serial == cert.serial.content.hex() and (status == "revoked" or entry.since <= v.when):
-                yield State(status, entry.since, None)
+                yield State(status, entry.since), [], []
+
+
+def _by_table(v, state, history, void):
+    """V13: the findings for one state."""
+    def hidden(event):
+        return (event.status == "revoked" or event.effective <= v.claims.issued) and not any(
+            settles(e, event) or e.status == event.status and e.effective <= event.effective for e in history)
+
+    if state.status == "suspended" and v.province.freshness == "expired":
+        yield UNKNOWN, 8, "data-past-grace"
+    elif state.status in FINAL | {"suspended"} and state.since <= v.claims.issued:
+        yield FAILED, 8, "signer-revoked"
+    elif state.status not in FINAL:
+        if state.status != "valid":
+            yield UNKNOWN, 8, "status-unknown" if state.status == "in-doubt" else "signer-unconfirmed"
+    elif len(history) > LONGEST_HISTORY or state.status == "revoked" and not v.recorded_before(state.since):
+        yield UNKNOWN, 8, "signer-unconfirmed"
+    else:
+        yield (UNKNOWN, 8, "status-unknown") if any(map(hidden, void)) else (NOTE, 8, "signer-ended-later")
 
 
 def certificates(v):
     """V13."""
-    for cert, _ in judged(v):
-        for status, since, _ in certificate_states(v, cert, v.province, v.anchor.authority):
-            if status == "suspended" and v.province.freshness == "expired":
-                yield UNKNOWN, 8, "data-past-grace"
-            elif (status in FINAL or status == "suspended") and since <= v.claims.issued:
-                yield FAILED, 8, "signer-revoked"
-            elif status in FINAL and (status != "revoked" or v.recorded_before(since)):
-                yield NOTE, 8, "signer-ended-later"
-            elif status != "valid":
-                yield UNKNOWN, 8, "status-unknown" if status == "in-doubt" else "signer-unconfirmed"
     signer = v.path[0]
-    above = list(certificate_states(v, signer, v.province, v.anchor.authority))
-    for province, anchor in v.listed:
-        if not (cert := certificate_of(anchor)) or cert.key != signer.key:
-            continue
-        others = [*certificate_states(v, cert, province, anchor.authority), *certificate_states(v, signer, province, anchor.authority),
-                  *certificate_states(v, cert, v.province, v.anchor.authority)]
-        if any(state.status in ("revoked", "suspended") and state not in above for state in others):
+    direct, indirect = [found for cert in _judged(v) for found in _certificate_states(v, cert)], []
+    twins = [(cert, a.authority) for a in v.province.anchors.values() if (cert := certificate_of(a)) and cert.key == signer.key]
+    for cert in dict.fromkeys([signer, *(cert for cert, _ in twins)]):
+        if cert is not signer:
+            indirect += _certificate_states(v, cert)
+        for authority in dict.fromkeys(authority for _, authority in twins if authority != v.anchor.authority):
+            owner = cert is signer and (signer, authority) in twins and authority == signer.organization_code
+            (direct if owner else indirect).extend(_logged_states(v, cert, [authority]))
+    for found in direct:
+        yield from _by_table(v, *found)
+    for state, _, _ in indirect:
+        if state.status == "revoked" and state.since > v.claims.issued and v.recorded_before(state.since):
+            yield NOTE, 8, "signer-ended-later"
+        elif state.status not in FINAL - {"revoked"} | {"valid"}:
             yield UNKNOWN, 8, "signer-unconfirmed"
 
 
 def crls(v):
     """V14."""
     province = v.province
-    for cert, issuer in judged(v) if province.available else ():
-        if events := province.log.history(CRLS, "crl", subject_of("crl", cert.issuer + issuer.key_id)):
-            late = min(v.when, cert.not_after) - events[-1].expires
-            if late > province.clocks.grace and province.entry.status != "withdrawn":
-                yield UNKNOWN, 8, "crl-unavailable"
-            elif late > 0:
-                yield NOTE, 8, "note"
-        elif any(anchor.crls and certificate_of(anchor) in (cert, issuer) for anchor in province.anchors.values()):
+    known = [*v.path, *v.national.roots, *province.cas]
+    for cert in _judged(v) if province.available else ():
+        subjects = [subject_of("crl", cert.issuer + ca.key_id) for ca in known if ca.subject == cert.issuer]
+        if last := [event for subject in subjects for event in province.log.history(CRLS, "crl", subject)[-1:]]:
+            late = min(v.when, cert.not_after) - max(last, key=lambda e: e.effective).expires
+            if late > 0 and province.entry.status != "withdrawn":
+                yield (UNKNOWN, 8, "crl-unavailable") if late > province.clocks.grace else (NOTE, 8, "note")
+        elif any(anchor.crls and certificate_of(anchor) is cert for anchor in province.anchors.values()):
             yield UNKNOWN, 8, "crl-unavailable"
+        elif cert.names_crl and not (cert.is_ca and cert in v.path[-2:]):
+            yield NOTE, 8, "crl-not-checked"

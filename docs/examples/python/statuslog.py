@@ -1,9 +1,10 @@
 """The status batch (B1 to B5) and the status log (L1 to L12)."""
 import hmac
-from collections import defaultdict, namedtuple
+import re
+from collections import Counter, defaultdict, namedtuple
 
-from encoding import (MAX_TIME, also, array, bstr, distinct, extensions, need, number, one_of, parse_cbor, province, record, row, sm3,
-                      tstr, versioned)
+from cbor_der import parse_cbor
+from encoding import MAX_TIME, also, array, bstr, distinct, extensions, need, number, one_of, province, record, row, sm3, tstr, versioned
 from signatures import Sign1
 
 STATUSES = {1: "valid", 2: "suspended", 3: "rescinded", 4: "cancelled", 5: "lapsed", 6: "transferred", 7: "revoked", 8: "superseded",
@@ -11,6 +12,7 @@ STATUSES = {1: "valid", 2: "suspended", 3: "rescinded", 4: "cancelled", 5: "laps
 FINAL = {"rescinded", "cancelled", "lapsed", "revoked", "superseded"}
 KINDS = dict(enumerate(("credential", "certificate", "seal", "crl", "dispute", "issuance", "file", "affirmation"), 1))
 CRLS, DISPUTES = " crls", " disputes"
+LONGEST_HISTORY, UNDATED = 64, 86400  # L12; 1970-01-02T00:00:00Z
 
 
 def _word(words):
@@ -31,10 +33,10 @@ EVENT = record({
 BATCH = versioned({
     (2, "province"): province, (3, "authority"): _text(512), (4, "number"): number(1), (5, "made"): number(1, MAX_TIME),
     (6, "operator"): one_of(False, True), (7, "events"): array(EVENT, 1, 4096), (8, "extensions?"): extensions(bstr)}, label=1)
-LEAF = row(number(), number(1, MAX_TIME), bstr(1, 1 << 20))
+LEAF = row(number(), number(1, MAX_TIME), bstr(1))
 
 
-def _check_event(e, batch, position):
+def _check_event(e, batch):
     """B2, B3."""
     need(not e.predecessor or e.status == "valid", "B2: predecessor")
     need(not e.successor or e.status in ("transferred", "superseded"), "B2: successor")
@@ -43,7 +45,7 @@ def _check_event(e, batch, position):
     if e.kind in ("crl", "issuance", "affirmation"):
         need(e.status == "valid" and not (e.predecessor or e.successor or e.corrects), "B2: kinds 4, 6 and 8")
     need((e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires")
-    need(not e.corrects or e.corrects[0] < position, "B2: correction")
+    need(e.kind != "crl" or re.fullmatch("[0-9]*", e.source or ""), "B2: source code of a CRL")
     need(batch.operator or batch.authority not in (CRLS, DISPUTES), "B3: operator")
     need(e.kind in ("certificate", "crl") if batch.authority == CRLS else e.kind != "crl", "B3: CRLs")
     need((batch.authority == DISPUTES) == (e.kind == "dispute") == (e.status in ("disputed", "settled")), "B3: disputes")
@@ -55,10 +57,11 @@ class Leaf:
         """The form of a leaf (L1) and of its batch (B1 to B4). Each event learns its batch's number and its place in the log."""
         self.hash = leaf_hash(data)
         self.position, self.recorded, signed = LEAF(parse_cbor(data))
+        need(len(signed) <= 1 << 20, "B1", "too-large")
         self.signed = Sign1(signed, "application/vnd.hutong.status-batch+cbor", {(4, "kid"): bstr(32, 32)})
         self.batch = batch = BATCH(parse_cbor(self.signed.payload))
         for index, event in enumerate(batch.events):
-            _check_event(event, batch, self.position)
+            _check_event(event, batch)
             event.number, event.recorded, event.place = batch.number, self.recorded, (self.position, index)
             event.history = batch.authority, event.kind, event.subject
         need(distinct((e.kind, e.subject, e.effective) for e in batch.events), "B4", "contradiction")
@@ -108,44 +111,44 @@ def can_be_void(event):
     return event.kind in ("credential", "certificate", "seal", "file") and event.status != "valid"
 
 
-def unreversed(events):
-    """L6."""
-    reversed_ = {e.corrects for e in events}  # B2 has made sure that a correction names something earlier
-    return [e for e in events if e.place not in reversed_]
-
-
 def _order(event):
     return event.recorded, event.place
 
 
-State = namedtuple("State", "status since event")
+def settles(event, void):
+    """L10."""
+    return event.status == "valid" and event.effective >= void.effective and _order(event) > _order(void)
+
+
+State = namedtuple("State", "status since event remaining", defaults=(None, ()))  # the event that decides; those left by L5 and L6
 
 
 def state_of(history, void, when):
     """L5 to L10 and L12: the state at a time, or None."""
-    if len(history) > 64 and history[0].kind != "crl":
-        last = history[-1]
-        return State(last.status if last.status in FINAL and last.effective <= when else "other", last.effective, last)
-    events = unreversed([e for e in history if e.effective <= when])
+    counts = Counter(e.subject for e in history if e.kind != "crl")
+    too_long = {e.subject: e for e in history if counts[e.subject] > LONGEST_HISTORY}  # L12: the last event of each such subject
+    events = [e for e in history if e.effective <= when and too_long.get(e.subject, e) is e]  # L5
+    corrected = {e.corrects for e in events if e.corrects and e.corrects < e.place}  # L6
+    events = [e for e in events if e.place not in corrected or e.subject in too_long]
     if final := [e for e in events if e.status in FINAL]:  # L7
         first = min(final, key=lambda e: e.effective)
         stolen = first.kind in ("certificate", "seal") and any(e.status == "revoked" for e in final)
-        return State("revoked" if stolen else first.status, first.effective, first)
+        return State("revoked" if stolen else first.status, first.effective, first, events)
+    if too_long:
+        return State("other", UNDATED, history[-1])
     decides = None
     for event in events:  # L8
         if not decides or event.effective >= decides.effective or decides.status == "valid" != event.status:
             decides = event
-    if decides and decides.status != "valid":
-        return State(decides.status, decides.effective, decides)
-    if ends := [e for e in events if e.kind == "credential" and e.status == "valid" and e.expires]:  # L9
-        end = max(reversed(ends), key=lambda e: e.effective).expires
-        if when > end != MAX_TIME:
-            return State("expired", end + 1, decides)
-    for event in void:  # L10
-        settled = decides and decides.effective >= event.effective and _order(decides) > _order(event)
-        if event.effective <= when and not settled:
-            return State("in-doubt", event.effective, event)
-    return decides and State("valid", decides.effective, decides)
+    if not decides or decides.status == "valid":
+        for event in void:  # L10
+            if event.effective <= when and not (decides and settles(decides, event)):
+                return State("in-doubt", event.effective, event, events)
+        if ends := [e for e in reversed(events) if e.kind == "credential" and e.status == "valid" and e.expires]:  # L9
+            end = max(ends, key=lambda e: e.effective).expires
+            if when > end != MAX_TIME:
+                return State("expired", end + 1, decides, events)
+    return decides and State(decides.status, decides.effective, decides, events)
 
 
 class Log:
@@ -160,10 +163,11 @@ class Log:
         for leaf in leaves:
             batch, kid = leaf.batch, leaf.signed.header.kid
             key = (batch.authority in operated and operators.get(kid)) if batch.operator else own.get((batch.authority, kid))
-            if batch.province != trust.province or key and not leaf.signed.signed_by(key.key):
-                continue
             in_span = key and key.start <= leaf.position and (key.until is None or leaf.position < key.until)
-            if in_span and batch.number > last_number[batch.authority]:
+            in_order = in_span and batch.number > last_number[batch.authority]
+            if batch.province != trust.province or in_span and not leaf.signed.signed_by(key.key):
+                continue
+            if in_order:
                 last_number[batch.authority] = batch.number
                 for event in batch.events:
                     self.counted[event.history].append(event)
@@ -192,5 +196,8 @@ def void_if_removed(leaves, keep, trust):
     log, listed = Log(leaves, trust, ()), {sm3(k.key): k.key for k in trust.status_keys}
     signed = [leaf for leaf in leaves[keep:]
               if leaf.batch.province == trust.province and leaf.signed.signed_by(listed.get(leaf.signed.header.kid, b""))]
-    return [event for leaf in signed for event in filter(can_be_void, leaf.batch.events)
-            if all(e.corrects != event.place for e in log.history(*event.history))]
+
+    def lifted(event):
+        return any(e.place > event.place and (e.corrects == event.place or event.status not in FINAL and settles(e, event))
+                   for e in log.history(*event.history))
+    return [event for leaf in signed for event in leaf.batch.events if can_be_void(event) and not lifted(event)]

@@ -3,7 +3,7 @@ import ht1
 import status
 import view
 from certificates import DIGITAL_SIGNATURE, NON_REPUDIATION, paths
-from documents import status_at
+from documents import home_of, status_at
 from encoding import Refused, matches, sm3
 from status import FAILED, NOTE, UNKNOWN
 from statuslog import subject_of
@@ -15,11 +15,13 @@ NOT_FOR_DOCUMENTS = {"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1
 
 def verify(reader, code, now, valid_at=None, accept_stale=False):
     """V1: the result for an HT1 code, and its reason codes."""
+    if reader.national and not reader.ready:  # F4
+        return "indeterminate", ["verifier-not-ready"]
     try:
         claims = ht1.read(code)
     except Refused as refusal:
         return "not-read", [refusal.code]
-    if not reader.ready:
+    if not reader.national:
         return "indeterminate", ["verifier-not-ready"]
     findings = sorted(Verification(reader, claims, now, valid_at or now).run(accept_stale), key=lambda finding: finding[:2])
     result = ("invalid", "indeterminate", "valid")[findings[0][0] if findings else NOTE]
@@ -52,9 +54,10 @@ class Verification:
     def __init__(self, reader, claims, now, when):
         self.claims, self.now, self.when = claims, now, when
         self.national, self.skew = reader.national, reader.national.policy.skew
-        self.clock_in_doubt = now + self.skew < reader.last_accepted  # V15
+        newest = max((stored.head.issued for stored in reader.provinces.values() if stored.head), default=0)
+        self.clock_in_doubt = now + self.skew < min(reader.last_accepted, newest)  # V15
         self.provinces = view.provinces(reader, now)
-        self.listed = [(p, anchor) for p in self.provinces.values() for anchor in p.anchors.values()]
+        self.anchors = [(p, anchor) for p in self.provinces.values() for anchor in p.anchors.values()]
         self.province = self.provinces.get(claims.province)
         self.anchor = self.province and self.province.anchors.get(claims.anchor)
         self.path = None  # from the signer to a root, once step 2 has passed
@@ -71,7 +74,7 @@ class Verification:
     def covered(self, province, anchor):
         """V2, V3: the paths to a root of the certificates that have the claimed key id and that an anchor covers."""
         own, carried = certificate_of(anchor), self.claims.carried
-        if not own or "ca" in anchor.roles:
+        if not own or "ca" in anchor.roles or None in carried:
             return []
         signers = [cert for cert in dict.fromkeys([own, *carried[:1]]) if cert.key_id.startswith(self.claims.kid)
                    and (cert is own or not cert.is_ca) and (_names(anchor, cert) if own.is_ca else cert is own)]
@@ -89,37 +92,46 @@ class Verification:
         if self.province and not self.province.trust:
             yield UNKNOWN, 2, "trust-list-unavailable"
             return
-        covered = self.covered(self.province, self.anchor) if self.anchor else []
-        good = [path for path in covered if claims.signed.signed_by(path[0].key)]
-        carried = next((cert for cert in claims.carried[:1] if cert.key_id.startswith(claims.kid)), None)
-        if good:
-            self.path = max(good, key=lambda path: (self.in_force(path), _usage_fits(path)))
-        elif covered or carried and not claims.signed.signed_by(carried.key):
+        own = self.anchor and certificate_of(self.anchor)
+        signers = [own if own and own.key_id.startswith(claims.kid) else None, *claims.carried[:1]]
+        if not all(claims.signed.signed_by(cert.key) for cert in signers if cert):
             yield FAILED, 2, "signature-invalid"
+        elif covered := self.anchor and self.covered(self.province, self.anchor):
+            self.path = max(covered, key=lambda path: (self.in_force(path), _usage_fits(path)))
         else:
-            yield self.not_covered(carried)
+            yield self.not_covered(own)
 
-    def not_covered(self, signer):
-        """V4. `signer` is the carried certificate under which the signature verifies, if any."""
-        claims, own = self.claims, self.anchor and certificate_of(self.anchor)
-        if self.anchor and self.province.rejection(self.anchor):
+    def not_covered(self, own):
+        """V4."""
+        claims, home = self.claims, self.provinces.get(home_of(self.claims.authority))
+        if self.anchor and self.province.rejection(self.anchor) or None in claims.carried:
             return UNKNOWN, 2, "enrolment-incomplete"
         if own and not claims.carried and not own.is_ca and not own.key_id.startswith(claims.kid):
             return FAILED, 2, "issuer-impersonated"
         if self.type_is_complete():
             return FAILED, 2, "improperly-issued"
-        helpers = claims.carried[1:] + [ca for p in self.provinces.values() for ca in p.cas]
-        its_own = signer and signer.organization_code == claims.authority and any(paths([signer], helpers, self.national.roots))
-        elsewhere = any(claims.signed.signed_by(path[0].key) for p, anchor in self.listed for path in self.covered(p, anchor))
-        return UNKNOWN, 2, "issuer-in-doubt" if self.authority_is_listed() and not its_own or elsewhere else "issuer-not-enrolled"
+        known = self.anchor or any(p is home for p, _ in self.listing(claims.authority))
+        elsewhere = any(claims.signed.signed_by(path[0].key) for p, anchor in self.anchors for path in self.covered(p, anchor))
+        return UNKNOWN, 2, "issuer-in-doubt" if known and not self.renewed() or elsewhere else "issuer-not-enrolled"
+
+    def listing(self, authority):
+        """V3: the anchors, with their provinces, by which an authority is listed."""
+        return [(p, anchor) for p, anchor in self.anchors if anchor.authority == authority and p.lists(anchor)]
+
+    def renewed(self):
+        """V4."""
+        carried, anchors = self.claims.carried, [anchor for _, anchor in self.listing(self.claims.authority)]
+        if self.anchor and self.province.lists(self.anchor):
+            anchors.append(self.anchor)
+        helpers = carried[1:] + [ca for p in self.provinces.values() for ca in p.cas]
+        return carried and any(paths(carried[:1], helpers, self.national.roots)) and any(
+            carried[0].organization_code == anchor.authority or carried[0].subject == certificate_of(anchor).subject for anchor in anchors)
 
     def type_is_complete(self):
         """V4, third row."""
-        home, kind = self.provinces.get(view.home_of(self.claims.authority)), self.claims.type
-        return home and home.standing == "fresh" and matches(home.entry.types, kind) and kind in (home.trust.completeTypes or ())
-
-    def authority_is_listed(self):
-        return any(anchor.authority == self.claims.authority for _, anchor in self.listed)
+        home, kind = self.provinces.get(home_of(self.claims.authority)), self.claims.type
+        return (home and home.standing == "fresh" and matches(home.entry.types, kind) and kind in (home.trust.completeTypes or ())
+                and not (self.renewed() and any(kind in anchor.credentialTypes for _, anchor in self.listing(self.claims.authority))))
 
     def chain(self):
         """V5."""
@@ -140,7 +152,7 @@ class Verification:
             yield FAILED, 4, "signer-revoked"
         if "suspended" in (anchor_then, province_then):
             yield UNKNOWN, 4, "signer-unconfirmed"
-        if province_then in (None, "admitted") and not entry.status == status_at(entry, self.now) == "admitted":
+        if province_then in (None, "admitted") and {entry.status, status_at(entry, self.now)} & {"suspended", "withdrawn"}:
             yield UNKNOWN, 8, "status-unknown"
 
     def issuances(self):
@@ -155,14 +167,15 @@ class Verification:
         """V8."""
         signer, issued, thefts = self.path[0], self.claims.issued, []
         keys, named = [cert.key for cert in self.path], self.path.index(certificate_of(self.anchor))
-        for province, anchor in self.listed:
+        for province, anchor in self.anchors:
             if not (anchor.compromisedSince and (cert := certificate_of(anchor))):
                 continue
             if province is self.province:
                 if cert.key in keys[:named + 1] or cert.key in keys and _names(anchor, signer):
                     thefts.append(anchor)
-            elif cert.key == signer.key and not (issued < anchor.compromisedSince and self.recorded_before(anchor.compromisedSince)):
-                yield UNKNOWN, 8, "signer-unconfirmed"
+            elif cert.key == signer.key:
+                earlier = issued < anchor.compromisedSince and self.recorded_before(anchor.compromisedSince)
+                yield (NOTE, 8, "signer-ended-later") if earlier else (UNKNOWN, 8, "signer-unconfirmed")
         if not thefts:
             return
         if issued >= min(anchor.compromisedSince for anchor in thefts):
@@ -181,7 +194,12 @@ class Verification:
         if not may_issue and self.type_is_complete():
             yield FAILED, 5, "improperly-issued"
         if claims.authority != anchor.authority:
-            yield (FAILED, 5, "improperly-issued") if self.authority_is_listed() or is_credit_code(claims.authority) else (NOTE, 5, "note")
+            another = self.listing(claims.authority) or is_credit_code(claims.authority)
+            yield (FAILED, 5, "improperly-issued") if another else (NOTE, 5, "note")
+        if (issuer := status.issuer_in(claims.identifier)) != anchor.authority and self.listing(issuer):
+            yield FAILED, 5, "improperly-issued"
+        if self.path[0].algorithm not in self.province.entry.algorithms:
+            yield UNKNOWN, 5, "algorithm-not-accepted"
 
     def dates(self):
         """V10. HT1 has no rules for step 6, and the end by L9 is found with the status."""

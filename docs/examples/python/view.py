@@ -1,26 +1,15 @@
 """What a reader's stored data means at one moment: anchors (T5 to T8), subject keys (L11) and freshness (F1 to F5)."""
-import re
 from collections import Counter
 from functools import cached_property
 
-from certificates import certificate, paths
-from encoding import Refused, matches
+from certificates import paths, readable
+from documents import home_of
+from encoding import matches
 from statuslog import Log, handle_of
-
-REGIONS = {*range(10, 16), *range(21, 24), *range(31, 38), *range(41, 47), *range(50, 55), *range(61, 66), 71, 81, 82}
-
-
-def home_of(authority):
-    """T7."""
-    region = authority[2:8] if len(authority) == 18 else authority
-    return region[:2] + "0000" if re.fullmatch("[0-9]{6}", region) and int(region[:2]) in REGIONS else None
 
 
 def certificate_of(anchor):
-    try:
-        return certificate(anchor.certificate)
-    except Refused:
-        return None
+    return readable(anchor.certificate)
 
 
 def provinces(reader, now):
@@ -68,12 +57,19 @@ class Province:
             return "over-claim"
         return None if any(paths([cert], self.cas, self.national.roots)) else "not-chained"
 
+    def lists(self, anchor):
+        """V3: whether an anchor makes its authority listed."""
+        return "ca" not in anchor.roles and not self.rejection(anchor)
+
+    @property
+    def lacks_key(self):
+        """L11."""
+        named = set(self.trust.subject_keys)
+        return not self.stored.subject_keys <= named <= self.reader.subject_keys.keys()
+
     def handles(self, identifier):
-        """L11: the identifier's handle under each subject key, or None if the reader cannot know them all."""
-        named, held = self.trust.subject_keys, self.reader.subject_keys
-        if not named or self.stored.subject_keys - set(named) or not all(digest in held for digest in named):
-            return None
-        return [handle_of(held[digest], identifier) for digest in named]
+        """L11: the identifier's handle under each subject key; none if the reader lacks one."""
+        return [] if self.lacks_key else [handle_of(self.reader.subject_keys[digest], identifier) for digest in self.trust.subject_keys]
 
     @cached_property
     def _deadlines(self):
@@ -88,8 +84,9 @@ class Province:
         """F2, F3: the code of the first cause (V15) for which the data is not fresh, or None."""
         passed = [self.now > end for end, _ in self._deadlines]
         ahead = self.entry.status == "admitted" and self.head.nationalList.sequence > self.national.sequence
-        causes = ((passed[0], "verifier-not-ready"), (self.reader.contested, "equivocation"), (any(passed[1:]), "stale-data"),
-                  (self.stored.equivocated, "equivocation"), (ahead or _many_are_ahead(self.reader), "verifier-not-ready"))
+        causes = ((passed[0], "verifier-not-ready"), (self.reader.contested, "equivocation"),
+                  (_many_are_ahead(self.reader), "verifier-not-ready"), (any(passed[1:]), "stale-data"),
+                  (self.stored.equivocated, "equivocation"), (ahead, "verifier-not-ready"))
         return next((code for applies, code in causes if applies), None)
 
     @property
