@@ -10,8 +10,6 @@ import (
 	"image"
 	"image/draw"
 	"image/png"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,7 +17,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -250,53 +247,6 @@ func within(limit time.Duration, met func() bool) bool {
 			return false
 		}
 		time.Sleep(pause)
-	}
-	return true
-}
-
-// given are the ports that freeBase has given to a script of this run.
-var given = struct {
-	sync.Mutex
-	ports map[int]bool
-}{ports: map[int]bool{}}
-
-// freeBase returns a base port, below the ephemeral range, with free ports for n nodes.
-func freeBase(fatal func(string, ...any), n int) int {
-	given.Lock()
-	defer given.Unlock()
-	for range 1000 {
-		base := 10_000 + rand.IntN(8_900) // from 20,000 on they are those of freeports
-		if ports := portsOf(base, n); allFree(ports) {
-			for _, port := range ports {
-				given.ports[port] = true
-			}
-			return base
-		}
-	}
-	fatal("no free ports found")
-	return 0
-}
-
-func portsOf(base, n int) (ports []int) {
-	for _, offset := range []int{0, 100, 1000, 1100, 1150} {
-		for i := 1; i <= n; i++ {
-			ports = append(ports, base+offset+i)
-		}
-	}
-	return ports
-}
-
-// allFree reports whether the ports are unused. The caller locks given.
-func allFree(ports []int) bool {
-	for _, port := range ports {
-		if given.ports[port] {
-			return false
-		}
-		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-		if err != nil {
-			return false
-		}
-		l.Close()
 	}
 	return true
 }

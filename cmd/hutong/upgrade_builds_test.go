@@ -1,0 +1,177 @@
+//go:build release
+
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/base/release"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+const (
+	sourceRoot  = "../.."
+	lastRelease = "deploy/release/last-release"
+
+	// addition names what the later release adds: a member of responses, and an extension of signed documents.
+	addition   = "added-later"
+	extensions = `map[string][]byte{"` + addition + `": {1}}`
+)
+
+// laterEdits turn this source into a later release. Each inserts its text after a string that must occur exactly once in the file.
+var laterEdits = []struct{ file, after, insert string }{
+	{"node/server/httpapi/server.go", "ServeHTTP(w http.ResponseWriter, r *http.Request) {", "w = &laterWriter{ResponseWriter: w}"},
+	{"cmd/internal/admin/coordinator/sign.go", "last *national.Document, now trust.Time, days int) (*national.Document, error) {", "d.Extensions = " + extensions},
+	{"cmd/internal/admin/province/list.go", "content(d Draft) *list.List {", "d.Extensions = " + extensions},
+	{"cmd/internal/admin/authority/push.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
+	{"consensus/internal/leader/operator.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
+	{"node/issuing/batches.go", "statement := receipt.Batch{", "Extensions: " + extensions + ","},
+	{"trust/verdict/receipt/receipt.go", "r := Receipt{", "Extensions: " + extensions + ","},
+	{"consensus/state/version.go", "const NewestClusterVersion = ", "1 + "},
+	// Every node computes the payload of a head, so that may change only with the cluster version.
+	{"consensus/state/head.go", "p.encodeHeartbeats(h.Issued)", "; if m.version == NewestClusterVersion { h.Extensions = " + extensions + " }"},
+}
+
+var laterFiles = map[string]string{"consensus/state/zz_later.go": laterRule, "node/server/httpapi/zz_later.go": laterWriter}
+
+// laterRule is added to package state. Under the newest cluster version, apply rejects join tokens that last longer than an hour.
+const laterRule = `package state
+
+import (
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/trust"
+)
+
+func init() {
+	d := definitionOf(&AddToken{})
+	d.checks = append(d.checks, func(m *Machine, _ store.Reader, body any) error {
+		if c := body.(*AddToken); m.version == NewestClusterVersion && c.Expires > c.Now+3600 {
+			return trust.Refuse(trust.BadToken, "the rule of the later release")
+		}
+		return nil
+	})
+}
+`
+
+// laterWriter is added to package httpapi. It adds a member to the first object of each JSON response, and of each line of a stream. Signed
+// envelopes and the file of evidence stay as they are, because they are formats with a version of their own.
+const laterWriter = `package httpapi
+
+import (
+	"bytes"
+	"net/http"
+	"regexp"
+	"strings"
+)
+
+var firstObject, document = regexp.MustCompile("^\\[?\\{\""), regexp.MustCompile("^\\{\"(payload|formatVersion)")
+
+type laterWriter struct {
+	http.ResponseWriter
+	withinLine bool
+}
+
+func (w *laterWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *laterWriter) Write(body []byte) (int, error) {
+	if !strings.HasSuffix(w.Header().Get("Content-Type"), "json") {
+		return w.ResponseWriter.Write(body)
+	}
+	w.Header().Del("Content-Length")
+	var out []byte
+	for line := range bytes.Lines(body) {
+		if !w.withinLine && !document.Match(line) {
+			line = firstObject.ReplaceAll(line, []byte("${0}` + addition + `\":{\"list\":[1]},\""))
+		}
+		out, w.withinLine = append(out, line...), line[len(line)-1] != '\n'
+	}
+	_, err := w.ResponseWriter.Write(out)
+	return len(body), err
+}
+`
+
+// buildLater builds the working tree with laterEdits and laterFiles, as the next minor release. It changes no file of the tree.
+func buildLater(t *testing.T) (program string) {
+	dir, replace := t.TempDir(), map[string]string{}
+	write := func(name string, content []byte) string {
+		path := filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	for _, e := range laterEdits {
+		source := string(trusttest.Must(os.ReadFile(filepath.Join(sourceRoot, e.file))))
+		if n := strings.Count(source, e.after); n != 1 || replace[e.file] != "" {
+			t.Fatalf("%s has %q %d times, want it once and no other edit of the file; update laterEdits", e.file, e.after, n)
+		}
+		replace[e.file] = write(e.file, []byte(strings.Replace(source, e.after, e.after+e.insert, 1)))
+	}
+	for file, source := range laterFiles {
+		replace[file] = write(file, []byte(source))
+	}
+	overlay := write("overlay.json", trusttest.Must(json.Marshal(map[string]any{"Replace": replace})))
+
+	var major, minor int
+	trusttest.Must(fmt.Sscanf(release.Version, "%d.%d", &major, &minor))
+	version := fmt.Sprintf("%d.%d.0", major, minor+1)
+	program = filepath.Join(dir, "hutong-later")
+	setVersion := "-X github.com/hutong-project/hutong/node/base/release.Version=" + version
+	runIn(t, sourceRoot, "go", "build", "-overlay="+overlay, "-ldflags=-s -w "+setVersion, "-o", program, "./cmd/hutong")
+	checkVersion(t, program, version)
+	return program
+}
+
+// buildOld builds the commit that lastRelease names. Before the first release that file does not exist, and HEAD takes its place. verifier
+// is the directory with the offline page's WebAssembly program.
+func buildOld(t *testing.T) (program, verifier string) {
+	version, commit := "", "HEAD"
+	if text, err := os.ReadFile(filepath.Join(sourceRoot, lastRelease)); !errors.Is(err, fs.ErrNotExist) {
+		line := regexp.MustCompile(`^(\S+) ([0-9a-f]{40})\n$`).FindStringSubmatch(string(trusttest.Must(text, err)))
+		if line == nil {
+			t.Fatalf("%s has %q, want one line with a version and a full commit hash", lastRelease, text)
+		}
+		version, commit = line[1], line[2]
+	}
+	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		t.Fatalf("this clone lacks commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`", commit, err)
+	}
+	dir := t.TempDir()
+	program, verifier = filepath.Join(dir, "hutong-old"), filepath.Join(dir, "verifier")
+	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit)
+	runIn(t, dir, "tar", "-xf", "source.tar")
+	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
+	runIn(t, filepath.Join(dir, "source"), "go", "run", "./cmd/hutong-wasm/generate", "-fast", "-o", verifier)
+	if version != "" {
+		checkVersion(t, program, version)
+	}
+	return program, verifier
+}
+
+func checkVersion(t *testing.T, program, want string) {
+	t.Helper()
+	if got := runIn(t, ".", program, "version", "-o", "json"); !strings.Contains(got, fmt.Sprintf(`"version":%q`, want)) {
+		t.Fatalf("%s version = %s, want %s", filepath.Base(program), got, want)
+	}
+}
+
+// runIn keeps the caller's GOFLAGS, so that the builds share its cache.
+func runIn(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}

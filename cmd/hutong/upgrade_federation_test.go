@@ -1,0 +1,178 @@
+//go:build release
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus/transport/freeports"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/trusttest/tier"
+)
+
+const (
+	upgradePassphrase = "a passphrase of the tests"
+	upgradeLicence    = "11100000000013338W011"
+)
+
+// An upgrade is the federation of TestRollingUpgrade. The old release's commands wrote all its key directories and bundles.
+//
+// In Shanghai the authority police signs its own batches, and the cluster signs those of welfare. Zhejiang has the authority traffic.
+type upgrade struct {
+	t          *testing.T
+	dir        string // the working directory of all commands
+	old, later string // the two programs
+	verifier   string // the old release's; see buildOld
+	nodeJS     string
+
+	shanghai         *localnet.Cluster
+	zhejiang, mirror *localnet.Node
+	servers          []*localnet.Node // all of those
+
+	finalized   bool      // Shanghai has the later release's cluster version
+	credentials []*issued // by compareReaders
+}
+
+func foundUpgrade(t *testing.T) *upgrade {
+	u := &upgrade{t: t, dir: t.TempDir(), nodeJS: tier.Need(t, "node"), shanghai: &localnet.Cluster{Province: "310000"}}
+	u.old, u.verifier = buildOld(t)
+	u.later = buildLater(t)
+	t.Cleanup(func() {
+		if err := localnet.Parallel(u.servers, (*localnet.Node).Stop); err != nil {
+			t.Error(err)
+		}
+	})
+	old := func(line string) string { t.Helper(); return u.run(u.old, strings.Fields(line)...) }
+
+	old("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
+	old("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBase(t.Fatalf, 3)))
+	old("province init 330000 --dir zhejiang --plain-http --nodes 1 --base-port " + strconv.Itoa(freeBase(t.Fatalf, 1)))
+	u.write("shanghai/settings.yaml", fmt.Sprintf("nodes: {all: {api: {drain: %v}}}\n", drain))
+	old("national admit shanghai/request.json --dir national")
+	old("national admit zhejiang/request.json --dir national")
+	old("national sign --dir national --offline --yes")
+	old("province join national/national.json --dir shanghai")
+	old("province join national/national.json --dir zhejiang")
+	for _, a := range []struct{ id, code, province, dir, signer string }{
+		{"police", "11310000002420084Y", "310000", "shanghai", "self"},
+		{"welfare", "11310000002420164J", "310000", "shanghai", "operator"},
+		{"traffic", trusttest.AuthorityCode("330000", 1), "330000", "zhejiang", "self"},
+	} {
+		old(fmt.Sprintf("issuer init --dir %s --id %[1]s --name %[1]s --authority %s --province %s", a.id, a.code, a.province))
+		old(fmt.Sprintf("province anchor import %s/issuer.json --dir %s --signer %s --type %s --interval 0", a.id, a.dir, a.signer, upgradeLicence))
+		u.write(a.id+".token", old(fmt.Sprintf("province access add %s --dir %s --authority %s --out -", a.id, a.dir, a.code)))
+	}
+	u.write("operator.token", old("province access add li --dir shanghai --operator --out -"))
+
+	// start installs and starts a bundle. packed is empty for a node, and otherwise the mirror's name.
+	start := func(dir, bundle, packed string) *localnet.Node {
+		name := dir + "-" + bundle
+		passphrase := old(fmt.Sprintf("province pack %s --dir %s --show-passphrase", packed, dir))
+		u.write(name+".passphrase", passphrase)
+		old(fmt.Sprintf("node install %s/%s.tar --dir %s --passphrase-file %[3]s.passphrase", dir, bundle, name))
+		n := &localnet.Node{Binary: u.old, ConfigFile: filepath.Join(u.dir, name, config.File)}
+		n.Env = []string{keyfile.PassphraseVariable + "=" + strings.TrimSpace(passphrase)}
+		u.must(n.Load())
+		// The nodes share one disk, so a slow sync must not terminate a process.
+		u.must(n.Config.Tune("diskLimit=2m reserveMiB=1 exchange=500ms reportEvery=1s"))
+		u.must(n.Start())
+		u.servers = append(u.servers, n)
+		return n
+	}
+	for _, bundle := range []string{"node-1", "node-2", "node-3"} {
+		u.shanghai.Nodes = append(u.shanghai.Nodes, start("shanghai", bundle, ""))
+	}
+	u.zhejiang = start("zhejiang", "node-1", "")
+	for _, n := range u.servers {
+		old("status --wait 3m --node " + n.URL())
+	}
+	old("province node add pudong http://" + freeports.Address() + " --dir shanghai --mirror --subject-keys")
+	old("province publish --dir shanghai --yes")
+	old("province publish --dir zhejiang --yes")
+	u.mirror = start("shanghai", "pudong", "pudong")
+	u.awaitLists()
+	for _, n := range u.servers {
+		u.eventually("readiness", n.Ready)
+	}
+	return u
+}
+
+// lead makes n the leader of Shanghai.
+func (u *upgrade) lead(n *localnet.Node) {
+	u.t.Helper()
+	u.eventually(n.Name+" to lead", func(ctx context.Context) error {
+		if leader, err := u.shanghai.Leader(ctx); err != nil || leader == n {
+			return err
+		}
+		_, err := u.try(ctx, u.old, "cluster", "transfer-leader", n.Name, "--node", n.URL(), "--token-file", "operator.token")
+		return err
+	})
+}
+
+func (u *upgrade) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = u.dir
+	cmd.Env = append(os.Environ(), "HUTONG_LANG=en", "XDG_CONFIG_HOME="+noProfile, keyfile.PassphraseVariable+"="+upgradePassphrase)
+	return cmd
+}
+
+// try returns the standard output, also with an error. The error wraps an *exec.ExitError if the program has run.
+func (u *upgrade) try(ctx context.Context, program string, args ...string) (string, error) {
+	var stderr strings.Builder
+	cmd := u.command(ctx, program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s %s: %w\n%s%s", filepath.Base(program), strings.Join(args, " "), err, out, &stderr)
+	}
+	return string(out), err
+}
+
+// run is try for a command that must succeed at once.
+func (u *upgrade) run(program string, args ...string) string {
+	u.t.Helper()
+	out, err := u.try(u.t.Context(), program, args...)
+	u.must(err)
+	return out
+}
+
+func (u *upgrade) eventually(what string, try func(context.Context) error) {
+	u.t.Helper()
+	u.must(localnet.Retry(u.t.Context(), what, 2*time.Minute, try, u.servers...))
+}
+
+func (u *upgrade) must(err error) {
+	u.t.Helper()
+	if err != nil {
+		u.t.Fatal(err)
+	}
+}
+
+func (u *upgrade) write(name, text string) {
+	u.must(os.WriteFile(filepath.Join(u.dir, name), []byte(text), 0o600))
+}
+
+// read returns the last of the files that match a pattern.
+func (u *upgrade) read(pattern string) []byte {
+	u.t.Helper()
+	files := trusttest.Must(filepath.Glob(filepath.Join(u.dir, pattern)))
+	if len(files) == 0 {
+		u.t.Fatalf("no file matches %s", pattern)
+	}
+	return trusttest.Must(os.ReadFile(files[len(files)-1]))
+}
+
+func (u *upgrade) token(name string) string {
+	return strings.TrimSpace(string(u.read(name + ".token")))
+}

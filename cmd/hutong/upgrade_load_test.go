@@ -1,0 +1,180 @@
+//go:build release
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hutong-project/hutong/cmd/internal/admin/authority"
+	"github.com/hutong-project/hutong/federation/delay"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// The load passes through a model of a load balancer. It knows only /readyz and never repeats a request.
+const (
+	probeEvery    = 250 * time.Millisecond
+	probeFailures = 3
+	drain         = 4 * probeEvery * probeFailures // the manual's factor of 2, doubled because the probes share the cores with the load
+)
+
+type backend struct {
+	*client.Client
+	failures atomic.Int32 // consecutive failed probes
+}
+
+// An upgradeLoad asks for 1,000 verdicts a second, and revokes up to ten credentials a second in Shanghai. A quarter of the questions go to
+// Zhejiang and the mirror.
+type upgradeLoad struct {
+	*upgrade
+	backends []*backend
+	welfare  *authority.Authority
+	valid    []string // of both provinces
+	began    time.Time
+	stop     func()
+
+	mu      sync.Mutex
+	revoked []verdict.Request // with the index of the receipt
+	asked   int
+	wrong   int
+	refused []string
+}
+
+func startUpgradeLoad(u *upgrade) *upgradeLoad {
+	ctx, token := u.t.Context(), u.token("welfare")
+	open := func(id string) *authority.Authority {
+		return trusttest.Must(authority.Load(filepath.Join(u.dir, id), keyfile.Under(upgradePassphrase)))
+	}
+	l := &upgradeLoad{upgrade: u, welfare: open("welfare")}
+	for _, a := range slices.Repeat([]*authority.Authority{l.welfare, open("traffic")}, 50) {
+		text, _ := issueNow(a)
+		l.valid = append(l.valid, text)
+	}
+	running, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	l.began, l.stop = time.Now(), func() { cancel(); group.Wait() }
+	for _, n := range u.shanghai.Nodes {
+		b := &backend{Client: trusttest.Must(client.New(n.URL(), client.Config{}))}
+		l.backends = append(l.backends, b)
+		group.Go(func() {
+			for delay.Sleep(running, probeEvery) == nil {
+				if ready, _, _ := b.Ready(ctx); ready {
+					b.failures.Store(0)
+				} else {
+					b.failures.Add(1)
+				}
+			}
+		})
+	}
+	group.Go(func() {
+		for delay.Sleep(running, 100*time.Millisecond) == nil {
+			if err := l.revokeOne(ctx, token); err != nil {
+				u.t.Error(err)
+			}
+		}
+	})
+	var next atomic.Int64
+	for range 32 {
+		group.Go(func() {
+			for delay.Sleep(running, time.Until(l.began.Add(time.Duration(next.Add(1))*time.Millisecond))) == nil {
+				l.ask(ctx)
+			}
+		})
+	}
+	return l
+}
+
+func issueNow(a *authority.Authority) (text, handle string) {
+	claims := authority.Claims{Type: upgradeLicence, Issued: trust.TimeOf(time.Now()), Handle: authority.NewHandle()}
+	text, _, err := a.Issue(claims)
+	return trusttest.Must(text, err), hex.EncodeToString(claims.Handle[:])
+}
+
+// pick returns a ready backend or, if none is ready, the one that was ready last.
+func (l *upgradeLoad) pick() (best *backend) {
+	for _, i := range rand.Perm(len(l.backends)) {
+		b := l.backends[i]
+		if b.failures.Load() < probeFailures {
+			return b
+		}
+		if best == nil || b.failures.Load() < best.failures.Load() {
+			best = b
+		}
+	}
+	return best
+}
+
+// revokeOne resends its event until it has a receipt, as authorities do. The leader signs the batch.
+func (l *upgradeLoad) revokeOne(ctx context.Context, token string) error {
+	text, handle := issueNow(l.welfare)
+	in := api.Events{Authority: l.welfare.Authority, Events: []api.Event{{Handle: handle, Status: "revoked"}}}
+	return localnet.Retry(ctx, "a receipt", 30*time.Second, func(ctx context.Context) error {
+		receipt, err := l.pick().PushEventsOnce(ctx, token, handle, in)
+		if err == nil {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.revoked = append(l.revoked, verdict.Request{Credential: text, Index: receipt.Index})
+		}
+		return err
+	})
+}
+
+func (l *upgradeLoad) ask(ctx context.Context) {
+	in, want, to := verdict.Request{Credential: l.valid[rand.N(len(l.valid))]}, verdict.Valid, l.pick().Client
+	l.mu.Lock()
+	switch n := rand.N(8); {
+	case n == 0:
+		to = l.zhejiang.Client
+	case n == 1:
+		to = l.mirror.Client
+	case n < 4 && len(l.revoked) > 0: // the index makes a node of Shanghai wait for the revocation
+		in, want = l.revoked[rand.N(len(l.revoked))], verdict.Invalid
+	}
+	l.mu.Unlock()
+	v, err := to.Verify(ctx, in)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.asked++
+	switch {
+	case err != nil:
+		l.refused = append(l.refused, err.Error())
+	case v.Result == verdict.Indeterminate:
+		l.refused = append(l.refused, fmt.Sprint(to.Base(), v.Reasons))
+	case v.Result != want:
+		l.wrong++
+	}
+}
+
+// report must follow stop.
+func (l *upgradeLoad) report() {
+	seconds := time.Since(l.began).Seconds()
+	l.t.Logf("%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
+		l.asked, seconds, float64(l.asked)/seconds, len(l.revoked), l.wrong, len(l.refused), l.refused[:min(3, len(l.refused))])
+	if l.wrong > 0 || len(l.refused) > 0 || l.asked == 0 {
+		l.t.Error("want verdicts, and none that is wrong or refused")
+	}
+	signed := map[bool]int{} // batches by whether they have the addition
+	for page := (api.OwnBatches{More: true}); page.More; {
+		page = trusttest.Must(l.pick().OwnBatches(l.t.Context(), l.token("welfare"), page.Next))
+		for _, b := range page.Batches {
+			signed[bytes.Contains(b.Signed, []byte(addition))]++
+		}
+	}
+	if signed[false] == 0 || signed[true] == 0 {
+		l.t.Errorf("the leaders signed %d batches with the addition and %d without, want some of each", signed[true], signed[false])
+	}
+}

@@ -1,0 +1,236 @@
+//go:build release
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hutong-project/hutong/cmd/internal/cli"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// An issued is a credential that every reader judges in every later comparison.
+type issued struct {
+	file    string
+	revoked bool
+	first   string // the findings of the first verdict, which all others must repeat
+}
+
+// compareReaders lets writer publish new lists, and both releases issue and revoke. When all servers have that data, it asks each of them
+// with the commands of both releases, and the offline page. No verdict is asked for twice.
+//
+// It also checks that the later release's documents and responses have the addition. Otherwise the old readers would prove nothing.
+func (u *upgrade) compareReaders(when, writer string) {
+	u.t.Log("comparing the readers:", when)
+	nodes := u.shanghai.Nodes
+	u.run(writer, "national", "sign", "--dir", "national", "--yes", "--node", nodes[2].URL())
+	u.run(writer, "province", "publish", "--dir", "shanghai", "--yes")
+	var revoked []verdict.Request
+	for _, program := range []string{u.old, u.later} {
+		u.issue(program, "police")
+		revoked = append(revoked, u.revoke(program, "traffic", u.zhejiang), u.revoke(program, "police", nodes[0]), u.revoke(program, "police", nodes[2]))
+	}
+	nationalList, trustList := u.awaitLists()
+	if writer == u.later { // the old commands may keep the extensions of the list before
+		u.checkSigned("the national list", nationalList, true)
+		u.checkSigned("the trust list", trustList, true)
+	}
+	for _, n := range u.servers {
+		u.eventually("the revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, revoked) })
+	}
+	// The head that carried the revocations to Zhejiang is new, and every reader must have it or a later one.
+	newHead := u.headAt(u.zhejiang)
+	u.checkSigned("the head", newHead.Raw, u.finalized)
+	for _, n := range u.servers {
+		u.eventually("the head", func(context.Context) error {
+			if got := u.headAt(n).Sequence; got < newHead.Sequence {
+				return fmt.Errorf("%s has head %d, want %d", n.Name, got, newHead.Sequence)
+			}
+			return nil
+		})
+	}
+
+	var files []string
+	for _, c := range u.credentials {
+		files = append(files, c.file)
+	}
+	for _, n := range u.servers {
+		u.checkResponses(n)
+		for _, program := range []string{u.old, u.later} {
+			out, err := u.try(u.t.Context(), program, slices.Concat([]string{"verify", "-o", "json", "--node", n.URL()}, files)...)
+			if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != cli.ExitRefused {
+				u.t.Fatalf("verifying at %s: %v, want the exit code of an invalid credential", n.Name, err)
+			}
+			u.compareVerdicts(filepath.Base(program)+" at "+n.Name, out, newHead, false)
+			u.run(program, "status", "--node", n.URL())
+		}
+	}
+	script := trusttest.Must(filepath.Abs("testdata/offline-page.js"))
+	out := u.run(u.nodeJS, slices.Concat([]string{script, u.verifier, nodes[0].URL(), "phone.json"}, files)...)
+	u.compareVerdicts("the offline page", out, newHead, true)
+
+	for _, n := range []*localnet.Node{nodes[0], nodes[2]} { // they differ during an upgrade
+		var signed api.SignedVerdict
+		u.must(json.Unmarshal(u.post(n, "/v1/verify/receipt", u.read(files[0])), &signed))
+		u.checkReceipt(n, []byte(signed.Envelope))
+		for _, program := range []string{u.old, u.later} {
+			for _, line := range []string{
+				"status members --token-file operator.token", "status federation --token-file operator.token", "status evidence --out evidence.json",
+				"issuer show --dir police --token-file police.token", "verify --batch " + files[0],
+			} {
+				if _, err := u.try(u.t.Context(), program, append(strings.Fields(line), "--node", n.URL())...); err != nil {
+					u.t.Error(err)
+				}
+			}
+			u.run(program, "verify", "evidence", "evidence.json", "--national-list", "national/national.json")
+		}
+	}
+}
+
+func (u *upgrade) issue(program, authority string) *issued {
+	c := &issued{file: fmt.Sprintf("%s-%d.txt", authority, len(u.credentials))}
+	u.write(c.file, u.run(program, "issuer", "issue", upgradeLicence, "--dir", authority))
+	u.credentials = append(u.credentials, c)
+	return c
+}
+
+// revoke issues a credential and revokes it at n.
+func (u *upgrade) revoke(program, authority string, n *localnet.Node) verdict.Request {
+	c := u.issue(program, authority)
+	u.run(program, "issuer", "revoke", c.file, "--dir", authority, "--node", n.URL(), "--token-file", authority+".token")
+	c.revoked = true
+	u.checkAddition("the batch of "+c.file, u.read(authority+"/batches/*"), program == u.later)
+	u.checkReceipt(n, u.read(authority+"/receipts/*"))
+	return verdict.Request{Credential: strings.TrimSpace(string(u.read(c.file)))}
+}
+
+// checkReceipt has both releases confirm a receipt that n signed.
+func (u *upgrade) checkReceipt(n *localnet.Node, envelope []byte) {
+	u.checkSigned("a receipt of "+n.Name, envelope, n.Binary == u.later)
+	u.write("receipt.json", string(envelope))
+	u.run(u.old, "verify", "receipt", "receipt.json", "--node", n.URL())
+	u.run(u.later, "verify", "receipt", "receipt.json", "--node", n.URL())
+}
+
+// awaitLists waits until all servers have the last published lists, and returns the national list and Shanghai's trust list.
+func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
+	await := func(path, files string) []byte {
+		want := u.read(files)
+		for _, n := range u.servers {
+			u.eventually(path+" at "+n.Name, func(ctx context.Context) error {
+				got, err := n.Client.Raw(ctx, path)
+				if err == nil && !bytes.Equal(u.payload(got), u.payload(want)) {
+					err = errors.New("it has another list")
+				}
+				return err
+			})
+		}
+		return want
+	}
+	await("/v1/trust-lists/330000", "zhejiang/published/*.json")
+	return await("/v1/national-list", "national/national.json"), await("/v1/trust-lists/310000", "shanghai/published/*.json")
+}
+
+// headAt returns the head of Shanghai that n has.
+func (u *upgrade) headAt(n *localnet.Node) *head.Document {
+	var heads []api.HeadState
+	u.must(json.Unmarshal(trusttest.Must(n.Client.Raw(u.t.Context(), "/v1/heads")), &heads))
+	return trusttest.Must(head.Read(heads[0].Envelope)) // ascending by code
+}
+
+// compareVerdicts checks a reader's output, which has the form of `hutong verify -o json` for all credentials. Verdicts on Shanghai's
+// credentials must rest on since or a later head.
+func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, offline bool) {
+	var out struct {
+		Answers []struct{ Verdict *verdict.Verdict }
+	}
+	if json.Unmarshal([]byte(output), &out) != nil || len(out.Answers) != len(u.credentials) {
+		u.t.Fatalf("%s gave no %d answers: %s", reader, len(u.credentials), output)
+	}
+	for i, c := range u.credentials {
+		v, want := out.Answers[i].Verdict, verdict.Valid
+		if v == nil {
+			u.t.Fatalf("%s gave no verdict on %s: %s", reader, c.file, output)
+		}
+		findings := fmt.Sprint(v.Result, v.StatusSince)
+		for _, r := range v.Reasons {
+			findings += " " + string(r.Code)
+		}
+		if c.first == "" {
+			c.first = findings
+		}
+		same := findings == c.first
+		if c.revoked && offline { // a pack never makes a credential invalid
+			want, same = verdict.Indeterminate, len(v.Reasons) == 1 && v.Has(verdict.StatusMayHaveChanged)
+		} else if c.revoked {
+			want = verdict.Invalid
+		}
+		if v.Result != want || !same {
+			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s", reader, c.file, findings, want, c.first)
+		} else if e := v.Evidence; v.Issuer.Province == since.Province &&
+			(e.Head.Sequence < since.Sequence || e.TrustList.Version != since.TrustList.Number || e.NationalList != since.NationalList.Sequence) {
+			u.t.Errorf("%s on %s used head %d, trust list %d and national list %d, want those of %+v", reader, c.file,
+				e.Head.Sequence, e.TrustList.Version, e.NationalList, since.Head)
+		}
+	}
+}
+
+// checkResponses checks n's responses of each shape: verdicts, a stream, an object, an array and a problem.
+func (u *upgrade) checkResponses(n *localnet.Node) {
+	code := u.read(u.credentials[0].file)
+	for _, path := range []string{"/v1/verify", "/v1/verify/batch", "/v1/no-such-route"} {
+		u.checkAddition(path+" of "+n.Name, u.post(n, path, code), n.Binary == u.later)
+	}
+	for _, path := range []string{"/v1/node", "/v1/heads"} {
+		u.checkAddition(path+" of "+n.Name, trusttest.Must(n.Client.Raw(u.t.Context(), path)), n.Binary == u.later)
+	}
+}
+
+func (u *upgrade) post(n *localnet.Node, path string, text []byte) []byte {
+	response, err := n.HTTP.Post(n.URL()+path, "text/plain", bytes.NewReader(text))
+	u.must(err)
+	defer response.Body.Close()
+	return trusttest.Must(io.ReadAll(response.Body))
+}
+
+func (u *upgrade) payload(envelope []byte) []byte {
+	e, err := dsse.Parse(envelope, len(envelope))
+	u.must(err)
+	return e.Payload
+}
+
+func (u *upgrade) checkSigned(what string, envelope []byte, want bool) {
+	u.t.Helper()
+	u.checkAddition(what, u.payload(envelope), want)
+}
+
+func (u *upgrade) checkAddition(what string, data []byte, want bool) {
+	u.t.Helper()
+	if got := bytes.Contains(data, []byte(addition)); got != want {
+		u.t.Errorf("%s has the addition: %v, want %v", what, got, want)
+	}
+}
+
+// haveRevoked returns an error unless n calls all credentials invalid.
+func haveRevoked(ctx context.Context, n *localnet.Node, credentials []verdict.Request) error {
+	for i, in := range credentials {
+		if v, err := n.Client.Verify(ctx, verdict.Request{Credential: in.Credential}); err != nil || v.Result != verdict.Invalid {
+			return fmt.Errorf("%s lacks revocation %d: %v", n.Name, i, err)
+		}
+	}
+	return nil
+}

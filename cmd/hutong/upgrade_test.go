@@ -1,0 +1,115 @@
+//go:build release
+
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestRollingUpgrade mixes the last release with a later one, which is this source with the additions of laterEdits. It upgrades the three
+// nodes of a province under load, goes back, upgrades again and finalizes, as in docs/operate/nodes.md. The province's mirror, a second
+// province and the offline page keep the old release, and the commands of both releases are used throughout.
+func TestRollingUpgrade(t *testing.T) {
+	u := foundUpgrade(t)
+	nodes := u.shanghai.Nodes
+	first := nodes[0]
+	finalize := func(ctx context.Context) error {
+		_, err := u.try(ctx, u.later, "cluster", "upgrade", "--finalize", "--node", first.URL(), "--token-file", "operator.token")
+		return err
+	}
+	longToken := func(ctx context.Context) error {
+		_, err := first.Client.NewJoinToken(ctx, u.token("operator"), 2*time.Hour)
+		return err
+	}
+	refused := func(code string, try func(context.Context) error) {
+		t.Helper()
+		u.eventually("the refusal "+code, func(ctx context.Context) error {
+			if err := try(ctx); err == nil {
+				return localnet.Permanent(errors.New("success, want " + code))
+			} else if !strings.Contains(err.Error(), code) {
+				return err
+			}
+			return nil
+		})
+	}
+	inForce := func() uint64 {
+		return trusttest.Must(first.Client.Upgrade(t.Context(), u.token("operator"), false)).InForce
+	}
+	u.eventually("the old release's version", finalize)
+	before := inForce()
+
+	load := startUpgradeLoad(u)
+	defer load.stop()
+	u.compareReaders("before the upgrade", u.old)
+	for _, program := range []string{u.later, u.old, u.later} {
+		for i, n := range nodes {
+			u.must(n.Stop())
+			n.Binary = program
+			u.must(n.Start())
+			u.eventually("readiness", n.Ready)
+			u.eventually("a command under the old rule", longToken)
+			if i < len(nodes)-1 {
+				refused("behind", finalize)
+			}
+			if got := inForce(); got != before {
+				t.Fatalf("a restart changed the cluster version from %d to %d", before, got)
+			}
+			if n == first {
+				u.lead(n)
+				u.compareReaders(filepath.Base(program)+" leads two nodes of the other release", program)
+			}
+		}
+	}
+	u.eventually("the later release's version", finalize)
+	refused("bad-token", longToken)
+	u.finalized = true
+	u.compareReaders("after the upgrade", u.later)
+	load.stop()
+	load.report()
+
+	u.must(first.Stop())
+	files := fingerprints(t, first.DataDir())
+	old := u.command(t.Context(), u.old, "node", "run", "--config", first.ConfigFile)
+	old.Env = append(old.Env, first.Env...)
+	if out, err := old.CombinedOutput(); old.ProcessState.ExitCode() != consensus.ExitNewer {
+		t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitNewer, out)
+	}
+	if !maps.Equal(files, fingerprints(t, first.DataDir())) {
+		t.Error("the old release changed the data directory")
+	}
+	u.must(first.Start())
+	for _, n := range u.servers {
+		u.eventually("readiness", n.Ready)
+		u.eventually("all revocations", func(ctx context.Context) error { return haveRevoked(ctx, n, load.revoked) })
+	}
+}
+
+// fingerprints returns the mode, time and digest of everything below dir.
+func fingerprints(t *testing.T, dir string) map[string]string {
+	all := map[string]string{}
+	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil {
+			content, _ := os.ReadFile(path) // a directory has none
+			all[path] = fmt.Sprint(info.Mode(), info.ModTime(), sha256.Sum256(content))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
