@@ -70,6 +70,13 @@ func overflowing(s statuslog.Status) change {
 	}
 }
 
+// afterTruncated puts a void suspension, which alone would not affect the sealing, before the seal's history.
+func afterTruncated(w *world) {
+	at := subjectOf{shanghai, statuslog.KindSeal, ownSeal}
+	event := statuslog.Event{Kind: at.k, Subject: at.s, Status: statuslog.StatusSuspended, Effective: moment}
+	w.log.entries[at] = append([]statuslog.Entry{{Authority: police, Void: true, Event: event}}, w.log.entries[at]...)
+}
+
 // withLibrarySeal is a document of the police that also bears the library's seal, which has the same esID. If covered is set, the library
 // seals first. stamp, if not 0, is the time of a stamp on the library's signature.
 func withLibrarySeal(covered bool, stamp trust.Time) change {
@@ -170,6 +177,7 @@ var sealStatusRows = []row{
 		sealedPlainly, registeredAt(police, issued), sealIs(sealLost, moment, voided), sealIs(sealLost, moment)),
 	sealRow("too many events", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, overflowing(sealValid)),
 	sealRow("too many events, of which an end is the last", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, overflowing(sealEnded)),
+	sealRow("too many events after a truncated one", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, overflowing(sealEnded), afterTruncated),
 	sealRow("the events cannot be read", verdict.Indeterminate, codes{verdict.StatusUnavailable},
 		sealedPlainly, func(w *world) { w.breakLog(shanghai, statuslog.KindSeal, ownSeal) }),
 

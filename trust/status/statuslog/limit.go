@@ -31,11 +31,11 @@ func (e *Entry) overflows() bool { return e.Recorded == FirstEffective && e.Sour
 
 // HistoryLength returns the number of events that one authority's entries stand for. It is above MaxHistory for an Overflow.
 func HistoryLength(entries []Entry) int {
-	if len(entries) > 0 && entries[0].overflows() {
-		return MaxHistory + 1
-	}
 	n := 0
 	for i := range entries {
+		if entries[i].overflows() { // truncated events may precede it
+			return MaxHistory + 1
+		}
 		if !entries[i].Void { // or a thief could use up the room that the authority needs to settle them
 			n++
 		}
