@@ -172,9 +172,7 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 	}
 	state, err := log.State(entries, j.validAt)
 	if n.local && statement.Version(l.identifier) > 0 {
-		if state = log.NumberState(entries, j.validAt); state.Status == 0 {
-			return state, nil
-		}
+		state = log.NumberState(entries, j.validAt)
 	}
 	switch adverse := state.Status != 0 && state.Status != statuslog.StatusValid; {
 	case n.shared && !adverse:
