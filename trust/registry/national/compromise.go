@@ -37,11 +37,13 @@ func (p *Province) checkCompromise() error {
 
 // checkCompromiseFollows verifies that a later list does not undo a compromise. Clusters drop the data after the pinned head, so the pin
 // may move to an earlier head, if the theft turns out to be older, but never to a later one. The next epoch must begin with the pinned log,
-// which keeps the thief's leaves out, and must replace all list keys and head keys, because any of them may be the thief's.
+// which keeps the thief's leaves out, and must replace all list keys and head keys, because any of them may be the thief's. It must
+// not retire them either, or the thief's receipts would be confirmed.
 func (p *Province) checkCompromiseFollows(old *Province) error {
 	was, is := old.Compromised, p.Compromised
-	stolen := func(k Key) bool {
-		return slices.ContainsFunc(slices.Concat(old.ListKeys, old.HeadKeys), func(o Key) bool { return o.Key.Equal(k.Key) })
+	kept := func(stolen Key) bool {
+		return slices.ContainsFunc(slices.Concat(p.ListKeys, p.HeadKeys), func(k Key) bool { return k.Key.Equal(stolen.Key) }) ||
+			slices.ContainsFunc(p.RetiredHeadKeys, func(k RetiredKey) bool { return k.Key.Equal(stolen.Key) })
 	}
 	switch {
 	case !equal(was, is) && (!p.InCompromisedEpoch() || p.Epoch != old.Epoch):
@@ -54,7 +56,7 @@ func (p *Province) checkCompromiseFollows(old *Province) error {
 		return nil
 	case !equal(p.LogState, &was.Log):
 		return trust.Refuse(trust.WrongSuccession, "%s: the epoch after a compromise must begin with the pinned log: %s", p.at(), logLine(&was.Log))
-	case slices.ContainsFunc(slices.Concat(p.ListKeys, p.HeadKeys), stolen):
+	case slices.ContainsFunc(slices.Concat(old.ListKeys, old.HeadKeys), kept):
 		return trust.Refuse(trust.WrongSuccession, "%s: the epoch after a compromise must replace all list keys and head keys", p.at())
 	}
 	return nil

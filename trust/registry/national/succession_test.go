@@ -254,6 +254,10 @@ func TestCompromise(t *testing.T) {
 		"next epoch, old head keys": {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.HeadKeys = stolen.HeadKeys }},
 		"next epoch, old list keys": {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.ListKeys = stolen.ListKeys }},
 		"next epoch, another pin":   {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.Compromised = pin(4) }},
+		"next epoch, old head key retired": {trust.WrongSuccession, func(e *national.Province) {
+			nextEpoch(e)
+			e.RetiredHeadKeys = []national.RetiredKey{{Key: stolen.HeadKeys[0].Key, Until: e.Since}}
+		}},
 	} {
 		n := next(first)
 		test.change(p(n, "310000"))

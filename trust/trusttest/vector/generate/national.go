@@ -253,6 +253,10 @@ func entrySuccession() []definition {
 		two(accepted, "N9-after-theft", "The epoch after a compromised one has the pinned log and new keys.", stolen, inEpoch(2, someLog), newListKey, newHeadKey),
 		two(wrong, "N9-after-theft-other-log", "The epoch after a compromised one begins with another log.", stolen, inEpoch(2, emptyLog), newListKey, newHeadKey),
 		two(wrong, "N9-after-theft-same-key", "The epoch after a compromised one keeps a head key.", stolen, inEpoch(2, someLog), newListKey),
+		two(wrong, "N9-after-theft-retired-key", "The epoch after a compromised one retires a former head key.", stolen, inEpoch(2, someLog),
+			inShanghai(func(p *national.Province) {
+				p.RetiredHeadKeys = []national.RetiredKey{{Key: p.HeadKeys[0].Key, Until: start}}
+			}), newListKey, newHeadKey),
 	}
 }
 
