@@ -177,6 +177,9 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	if !p.Counts() || r.View.Age(code, now).Freshness == registry.Unavailable || pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {
 		return nil, nil
 	}
+	if p.KeyDropped { // a device would not know that revocations may be under that key
+		return nil, nil
+	}
 	if p.List.Digest != p.Head.TrustList.Digest {
 		return nil, trust.Refuse(trust.NotReady, "no head pins the new trust list yet")
 	}

@@ -145,7 +145,8 @@ func (s *scan) record(authority string, subject trust.Subject, entries []statusl
 	for i := range entries {
 		is := entries[i].Adverse()
 		if i == len(entries)-1 {
-			is = !staysValid(entries, now) || kind == statuslog.KindSeal && everOutOfUse(entries, now)
+			is = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read it
+				!staysValid(entries, now) || kind == statuslog.KindSeal && everOutOfUse(entries, now)
 		}
 		if is != was {
 			s.history.Record(authority, kind, subject, is, entries[i].Recorded)

@@ -4,14 +4,17 @@ package packs
 
 import (
 	"errors"
+	"maps"
 	"reflect"
 	"testing"
 	"time"
 
 	"github.com/hutong-project/hutong/consensus/state"
+	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
+	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -58,6 +61,39 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 		now, m.budget = at, budget.New(budget.Second, nil)
 		if s := trusttest.Must(m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(now))); s.whole.subjects != want {
 			t.Errorf("%v before the end, the sets have %d subjects, want %d", end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
+		}
+	}
+}
+
+// A node does not read such a history, and so never calls its subject valid.
+func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
+	for events, want := range map[int]int{statuslog.MaxHistory: 0, statuslog.MaxHistory + 1: 1} {
+		entries := make([]statuslog.Entry, events)
+		for i := range entries {
+			entries[i].Event = statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid, Effective: trust.Time(i + 1)}
+		}
+		s := scan{kinds: []statuslog.Kind{statuslog.KindCredential}}
+		s.record("A", trust.Subject{1}, entries, 1000)
+		if got := trusttest.Must(layersOf(s.history.Layers(), nil, nil)).subjects; got != want {
+			t.Errorf("after %d valid events, the sets have %d subjects, want %d", events, got, want)
+		}
+	}
+}
+
+// A device sees only the last trust list. If that names no subject key, it would not know that revocations are kept under one.
+func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
+	p := trusttest.Must(sample.Open(t.Context(), sample.Config{Dir: t.TempDir() + "/data", Issuers: 1}))
+	defer p.Close()
+	r := p.Registry.ReadTx()
+	defer r.Close()
+	for _, dropped := range []bool{false, true} {
+		view, own := *r.View, *r.View.Provinces[sample.Code]
+		view.Provinces, own.KeyDropped = maps.Clone(view.Provinces), dropped
+		view.Provinces[sample.Code] = &own
+		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
+		m.partCollector = newPartCollector(nil)
+		if packed := trusttest.Must(m.province(state.ReadTxOf(registry.New(view), r.Store().(*store.View)), sample.Code, nil)); (packed == nil) != dropped {
+			t.Errorf("with KeyDropped %v, the pack has %+v", dropped, packed)
 		}
 	}
 }
