@@ -35,9 +35,11 @@ type Terms struct {
 // An Admission is the result of Admit.
 type Admission struct {
 	Entry    national.Province
-	Digest   trust.Digest  // of the request; compare it with the province over a separate channel
-	Replaced bool          // the province was already in the draft
-	Retired  []trust.KeyID // the head keys that this admission has retired
+	Digest   trust.Digest // of the request; compare it with the province over a separate channel
+	Replaced bool         // the province was already in the draft
+	// Retired names the head keys that the draft retires. With Replacing or Stolen it also names those that earlier lists have retired,
+	// because a thief may have their files too.
+	Retired []trust.KeyID
 }
 
 // Admit adds the requesting province to the draft. For a listed province it replaces the keys, peers and names, and keeps the status,

@@ -15,25 +15,33 @@ import (
 // key can state an earlier time, and would leave genuine receipts unconfirmed.
 const retireAfter = 7 * day
 
-// retiredKeys returns the retired head keys of the entry next, which replaces old in the draft, and the ids of those that are new. A key is
+// retiredKeys returns the retired head keys of the entry next, which replaces old in the draft, and the ids for Admission.Retired. A key is
 // retired only if it was published, and if nothing points to a theft. Its Until stays zero until a list has it; see Draft.dated.
 // Refusal: UnknownKey (t.Stolen).
-func (c *Coordinator) retiredKeys(old, next *national.Province, t Terms) (keys []national.RetiredKey, added []trust.KeyID, _ error) {
+func (c *Coordinator) retiredKeys(old, next *national.Province, t Terms) (keys []national.RetiredKey, named []trust.KeyID, _ error) {
 	var left []national.Key // the keys that t.Stolen may name
 	if old != nil {
 		published := c.published(old.Code)
-		for _, k := range old.RetiredHeadKeys {
-			if !hasKey(next.HeadKeys, k.Key) {
-				keys, left = append(keys, k), append(left, national.Key{Key: k.Key})
+		inUse := func(key *sm2sig.PublicKey) bool { return published != nil && hasKey(published.HeadKeys, key) }
+		former := slices.Clone(old.RetiredHeadKeys)
+		for _, k := range old.HeadKeys {
+			if inUse(k.Key) && !old.InCompromisedEpoch() {
+				former = append(former, national.RetiredKey{Key: k.Key})
+			} else if !hasKey(next.HeadKeys, k.Key) {
+				left = append(left, k)
 			}
 		}
-		for _, k := range old.HeadKeys {
+		for _, k := range former {
 			if hasKey(next.HeadKeys, k.Key) {
 				continue
 			}
-			left = append(left, k)
-			if !t.Replacing && !old.InCompromisedEpoch() && published != nil && hasKey(published.HeadKeys, k.Key) {
-				keys, added = append(keys, national.RetiredKey{Key: k.Key}), append(added, k.Key.ID())
+			left = append(left, national.Key{Key: k.Key})
+			if inUse(k.Key) && t.Replacing { // even if an earlier admission has retired it in the draft
+				continue
+			}
+			keys = append(keys, k)
+			if inUse(k.Key) || t.Replacing || len(t.Stolen) > 0 {
+				named = append(named, k.Key.ID())
 			}
 		}
 	}
@@ -43,12 +51,12 @@ func (c *Coordinator) retiredKeys(old, next *national.Province, t Terms) (keys [
 			return nil, nil, err
 		}
 		keys = slices.DeleteFunc(keys, func(k national.RetiredKey) bool { return k.Key.Equal(left[at].Key) })
-		added = slices.DeleteFunc(added, func(id trust.KeyID) bool { return id == left[at].Key.ID() })
+		named = slices.DeleteFunc(named, func(id trust.KeyID) bool { return id == left[at].Key.ID() })
 	}
 	if len(keys) == 0 { // a list has no empty array here
 		return nil, nil, nil
 	}
-	return keys, added, nil
+	return keys, named, nil
 }
 
 func hasKey(keys []national.Key, key *sm2sig.PublicKey) bool {

@@ -49,6 +49,11 @@ func TestRetiredHeadKeys(t *testing.T) {
 	wantNone("replacing", coordinator.Terms{Replacing: true})
 	wantNone("stolen", coordinator.Terms{Stolen: []string{old.ID().Short()}})
 	admit(t, c, onlyNew)
+	wantNone("replacing, after an admission without it", coordinator.Terms{Replacing: true})
+	admit(t, c, onlyNew)
+	if a := admit(t, c, onlyNew); len(a.Retired) != 1 {
+		t.Errorf("a repeated Admit() names %v as retired, want the old key", a.Retired)
+	}
 	if a := admit(t, c, both); a.Entry.RetiredHeadKeys != nil {
 		t.Errorf("Admit() keeps %v retired, which the request lists again", a.Entry.RetiredHeadKeys)
 	}
@@ -61,6 +66,14 @@ func TestRetiredHeadKeys(t *testing.T) {
 		if got := publish(at); len(got) != 1 || !got[0].Key.Equal(old) || got[0].Until != issued.Add(week) {
 			t.Fatalf("the list of %s retires %v, want the old key until %s", at, got, issued.Add(week))
 		}
+	}
+
+	// The thief of the present keys may have the earlier ones too, so the coordinator is told of those.
+	if a := admit(t, c, onlyNew); len(a.Retired) > 0 {
+		t.Errorf("a routine Admit() names %v as retired, want none", a.Retired)
+	}
+	if a := trusttest.Must(c.Admit(onlyNew, coordinator.Terms{Replacing: true}, protector, issued.Add(week))); len(a.Retired) != 1 {
+		t.Errorf("Admit() after a theft names %v as retired, want the old key", a.Retired)
 	}
 
 	// A compromise drops the key, and is still an emergency. The keys that it replaces are not retired.
