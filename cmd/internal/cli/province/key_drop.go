@@ -65,6 +65,9 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 	return cli.Emit(c, keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}}, func(w i18n.Printer) {
 		w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.ID.Short())
 		printKeyRequest(w, p)
+		if change.Role == national.RoleHead {
+			cli.Hanging(w, 0, "The request cannot report a theft. If this key or an earlier head key may be stolen, tell the coordinator its id for `hutong national admit --stolen`; otherwise it still confirms receipts.")
+		}
 		w.Printf("When that list is published, import it with `hutong province join`.\n")
 	})
 }
