@@ -109,7 +109,7 @@ func (h *Handler) examine(r *http.Request, input string) (none receipt.Finding, 
 	if view.National == nil {
 		return none, errNoNational
 	}
-	if err := view.CheckState(); err != nil { // it may not know that a key was retired
+	if err := view.CheckNational(h.Now()); err != nil {
 		return none, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), maxJudging)

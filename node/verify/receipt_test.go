@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access/limit"
@@ -59,6 +60,22 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 		var found receipt.Finding
 		if post("/v1/receipts/check", kind, body, &found); found.Outcome != receipt.Confirmed || len(found.Reasons) != 1 {
 			t.Errorf("checking a receipt as %s = %+v, want confirmed, with its reason", kind, found)
+		}
+	}
+}
+
+// A later list may have dropped the key as stolen, or suspended the province.
+func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
+	w, now := apitest.Open(t), time.Now()
+	f := w.FrontWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
+	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
+	var signed api.SignedVerdict
+	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: "HT1:"}), &signed)
+	for late, want := range []int{http.StatusOK, http.StatusServiceUnavailable} {
+		now = w.Registry.View().National.NextUpdate.Std().Add(time.Duration(late) * time.Second)
+		got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/receipts/check", Kind: "application/json", Body: signed.Envelope})
+		if got.Code != want {
+			t.Errorf("%d s after nextUpdate: status %d, want %d: %.40s", late, got.Code, want, got.Body)
 		}
 	}
 }

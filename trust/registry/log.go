@@ -59,6 +59,18 @@ func (v *View) CheckState() error {
 	return nil
 }
 
+// CheckNational returns nil if v's national list may judge a receipt at now. A newer list may have dropped the key as stolen, or suspended
+// the province. Refusal: NotReady, with the reason.
+func (v *View) CheckNational(now trust.Time) error {
+	if err := v.CheckState(); err != nil {
+		return err
+	}
+	if age := v.NationalAge(now); age.Freshness != Fresh {
+		return trust.Refuse(trust.NotReady, "the national list is not fresh, so it may not be the newest")
+	}
+	return nil
+}
+
 // gap returns why this node may lack data of p that it once had or knows to exist, or PartNone. A nil p stands for all provinces.
 func (v *View) gap(p *Province) Part {
 	switch {

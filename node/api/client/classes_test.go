@@ -20,7 +20,7 @@ import (
 
 // classes says where each call goes, as docs/formats/addresses.md does. A new call needs a decision here.
 var classes = map[string]string{
-	"any address, repeated": "Verify VerifyBatch Status StatusAt",
+	"any address, repeated": "Verify VerifyBatch CheckReceipt Status StatusAt",
 	"any node, repeated": "VerifyAs ShowPage LookupStatus Uses OwnBatches SubjectKeys Proposals Proposal CRLs Profile Preview Consents " +
 		"Page List Find History CountryChanges CredentialTypes Settings " + // reads
 		"PushBatch PushPublished PushEvents PushEventsOnce PushEventsPublished PushNumbered ImportCRL PublishNational PublishList FetchCRLs PushHeartbeat " +

@@ -34,6 +34,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/formats"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
+	"github.com/hutong-project/hutong/trust/verdict/receipt"
 )
 
 // ErrResponse is returned when the server is not a Hutong node, or a known member of its response is missing or malformed.
@@ -153,6 +154,13 @@ func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request,
 		}
 	}
 	return out, err
+}
+
+// CheckReceipt says whether a receipt is genuine. input is its file, the text of its code, or a photo of that. A server that may lack the
+// newest national list refuses with the code not-ready.
+func (c *Client) CheckReceipt(ctx context.Context, input string) (*receipt.Finding, error) {
+	in := verdict.Request{Credential: input}
+	return callVerify(ctx, c, verifyRequest("/v1/receipts/check", "", in), in, func(*receipt.Finding) quality { return quality{grade: decided} })
 }
 
 // callVerify is callFor for a request that carries in.

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -40,16 +41,41 @@ func verifyReceiptCommand() *cobra.Command {
 		if err != nil {
 			return notVerified(err)
 		}
-		l, err := flags.nationalList(c)
+		out, l, err := flags.checkReceipt(c, data)
 		if err != nil {
 			return notVerified(err)
 		}
-		out := receipt.Check([]byte(data), l, budget.New(verdict.MaxWork, c.Context().Done()))
-		if err := cli.Emit(c, out, func(w i18n.Printer) { printReceipt(w, l.Catalogue, out) }); err != nil {
+		if _, known := receiptOutcomes[out.Outcome]; !known { // from a later node
+			out.Outcome = receipt.Indeterminate
+		}
+		if err := cli.Emit(c, out, func(w i18n.Printer) { printReceipt(w, l.Catalogue, *out) }); err != nil {
 			return err
 		}
 		return cli.ResultOf(receiptOutcomes[out.Outcome].exit)
 	})
+}
+
+// checkReceipt also returns the national list, for the names of types. A node judges for itself, because it serves its list even when it
+// knows that a newer one exists.
+func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.Finding, *national.List, error) {
+	if flags.registry == "" {
+		out, err := cli.CallNode(flags.node, func(n *client.Client) (*receipt.Finding, error) { return n.CheckReceipt(c.Context(), data) })
+		if err != nil {
+			return nil, nil, err
+		}
+		l, err := flags.nationalList(c)
+		return out, l, err
+	}
+	held, _, err := flags.openFolder(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	view := held.View()
+	if err := cmp.Or(view.CheckNational(cli.Now()), held.Close()); err != nil {
+		return nil, nil, err
+	}
+	l := &view.National.List
+	return new(receipt.Check([]byte(data), l, budget.New(verdict.MaxWork, c.Context().Done()))), l, nil
 }
 
 // nationalList returns the list of the mirror's folder, or the node's newest.

@@ -59,17 +59,29 @@ func TestVerifyReceipt(t *testing.T) {
 	})); err != nil {
 		t.Fatal(err)
 	}
+	listed := f.Chain[0].Provinces[0].HeadKeys
 	f.NextNational(func(l *national.List) {
 		l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000"))}
 	})
 	if err := f.PublishNational(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	check(genuine, cli.ExitIndeterminate, "retired")
-	check(altered, cli.ExitRefused, "unknown-key")
+	check(genuine, cli.ExitIndeterminate, "unknown-key")
+	check(altered, cli.ExitIndeterminate, "unknown-key")
 	ask(http.StatusServiceUnavailable)
 
 	source = []string{"--registry", dir, "--national", f.Chain[0].Digest.String()}
 	check(genuine, cli.ExitDone, "RECEIPT CONFIRMED")
 	check(altered, cli.ExitRefused, "bad-signature")
+
+	// A list that is past its next update may lack a theft.
+	f.NextNational(func(l *national.List) { l.Provinces[0].HeadKeys, l.NextUpdate = listed, l.Issued+1 })
+	if err := errors.Join(f.PublishNational(t.Context()), nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
+		return cli.Now() > f.Chain[2].NextUpdate && f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
+	})); err != nil {
+		t.Fatal(err)
+	}
+	check(genuine, cli.ExitCouldNotRun, "may not be the newest")
+	source = []string{"--node", url}
+	check(genuine, cli.ExitCouldNotRun, "may not be the newest")
 }
