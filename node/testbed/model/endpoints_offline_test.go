@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/dsse"
 	"github.com/hutong-project/hutong/trust/offline/pack"
 	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -115,12 +116,10 @@ func askPack(v *visit) {
 	if !r.ok() {
 		return
 	}
-	var signed [][]byte
 	var content pack.Manifest
 	manifest, _, _, err := pack.Receive(r.body)
 	check(err)
-	check(cbor.Unmarshal(manifest, &signed))
-	check(cbor.Unmarshal(signed[0], &content))
+	check(cbor.Unmarshal(must(dsse.Parse(manifest, pack.MaxManifest)).Payload, &content))
 	content.Signer, content.Issued = "", 0
 	v.judgeBy(f, must(cbor.Marshal(content)), func() (func(string) *verdict.Verdict, error) {
 		verified, err := packtest.Open(r.body)
