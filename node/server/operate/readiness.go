@@ -10,6 +10,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
@@ -181,6 +182,16 @@ const KeyServerWarning = "the key server does not work: this node cannot sign or
 // DoubleSignWarning is among a node's warnings while a high-water mark of its key server forbids the next head or audit signature.
 const DoubleSignWarning = "the key server refuses a number that it has passed, so revocations may not reach other provinces"
 
+// lacksHeadKey reports whether a node lacks the last head key of its province's entry, which is the newest. A mirror has no head keys.
+func (h *Handler) lacksHeadKey(v *registry.View) bool {
+	p := v.Provinces[v.Own]
+	if len(h.HeadKeys) == 0 || p == nil || p.Entry == nil {
+		return false
+	}
+	newest := p.Entry.HeadKeys[len(p.Entry.HeadKeys)-1].Key
+	return !slices.ContainsFunc(h.HeadKeys, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(newest) })
+}
+
 // warnings returns the problems that need an operator although this node's verdicts are reliable.
 func (h *Handler) warnings(v *registry.View) (all []string) {
 	if h.cfg.Mirror != nil {
@@ -204,6 +215,9 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 	}
 	if h.Audit != nil {
 		all = append(all, h.Audit.Warnings()...)
+	}
+	if h.lacksHeadKey(v) {
+		all = append(all, "this node lacks the newest head key of the national list; install its newest bundle, or heads stop when the older keys are dropped")
 	}
 	if v.National == nil || h.clockDoubt(v) != "" {
 		return all

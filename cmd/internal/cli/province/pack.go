@@ -81,7 +81,7 @@ func (all bundles) print(w i18n.Printer) {
 		i = max(i, slices.IndexFunc(all, func(b province.Packed) bool { return b.First && b.Passphrase != "" })) // a new machine is the best example
 		w.Printf("Copy each bundle to its machine and run `hutong node install %s` there, one machine after another.\n", filepath.Base(all[i].File))
 	} else if len(all) > 0 {
-		w.Printf("Their keys and configurations are as before, so running nodes do not need them.\n")
+		w.Printf("Their keys and configurations are as in the bundles written last, so a node that has installed those does not need them.\n")
 	}
 }
 
