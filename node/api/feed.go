@@ -57,5 +57,5 @@ const (
 	ResetStart      Reset = "start"           // the request had no cursor
 	ResetEpoch      Reset = "new-epoch"       // an epoch may start from a shorter log
 	ResetSubjectKey Reset = "new-subject-key" // further events may have subjects that the reader cannot derive yet
-	ResetRewritten  Reset = "rewritten"       // the last batch read is gone, or other batches count now
+	ResetRewritten  Reset = "rewritten"       // the last batch read is gone, other batches count now, or other events are truncated
 )

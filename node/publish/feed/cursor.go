@@ -19,7 +19,7 @@ type cursor struct {
 	position    uint64 // before the first leaf: the number of truncated events that the reader has passed
 	events      int    // of the leaf that the reader has, or wholeLeaf
 	check       uint64 // see cursorAt; 0 before the first leaf
-	reported    uint64 // see Log
+	truncations uint64 // see Log.truncations
 }
 
 const (
@@ -29,8 +29,8 @@ const (
 
 func (c cursor) String() string {
 	text := fmt.Sprintf(cursorFormat, c.epoch, c.subjectKeys, c.position, c.events, c.check)
-	if c.reported != 0 {
-		text += fmt.Sprintf("-%x", c.reported)
+	if c.truncations != 0 {
+		text += fmt.Sprintf("-%x", c.truncations)
 	}
 	return text
 }
@@ -39,8 +39,8 @@ func parseCursor(text string) (c cursor, err error) {
 	if text == "" {
 		return c, nil
 	}
-	place, reported, _ := strings.Cut(text, "-")
-	c.reported, _ = strconv.ParseUint(reported, 16, 64) // a bad one gives another spelling
+	place, truncations, _ := strings.Cut(text, "-")
+	c.truncations, _ = strconv.ParseUint(truncations, 16, 64) // a bad one gives another spelling
 	_, err = fmt.Sscanf(place, cursorFormat, &c.epoch, &c.subjectKeys, &c.position, &c.events, &c.check)
 	if err != nil || c.String() != text || c.epoch == 0 || c.events < 0 || c.events > wholeLeaf || c.check == 0 && c.events != 0 {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
@@ -50,7 +50,7 @@ func parseCursor(text string) (c cursor, err error) {
 
 // cursorAt returns the cursor in a leaf, which is nil for an empty log. The check covers the leaf and the uncounted positions up to it.
 func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
-	c := cursor{epoch: l.province.Entry.Epoch, subjectKeys: l.subjectKeys, reported: l.reported}
+	c := cursor{epoch: l.province.Entry.Epoch, subjectKeys: l.subjectKeys, truncations: l.truncations()}
 	if leaf == nil {
 		return c
 	}
@@ -74,7 +74,7 @@ func (l *Log) resume(c cursor) (index uint64, _ api.Reset, _ error) {
 		return 0, api.ResetEpoch, nil
 	case c.subjectKeys != l.subjectKeys:
 		return 0, api.ResetSubjectKey, nil
-	case c.reported != l.reported:
+	case c.truncations != l.truncations():
 		return 0, api.ResetRewritten, nil
 	case c.check == 0:
 		return 0, "", nil

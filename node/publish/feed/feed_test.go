@@ -187,6 +187,10 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		{"a read leaf stops counting", func(m *memory) { m.NotCounting = forged(2) }, api.ResetRewritten, 4},
 		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
 		{"an upstream reports other truncated events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
+		{"the pin of a compromised epoch removes an unread leaf", func(m *memory) {
+			m.truncated, m.Truncated = trusttest.Must(m.events(row{"A", statuslog.KindCredential, trust.Subject{5}})), 1
+			m.all, m.truncated[0].Void = m.all[:4], true
+		}, api.ResetRewritten, 5},
 		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
 		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, api.ResetRewritten, 3},
 	} {

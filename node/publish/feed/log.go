@@ -17,10 +17,14 @@ type Log struct {
 	standing    registry.Standing
 	overdue     []string
 	subjectKeys int // how many the trust list names; it never removes one
-	// reported is a digest of the truncated events that a mirror has from its upstream, or 0. They may change within an epoch.
+	// reported is a digest of the truncated events that a mirror has from its upstream, or 0.
 	reported uint64
 	leaves   leaves
 }
+
+// truncations identifies the truncated events, or is 0 if there are none. They precede all leaves, so a reader must start again when they
+// change. That happens within an epoch too: by an upstream's report, and when the national list pins a compromised epoch.
+func (l *Log) truncations() uint64 { return l.reported + l.province.Truncated }
 
 type leaves interface {
 	leaf(index uint64) (*statuslog.Leaf, error)
