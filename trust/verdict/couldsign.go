@@ -182,7 +182,11 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 
 // judgeTheftElsewhere applies the thefts of the signer's key that other provinces state. One platform may serve several, and its thief
 // would choose the one that has reported nothing. Any province can list a public key, so this leaves the verdict undecided.
+// An offline pack lacks most lists, and has a set of their stolen keys instead.
 func (j *judgement) judgeTheftElsewhere(v *Verdict, use *keyUse) {
+	if j.in.Offline {
+		j.statement(v, use, trust.Subject(use.path[0].SigningKey()), TheftsAuthority) // reports a hit
+	}
 	for _, code := range j.view.Codes() {
 		p := j.view.Provinces[code]
 		if p == use.province || !p.List.HasFlagged(list.Stolen) || !p.Counts() {

@@ -51,6 +51,7 @@ type Maker struct {
 	turn              chan struct{} // its holder owns the other fields
 	scans, unfinished map[trust.Province]*scan
 	listCache         map[trust.Province]cachedList
+	stolen            map[trust.Province]stolenKeys
 	budget            *budget.Budget // of the current request
 	partCollector     *partCollector // of the current request
 }
@@ -60,6 +61,7 @@ func New(cfg Config) *Maker {
 	return &Maker{
 		cfg: cfg, turn: make(chan struct{}, 1),
 		scans: map[trust.Province]*scan{}, unfinished: map[trust.Province]*scan{}, listCache: map[trust.Province]cachedList{},
+		stolen: map[trust.Province]stolenKeys{},
 	}
 }
 
@@ -111,6 +113,9 @@ func (m *Maker) manifest(r *state.ReadTx, in *api.PackRequest) (*pack.Manifest, 
 		if p != nil {
 			out.Provinces = append(out.Provinces, *p)
 		}
+	}
+	if err := m.addThefts(r.View, out.Provinces); err != nil {
+		return nil, fmt.Errorf("packing the thefts that other provinces state: %w", err)
 	}
 	out.Issued = m.now(r.View) // after the scans, because the phone compares its clock with it
 	return out, nil
