@@ -42,6 +42,11 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 	return found, "", ""
 }
 
+// hasOneHome reports whether the province of match is the only one whose anchors can decide the verdict.
+func (s *signerSearch) hasOneHome(match *signer) bool {
+	return s.cred.Province != "" || slices.Equal(s.homesOf(match), []trust.Province{match.anchor.Province})
+}
+
 // homesOf returns the homes of the credential's authority, or else of the certificate's owner, or else of the anchor's authority. The
 // result is empty if the home is unknown.
 func (s *signerSearch) homesOf(match *signer) []trust.Province {

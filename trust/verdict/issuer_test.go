@@ -157,6 +157,12 @@ var severalIssuersRows = []row{
 	{"one list, two authorities agree", func(w *world) { double(w, "twice", cityHall); w.c.Anchor, w.c.Authority = "", "" }, verdict.Valid, codes{verdict.SeveralIssuers}},
 	{"no province, another one lists the certificate as withdrawn", func(w *world) { withdraw(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"no province, another one lists the certificate as suspended", func(w *world) { suspend(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	{"no province and two homes, offline", func(w *world) {
+		w.police().Authority = ministry
+		w.province(shanghai).Authorities, w.province(zhejiang).Authorities = []string{ministry}, []string{ministry}
+		w.c.Province, w.c.Authority, w.q.Offline = "", ministry, true
+	}, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
+	{"no province and one home, offline", func(w *world) { w.c.Province, w.q.Offline = "", true }, verdict.Valid, nil},
 	{"no province, another one ended before", func(w *world) {
 		twin(w)
 		preferGoodStanding(w.province(zhejiang), national.Withdrawn, issued)

@@ -108,6 +108,10 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 			return j.withoutSigner(TrustListUnavailable, "province "+string(s.province.Code))
 		}
 	}
+	if in.Offline && found.Result == Valid && !search.hasOneHome(&signers[0]) {
+		found.report(NotKnownOffline, "a province outside the pack may list its signer too")
+		found.conclude()
+	}
 	return found
 }
 
