@@ -11,6 +11,7 @@ import (
 	"github.com/hutong-project/hutong/consensus/standalone"
 	"github.com/hutong-project/hutong/consensus/state"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/delta"
 	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -74,11 +75,30 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	}
 }
 
+func TestReportsHaveRoomForEveryAdverseEvent(t *testing.T) {
+	w := newWorld(t)
+	r := w.open()
+	events := make([]statuslog.Entry, state.MaxReportedEvents/2+1)
+	for i := range events {
+		events[i] = statuslog.Entry{Authority: consensustest.Police, Recorded: start, Ref: statuslog.EventRef{Position: uint64(i)}, Event: statuslog.Event{
+			Kind: statuslog.KindCredential, Subject: trust.Subject{31: 1}, Status: statuslog.StatusValid, Effective: start, Expires: start + 1,
+		}}
+	}
+	w.check(r.ImportTruncated(t.Context(), code, append(events, invented("a"))))
+	got, _ := truncatedOf(r)
+	if got, err := delta.ReadTruncated(delta.MarshalTruncated(got[:2])[0]); err != nil || !got[0].Adverse() || got[1].Expires != start+1 {
+		t.Errorf("the first events of the report = %+v, %v; want the revocation and an end", got, err)
+	}
+	if len(got) != state.MaxReportedEvents/2 {
+		t.Errorf("TruncatedEvents() has %d events, want %d", len(got), state.MaxReportedEvents/2)
+	}
+}
+
 func TestMalformedTruncatedEvents(t *testing.T) {
 	w := newWorld(t)
 	r := w.open()
 	for name, change := range map[string]func(*statuslog.Entry){
-		"the status valid":  func(e *statuslog.Entry) { e.Status = statuslog.StatusValid },
+		"valid, and no end": func(e *statuslog.Entry) { e.Status = statuslog.StatusValid },
 		"an unknown status": func(e *statuslog.Entry) { e.Status = 200 },
 		"an issuance":       func(e *statuslog.Entry) { e.Kind = statuslog.KindIssuance },
 		"no authority":      func(e *statuslog.Entry) { e.Authority = "" },

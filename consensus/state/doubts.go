@@ -9,12 +9,12 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// InDoubt reports whether the void entry is the one that leaves its subject in doubt. That is true of one entry per such subject and
-// authority.
+// InDoubt reports whether the void entry is the one that leaves its subject in doubt, now or once the end that it states has passed.
+// That is true of one entry per such subject and authority.
 func InDoubt(v *store.View, p *registry.Province, void *statuslog.Entry) (bool, error) {
 	entries, err := Events(v, p, void.Authority, void.Kind, void.Subject)
-	s := statuslog.Fold(entries, math.MaxInt64)
-	return s.Status == statuslog.StatusInDoubt && s.Entry.Ref == void.Ref && s.Entry.Recorded == void.Recorded, err
+	e := statuslog.Fold(entries, math.MaxInt64).Doubt()
+	return e != nil && e.Ref == void.Ref && e.Recorded == void.Recorded, err
 }
 
 // CountDoubts returns the number of p's subjects whose status is in doubt. It looks up every void event, so it may take seconds. It
@@ -40,7 +40,7 @@ func CountDoubts(v *store.View, p *registry.Province, stop func() error) (n int,
 			return 0, fault(err)
 		}
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
-			if !e.Adverse() {
+			if !e.CanBeVoid() {
 				continue
 			}
 			if err := count(&e); err != nil {

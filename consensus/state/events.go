@@ -128,7 +128,7 @@ func hidden(p *registry.Province, position uint64) bool {
 // visible reports whether readers get an event of a leaf that is not hidden. It marks the event as void if the leaf does not count.
 func visible(p *registry.Province, e *statuslog.Entry) bool {
 	e.Void = p.NotCounting.Has(e.Ref.Position)
-	return !e.Void || e.Adverse()
+	return !e.Void || e.CanBeVoid()
 }
 
 // eventKeys calls f with the index and key of each event of a leaf. The keys are nearly sorted, which makes the database much faster. f

@@ -17,6 +17,10 @@ import (
 // MaxReportedEvents bounds the reported events of one province. It is about as many as a cluster keeps of a log that it fetches again.
 const MaxReportedEvents = maxRecentEvents
 
+// maxReportWithEnds is the number of events up to which a report is filled with ends. A connector may state an end for millions of
+// licences, and a report that is too large stops the province's mirrors. The other half is left for the union of several reports.
+const maxReportWithEnds = MaxReportedEvents / 2
+
 // Limits of a report, in bytes.
 const (
 	maxReportedRow  = 640      // leaves room for the longest authority
@@ -42,7 +46,7 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 	for i := range events {
 		_, value := truncatedRow(code, &events[i], false)
 		if len(value) > maxReportedRow || !couldBeTruncated(code, value) {
-			return nil, trust.Refuse(trust.Malformed, "truncated event %d is not an adverse event that a log could have had", i)
+			return nil, trust.Refuse(trust.Malformed, "truncated event %d is not an adverse event or an end that a log could have had", i)
 		}
 		if size += len(value); size > maxReportedRows {
 			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportedRows)
@@ -55,7 +59,7 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 	return r, nil
 }
 
-// couldBeTruncated reports whether a row can be read again and has an adverse event that is valid in a batch.
+// couldBeTruncated reports whether a row can be read again and has an event that can be void and is valid in a batch.
 func couldBeTruncated(code trust.Province, row []byte) bool {
 	var c truncatedEvent
 	if decode(row, &c) != nil || c.Authority == "" {
@@ -63,7 +67,7 @@ func couldBeTruncated(code trust.Province, row []byte) bool {
 	}
 	e := c.entry().Event
 	b := statuslog.Batch{Province: code, Authority: "any", Number: 1, Time: c.Recorded, Events: []statuslog.Event{e}}
-	return e.Adverse() && b.Check() == nil
+	return e.CanBeVoid() && b.Check() == nil
 }
 
 // Stored reports whether the database has exactly this report.
@@ -111,20 +115,29 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 }
 
 // TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
-// fixed order. The log may have repeated or settled many of them.
+// fixed order. The log may have repeated or settled many of them. It returns all adverse events, but only as many ends as maxReportWithEnds
+// leaves room for.
 func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
 	lower, upper := store.AllTruncatedKeys(p)
 	var last truncatedEvent
+	var ends []statuslog.Entry
 	err = scan(tx.Store(), lower, upper, func(_ []byte, c *truncatedEvent) error {
-		if c.Operator = false; !c.Settled && *c != last { // a reported row follows the own one of the same event
-			events, last = append(events, c.entry()), *c
+		if c.Operator = false; c.Settled || *c == last { // a reported row follows the own one of the same event
+			return nil
+		}
+		last = *c
+		if e := c.entry(); e.Adverse() {
+			events = append(events, e)
+		} else if len(ends) < maxReportWithEnds {
+			ends = append(ends, e)
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the truncated events of %s: %w", p, err)
 	}
-	return events, nil
+	room := max(0, maxReportWithEnds-len(events))
+	return append(events, ends[:min(room, len(ends))]...), nil
 }
 
 // A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may have changed.

@@ -9,8 +9,8 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A new epoch may remove leaves from another province's log. Their adverse events stay in a table of their own, and readers get them
-// as void entries. A cluster never deletes rows, so the feed can page through them by number.
+// A new epoch may remove leaves from another province's log. Their adverse events and ends stay in a table of their own, and readers get
+// them as void entries. A cluster never deletes rows, so the feed can page through them by number.
 
 // truncatedEvent is a row of that table.
 type truncatedEvent struct {
@@ -25,22 +25,29 @@ type truncatedEvent struct {
 	Subject   trust.Subject
 	Status    uint8
 	Effective trust.Time
-	Settled   bool // by an event that the log no longer has
+	Expires   trust.Time // of a valid event
+	Settled   bool       // by an event that the log no longer has
 }
 
 func (c *truncatedEvent) entry() statuslog.Entry {
 	return statuslog.Entry{
 		Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
 		Operator: c.Operator, Void: true,
-		Event: statuslog.Event{Kind: statuslog.Kind(c.Kind), Subject: c.Subject, Status: statuslog.Status(c.Status), Effective: c.Effective},
+		Event: statuslog.Event{
+			Kind: statuslog.Kind(c.Kind), Subject: c.Subject, Status: statuslog.Status(c.Status), Effective: c.Effective, Expires: c.Expires,
+		},
 	}
 }
 
 func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, value []byte) {
 	lower, _ := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
+	var end trust.Time
+	if e.Status == statuslog.StatusValid {
+		end = e.Expires
+	}
 	return store.TruncatedKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(truncatedEvent{
 		Position: e.Ref.Position, Index: e.Ref.Index, Recorded: e.Recorded, Authority: e.Authority, Number: e.Number, Operator: e.Operator,
-		Kind: uint8(e.Kind), Subject: e.Subject, Status: uint8(e.Status), Effective: e.Effective, Settled: settled,
+		Kind: uint8(e.Kind), Subject: e.Subject, Status: uint8(e.Status), Effective: e.Effective, Expires: end, Settled: settled,
 	})
 }
 
@@ -65,8 +72,8 @@ func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
 	return n, err
 }
 
-// keepTruncated keeps the adverse events of the leaves from an index on, which are about to be removed. It omits leaves that no listed key
-// signed, and events that the authority had already reversed. One event stands for the rest of a history that is too long.
+// keepTruncated keeps the adverse events and ends of the leaves from an index on, which are about to be removed. It omits leaves that no
+// listed key signed, and events that the authority had already reversed. One event stands for the rest of a history that is too long.
 func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 	type history struct {
 		authority string
@@ -101,7 +108,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 					return err
 				}
 			}
-			if e.Adverse() {
+			if e.CanBeVoid() {
 				b.Set(truncatedRow(l.code, &e, false))
 			}
 		}

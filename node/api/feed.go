@@ -31,7 +31,7 @@ type Change struct {
 	Kind       string           `json:"kind"`
 	Subject    trust.Subject    `json:"subject"`
 	Event      statuslog.Status `json:"event"`         // as the authority stated it; an earlier event may prevail
-	Void       bool             `json:"void,omitzero"` // the event no longer counts, and Status is in doubt
+	Void       bool             `json:"void,omitzero"` // the event no longer counts, and Status is in doubt or InDoubtAfter is set
 	Reason     string           `json:"reason,omitzero"`
 	SourceCode string           `json:"sourceCode,omitzero"`
 	Effective  trust.Time       `json:"effective"`
@@ -41,6 +41,9 @@ type Change struct {
 	Expires    trust.Time       `json:"expires,omitzero"`
 	Successor  *Replacement     `json:"successor,omitzero"`
 	Licence    *trust.Subject   `json:"licence,omitzero"` // of an affirmation, or of the credential that one names: the file also has the status of this credential
+
+	// InDoubtAfter is an end that no longer counts. After it the status is in doubt. Until then a row without a status is like no row.
+	InDoubtAfter trust.Time `json:"inDoubtAfter,omitzero"`
 }
 
 // A Replacement is the credential that replaces a transferred or superseded one.

@@ -23,7 +23,7 @@ type OwnBatches struct {
 type OwnBatch struct {
 	Position uint64     `json:"position"`
 	Recorded trust.Time `json:"recorded"`
-	Void     bool       `json:"void,omitzero"` // it no longer counts, and its adverse events are void
+	Void     bool       `json:"void,omitzero"` // it no longer counts, and its adverse events and ends are void
 	Signed   []byte     `json:"signed"`        // see docs/spec.md
 }
 
@@ -36,7 +36,7 @@ func (b *OwnBatch) Entries() ([]statuslog.Entry, error) {
 	all := batch.Entries(b.Position, b.Recorded)
 	kept := all[:0]
 	for _, e := range all {
-		if e.Void = b.Void; !e.Void || e.Adverse() {
+		if e.Void = b.Void; !e.Void || e.CanBeVoid() {
 			kept = append(kept, e)
 		}
 	}

@@ -57,7 +57,7 @@ func (h *Handler) history(c *route.Call) error {
 	} else if resp.DisputedSince, err = log.DisputedSince(subjects, now); err != nil {
 		return err
 	}
-	current := statuslog.Fold(entries, now)
+	current := statuslog.Fold(entries, now).At(now)
 	for i := range entries {
 		e := &entries[i]
 		resp.Events = append(resp.Events, api.LoggedEvent{

@@ -121,14 +121,11 @@ func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Su
 	return all, nil
 }
 
-// State returns what one authority's entries about one subject say at a time. Beyond statuslog.Fold, a valid status whose end has passed
-// is statuslog.StatusExpired, and an affirmation that names a licence has that licence's state unless the licence is valid.
+// State returns what one authority's entries about one subject say at a time. Beyond statuslog.Fold, its ends are judged
+// (statuslog.State.At), and an affirmation that names a licence has that licence's state unless the licence is valid.
 func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, error) {
 	state := statuslog.Fold(entries, at)
-	if state.Status != statuslog.StatusValid {
-		return state, nil
-	}
-	if state.Entry.Kind == statuslog.KindAffirmation {
+	if state.Status == statuslog.StatusValid && state.Entry.Kind == statuslog.KindAffirmation {
 		// A link says what the file has always been, so the latest one applies to earlier times too.
 		if state.Licence = statuslog.Fold(entries, math.MaxInt64).Licence; state.Licence != nil {
 			linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
@@ -137,10 +134,7 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 			}
 		}
 	}
-	if !state.Expires.IsZero() && at > state.Expires {
-		state.Status, state.Since = statuslog.StatusExpired, state.Expires+1
-	}
-	return state, nil
+	return state.At(at), nil
 }
 
 // licenceState returns the state of the licence that a file shows: that under its subject if it is adverse, or else that under the local
@@ -159,7 +153,7 @@ func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Tim
 // NumberState is State for the entries about the local name of a licence whose 证照标识 is read too. It leaves out the copies of events
 // about a 证照标识, because these may concern another licence with the same number. Only a valid copy counts: it lifts what came before it.
 func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.State {
-	if e := statuslog.Fold(entries, at).Entry; e == nil || e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
+	if e := statuslog.Fold(entries, at).Entry; e != nil && e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
 		return statuslog.State{}
 	}
 	state, _ := l.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), at) // it reads nothing for this kind

@@ -211,7 +211,11 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 		j.judgeExpiry(v, state.Expires)
 		return
 	case state.Status == statuslog.StatusInDoubt:
-		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", state.Entry.Status, state.Since))
+		taken := state.Entry.Status
+		if taken == statuslog.StatusValid { // its end was taken back
+			taken = statuslog.StatusExpired
+		}
+		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", taken, state.Since))
 		return
 	case code == CredentialSuspended && (j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))):
 		code = CredentialSuspendedPastGrace

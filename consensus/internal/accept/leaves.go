@@ -19,12 +19,11 @@ type checkedLeaf struct {
 	batch    trust.Digest
 	size     int
 	signed   bool // by a key that is listed for its signer at any position
-	verified bool // by a key that is listed for this position
 }
 
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
 // stored, within the quota, but do not count. A malformed leaf is a refusal. h is nil for leaves that the national list pins, which
-// have no quota.
+// have no quota. A key's span plays no part here: a leaf outside it does not count either, but its events stay void in a new epoch.
 func (a *Verifier) verifyLeaves(tx *state.ReadTx, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
 	if len(leaves) == 0 {
 		return nil, nil
@@ -43,7 +42,7 @@ func (a *Verifier) verifyLeaves(tx *state.ReadTx, p *registry.Province, h *head.
 	}
 	var unverified []uint64
 	for i, leaf := range checked {
-		if !leaf.verified {
+		if !leaf.signed {
 			unverified = append(unverified, from+uint64(i))
 		}
 	}
@@ -117,9 +116,6 @@ func checkLeaf(of signersOf, raw []byte) (none checkedLeaf, _ error) {
 	if err != nil {
 		return none, err
 	}
-	meta, signers := s.Meta(leaf.Position), of(s.Authority)
-	key := signers.Signer(meta)
-	_, why := signers.Key(meta)
-	signed := key != nil && s.Verify(key)
-	return checkedLeaf{position: leaf.Position, batch: s.Digest, size: len(raw), signed: signed, verified: signed && why == statuslog.Counts}, nil
+	key := of(s.Authority).Signer(s.Meta(leaf.Position))
+	return checkedLeaf{position: leaf.Position, batch: s.Digest, size: len(raw), signed: key != nil && s.Verify(key)}, nil
 }

@@ -39,7 +39,7 @@ def _licence_states(v):
             state = state_of(history, void, v.when)
             if state and dotted and len(history) <= LONGEST_HISTORY:
                 reused = state.event.status == "valid" and of_version(state.event)
-                state = None if reused else state_of([e for e in history if not of_version(e)], void, v.when)
+                state = None if reused else state_of([e for e in history if not of_version(e)], [e for e in void if not of_version(e)], v.when)
             yield state, names
         bare = log.state(authority, "credential", subjects(number), v.when)
         yield bare._replace(status="other") if bare and bare.status != "valid" else bare, []

@@ -108,7 +108,15 @@ def handle_of(subject_key, identifier):
 
 
 def can_be_void(event):
-    return event.kind in ("credential", "certificate", "seal", "file") and event.status != "valid"
+    """L10: it is adverse, or it limits."""
+    if event.status == "valid":
+        return event.kind in ("credential", "affirmation") and event.expires not in (None, MAX_TIME)
+    return event.kind in ("credential", "certificate", "seal", "file")
+
+
+def _gives_end(event):
+    """L9, L10."""
+    return event.status == "valid" and (event.kind == "affirmation" or event.kind == "credential" and bool(event.expires))
 
 
 def _order(event):
@@ -117,6 +125,8 @@ def _order(event):
 
 def settles(event, void):
     """L10."""
+    if void.status == "valid":
+        return _gives_end(event) and (event.effective, _order(event)) > (void.effective, _order(void))
     return event.status == "valid" and event.effective >= void.effective and _order(event) > _order(void)
 
 
@@ -142,12 +152,16 @@ def state_of(history, void, when):
             decides = event
     if not decides or decides.status == "valid":
         for event in void:  # L10
-            if event.effective <= when and not (decides and settles(decides, event)):
+            if event.status != "valid" and event.effective <= when and not (decides and settles(decides, event)):
                 return State("in-doubt", event.effective, event, events)
-        if ends := [e for e in reversed(events) if e.kind == "credential" and e.status == "valid" and e.expires]:  # L9
-            end = max(ends, key=lambda e: e.effective).expires
-            if when > end != MAX_TIME:
-                return State("expired", end + 1, decides, events)
+        ending = max(filter(_gives_end, reversed(events)), key=lambda e: e.effective, default=None)  # L9
+        if ending and ending.expires and when > ending.expires != MAX_TIME:
+            return State("expired", ending.expires + 1, decides, events)
+        limits = [e for e in void if e.status == "valid" and e.effective <= when and e.expires < when  # L10
+                  and (decides or e.kind == "credential") and not (ending and settles(ending, e))]
+        if limits:
+            first = min(limits, key=lambda e: e.expires)
+            return State("in-doubt", first.expires + 1, decides or first, events)
     return decides and State(decides.status, decides.effective, decides, events)
 
 
@@ -176,7 +190,8 @@ class Log:
                     self.void[event.history].append(event)
         for event in removed:
             again = self.counted.get(event.history, ())
-            if not any((e.number, e.status, e.effective) == (event.number, event.status, event.effective) for e in again):
+            if not any((e.number, e.status, e.effective) == (event.number, event.status, event.effective)
+                       and (e.status != "valid" or e.expires == event.expires) for e in again):
                 self.void[event.history].append(event)
 
     def events(self, authority, kind, subjects):

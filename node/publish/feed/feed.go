@@ -97,7 +97,7 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 		}
 		passed, w.work = passed+1, w.work+1
 		after, err := w.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
-		if after.Status == statuslog.StatusInDoubt && after.Entry.Repeats(e) {
+		if doubt := after.Doubt(); doubt != nil && doubt.Repeats(e) {
 			e.Ref = statuslog.EventRef{}
 			w.add(e, after)
 		}
@@ -122,7 +122,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		return 0, err
 	}
 	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || void && !e.Adverse() {
+		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || void && !e.CanBeVoid() {
 			continue
 		}
 		if w.full() {
@@ -132,7 +132,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if e.Void = void; !void || after.Status == statuslog.StatusInDoubt {
+		if e.Void = void; !void || after.Doubt() != nil && after.Doubt().Adverse() == e.Adverse() {
 			w.add(&e, after)
 		}
 	}
@@ -140,11 +140,16 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 }
 
 func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
+	var voidEnd trust.Time
+	if after.VoidEnd != nil {
+		voidEnd = after.VoidEnd.Expires
+	}
 	w.changes = append(w.changes, api.Change{
 		Province: w.log.province.Code, Position: e.Ref.Position, Index: e.Ref.Index,
 		Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
 		Event: e.Status, Void: e.Void, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
 		Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*api.Replacement)(after.Successor), Licence: after.Licence,
+		InDoubtAfter: voidEnd,
 	})
 }
 

@@ -38,7 +38,7 @@ func (m *memory) find(position uint64) (uint64, *statuslog.Leaf, error) {
 func (m *memory) events(of row) (entries []statuslog.Entry, _ error) {
 	for _, l := range m.all {
 		for _, e := range trusttest.Must(statuslog.ReadBatch(l.Signed)).Entries(l.Position, l.Recorded) {
-			e.Void = m.NotCounting.Why(l.Position).Voids() && e.Adverse()
+			e.Void = m.NotCounting.Why(l.Position).Voids() && e.CanBeVoid()
 			if of == (row{e.Authority, e.Kind, e.Subject}) && (e.Void || !m.NotCounting.Has(l.Position)) {
 				entries = append(entries, e)
 			}
@@ -112,6 +112,16 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 		if end := m.page(p.Next, limit); !slices.Equal(got, want) || len(end.Changes) > 0 || end.Next != p.Next {
 			t.Errorf("limit %d: %v and then %+v, want %v and then nothing", limit, got, end, want)
 		}
+	}
+}
+
+func TestVoidEndIsInTheRow(t *testing.T) {
+	m := newMemory(0)
+	end := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Expires: 600}
+	m.truncated, m.Truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: end}}, 1
+	m.add(statuslog.StatusValid, 1)
+	if c := m.page("", 10).Changes; len(c) != 2 || !c[0].Void || c[0].InDoubtAfter != 600 || c[1].InDoubtAfter != 600 || c[1].Status != statuslog.StatusValid {
+		t.Errorf("Page() = %+v, want the void end, and a valid row that keeps it", c)
 	}
 }
 

@@ -154,7 +154,12 @@ func (s *scan) record(authority string, subject trust.Subject, entries []statusl
 		was = is
 	}
 	// Sets have no dates, so a credential must be in the set of every pack that may still be in use when the credential ends.
-	if end := statuslog.Fold(entries, math.MaxInt64).Expires; !was && !end.IsZero() {
+	last := statuslog.Fold(entries, math.MaxInt64)
+	end := last.Expires
+	if last.VoidEnd != nil {
+		end = last.VoidEnd.Expires
+	}
+	if !was && !end.IsZero() {
 		if due := end - s.lifetime; now >= due {
 			s.history.Record(authority, kind, subject, true, max(due, entries[len(entries)-1].Recorded))
 		} else {

@@ -37,6 +37,17 @@ type feedChange struct {
 	Status   string
 	Expires  trust.Time
 	Licence  *trust.Subject
+
+	InDoubtAfter trust.Time
+}
+
+// status returns the row's status now.
+func (c feedChange) status() string {
+	status := withEnd(c.Status, c.Expires)
+	if status != "expired" && !c.InDoubtAfter.IsZero() && c.InDoubtAfter < now() {
+		return "in-doubt"
+	}
+	return status
 }
 
 type feedPage struct {
@@ -86,7 +97,7 @@ func askFeed(v *visit) {
 		}
 	}
 	v.detail += page.Standing
-	status := gravest(withEnd(last.Status, last.Expires), gravest(withEnd(linked.Status, linked.Expires), withEnd(local.Status, local.Expires)))
+	status := gravest(last.status(), gravest(linked.status(), local.status()))
 	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
 }
 

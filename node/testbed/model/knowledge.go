@@ -126,7 +126,8 @@ func (w *World) Restore(province string, backup Knowledge) {
 	}
 }
 
-// Truncate records that a new epoch starts from a log without f. An endpoint that had to know an adverse f must not say valid.
+// Truncate records that a new epoch starts from a log without f. An endpoint that had to know f must not say valid if f is adverse, or
+// states an end that has passed.
 func (w *World) Truncate(f *Fact) {
 	if f.truncated = true; !f.published {
 		clear(f.acknowledged)
@@ -200,9 +201,13 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 	return facts, optional
 }
 
-// lifted reports whether f is no adverse event, or its authority has since declared the subject valid. That settles a void event.
+// lifted reports whether f is no adverse event, or its authority has since declared the subject valid. That settles a void event. An
+// end is settled only by another end.
 func (w *World) lifted(f *Fact) bool {
 	return slices.ContainsFunc(w.facts[slices.Index(w.facts, f):], func(e *Fact) bool {
+		if f.Kind == Event && f.Status == "valid" && f.Expires != 0 {
+			return e != f && e.About == f.About && e.Status == "valid" && e.Expires != 0
+		}
 		return e.About == f.About && e.Status == "valid" && (e.Kind != Affirmation || e == f)
 	})
 }

@@ -177,7 +177,8 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	})
 	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
 	news := r.links != "" || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindAffirmation && s.Entry == nil ||
-		r.bySubject && stated > s.Since ||
+		r.bySubject && (stated > s.Since || !stated.IsZero() && r.status == statuslog.StatusValid && !e.Expires.IsZero()) ||
+		s.VoidEnd != nil && (e.Kind == statuslog.KindAffirmation || !e.Expires.IsZero()) ||
 		r.status == statuslog.StatusValid && e.Expires > now && e.Expires != s.Expires // see supplement for a passed end
 	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
 	switch {

@@ -282,3 +282,45 @@ func TestLocalNames(t *testing.T) {
 		t.Errorf("the log = %q, want one warning of local names", &log)
 	}
 }
+
+func TestVoidEndsAreSettled(t *testing.T) {
+	s := trusttest.Must(openStore(t.TempDir()))
+	defer s.db.Close()
+	v := s.view()
+	defer v.close()
+	end, now := dayOne+trusttest.Day, dayOne+100*trusttest.Day
+	for name, test := range map[string]struct {
+		source  string // of the void end
+		row     row
+		want    statuslog.Status
+		problem Problem
+	}{
+		"the table has the end":   {sourceCodePrefix, row{expires: end}, statuslog.StatusExpired, 0},
+		"the table has a renewal": {sourceCodePrefix, row{expires: now + 400*trusttest.Day}, statuslog.StatusValid, 0},
+		"the table has no end":    {sourceCodePrefix, row{}, statuslog.StatusValid, 0},
+		"a person's end":          {"", row{expires: now + 400*trusttest.Day}, statuslog.StatusInDoubt, InDoubt},
+		"a list repeats it":       {"", row{stated: true, bySubject: true, effective: end - 1, expires: end}, statuslog.StatusExpired, 0},
+		"a list disowns it":       {"", row{stated: true, bySubject: true, effective: now, expires: statuslog.NoEnd}, statuslog.StatusValid, 0},
+	} {
+		h := history{subject: someKey.subject(), entries: []statuslog.Entry{{Recorded: dayOne, Void: true, Event: statuslog.Event{
+			Kind: statuslog.KindCredential, Subject: someKey.subject(), Status: statuslog.StatusValid, Effective: dayOne, Expires: end, SourceCode: test.source,
+		}}}}
+		r := test.row
+		r.key, r.status = someKey, statuslog.StatusValid
+		var problem Problem
+		for pass := range 2 {
+			var e *statuslog.Event
+			if r.stated {
+				e, problem = decideChange(&r, &h, now, now)
+			} else if e, problem = v.supplement(&r, h, nil, 0, now); e != nil {
+				h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: 1}, Recorded: now, Event: *e})
+			}
+			if pass == 1 && e != nil {
+				t.Errorf("%s: the second pass sends %+v", name, e)
+			}
+		}
+		if got := h.state().At(now).Status; got != test.want || problem != test.problem {
+			t.Errorf("%s: %s with the problem %d, want %s with %d", name, got, problem, test.want, test.problem)
+		}
+	}
+}

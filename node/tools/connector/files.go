@@ -230,6 +230,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	} else if v.endedByPerson(r, s.Entry) {
 		e.Expires, e.SourceCode, problem = s.Expires, "", overruled(r, s, now)
 	}
+	void := v.voidEndToReplace(r, h, s, now)
 	switch {
 	case s.Entry == nil && r.flaw == BadFile:
 		return nil, problem
@@ -237,10 +238,14 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if e.Effective = min(cmp.Or(r.effective, now), now); ended(r.expires, now) {
 			e.Effective = min(e.Effective, r.expires-1)
 		}
-	case e.Licence == nil && (s.Expires == e.Expires || ended(s.Expires, now) && ended(e.Expires, now)), len(h.entries) >= statuslog.MaxHistory:
+	case e.Licence == nil && (s.Expires == e.Expires && void == nil || ended(s.Expires, now) && ended(e.Expires, now)),
+		statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
+		if s.At(now).Status == statuslog.StatusInDoubt {
+			problem = cmp.Or(problem, InDoubt)
+		}
 		return nil, problem
 	default:
-		if e.Effective = max(now, s.Since); ended(e.Expires, now) { // an event cannot end before it begins
+		if e.Effective = max(now, s.Since, cmp.Or(void, s.Entry).Effective); ended(e.Expires, now) { // an event cannot end before it begins
 			e.Expires = e.Effective + 1
 		}
 	}

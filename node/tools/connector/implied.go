@@ -165,11 +165,38 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 		if v.endedByPerson(r, h.lastEnd()) {
 			return nil, cmp.Or(problem, overruled(r, s, now))
 		}
-		if end := endOf(r, h, s, now); end != nil {
+		void := v.voidEndToReplace(r, h, s, now)
+		if end := endOf(r, h, s, void, now); end != nil {
 			return end, problem
+		}
+		if s.At(now).Status == statuslog.StatusInDoubt {
+			problem = cmp.Or(problem, InDoubt)
 		}
 	}
 	return v.pin(r, h), problem
+}
+
+// voidEndToReplace returns the latest void end in h if one is due and the row's end may replace them all, and otherwise nil. The table
+// replaces the connector's own ends, as it does while they count. One of a person stays until the row's end is edited.
+func (v *view) voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (latest *statuslog.Entry) {
+	if r.stated || s.VoidEnd == nil || !due(s.VoidEnd.Expires, now) {
+		return nil
+	}
+	for i := range h.entries {
+		e := &h.entries[i]
+		if !e.Void || e.Status != statuslog.StatusValid || h.lastEnd().Settles(e) {
+			continue
+		}
+		if !fromConnector(e) {
+			if _, edited := v.editedEnd(r); !edited {
+				return nil
+			}
+		}
+		if latest == nil || e.Effective > latest.Effective {
+			latest = e
+		}
+	}
+	return latest
 }
 
 // pin returns the event that a licence with a file needs so that the file has its status under all names, or nil.
@@ -198,8 +225,8 @@ func overruled(r *row, s statuslog.State, now trust.Time) Problem {
 }
 
 // endOf returns the event that gives a valid licence the end of its row, if that end or the one in the log is due. A person's end is
-// replaced at once, because a later pass could not tell that the row was edited.
-func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Event {
+// replaced at once, because a later pass could not tell that the row was edited. So is void, which may be nil.
+func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trust.Time) *statuslog.Event {
 	last := h.lastEnd()
 	renewed := !last.Expires.IsZero() && !fromConnector(last) && r.expires > last.Expires
 	e := &statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCode(r.word)}
@@ -209,12 +236,17 @@ func endOf(r *row, h history, s statuslog.State, now trust.Time) *statuslog.Even
 	// The latest effective time decides, and an event cannot end before it begins.
 	end := cmp.Or(r.expires, statuslog.NoEnd)
 	e.Effective = max(min(now, end-1), last.Effective, statuslog.FirstEffective)
+	if void != nil {
+		if e.Effective = max(e.Effective, void.Effective); last.Expires.IsZero() {
+			last = void
+		}
+	}
 	e.Expires = max(end, e.Effective+1)
 	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
 	switch {
-	case !due(r.expires, now) && !due(s.Expires, now) && !renewed, e.Expires == s.Expires, ended(r.expires, now) && ended(s.Expires, now):
+	case void == nil && (!due(r.expires, now) && !due(s.Expires, now) && !renewed || e.Expires == s.Expires), ended(r.expires, now) && ended(s.Expires, now):
 		return nil
-	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return l.Expires == end })):
+	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Expires == end })):
 		return nil // a list of changes may be sent again after a renewal
 	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(last)): // the row does not say that there is no end
 		return nil

@@ -256,6 +256,8 @@ func (p *parser) times(in *source.Row, r *row) {
 		var readable bool
 		if r.expires, readable = fields.End(text, p.zone); !readable {
 			r.flaw = max(r.flaw, BadTime)
+		} else if r.bySubject && r.key.kind() == statuslog.KindCredential && text == statuslog.NoEnd.String() { // as `hutong issuer show --disown` writes it
+			r.expires = statuslog.NoEnd
 		}
 	}
 	if effective.After(latest) && r.status != statuslog.StatusValid {

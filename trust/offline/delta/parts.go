@@ -117,6 +117,7 @@ type truncatedEvent struct {
 	Effective, Recorded trust.Time
 	Position            uint64
 	Index               uint32
+	Expires             trust.Time
 }
 
 // MarshalTruncated returns the documents that list the events which new epochs removed from a log.
@@ -126,7 +127,7 @@ func MarshalTruncated(events []statuslog.Entry) (documents [][]byte) {
 		for i, e := range run {
 			all[i] = truncatedEvent{
 				Authority: e.Authority, Number: e.Number, Kind: e.Kind, Subject: e.Subject, Status: e.Status,
-				Effective: e.Effective, Recorded: e.Recorded, Position: e.Ref.Position, Index: e.Ref.Index,
+				Effective: e.Effective, Recorded: e.Recorded, Position: e.Ref.Position, Index: e.Ref.Index, Expires: e.Expires,
 			}
 		}
 		documents = append(documents, must(encoding.Marshal(all)))
@@ -146,7 +147,7 @@ func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
 		}
 		events = append(events, statuslog.Entry{
 			Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
-			Void: true, Event: statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective},
+			Void: true, Event: statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective, Expires: c.Expires},
 		})
 	}
 	return events, nil

@@ -19,6 +19,8 @@ type State struct {
 	Expires trust.Time // of the deciding final event, or else of the latest affirmation or valid event that has one; zero: 长期 or unknown
 	Entry   *Entry     // the deciding event, in the slice passed to Fold; nil if Status is zero
 
+	// VoidEnd is the unsettled void entry with the earliest end, if that precedes Expires and the subject is valid or has no status. At applies it.
+	VoidEnd *Entry
 	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes valid again. A transfer is pending until the
 	// other province names this subject. Until then the old credential is neither valid nor invalid.
 	Successor *Link
@@ -35,7 +37,8 @@ type State struct {
 // Otherwise a later event replaces an earlier one. A backdated event is the exception: it applies only if it ends a valid status. So a
 // late 有效 does not lift a newer 暂扣, but a backdated 暂扣 applies. docs/spec.md has the full rule.
 //
-// A subject that would be valid or without a status is StatusInDoubt if it has a void entry that the valid event does not settle.
+// A subject that would be valid or without a status is StatusInDoubt if it has an adverse void entry that the valid event does not settle.
+// Fold does not judge whether an end has passed; State.At does.
 func Fold(entries []Entry, at trust.Time) State {
 	var standing, final, theft, expiring, descending *Entry
 	var successor *Link
@@ -47,7 +50,7 @@ func Fold(entries []Entry, at trust.Time) State {
 		if e.Effective > at || e.Void || withdrawn[i] {
 			continue
 		}
-		if e.Status == StatusValid && (!e.Expires.IsZero() || e.Kind == KindAffirmation) && (expiring == nil || e.Effective >= expiring.Effective) {
+		if e.statesEnd() && (expiring == nil || e.Effective >= expiring.Effective) {
 			expiring = e
 		}
 		if e.Predecessor != nil && (descending == nil || e.Effective >= descending.Effective) {
@@ -96,15 +99,50 @@ func Fold(entries []Entry, at trust.Time) State {
 	if state.Status == 0 || state.Status == StatusValid {
 		if void := unsettled(entries, decided, at); void != nil {
 			state.Status, state.Since, state.Entry = StatusInDoubt, void.Effective, void
+		} else {
+			state.VoidEnd = voidEnd(entries, expiring, state.Expires, at)
 		}
 	}
 	return state
 }
 
-// unsettled returns the first void entry that is effective at time at and that valid, which may be nil, does not settle.
+// At returns s with its ends judged at time at. A valid subject is StatusExpired after Expires, and otherwise StatusInDoubt after a void end.
+func (s State) At(at trust.Time) State {
+	switch {
+	case s.Status == StatusValid && !s.Expires.IsZero() && at > s.Expires:
+		s.Status, s.Since = StatusExpired, s.Expires+1
+	case s.VoidEnd != nil && at > s.VoidEnd.Expires:
+		s.Status, s.Since, s.Entry = StatusInDoubt, s.VoidEnd.Expires+1, s.VoidEnd
+	}
+	return s
+}
+
+// Doubt returns the void entry that leaves the subject in doubt, now or after its end. It returns nil if there is none.
+func (s State) Doubt() *Entry {
+	if s.Status == StatusInDoubt {
+		return s.Entry
+	}
+	return s.VoidEnd
+}
+
+// voidEnd returns State.VoidEnd. expiring is the entry that states the end that counts, or nil. end is that end, or zero.
+func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry) {
+	for i := range entries {
+		switch e := &entries[i]; {
+		case !e.Void || e.Status != StatusValid || e.Effective > at:
+		case expiring == nil && e.Kind == KindAffirmation: // a file that is not affirmed is not valid anyway
+		case expiring != nil && expiring.Settles(e):
+		case end.IsZero() || e.Expires < end:
+			first, end = e, e.Expires
+		}
+	}
+	return first
+}
+
+// unsettled returns the first adverse void entry that is effective at time at and that valid, which may be nil, does not settle.
 func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 	for i := range entries {
-		if e := &entries[i]; e.Void && e.Effective <= at && (valid == nil || !valid.Settles(e)) {
+		if e := &entries[i]; e.Void && e.Status != StatusValid && e.Effective <= at && (valid == nil || !valid.Settles(e)) {
 			return e
 		}
 	}

@@ -95,7 +95,7 @@ const (
 	StatusSettled     Status = 11 // only with KindDispute
 	StatusOther       Status = 99 // 其他
 
-	// StatusInDoubt is a result of Fold and never occurs in an event: the authority has not settled a void entry.
+	// StatusInDoubt is a result of Fold or State.At and never occurs in an event: the authority has not settled a void entry.
 	StatusInDoubt Status = 100
 	// StatusExpired never occurs in an event either: a reader finds it if the end that a valid event states has passed.
 	StatusExpired Status = 101

@@ -82,8 +82,8 @@ type Entry struct {
 	Recorded  trust.Time // of the leaf
 	Number    uint64     // of the batch
 	Operator  bool       // the batch was signed by the province's operator
-	// Void marks an adverse event that does not count, but may once have counted: a trust list or a new epoch took it back. It cannot
-	// make its subject invalid, because a thief may have written it. Fold turns it into StatusInDoubt.
+	// Void marks an adverse event or an end that does not count, but may once have counted: a trust list or a new epoch took it back. It cannot
+	// make its subject invalid, because a thief may have written it. Fold and State.At turn it into StatusInDoubt.
 	Void bool
 	Event
 }

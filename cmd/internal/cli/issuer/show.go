@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"maps"
@@ -123,6 +124,8 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 			key := change.Kind + change.Subject.String()
 			switch {
 			case change.Authority != a.Authority:
+			case !change.InDoubtAfter.IsZero():
+				doubts[key] = change
 			case change.Status != statuslog.StatusInDoubt:
 				delete(doubts, key)
 			case change.Void && !doubts[key].Event.Final():
@@ -130,12 +133,21 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 			}
 		}
 	}
-	rows := [][]string{{"kind", "subject", "status", "effective"}}
+	rows := [][]string{{"kind", "subject", "status", "effective", "expires"}}
 	for _, key := range slices.Sorted(maps.Keys(doubts)) {
 		d := doubts[key]
-		row := []string{d.Kind, d.Subject.String(), d.Event.String(), d.Effective.String()}
-		if disown {
-			row[2], row[3] = statuslog.StatusValid.String(), max(d.Effective, cli.Now()).String()
+		row := []string{d.Kind, d.Subject.String(), d.Event.String(), d.Effective.String(), ""}
+		switch valid, end := statuslog.StatusValid.String(), d.InDoubtAfter; {
+		case end.IsZero() && disown:
+			row[2], row[3] = valid, max(d.Effective, cli.Now()).String()
+		case end.IsZero():
+		case disown: // the end that counts is stated again, unless it has passed
+			if end = cmp.Or(d.Expires, statuslog.NoEnd); end <= cli.Now() {
+				continue
+			}
+			row[2], row[3], row[4] = valid, cli.Now().String(), end.String()
+		default: // an event cannot end before it begins
+			row[2], row[3], row[4] = valid, min(cli.Now(), end-1).String(), end.String()
 		}
 		rows = append(rows, row)
 	}

@@ -186,7 +186,60 @@ func voidEvents() []definition {
 			w.head(accepted)
 		}
 	}
+	end := onDay(10)
+	limited, renewal := expiring(end, dayEvent(isValid, 5)), expiring(onDay(20), dayEvent(isValid, 8))
+	// endTakenBack logs limited as a void event between two lists of events that count.
+	endTakenBack := func(before, after []statuslog.Event, at trust.Time, status string, since trust.Time) func(*world) {
+		return func(w *world) {
+			for _, e := range before {
+				w.log(e)
+			}
+			w.logSigned(key("stranger"), nil, limited)
+			stateAt(at, status, since, after...)(w)
+		}
+	}
+	affirmedTwice := func(status string, since trust.Time, later ...statuslog.Event) func(*world) {
+		return func(w *world) {
+			w.log(eventAbout(statuslog.KindAffirmation, anotherSubject, isValid, onDay(1)))
+			w.logSigned(key("stranger"), nil, expiring(end, eventAbout(statuslog.KindAffirmation, anotherSubject, isValid, onDay(5))))
+			for _, e := range later {
+				w.log(e)
+			}
+			w.begin()
+			w.wantSubject(statuslog.KindAffirmation, anotherSubject, status, since)
+		}
+	}
 	return []definition{
+		passes("L10-end-not-passed", "The requested time is a void end.", endTakenBack(only(isValid, 1), nil, end, "valid", onDay(1))),
+		passes("L10-end-renewed", "A later valid event with an end settles a void end.", endTakenBack(nil, []statuslog.Event{renewal}, 0, "valid", onDay(8))),
+		passes("L10-end-never-applied", "An end that is earlier in the log has a later effective time than the void one.",
+			endTakenBack([]statuslog.Event{renewal}, nil, 0, "valid", onDay(8))),
+		passes("L10-end-removed-and-renewed", "A new epoch removes an end together with its renewal.", removed(nil, vector.None, 0, limited, renewal)),
+		passes("L10-end-affirmed-again", "A later affirmation without an end settles a void end.",
+			affirmedTwice("valid", onDay(8), eventAbout(statuslog.KindAffirmation, anotherSubject, isValid, onDay(8)))),
+		refused("L10-end-span-closed", "A later trust list closes the span before the leaf of an end that has passed.", func(w *world) {
+			stateAt(0, "in-doubt", end+1, dayEvent(isValid, 1), limited)(w)
+			w.list(spanEnds(1))
+			w.head(accepted)
+		}),
+		refused("L10-end-not-stated", "A later valid event without expires does not settle a void end.", endTakenBack(nil, only(isValid, 8), 0, "in-doubt", end+1)),
+		refused("L10-end-expired", "An end that counts has passed too.",
+			endTakenBack([]statuslog.Event{expiring(onDay(12), dayEvent(isValid, 1))}, nil, 0, "expired", onDay(12)+1)),
+		refused("L10-end-removed", "A new epoch removes an end, and a later valid event without expires.", removed(nil, "in-doubt", end+1, limited, dayEvent(isValid, 8))),
+		refused("L10-end-logged-again", "The new epoch has the batch with the removed end again.",
+			removed(func(w *world) { w.logSigned(w.StatusKey(), numbered(1), limited) }, "expired", end+1, limited)),
+		refused("L10-end-left-out", "The new epoch has the removed batch again, but without its end.",
+			removed(func(w *world) { w.logSigned(w.StatusKey(), numbered(1), dayEvent(isValid, 5)) }, "in-doubt", end+1, limited)),
+		refused("L10-end-of-affirmation", "An affirmation with an end is void, and an earlier one has none.", affirmedTwice("in-doubt", end+1)),
+		refused("L10-removed-outside-span", "A new epoch removes a revocation that was outside its key's span when it arrived.", func(w *world) {
+			w.log(dayEvent(isValid, 1))
+			w.log(revocation)
+			w.beginWithList(spanEnds(1))
+			w.clock += 60
+			w.restartLog()
+			w.head(accepted)
+			w.wantStatus("in-doubt", onDay(5), "fresh")
+		}),
 		passes("L10-wrong-signature", "A revocation with a wrong signature under a listed key is not void.", ignoredLeaf(func(w *world) { w.logForged(revocation) })),
 		passes("L10-other-province", "A revocation in a batch of another province is not void.",
 			ignoredLeaf(func(w *world) {
