@@ -81,13 +81,14 @@ func TestReportsHaveRoomForEveryAdverseEvent(t *testing.T) {
 	events := make([]statuslog.Entry, state.MaxReportedEvents/2+1)
 	for i := range events {
 		events[i] = statuslog.Entry{Authority: consensustest.Police, Recorded: start, Ref: statuslog.EventRef{Position: uint64(i)}, Event: statuslog.Event{
-			Kind: statuslog.KindCredential, Subject: trust.Subject{31: 1}, Status: statuslog.StatusValid, Effective: start, Expires: start + 1,
+			Kind: statuslog.KindCredential, Subject: trust.Subject{31: 1}, Status: statuslog.StatusValid, Effective: start, Expires: start + 1, Licence: &trust.Subject{2},
 		}}
 	}
 	w.check(r.ImportTruncated(t.Context(), code, append(events, invented("a"))))
 	got, _ := truncatedOf(r)
-	if got, err := delta.ReadTruncated(delta.MarshalTruncated(got[:2])[0]); err != nil || !got[0].Adverse() || got[1].Expires != start+1 {
-		t.Errorf("the first events of the report = %+v, %v; want the revocation and an end", got, err)
+	if got, err := delta.ReadTruncated(delta.MarshalTruncated(got[:2])[0]); err != nil || !got[0].Adverse() || got[1].Expires != start+1 ||
+		got[0].Licence != nil || got[1].Licence == nil || *got[1].Licence != (trust.Subject{2}) {
+		t.Errorf("the first events of the report = %+v, %v; want the revocation, and an end with a link", got, err)
 	}
 	if len(got) != state.MaxReportedEvents/2 {
 		t.Errorf("TruncatedEvents() has %d events, want %d", len(got), state.MaxReportedEvents/2)

@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// checkDoubts checks that every way to read the foreign log finds exactly these credentials in doubt.
+// checkDoubts checks that every way to read the foreign log finds exactly these credentials in doubt. CountDoubts also finds one void link.
 func checkDoubts(t *testing.T, m *node, handles ...string) {
 	t.Helper()
 	d := m.ReadTx()
@@ -36,8 +36,8 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 	})
 	survey := state.NewCredentialScan(p).Continue(d.Store(), p, func(_, _ int) error { return nil }, func(entries []statuslog.Entry) { note("Survey", entries) })
 	n, err := state.CountDoubts(consensustest.Must(d.Database()), p, t.Context().Err)
-	if all != nil || survey != nil || err != nil || n != len(handles) {
-		t.Errorf("CountDoubts() = %d, errors %v, %v, %v; want %d", n, all, survey, err, len(handles))
+	if all != nil || survey != nil || err != nil || n != len(handles)+1 {
+		t.Errorf("CountDoubts() = %d, errors %v, %v, %v; want %d", n, all, survey, err, len(handles)+1)
 	}
 	for way, subjects := range found {
 		lacks := func(handle string) bool { return !slices.Contains(subjects, consensustest.Revoked(handle).Subject) }
@@ -69,7 +69,11 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				p.Append(ago, p.Batch(3, suspended("lifted"), suspended("disowned"), consensustest.Revoked("lost"), consensustest.Revoked("overruled")))
 				overruled := consensustest.Revoked("overruled")
 				overruled.Status = statuslog.StatusValid
-				p.Append(ago, p.Batch(4, lifted("lifted"), overruled))
+				renewed := lifted("linked")
+				renewed.Expires = statuslog.NoEnd
+				linked := renewed
+				linked.Effective, linked.Expires, linked.Licence = renewed.Effective-2, renewed.Effective-1, &trust.Subject{1}
+				p.Append(ago, p.Batch(4, lifted("lifted"), overruled, linked, renewed))
 				accept(p.NextList(nil))
 
 				if p.Restart(); forked {
@@ -91,6 +95,12 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				c.start(c.nodes[0])
 				c.settle()
 				checkDoubts(t, c.leader(), "lost", "overruled")
+				d := c.leader().ReadTx()
+				defer d.Close()
+				s := statuslog.Fold(consensustest.Must(d.Events(foreign, "", linked.Kind, linked.Subject)), now())
+				if s.VoidLink == nil || *s.VoidLink.Licence != *linked.Licence || s.VoidEnd != nil {
+					t.Errorf("after a renewal the state is %+v, want the void link without its end", s)
+				}
 			})
 		})
 	}

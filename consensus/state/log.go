@@ -124,7 +124,7 @@ func (l *statusLog) beginsWith(r store.Reader, s national.LogState) (bool, error
 
 // rewind returns the log to the state that the coordinator named. The cluster's own leaves beyond it are saved as unpublished. If the log never
 // had that state, a foreign log is fetched again. The own log is kept instead, and accepts nothing until a recovery has completed it or
-// the coordinator names another state. The adverse events and ends that leave a foreign log are kept as void entries.
+// the coordinator names another state. The adverse events, ends and links that leave a foreign log are kept as void entries.
 func (l *statusLog) rewind(b *store.Batch, want national.LogState, own bool) error {
 	l.diverged = false
 	if own {

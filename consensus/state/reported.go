@@ -17,7 +17,7 @@ import (
 // MaxReportedEvents bounds the reported events of one province. It is about as many as a cluster keeps of a log that it fetches again.
 const MaxReportedEvents = maxRecentEvents
 
-// maxReportWithEnds is the number of events up to which a report is filled with ends. A connector may state an end for millions of
+// maxReportWithEnds is the number of events up to which a report is filled with ends and links. A connector may state an end for millions of
 // licences, and a report that is too large stops the province's mirrors. The other half is left for the union of several reports.
 const maxReportWithEnds = MaxReportedEvents / 2
 
@@ -46,7 +46,7 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 	for i := range events {
 		_, value := truncatedRow(code, &events[i], false)
 		if len(value) > maxReportedRow || !couldBeTruncated(code, value) {
-			return nil, trust.Refuse(trust.Malformed, "truncated event %d is not an adverse event or an end that a log could have had", i)
+			return nil, trust.Refuse(trust.Malformed, "truncated event %d is not an adverse event, an end or a link that a log could have had", i)
 		}
 		if size += len(value); size > maxReportedRows {
 			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportedRows)
@@ -115,7 +115,7 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 }
 
 // TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
-// fixed order. The log may have repeated or settled many of them. It returns all adverse events, but only as many ends as maxReportWithEnds
+// fixed order. The log may have repeated or settled many of them. It returns all adverse events, but only as many ends and links as maxReportWithEnds
 // leaves room for.
 func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
 	lower, upper := store.AllTruncatedKeys(p)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
@@ -9,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-// A new epoch may remove leaves from another province's log. Their adverse events and ends stay in a table of their own, and readers get
+// A new epoch may remove leaves from another province's log. Their adverse events, ends and links stay in a table of their own, and readers get
 // them as void entries. A cluster never deletes rows, so the feed can page through them by number.
 
 // truncatedEvent is a row of that table.
@@ -25,16 +26,22 @@ type truncatedEvent struct {
 	Subject   trust.Subject
 	Status    uint8
 	Effective trust.Time
-	Expires   trust.Time // of a valid event
-	Settled   bool       // by an event that the log no longer has
+	Expires   trust.Time    // of a valid event
+	Licence   trust.Subject // zero: none
+	Settled   bool          // by an event that the log no longer has
 }
 
 func (c *truncatedEvent) entry() statuslog.Entry {
+	var licence *trust.Subject
+	if !c.Licence.IsZero() {
+		licence = new(c.Licence)
+	}
 	return statuslog.Entry{
 		Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
 		Operator: c.Operator, Void: true,
 		Event: statuslog.Event{
 			Kind: statuslog.Kind(c.Kind), Subject: c.Subject, Status: statuslog.Status(c.Status), Effective: c.Effective, Expires: c.Expires,
+			Licence: licence,
 		},
 	}
 }
@@ -48,6 +55,7 @@ func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, v
 	return store.TruncatedKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(truncatedEvent{
 		Position: e.Ref.Position, Index: e.Ref.Index, Recorded: e.Recorded, Authority: e.Authority, Number: e.Number, Operator: e.Operator,
 		Kind: uint8(e.Kind), Subject: e.Subject, Status: uint8(e.Status), Effective: e.Effective, Expires: end, Settled: settled,
+		Licence: *cmp.Or(e.Licence, &trust.Subject{}),
 	})
 }
 
@@ -72,7 +80,7 @@ func countTruncated(r store.Reader, code trust.Province) (n uint64, err error) {
 	return n, err
 }
 
-// keepTruncated keeps the adverse events and ends of the leaves from an index on, which are about to be removed. It omits leaves that no
+// keepTruncated keeps the adverse events, ends and links of the leaves from an index on, which are about to be removed. It omits leaves that no
 // listed key signed, and events that the authority had already reversed. One event stands for the rest of a history that is too long.
 func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 	type history struct {
@@ -101,10 +109,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 			}
 			lengths[h]++
 			if counts && (e.Status == statuslog.StatusValid || e.Corrects != nil) {
-				err := markSettled(b, l.code, &e, func(void *statuslog.Entry) bool {
-					return e.Corrects != nil && *e.Corrects == void.Ref || e.Status == statuslog.StatusValid && !void.Status.Final() && e.Settles(void)
-				})
-				if err != nil {
+				if err := markSettled(b, l.code, &e); err != nil {
 					return err
 				}
 			}
@@ -134,13 +139,18 @@ func keepRecent(b *store.Batch, l *statusLog) error {
 	return keepTruncated(b, l, from)
 }
 
-// markSettled marks the rows with the authority and subject of e for which settled returns true. It leaves reported rows to the
+// markSettled marks the rows that the counting event e corrects or settles. It leaves reported rows to the
 // upstream, which could otherwise have a row that this registry has seen itself overwritten.
-func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry, settled func(void *statuslog.Entry) bool) error {
+func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error {
 	lower, upper := store.TruncatedKeys(code, uint8(e.Kind), e.Subject, e.Authority)
 	return scan(b, lower, upper, func(key []byte, c *truncatedEvent) error {
-		if void := c.entry(); !c.Settled && !store.IsReportedTruncated(key) && settled(&void) {
+		switch void := c.entry(); {
+		case c.Settled || store.IsReportedTruncated(key):
+		case e.Corrects != nil && *e.Corrects == void.Ref:
 			b.Set(truncatedRow(code, &void, true))
+		case e.Status == statuslog.StatusValid && !void.Status.Final() && e.Settles(&void):
+			void.Expires = 0 // its link stays void
+			b.Set(truncatedRow(code, &void, void.Licence == nil))
 		}
 		return nil
 	})

@@ -31,7 +31,7 @@ type Change struct {
 	Kind       string           `json:"kind"`
 	Subject    trust.Subject    `json:"subject"`
 	Event      statuslog.Status `json:"event"`         // as the authority stated it; an earlier event may prevail
-	Void       bool             `json:"void,omitzero"` // the event no longer counts, and Status is in doubt or InDoubtAfter is set
+	Void       bool             `json:"void,omitzero"` // the event no longer counts, and Status is in doubt, or InDoubtAfter or LinkInDoubt is set
 	Reason     string           `json:"reason,omitzero"`
 	SourceCode string           `json:"sourceCode,omitzero"`
 	Effective  trust.Time       `json:"effective"`
@@ -44,6 +44,8 @@ type Change struct {
 
 	// InDoubtAfter is an end that no longer counts. After it the status is in doubt. Until then a row without a status is like no row.
 	InDoubtAfter trust.Time `json:"inDoubtAfter,omitzero"`
+	// LinkInDoubt says that an event with another licence no longer counts. A file that has the status of this row is in doubt, if it would be valid.
+	LinkInDoubt bool `json:"linkInDoubt,omitzero"`
 }
 
 // A Replacement is the credential that replaces a transferred or superseded one.

@@ -23,7 +23,7 @@ type OwnBatches struct {
 type OwnBatch struct {
 	Position uint64     `json:"position"`
 	Recorded trust.Time `json:"recorded"`
-	Void     bool       `json:"void,omitzero"` // it no longer counts, and its adverse events and ends are void
+	Void     bool       `json:"void,omitzero"` // it no longer counts, and its adverse events, ends and links are void
 	Signed   []byte     `json:"signed"`        // see docs/spec.md
 }
 

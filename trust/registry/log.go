@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -122,32 +123,41 @@ func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Su
 }
 
 // State returns what one authority's entries about one subject say at a time. Beyond statuslog.Fold, its ends are judged
-// (statuslog.State.At), and an affirmation that names a licence has that licence's state unless the licence is valid.
+// (statuslog.State.At), and an affirmation that names a licence has that licence's state unless the licence is valid. A void link on the
+// way to that licence leaves an otherwise valid affirmation in doubt.
 func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, error) {
 	state := statuslog.Fold(entries, at)
-	if state.Status == statuslog.StatusValid && state.Entry.Kind == statuslog.KindAffirmation {
-		// A link says what the file has always been, so the latest one applies to earlier times too.
-		if state.Licence = statuslog.Fold(entries, math.MaxInt64).Licence; state.Licence != nil {
-			linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
-			if linked.Licence = state.Licence; err != nil || linked.Status != 0 && linked.Status != statuslog.StatusValid {
-				return linked, err
-			}
-		}
+	if state.Status != statuslog.StatusValid || state.Entry.Kind != statuslog.KindAffirmation {
+		return state.At(at), nil
 	}
-	return state.At(at), nil
+	// A link says what the file has always been, so the latest one applies to earlier times too.
+	last := statuslog.Fold(entries, math.MaxInt64)
+	if state.Licence, state.VoidLink = last.Licence, last.VoidLink; state.Licence != nil {
+		linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
+		if linked.Licence = state.Licence; err != nil || linked.Status != 0 && linked.Status != statuslog.StatusValid {
+			return linked, err
+		}
+		state.VoidLink = cmp.Or(state.VoidLink, linked.VoidLink)
+	}
+	if state = state.At(at); state.Status == statuslog.StatusValid && state.VoidLink != nil {
+		state.Status, state.Since, state.Entry = statuslog.StatusInDoubt, state.VoidLink.Recorded, state.VoidLink
+	}
+	return state, nil
 }
 
 // licenceState returns the state of the licence that a file shows: that under its subject if it is adverse, or else that under the local
-// name to which the subject is linked.
+// name to which the subject is linked. VoidLink is always that of the subject.
 func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Time) (statuslog.State, error) {
 	entries, err := l.Events(authority, statuslog.KindCredential, licence)
 	state, _ := l.State(entries, at) // it reads nothing for this kind
-	local := statuslog.Fold(entries, math.MaxInt64).Licence
-	if err != nil || local == nil || state.Status != 0 && state.Status != statuslog.StatusValid {
+	last := statuslog.Fold(entries, math.MaxInt64)
+	if state.VoidLink = last.VoidLink; err != nil || last.Licence == nil || state.Status != 0 && state.Status != statuslog.StatusValid {
 		return state, err
 	}
-	entries, err = l.Events(authority, statuslog.KindCredential, *local)
-	return l.NumberState(entries, at), err
+	entries, err = l.Events(authority, statuslog.KindCredential, *last.Licence)
+	state = l.NumberState(entries, at)
+	state.VoidLink = last.VoidLink
+	return state, err
 }
 
 // NumberState is State for the entries about the local name of a licence whose 证照标识 is read too. It leaves out the copies of events

@@ -210,6 +210,9 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 	case state.Status == statuslog.StatusValid || state.Status == statuslog.StatusExpired:
 		j.judgeExpiry(v, state.Expires)
 		return
+	case state.Status == statuslog.StatusInDoubt && l.file != nil && state.Entry == state.VoidLink:
+		v.once(StatusInDoubt, fmt.Sprintf("linked to a licence on %s", state.Entry.Recorded))
+		return
 	case state.Status == statuslog.StatusInDoubt:
 		taken := state.Entry.Status
 		if taken == statuslog.StatusValid { // its end was taken back

@@ -149,7 +149,7 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 		Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
 		Event: e.Status, Void: e.Void, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
 		Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*api.Replacement)(after.Successor), Licence: after.Licence,
-		InDoubtAfter: voidEnd,
+		InDoubtAfter: voidEnd, LinkInDoubt: after.VoidLink != nil,
 	})
 }
 

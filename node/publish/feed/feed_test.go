@@ -125,6 +125,15 @@ func TestVoidEndIsInTheRow(t *testing.T) {
 	}
 }
 
+func TestVoidLinkIsInTheRow(t *testing.T) {
+	m := newMemory(0)
+	link := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Licence: &trust.Subject{2}}
+	m.truncated, m.Truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: link}}, 1
+	if c := m.page("", 10).Changes; len(c) != 1 || !c[0].Void || !c[0].LinkInDoubt || c[0].Status != 0 || c[0].InDoubtAfter != 0 {
+		t.Errorf("Page() = %+v, want a row with a link in doubt, and without a status or an end", c)
+	}
+}
+
 // A reader must fetch the new key before it can match further subjects, so the feed starts again.
 func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
 	m := newMemory(2)

@@ -39,6 +39,7 @@ type feedChange struct {
 	Licence  *trust.Subject
 
 	InDoubtAfter trust.Time
+	LinkInDoubt  bool
 }
 
 // status returns the row's status now.
@@ -85,10 +86,13 @@ func askFeed(v *visit) {
 		kind = "file"
 	}
 	var linked, local feedChange
+	linkInDoubt := false
 	for _, s := range v.subjects(reader.keys) {
-		if licence := reader.rows[feedRow{l.authority().Code, "affirmation", s}].Licence; licence != nil {
-			linked = reader.rows[feedRow{l.authority().Code, "credential", *licence}]
+		affirmed := reader.rows[feedRow{l.authority().Code, "affirmation", s}]
+		if affirmed.Licence != nil {
+			linked = reader.rows[feedRow{l.authority().Code, "credential", *affirmed.Licence}]
 		}
+		linkInDoubt = linkInDoubt || affirmed.LinkInDoubt || linked.LinkInDoubt
 		if linked.Licence != nil {
 			local = reader.rows[feedRow{l.authority().Code, "credential", *linked.Licence}]
 		}
@@ -98,6 +102,9 @@ func askFeed(v *visit) {
 	}
 	v.detail += page.Standing
 	status := gravest(last.status(), gravest(linked.status(), local.status()))
+	if linkInDoubt {
+		status = gravest(status, "in-doubt")
+	}
 	v.hearStatus(status, page.Standing == "fresh" && !slices.Contains(page.Overdue, l.authority().Code))
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statement"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -280,6 +281,33 @@ func TestLocalNames(t *testing.T) {
 	}
 	if strings.Count(log.String(), "local name") != 1 {
 		t.Errorf("the log = %q, want one warning of local names", &log)
+	}
+}
+
+func TestVoidLinksAreSettled(t *testing.T) {
+	s := trusttest.Must(openStore(t.TempDir()))
+	defer s.db.Close()
+	file, licence, other := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	w := s.change()
+	for i, link := range []*trust.Subject{&licence, &other} {
+		trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: dayOne, Void: i == 1, Event: statuslog.Event{
+			Kind: statuslog.KindAffirmation, Subject: file, Status: statuslog.StatusValid, Effective: dayOne, Licence: link,
+		}}))
+	}
+	trusttest.Must(0, w.commit(false))
+	v := s.view()
+	defer v.close()
+	r := row{key: someKey, subjects: []trust.Subject{file}, affirms: true, status: statuslog.StatusValid}
+	if e, problem := v.affirmation(&r, dayOne+1); e != nil || problem != InDoubt {
+		t.Errorf("affirmation() without a licence = %+v, %d; want only the problem InDoubt", e, problem)
+	}
+	r.other = []trust.Subject{licence}
+	if e, _ := v.affirmation(&r, dayOne+1); e == nil || e.Licence == nil || *e.Licence != licence {
+		t.Errorf("affirmation() = %+v, want the link again", e)
+	}
+	linked := statuslog.State{Entry: &statuslog.Entry{}, Licence: &other, VoidLink: &statuslog.Entry{}}
+	if e := statement.Pin(licence, linked, &other); e == nil {
+		t.Error("Pin() = nil, want the link to the local name again")
 	}
 }
 

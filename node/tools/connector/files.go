@@ -217,7 +217,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCodePrefix, Expires: r.expires}
 	if r.other != nil {
 		licence := v.historyOf(statuslog.KindCredential, r.other...).subject
-		if s.Licence == nil {
+		if s.Licence == nil || *s.Licence == licence && s.VoidLink != nil {
 			e.Licence = &licence
 		} else if *s.Licence != licence {
 			if before := new(v.historyOf(statuslog.KindCredential, *s.Licence)).state(); !statement.KeepsLinks(before.Status) && !v.boundByLocal(before) {
@@ -240,7 +240,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		}
 	case e.Licence == nil && (s.Expires == e.Expires && void == nil || ended(s.Expires, now) && ended(e.Expires, now)),
 		statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
-		if s.At(now).Status == statuslog.StatusInDoubt {
+		if s.At(now).Status == statuslog.StatusInDoubt || s.VoidLink != nil {
 			problem = cmp.Or(problem, InDoubt)
 		}
 		return nil, problem

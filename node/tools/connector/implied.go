@@ -184,7 +184,7 @@ func (v *view) voidEndToReplace(r *row, h history, s statuslog.State, now trust.
 	}
 	for i := range h.entries {
 		e := &h.entries[i]
-		if !e.Void || e.Status != statuslog.StatusValid || h.lastEnd().Settles(e) {
+		if !e.Void || !e.Limits() || h.lastEnd().Settles(e) {
 			continue
 		}
 		if !fromConnector(e) {

@@ -118,6 +118,7 @@ type truncatedEvent struct {
 	Position            uint64
 	Index               uint32
 	Expires             trust.Time
+	Licence             *trust.Subject
 }
 
 // MarshalTruncated returns the documents that list the events which new epochs removed from a log.
@@ -127,7 +128,7 @@ func MarshalTruncated(events []statuslog.Entry) (documents [][]byte) {
 		for i, e := range run {
 			all[i] = truncatedEvent{
 				Authority: e.Authority, Number: e.Number, Kind: e.Kind, Subject: e.Subject, Status: e.Status,
-				Effective: e.Effective, Recorded: e.Recorded, Position: e.Ref.Position, Index: e.Ref.Index, Expires: e.Expires,
+				Effective: e.Effective, Recorded: e.Recorded, Position: e.Ref.Position, Index: e.Ref.Index, Expires: e.Expires, Licence: e.Licence,
 			}
 		}
 		documents = append(documents, must(encoding.Marshal(all)))
@@ -147,7 +148,7 @@ func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
 		}
 		events = append(events, statuslog.Entry{
 			Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
-			Void: true, Event: statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective, Expires: c.Expires},
+			Void: true, Event: statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective, Expires: c.Expires, Licence: c.Licence},
 		})
 	}
 	return events, nil

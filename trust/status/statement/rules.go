@@ -118,7 +118,7 @@ func staysFinal(s statuslog.State, e statuslog.Event) bool {
 // The reader of a file finds only the subjects that the links name, and writers keep the subject key of earlier events. With a first event,
 // a new key therefore cannot move the licence's events elsewhere. No event is earlier than a pin, so it lifts nothing.
 func Pin(name trust.Subject, s statuslog.State, local *trust.Subject) *statuslog.Event {
-	if s.Entry != nil && (local == nil || s.Licence != nil && *s.Licence == *local) {
+	if s.Entry != nil && (local == nil || s.Licence != nil && *s.Licence == *local && s.VoidLink == nil) {
 		return nil
 	}
 	return &statuslog.Event{

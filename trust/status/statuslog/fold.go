@@ -28,6 +28,9 @@ type State struct {
 	Predecessor *Link
 	// Licence is taken from the last event that names one. A later one without a licence does not undo the link.
 	Licence *trust.Subject
+	// VoidLink is the first void entry that names another licence, and that no later link has replaced. It leaves files in doubt, but does
+	// not change Status.
+	VoidLink *Entry
 }
 
 // Fold returns the state at time at. The entries must be in log order, must count (see Counter) or be void, and must share
@@ -40,9 +43,8 @@ type State struct {
 // A subject that would be valid or without a status is StatusInDoubt if it has an adverse void entry that the valid event does not settle.
 // Fold does not judge whether an end has passed; State.At does.
 func Fold(entries []Entry, at trust.Time) State {
-	var standing, final, theft, expiring, descending *Entry
+	var standing, final, theft, expiring, descending, linking *Entry
 	var successor *Link
-	var licence *trust.Subject
 	var several bool
 	withdrawn := corrected(entries, at)
 	for i := range entries {
@@ -56,7 +58,9 @@ func Fold(entries []Entry, at trust.Time) State {
 		if e.Predecessor != nil && (descending == nil || e.Effective >= descending.Effective) {
 			descending = e
 		}
-		licence = cmp.Or(e.Licence, licence)
+		if e.Licence != nil {
+			linking = e
+		}
 		switch {
 		case e.Status.Final():
 			if several = final != nil; final == nil || e.Effective < final.Effective {
@@ -79,7 +83,10 @@ func Fold(entries []Entry, at trust.Time) State {
 			successor = e.Successor
 		}
 	}
-	state := State{Several: several, Successor: successor, Licence: licence}
+	state := State{Several: several, Successor: successor, VoidLink: voidLink(entries, linking, standing)}
+	if linking != nil {
+		state.Licence = linking.Licence
+	}
 	if expiring != nil && expiring.Expires != NoEnd {
 		state.Expires = expiring.Expires
 	}
@@ -117,19 +124,35 @@ func (s State) At(at trust.Time) State {
 	return s
 }
 
-// Doubt returns the void entry that leaves the subject in doubt, now or after its end. It returns nil if there is none.
+// Doubt returns the void entry that leaves the subject or its files in doubt, now or after its end. It returns nil if there is none.
 func (s State) Doubt() *Entry {
-	if s.Status == StatusInDoubt {
+	switch s.Status {
+	case StatusInDoubt:
 		return s.Entry
+	case 0, StatusValid:
+		return cmp.Or(s.VoidEnd, s.VoidLink)
 	}
-	return s.VoidEnd
+	return nil
+}
+
+// voidLink returns State.VoidLink. linking has the link that counts, and standing the status. Either may be nil.
+func voidLink(entries []Entry, linking, standing *Entry) *Entry {
+	for i := range entries {
+		switch e := &entries[i]; {
+		case !e.Void || e.Licence == nil:
+		case standing == nil && e.Kind == KindAffirmation: // a file that is not affirmed is not valid anyway
+		case linking == nil || !linking.hasLinkOf(e) && !linking.follows(e):
+			return e
+		}
+	}
+	return nil
 }
 
 // voidEnd returns State.VoidEnd. expiring is the entry that states the end that counts, or nil. end is that end, or zero.
 func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry) {
 	for i := range entries {
 		switch e := &entries[i]; {
-		case !e.Void || e.Status != StatusValid || e.Effective > at:
+		case !e.Void || !e.Limits() || e.Effective > at:
 		case expiring == nil && e.Kind == KindAffirmation: // a file that is not affirmed is not valid anyway
 		case expiring != nil && expiring.Settles(e):
 		case end.IsZero() || e.Expires < end:

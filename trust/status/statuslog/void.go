@@ -5,9 +5,12 @@ func (e *Event) Adverse() bool {
 	return (e.Kind == KindCredential || e.Kind == KindFile || e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status != StatusValid
 }
 
-// CanBeVoid reports whether e is kept as a void entry when it stops counting: it is adverse, or it ends a licence at some time.
-func (e *Event) CanBeVoid() bool {
-	return e.Adverse() || (e.Kind == KindCredential || e.Kind == KindAffirmation) && !e.Expires.IsZero() && e.Expires != NoEnd
+// CanBeVoid reports whether e is kept as a void entry when it stops counting: it is adverse, limits or has a link.
+func (e *Event) CanBeVoid() bool { return e.Adverse() || e.Limits() || e.Licence != nil }
+
+// Limits reports whether e is a valid event that ends a licence at some time.
+func (e *Event) Limits() bool {
+	return e.Status == StatusValid && (e.Kind == KindCredential || e.Kind == KindAffirmation) && !e.Expires.IsZero() && e.Expires != NoEnd
 }
 
 // statesEnd reports whether e says when its subject ends, or that it does not.
@@ -23,15 +26,24 @@ func (w Why) Voids() bool { return w != Counts && w != WrongProvince && w != Not
 // times before positions, because a new epoch may use the position of a leaf that it truncated. A void end is settled only by an event
 // whose end would replace it if both counted, wherever that event is in the log.
 func (e *Entry) Settles(void *Entry) bool {
-	later := e.Recorded > void.Recorded || e.Recorded == void.Recorded && void.Ref.Before(e.Ref)
+	later := e.follows(void)
 	if void.Status == StatusValid {
 		return e.statesEnd() && (e.Effective > void.Effective || e.Effective == void.Effective && later)
 	}
 	return later && e.Effective >= void.Effective
 }
 
+func (e *Entry) follows(void *Entry) bool {
+	return e.Recorded > void.Recorded || e.Recorded == void.Recorded && void.Ref.Before(e.Ref)
+}
+
+// hasLinkOf reports whether e names the licence that other names, if other names one.
+func (e *Entry) hasLinkOf(other *Entry) bool {
+	return other.Licence == nil || e.Licence != nil && *e.Licence == *other.Licence
+}
+
 // Repeats reports whether e is the event of other again, at any position.
 func (e *Entry) Repeats(other *Entry) bool {
 	return e.Authority == other.Authority && e.Number == other.Number && e.Kind == other.Kind && e.Subject == other.Subject &&
-		e.Status == other.Status && e.Effective == other.Effective && (e.Status != StatusValid || e.Expires == other.Expires)
+		e.Status == other.Status && e.Effective == other.Effective && (e.Status != StatusValid || e.Expires == other.Expires) && e.hasLinkOf(other)
 }

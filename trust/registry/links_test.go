@@ -1,0 +1,63 @@
+package registry_test
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+)
+
+// takenBack is a store that, like a cluster, omits the void entries that cannot be void.
+type takenBack struct {
+	registry.StatusReader
+	entries []statuslog.Entry
+}
+
+func (s takenBack) Events(_ trust.Province, _ string, kind statuslog.Kind, subject trust.Subject) (found []statuslog.Entry, _ error) {
+	for i, e := range s.entries {
+		if e.Ref.Position = uint64(i); e.Kind == kind && e.Subject == subject && (!e.Void || e.CanBeVoid()) {
+			found = append(found, e)
+		}
+	}
+	return found, nil
+}
+
+func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
+	type E = statuslog.Entry
+	const valid, inDoubt = statuslog.StatusValid, statuslog.StatusInDoubt
+	file, licence, local, other := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}, trust.Subject{4}
+	event := func(kind statuslog.Kind, subject trust.Subject, s statuslog.Status, link *trust.Subject) E {
+		return E{Event: statuslog.Event{Kind: kind, Subject: subject, Status: s, Effective: now - 100, Licence: link}}
+	}
+	affirm := func(link *trust.Subject) E { return event(statuslog.KindAffirmation, file, valid, link) }
+	pin := func(link *trust.Subject) E { return event(statuslog.KindCredential, licence, valid, link) }
+	revoke := func(s trust.Subject) E { return event(statuslog.KindCredential, s, statuslog.StatusRevoked, nil) }
+	void := func(e E) E { e.Void = true; return e }
+	ended := func(e E) E { e.Expires = now - 1; return e }
+	for name, test := range map[string]struct {
+		entries []E
+		want    statuslog.Status
+	}{
+		"taken back":            {[]E{affirm(nil), void(affirm(&licence)), revoke(licence)}, inDoubt},
+		"never affirmed":        {[]E{void(affirm(&licence))}, 0},
+		"affirmed without it":   {[]E{void(affirm(&licence)), affirm(nil)}, inDoubt},
+		"repeated":              {[]E{void(affirm(&licence)), affirm(&licence)}, valid},
+		"repeated, and revoked": {[]E{void(affirm(&licence)), affirm(&licence), revoke(licence)}, statuslog.StatusRevoked},
+		"stated before":         {[]E{affirm(&licence), void(affirm(&licence))}, valid},
+		"replaced":              {[]E{void(affirm(&licence)), affirm(&other), revoke(licence)}, valid},
+		"it replaced another":   {[]E{affirm(&other), void(affirm(&licence))}, inDoubt},
+		"expired anyway":        {[]E{ended(affirm(nil)), void(affirm(&licence))}, statuslog.StatusExpired},
+		"to a local name":       {[]E{affirm(&licence), void(pin(&local)), revoke(local)}, inDoubt},
+		"to another local name": {[]E{affirm(&licence), pin(&other), void(pin(&local))}, inDoubt},
+		"local name repeated":   {[]E{affirm(&licence), void(pin(&local)), pin(&local)}, valid},
+	} {
+		log := must(view(func(*registry.View, *registry.Province) {}).Log(takenBack{entries: test.entries}, here, now, nil))
+		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
+			t.Errorf("%s: the file is %s, want %s", name, got, test.want)
+		}
+		if got := must(log.State(must(log.Events("", statuslog.KindCredential, licence)), now)).Status; got == inDoubt {
+			t.Errorf("%s: the licence itself is in doubt", name)
+		}
+	}
+}
