@@ -49,7 +49,7 @@ func FuzzReadVerify(f *testing.F) {
 
 // FuzzReadLine checks that any line is parsed or rejected as malformed.
 func FuzzReadLine(f *testing.F) {
-	for _, line := range []string{`HT1:ABC`, `{"credential":"a","id":"x"}`, `{"id":7,"credential":"a","validAt":"2026-01-01T00:00:00Z","disclose":true,"acceptStale":false,"as":"zip"}`, `{`, ``, `{"id":{}}`} {
+	for _, line := range []string{`HT1:ABC`, `{"credential":"a","id":"x"}`, `{"id":7,"credential":"a","validAt":"2026-01-01T00:00:00Z","disclose":true,"acceptStale":false,"as":"zip"}`, `{`, ``, `{"id":{}}`, `"0`, `{"credential":"\"0"}`} {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {

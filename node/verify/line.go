@@ -24,7 +24,7 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 	}
 	if text[0] != '{' {
 		in.Credential = string(text)
-		return in, id, rejectFile(in.Credential)
+		return rejectFile(in, id)
 	}
 	var buf [8]strictjson.Member
 	fields, err := strictjson.ReadFlat(text, buf[:0])
@@ -49,7 +49,7 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 			return verdict.Request{}, id, err
 		}
 	}
-	return in, id, rejectFile(in.Credential)
+	return rejectFile(in, id)
 }
 
 func checkID(v *strictjson.Value) error {
@@ -84,12 +84,12 @@ func withField(in verdict.Request, m *strictjson.Member) (verdict.Request, error
 	return p.set(in, m.Value.Text)
 }
 
-// rejectFile rejects files in a batch, because each needs its own memory quota and slot.
-func rejectFile(credential string) error {
-	if formats.IsFile(credential) {
-		return trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")
+// rejectFile rejects files in a batch, because each needs its own memory quota and slot. It returns what readLine does.
+func rejectFile(in verdict.Request, id strictjson.Value) (verdict.Request, strictjson.Value, error) {
+	if formats.IsFile(in.Credential) {
+		return verdict.Request{}, id, trust.Refuse(trust.Malformed, "credential: send files to POST /v1/verify")
 	}
-	return nil
+	return in, id, nil
 }
 
 // appendResponse appends one response line with v, or with p if v is nil.
