@@ -201,6 +201,7 @@ func TestHostileCallerIsBounded(t *testing.T) {
 			}
 			conn.Close()
 		}
+		time.Sleep(time.Second) // of fake time: net/http keeps a connection with unread input open for half a second
 		synctest.Wait()
 		for range maxCallerConns {
 			if _, err := dial(); err != nil {
