@@ -51,8 +51,8 @@ command -v debootstrap || apt-get install -y -qq --no-install-recommends deboots
 cd "$work"
 engine=
 if timeout 15 docker version; then
-  make_root >root.log 2>&1 &
-  engine=$!
+  (make_root; touch "$work/root.done") >root.log 2>&1 &
+  engine=yes
 fi
 test_build
 test_notices
@@ -62,7 +62,8 @@ if [ -z "$engine" ]; then
   say "*** NO DOCKER ENGINE: the image, the packages and the first hour were not tried ***"
   exit
 fi
-wait "$engine"
+wait # not for its id: bash forgets the status of an ended job when a later process gets that id
+test -e root.done
 test_image
 test_first_hour
 on node3 systemctl stop hutong # the alert needs a minute, which the next tests use
