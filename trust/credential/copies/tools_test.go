@@ -94,7 +94,7 @@ func TestPDFInOtherPrograms(t *testing.T) {
 			t.Errorf("%s: %s", line, out)
 		}
 		picture := string(must(os.ReadFile(filepath.Join(string(dir), prefix+"-2.png"))))
-		for _, shown := range []string{picture, dir.run(t, "ZXingReader -bytes "+prefix+"-2.png")} {
+		for _, shown := range []string{picture, dir.run(t, "ZXingReader -format QRCode -bytes "+prefix+"-2.png")} {
 			c, err := formats.Read(shown, nil)
 			if err != nil || !c.Printout || !wholeCopy(c) || c.Identifier != licence || !slices.Contains(c.Face, credential.Claim{Name: "持证主体", Value: holder}) {
 				t.Errorf("the code in the rendering of %s = %+v, %v", prefix, c, err)
