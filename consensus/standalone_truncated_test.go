@@ -52,7 +52,9 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 
 			_, before := truncatedOf(r)
-			w.check(r.ImportTruncated(ctx, code, []statuslog.Entry{invented("again"), invented("innocent")}))
+			harmless := invented("innocent") // another upstream names the same position
+			harmless.Status, harmless.Expires = statuslog.StatusValid, statuslog.NoEnd-1
+			w.check(r.ImportTruncated(ctx, code, []statuslog.Entry{invented("again"), invented("innocent"), harmless}))
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)
 			if _, after := truncatedOf(r); after == before {
@@ -75,23 +77,36 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 	}
 }
 
-func TestReportsHaveRoomForEveryAdverseEvent(t *testing.T) {
-	w := newWorld(t)
+func TestLongReportsAreWholeOrRefused(t *testing.T) {
+	w, ctx := newWorld(t), t.Context()
 	r := w.open()
-	events := make([]statuslog.Entry, state.MaxReportedEvents/2+1)
-	for i := range events {
-		events[i] = statuslog.Entry{Authority: consensustest.Police, Recorded: start, Ref: statuslog.EventRef{Position: uint64(i)}, Event: statuslog.Event{
+	w.check(r.AcceptUpdate(ctx, w.revoke("lost", "lost too")))
+	w.p.Restart()
+	w.nextEntry(func(e *national.Province) { e.Epoch, e.LogState = 2, &national.LogState{Root: w.p.Tree.Root()} })
+	w.p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+	w.check(r.AcceptNational(ctx, w.Raws()))
+	w.check(r.AcceptUpdate(ctx, w.revoke()))
+	ends := make([]statuslog.Entry, state.MaxReportedEvents-1)
+	for i := range ends {
+		ends[i] = statuslog.Entry{Authority: consensustest.Police, Recorded: start, Ref: statuslog.EventRef{Position: uint64(i)}, Event: statuslog.Event{
 			Kind: statuslog.KindCredential, Subject: trust.Subject{31: 1}, Status: statuslog.StatusValid, Effective: start, Expires: start + 1, Licence: &trust.Subject{2},
 		}}
 	}
-	w.check(r.ImportTruncated(t.Context(), code, append(events, invented("a"))))
+	w.check(r.ImportTruncated(ctx, code, ends))
+	tx := r.ReadTx()
+	_, err := tx.TruncatedEvents(code)
+	tx.Close()
+	w.wantRefusal("one event too many", err, trust.TooLarge)
+
+	w.check(r.AcceptUpdate(ctx, w.revoke("lost")))
 	got, _ := truncatedOf(r)
-	if got, err := delta.ReadTruncated(delta.MarshalTruncated(got[:2])[0]); err != nil || !got[0].Adverse() || got[1].Expires != start+1 ||
-		got[0].Licence != nil || got[1].Licence == nil || *got[1].Licence != (trust.Subject{2}) {
-		t.Errorf("the first events of the report = %+v, %v; want the revocation, and an end with a link", got, err)
+	documents := delta.MarshalTruncated(got)
+	if len(got) != state.MaxReportedEvents || len(documents) != delta.MaxTruncatedDocuments {
+		t.Fatalf("TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest", len(got), len(documents))
 	}
-	if len(got) != state.MaxReportedEvents/2 {
-		t.Errorf("TruncatedEvents() has %d events, want %d", len(got), state.MaxReportedEvents/2)
+	got, err = delta.ReadTruncated(documents[0])
+	if err != nil || got[0].Expires != start+1 || got[0].Licence == nil || *got[0].Licence != (trust.Subject{2}) {
+		t.Errorf("the first event of the report = %+v, %v; want an end with a link", got[0], err)
 	}
 }
 

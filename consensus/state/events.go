@@ -27,6 +27,15 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 	if kind == statuslog.KindCRL {
 		return lastCRL(v, p.Code, subject, func(position uint64) bool { return hidden(p, position) || p.NotCounting.Has(position) })
 	}
+	logged, err := loggedEvents(v, p, authority, kind, subject)
+	if err != nil {
+		return nil, err
+	}
+	return withTruncated(v, p, authority, kind, subject, logged)
+}
+
+// loggedEvents is Events without the truncated ones.
+func loggedEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	prefix := store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
 	if authority == "" {
 		prefix = store.EventPrefix(p.Code, uint8(kind), subject)
@@ -42,7 +51,7 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 		return nil, fmt.Errorf("reading the events of a subject of %s: %w", p.Code, err)
 	}
 	statuslog.SortEntries(h.entries) // the database orders them by authority
-	return withTruncated(v, p, authority, kind, subject, h.entries)
+	return h.entries, nil
 }
 
 // histories collects the events about one subject, one authority after the other.

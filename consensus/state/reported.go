@@ -17,10 +17,6 @@ import (
 // MaxReportedEvents bounds the reported events of one province. It is about as many as a cluster keeps of a log that it fetches again.
 const MaxReportedEvents = maxRecentEvents
 
-// maxReportWithEnds is the number of events up to which a report is filled with ends and links. A connector may state an end for millions of
-// licences, and a report that is too large stops the province's mirrors. The other half is left for the union of several reports.
-const maxReportWithEnds = MaxReportedEvents / 2
-
 // Limits of a report, in bytes.
 const (
 	maxReportedRow  = 640      // leaves room for the longest authority
@@ -104,7 +100,7 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 	}
 	for i := range r.events {
 		key, value := truncatedRow(r.code, &r.events[i], false)
-		b.Set(store.ReportedTruncatedKey(key), value)
+		b.Set(store.ReportedTruncatedKey(key, uint32(i)), value)
 	}
 	if b.Delete(reportedKey(r.code)); r.digest != nil {
 		b.Set(reportedKey(r.code), r.digest)
@@ -115,29 +111,38 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 }
 
 // TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
-// fixed order. The log may have repeated or settled many of them. It returns all adverse events, but only as many ends and links as maxReportWithEnds
-// leaves room for.
+// fixed order. The log may have repeated or settled many of them. A log that was fetched again repeats nearly all, so a long result leaves
+// the repeated ones out; that costs a look-up each. Refusal: TooLarge, for more than MaxReportedEvents. A part of them is never returned,
+// because a mirror would have no doubt about the rest.
 func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
+	v, err := tx.Database()
+	if err != nil {
+		return nil, err
+	}
+	held := tx.View.Provinces[p]
+	long := held != nil && held.Truncated > MaxReportedEvents/2 // the other half is for the union of several reports
 	lower, upper := store.AllTruncatedKeys(p)
 	var last truncatedEvent
-	var ends []statuslog.Entry
-	err = scan(tx.Store(), lower, upper, func(_ []byte, c *truncatedEvent) error {
+	err = scan(v, lower, upper, func(_ []byte, c *truncatedEvent) error {
 		if c.Operator = false; c.Settled || *c == last { // a reported row follows the own one of the same event
 			return nil
 		}
 		last = *c
-		if e := c.entry(); e.Adverse() {
-			events = append(events, e)
-		} else if len(ends) < maxReportWithEnds {
-			ends = append(ends, e)
+		e := c.entry()
+		if long {
+			if logged, err := loggedEvents(v, held, e.Authority, e.Kind, e.Subject); err != nil || repeated(logged, &e) {
+				return err
+			}
+		}
+		if events = append(events, e); len(events) > MaxReportedEvents {
+			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", held.Truncated, MaxReportedEvents)
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the truncated events of %s: %w", p, err)
 	}
-	room := max(0, maxReportWithEnds-len(events))
-	return append(events, ends[:min(room, len(ends))]...), nil
+	return events, nil
 }
 
 // A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may have changed.

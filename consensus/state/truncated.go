@@ -87,6 +87,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		authority string
 		kind      statuslog.Kind
 		subject   trust.Subject
+		counts    bool // a thief's void events take no room from the authority's
 	}
 	lengths := map[history]int{}
 	for index := from; index < l.tree.Size(); index++ {
@@ -103,7 +104,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		}
 		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position) // after a compromise, no later lift counts
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
-			h := history{e.Authority, e.Kind, e.Subject}
+			h := history{e.Authority, e.Kind, e.Subject, counts}
 			if n := lengths[h]; n > statuslog.MaxHistory || n == statuslog.MaxHistory && !e.Adverse() {
 				continue
 			}
@@ -168,12 +169,16 @@ func withTruncated(r store.Reader, p *registry.Province, authority string, kind 
 	}
 	all := slices.Clip(logged)
 	for _, void := range rows {
-		if !slices.ContainsFunc(logged, func(e statuslog.Entry) bool { return e.Repeats(&void) }) {
+		if !repeated(logged, &void) {
 			all = append(all, void)
 		}
 	}
 	statuslog.SortEntries(all)
 	return all, nil
+}
+
+func repeated(logged []statuslog.Entry, void *statuslog.Entry) bool {
+	return slices.ContainsFunc(logged, func(e statuslog.Entry) bool { return e.Repeats(void) })
 }
 
 // truncatedSubjects returns the subjects of a kind that have truncated events, in order.

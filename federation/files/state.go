@@ -201,12 +201,12 @@ func (e *entry) describeTruncated(s Store, p *registry.Province) error {
 		return err
 	}
 	events, err := s.TruncatedEvents(p.Code)
-	if err != nil {
+	if refusalCode(err) == trust.TooLarge {
+		return errStale // a head without its truncated events could make a revoked credential valid
+	} else if err != nil {
 		return err
 	}
-	if e.Truncated, e.truncated, e.truncatedFrom = nil, delta.MarshalTruncated(events), version; len(e.truncated) > delta.MaxTruncatedDocuments {
-		return errStale // a head without its truncated events could make a revoked credential valid
-	}
+	e.Truncated, e.truncated, e.truncatedFrom = nil, delta.MarshalTruncated(events), version
 	for _, document := range e.truncated {
 		e.Truncated = append(e.Truncated, sm3.Sum(document))
 	}

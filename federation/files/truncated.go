@@ -48,7 +48,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	}
 	if j.reports == nil {
 		stored, err := importer.TruncatedEvents(j.code)
-		if err != nil {
+		if err != nil && refusalCode(err) != trust.TooLarge { // no union has room for so many, and the log that repeats them must be fetched
 			return err
 		}
 		inherited := truncationReport{documents: delta.MarshalTruncated(stored)}
@@ -89,7 +89,11 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 // doubt is kept, because leaving the report out could lose a true one.
 func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport, chosen func(truncationReport) bool) error {
 	var all []statuslog.Entry
-	seen := map[statuslog.Entry]bool{}
+	type value struct {
+		statuslog.Entry // without the pointer to its licence
+		licence         trust.Subject
+	}
+	seen := map[value]bool{}
 	for _, u := range j.upstreams {
 		if !chosen(reports[u]) {
 			continue
@@ -100,8 +104,12 @@ func (j *job) importUnion(ctx context.Context, importer TruncationImporter, repo
 				return err
 			}
 			for _, e := range events {
-				if !seen[e] {
-					seen[e], all = true, append(all, e)
+				key := value{Entry: e}
+				if e.Licence != nil {
+					key.Licence, key.licence = nil, *e.Licence
+				}
+				if !seen[key] {
+					seen[key], all = true, append(all, e)
 				}
 			}
 		}

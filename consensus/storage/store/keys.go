@@ -184,8 +184,9 @@ func TruncatedKey(lower []byte, position uint64, index uint32, recorded trust.Ti
 	return binary.BigEndian.AppendUint64(k, uint64(recorded))
 }
 
-// ReportedTruncatedKey turns a TruncatedKey into that of an event which a mirror knows only from its upstream.
-func ReportedTruncatedKey(key []byte) []byte { return append(key, 1) }
+// ReportedTruncatedKey turns a TruncatedKey into that of an event which a mirror knows only from its upstream. n is its index in the
+// report, so that one upstream cannot replace the event that another reports for the same position.
+func ReportedTruncatedKey(key []byte, n uint32) []byte { return binary.BigEndian.AppendUint32(key, n) }
 
 // IsReportedTruncated reports whether a key in AllTruncatedKeys is a ReportedTruncatedKey.
 func IsReportedTruncated(key []byte) bool {
