@@ -327,6 +327,7 @@ func TestVoidEndsAreSettled(t *testing.T) {
 		"the table has a renewal": {sourceCodePrefix, row{expires: now + 400*trusttest.Day}, statuslog.StatusValid, 0},
 		"the table has no end":    {sourceCodePrefix, row{}, statuslog.StatusValid, 0},
 		"a person's end":          {"", row{expires: now + 400*trusttest.Day}, statuslog.StatusInDoubt, InDoubt},
+		"and the row's is due":    {"", row{expires: now + 3600}, statuslog.StatusInDoubt, InDoubt},
 		"a list repeats it":       {"", row{stated: true, bySubject: true, effective: end - 1, expires: end}, statuslog.StatusExpired, 0},
 		"a list disowns it":       {"", row{stated: true, bySubject: true, effective: now, expires: statuslog.NoEnd}, statuslog.StatusValid, 0},
 	} {
@@ -350,5 +351,50 @@ func TestVoidEndsAreSettled(t *testing.T) {
 		if got := h.state().At(now).Status; got != test.want || problem != test.problem {
 			t.Errorf("%s: %s with the problem %d, want %s with %d", name, got, problem, test.want, test.problem)
 		}
+	}
+}
+
+// An unchanged table does not undo what a person stated, whether that counts or is void.
+func TestVoidEventsOfPersonsStay(t *testing.T) {
+	type E = statuslog.Entry
+	file, licence, revoked := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	event := func(kind statuslog.Kind, subject trust.Subject, source string, end trust.Time, link *trust.Subject) E {
+		return E{Void: source == "", Event: statuslog.Event{
+			Kind: kind, Subject: subject, Status: statuslog.StatusValid, Effective: dayOne, Expires: end, Licence: link, SourceCode: source,
+		}}
+	}
+	affirm := func(source string, end trust.Time, link *trust.Subject) E {
+		return event(statuslog.KindAffirmation, file, source, end, link)
+	}
+	pin := func(source string, link *trust.Subject) E {
+		return event(statuslog.KindCredential, file, source, 0, link)
+	}
+	revocation := E{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: revoked, Status: statuslog.StatusRevoked, Effective: dayOne}}
+	for name, entries := range map[string][]E{
+		"the only affirmation has an end": {affirm("", dayOne+1, nil)},
+		"an end with the row's link":      {affirm(sourceCodePrefix, 0, nil), affirm("", dayOne+1, &licence)},
+		"a link to a revoked licence":     {affirm(sourceCodePrefix, 0, &licence), affirm("", 0, &revoked)},
+		"a link to a revoked local name":  {pin(sourceCodePrefix, &licence), pin("", &revoked)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := trusttest.Must(openStore(t.TempDir()))
+			defer s.db.Close()
+			w := s.change()
+			for i, e := range append(entries, revocation) {
+				e.Ref.Position, e.Recorded = uint64(i), dayOne
+				trusttest.Must(0, w.putEntry(&e))
+			}
+			trusttest.Must(0, w.commit(false))
+			v := s.view()
+			defer v.close()
+			r := row{key: someKey, subjects: []trust.Subject{file}, other: []trust.Subject{licence}, affirms: true, pins: true, status: statuslog.StatusValid}
+			if entries[0].Kind == statuslog.KindCredential {
+				if e := v.pin(&r, v.historyOf(statuslog.KindCredential, file)); e != nil {
+					t.Errorf("pin() = %+v, want nil", e)
+				}
+			} else if e, problem := v.affirmation(&r, dayOne+trusttest.Day); e != nil || problem != InDoubt {
+				t.Errorf("affirmation() = %+v, %d; want only the problem InDoubt", e, problem)
+			}
+		})
 	}
 }

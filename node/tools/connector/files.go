@@ -213,16 +213,25 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		return nil, problem
 	}
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
+	if v.voidEndOfPerson(r, h) {
+		return nil, InDoubt
+	}
 	s := h.state()
 	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCodePrefix, Expires: r.expires}
 	if r.other != nil {
 		licence := v.historyOf(statuslog.KindCredential, r.other...).subject
-		if s.Licence == nil || *s.Licence == licence && s.VoidLink != nil {
-			e.Licence = &licence
-		} else if *s.Licence != licence {
-			if before := new(v.historyOf(statuslog.KindCredential, *s.Licence)).state(); !statement.KeepsLinks(before.Status) && !v.boundByLocal(before) {
-				e.Licence = &licence
+		binds := func(linked trust.Subject) bool {
+			if linked == licence {
+				return false
 			}
+			before := new(v.historyOf(statuslog.KindCredential, linked)).state()
+			return statement.KeepsLinks(before.Status) || v.boundByLocal(before)
+		}
+		if h.hasVoidLink(binds) {
+			return nil, InDoubt
+		}
+		if s.Licence == nil || (*s.Licence != licence || s.VoidLink != nil) && !binds(*s.Licence) {
+			e.Licence = &licence
 		}
 	}
 	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) { // a table without that column must not undo a person's date
@@ -230,7 +239,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	} else if v.endedByPerson(r, s.Entry) {
 		e.Expires, e.SourceCode, problem = s.Expires, "", overruled(r, s, now)
 	}
-	void := v.voidEndToReplace(r, h, s, now)
+	void := voidEndToReplace(r, h, s, now)
 	switch {
 	case s.Entry == nil && r.flaw == BadFile:
 		return nil, problem

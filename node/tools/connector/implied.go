@@ -165,8 +165,7 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 		if v.endedByPerson(r, h.lastEnd()) {
 			return nil, cmp.Or(problem, overruled(r, s, now))
 		}
-		void := v.voidEndToReplace(r, h, s, now)
-		if end := endOf(r, h, s, void, now); end != nil {
+		if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil && !v.voidEndOfPerson(r, h) {
 			return end, problem
 		}
 		if s.At(now).Status == statuslog.StatusInDoubt {
@@ -176,27 +175,51 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 	return v.pin(r, h), problem
 }
 
-// voidEndToReplace returns the latest void end in h if one is due and the row's end may replace them all, and otherwise nil. The table
-// replaces the connector's own ends, as it does while they count. One of a person stays until the row's end is edited.
-func (v *view) voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (latest *statuslog.Entry) {
+// voidEnds returns the void ends in h that no event has settled.
+func (h *history) voidEnds() (ends []*statuslog.Entry) {
+	for i := range h.entries {
+		e := &h.entries[i]
+		if e.Void && e.Limits() && !slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Settles(e) }) {
+			ends = append(ends, e)
+		}
+	}
+	return ends
+}
+
+// voidEndOfPerson is endedByPerson for void ends. Any end from the row would settle them, so the connector must write none.
+func (v *view) voidEndOfPerson(r *row, h history) bool {
+	if r.stated || !slices.ContainsFunc(h.voidEnds(), func(e *statuslog.Entry) bool {
+		return !fromConnector(e) && (r.expires.IsZero() || r.expires > e.Expires)
+	}) {
+		return false
+	}
+	_, edited := v.editedEnd(r)
+	return !edited
+}
+
+// voidEndToReplace returns the latest void end in h if one is due, and otherwise nil. The table replaces the connector's own ends, as it
+// does while they count.
+func voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (latest *statuslog.Entry) {
 	if r.stated || s.VoidEnd == nil || !due(s.VoidEnd.Expires, now) {
 		return nil
 	}
-	for i := range h.entries {
-		e := &h.entries[i]
-		if !e.Void || !e.Limits() || h.lastEnd().Settles(e) {
-			continue
-		}
-		if !fromConnector(e) {
-			if _, edited := v.editedEnd(r); !edited {
-				return nil
-			}
-		}
+	for _, e := range h.voidEnds() {
 		if latest == nil || e.Effective > latest.Effective {
 			latest = e
 		}
 	}
 	return latest
+}
+
+// hasVoidLink reports whether h has a void link that no later link has replaced, to a subject for which binds is true. A link from the
+// row would settle it, so the connector must write none, as while it counts.
+func (h *history) hasVoidLink(binds func(trust.Subject) bool) bool {
+	for _, e := range slices.Backward(h.entries) {
+		if e.Licence != nil && (!e.Void || binds(*e.Licence)) {
+			return e.Void
+		}
+	}
+	return false
 }
 
 // pin returns the event that a licence with a file needs so that the file has its status under all names, or nil.
@@ -206,7 +229,12 @@ func (v *view) pin(r *row, h history) *statuslog.Event {
 	}
 	var local *trust.Subject
 	if r.other != nil && !r.local && !v.boundByLocal(h.state()) {
-		local = new(v.historyOf(statuslog.KindCredential, r.other...).subject)
+		name := v.historyOf(statuslog.KindCredential, r.other...).subject
+		if !h.hasVoidLink(func(linked trust.Subject) bool {
+			return linked != name && v.boundByLocal(statuslog.State{Licence: &linked})
+		}) {
+			local = &name
+		}
 	}
 	return statement.Pin(h.subject, h.state(), local)
 }
