@@ -1,6 +1,7 @@
 package issuing
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -16,9 +17,10 @@ import (
 // TooManyEvents is the code of the problem that lists the events of a request that would exceed statuslog.MaxHistory.
 const TooManyEvents = "too-many-events"
 
-// checkRoom is checkHistories for a request. It passes a repeated request, which its batch's digest or its idempotency key identifies.
+// checkRoom is checkHistories and checkCorrections for a request. It passes a repeated request, which its batch's digest or its idempotency
+// key identifies.
 func (h *Handler) checkRoom(ctx context.Context, authority string, events []statuslog.Event, batch trust.Digest, key string) error {
-	if !slices.ContainsFunc(events, limited) {
+	if !slices.ContainsFunc(events, limited) && !slices.ContainsFunc(events, correctsWithoutEnd) {
 		return nil
 	}
 	log, err := h.Source.OwnLogAt(ctx, "", 0, h.Now())
@@ -26,7 +28,7 @@ func (h *Handler) checkRoom(ctx context.Context, authority string, events []stat
 		return err
 	}
 	defer log.Close()
-	refusal := checkHistories(&log.Log, authority, events)
+	refusal := cmp.Or(checkHistories(&log.Log, authority, events), checkCorrections(&log.Log, authority, events))
 	if refusal == nil {
 		return nil
 	}
@@ -77,3 +79,27 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 }
 
 func limited(e statuslog.Event) bool { return !e.Status.Final() && e.Corrects == nil }
+
+// checkCorrections rejects a valid correction that reverses a licence's end and states none. Such a correction cannot be void, so the
+// mistaken end would return without a doubt if the correction stopped counting.
+func checkCorrections(log *registry.Log, authority string, events []statuslog.Event) error {
+	for i, e := range events {
+		if !correctsWithoutEnd(e) {
+			continue
+		}
+		entries, err := log.Events(authority, e.Kind, e.Subject)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(entries, func(l statuslog.Entry) bool {
+			return !l.Void && l.Ref == *e.Corrects && l.Status == statuslog.StatusValid && !l.Expires.IsZero()
+		}) {
+			return trust.Refuse(trust.Malformed, "event %d corrects an event that states an end, so it must state the right one in expires", i)
+		}
+	}
+	return nil
+}
+
+func correctsWithoutEnd(e statuslog.Event) bool {
+	return e.Corrects != nil && e.Kind == statuslog.KindCredential && e.Status == statuslog.StatusValid && e.Expires.IsZero()
+}

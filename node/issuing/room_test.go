@@ -2,6 +2,7 @@ package issuing_test
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"testing"
@@ -57,6 +58,30 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	if v := apitest.Judged(f, text); !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("the verdict = %s %v, want revoked", v.Result, v.Reasons)
 	}
+}
+
+func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
+	w := apitest.Open(t)
+	f := w.Front(t)
+	_, handle := w.Operated.Issue()
+	push := func(key string, e api.Event, want int, answer any) {
+		t.Helper()
+		got := f.Send(apitest.Request{
+			Method: http.MethodPost, Path: "/v1/status-batches", Kind: route.JSONType, Token: w.OperatedToken, Header: http.Header{api.IdempotencyKey: {key}},
+			Body: string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: []api.Event{e}}))),
+		})
+		if err := json.Unmarshal(got.Body.Bytes(), answer); err != nil || got.Code != want {
+			t.Fatalf("%s = %d %s, want %d", key, got.Code, got.Body, want)
+		}
+	}
+	e, logged := history(handle, 1)[0], new(api.Position)
+	end := trust.TimeOf(time.Now()) + trusttest.Day
+	e.Expires = end + trusttest.Day
+	push("renewal", e, http.StatusOK, logged)
+	e.Corrects, e.Expires = &api.Position{Position: logged.Position}, 0
+	push("without-end", e, http.StatusBadRequest, new(api.Problem))
+	e.Expires = end
+	push("with-end", e, http.StatusOK, logged)
 }
 
 // Another province's cluster may log anything. Only that credential suffers.

@@ -162,9 +162,13 @@ func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Tim
 
 // NumberState is State for the entries about the local name of a licence whose 证照标识 is read too. It leaves out the copies of events
 // about a 证照标识, because these may concern another licence with the same number. Only a valid copy counts: it lifts what came before it.
+// It does not lift a void end of the local name itself, which would have followed it.
 func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.State {
 	if e := statuslog.Fold(entries, at).Entry; e != nil && e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
-		return statuslog.State{}
+		voidEnds := slices.DeleteFunc(slices.Clone(entries), func(v statuslog.Entry) bool {
+			return !v.Void || !v.Limits() || statement.OfVersion(v) || v.Effective < e.Effective || e.Settles(&v)
+		})
+		return statuslog.Fold(voidEnds, at).At(at)
 	}
 	state, _ := l.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), at) // it reads nothing for this kind
 	return state

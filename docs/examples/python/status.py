@@ -38,8 +38,11 @@ def _licence_states(v):
             history, void = log.events(authority, "credential", names)
             state = state_of(history, void, v.when)
             if state and dotted and len(history) <= LONGEST_HISTORY:
-                reused = state.event.status == "valid" and of_version(state.event)
-                state = None if reused else state_of([e for e in history if not of_version(e)], [e for e in void if not of_version(e)], v.when)
+                copy, own = state.event, [e for e in void if not of_version(e)]
+                if copy.status == "valid" and of_version(copy) and copy in history:
+                    state = state_of([], [e for e in own if e.status == "valid" and e.effective >= copy.effective and not settles(copy, e)], v.when)
+                else:
+                    state = state_of([e for e in history if not of_version(e)], own, v.when)
             yield state, names
         bare = log.state(authority, "credential", subjects(number), v.when)
         yield bare._replace(status="other") if bare and bare.status != "valid" else bare, []

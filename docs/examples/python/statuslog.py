@@ -125,9 +125,8 @@ def _order(event):
 
 def settles(event, void):
     """L10."""
-    if void.status == "valid":
-        return _gives_end(event) and (event.effective, _order(event)) > (void.effective, _order(void))
-    return event.status == "valid" and event.effective >= void.effective and _order(event) > _order(void)
+    fits = _gives_end(event) if void.status == "valid" else event.status == "valid"
+    return fits and event.effective >= void.effective and _order(event) > _order(void)
 
 
 State = namedtuple("State", "status since event remaining", defaults=(None, ()))  # the event that decides; those left by L5 and L6

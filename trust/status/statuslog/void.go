@@ -23,14 +23,10 @@ func (e *Event) statesEnd() bool {
 func (w Why) Voids() bool { return w != Counts && w != WrongProvince && w != NotVerified }
 
 // Settles reports whether the counting entry e is the authority's later word on the subject of the void entry. It compares recorded
-// times before positions, because a new epoch may use the position of a leaf that it truncated. A void end is settled only by an event
-// whose end would replace it if both counted, wherever that event is in the log.
+// times before positions, because a new epoch may use the position of a leaf that it truncated. A void end is settled only by another
+// end. An earlier event settles nothing, whatever its effective time, because the void one may have corrected it.
 func (e *Entry) Settles(void *Entry) bool {
-	later := e.follows(void)
-	if void.Status == StatusValid {
-		return e.statesEnd() && (e.Effective > void.Effective || e.Effective == void.Effective && later)
-	}
-	return later && e.Effective >= void.Effective
+	return e.follows(void) && e.Effective >= void.Effective && (void.Status != StatusValid || e.statesEnd())
 }
 
 func (e *Entry) follows(void *Entry) bool {

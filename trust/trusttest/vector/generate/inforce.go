@@ -123,6 +123,14 @@ func licenceNames() []definition {
 			s.statesIdentifier(usualIdentifier)
 			withNumber(ofVersion)(s)
 		})),
+		refused("V11-number-void-end", "A valid event about some 证照标识 decides under the local name, and a later end of that name is void.",
+			shownUnknown("status-unknown", func(s *showing) {
+				s.statesIdentifier(usualIdentifier)
+				lifted := namedEvent(newSubjectKey, usualLocalName, isValid, onDay(5))
+				lifted.SourceCode = ofVersion.SourceCode
+				withNumber(lifted)(s)
+				s.logSigned(key("stranger"), nil, expiring(onDay(10), namedEvent(newSubjectKey, usualLocalName, isValid, onDay(8))))
+			})),
 		refused("V11-number-alone", "The local name has the revocation of some 证照标识, and the licence states none.", shownInvalid("credential-revoked", withNumber(ofVersion))),
 		refused("V11-local-name", "The local name is suspended, and a later valid event about the handle does not lift that.",
 			shownInvalid("credential-suspended", withNumber(namedEvent(newSubjectKey, usualLocalName, isSuspended, onDay(8)), dayEvent(isValid, 9)))),

@@ -212,8 +212,6 @@ func voidEvents() []definition {
 	return []definition{
 		passes("L10-end-not-passed", "The requested time is a void end.", endTakenBack(only(isValid, 1), nil, end, "valid", onDay(1))),
 		passes("L10-end-renewed", "A later valid event with an end settles a void end.", endTakenBack(nil, []statuslog.Event{renewal}, 0, "valid", onDay(8))),
-		passes("L10-end-never-applied", "An end that is earlier in the log has a later effective time than the void one.",
-			endTakenBack([]statuslog.Event{renewal}, nil, 0, "valid", onDay(8))),
 		passes("L10-end-removed-and-renewed", "A new epoch removes an end together with its renewal.", removed(nil, vector.None, 0, limited, renewal)),
 		passes("L10-end-affirmed-again", "A later affirmation without an end settles a void end.",
 			affirmedTwice("valid", onDay(8), eventAbout(statuslog.KindAffirmation, anotherSubject, isValid, onDay(8)))),
@@ -222,6 +220,8 @@ func voidEvents() []definition {
 			w.list(spanEnds(1))
 			w.head(accepted)
 		}),
+		refused("L10-end-backdated", "An end that is earlier in the log does not settle a void one, although its effective time is later.",
+			endTakenBack([]statuslog.Event{renewal}, nil, 0, "in-doubt", end+1)),
 		refused("L10-end-not-stated", "A later valid event without expires does not settle a void end.", endTakenBack(nil, only(isValid, 8), 0, "in-doubt", end+1)),
 		refused("L10-end-expired", "An end that counts has passed too.",
 			endTakenBack([]statuslog.Event{expiring(onDay(12), dayEvent(isValid, 1))}, nil, 0, "expired", onDay(12)+1)),
