@@ -36,9 +36,11 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 
 // loggedEvents is Events without the truncated ones.
 func loggedEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
-	prefix := store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
+	var prefix []byte
 	if authority == "" {
 		prefix = store.EventPrefix(p.Code, uint8(kind), subject)
+	} else {
+		prefix = store.AuthorityPrefix(p.Code, uint8(kind), subject, authority)
 	}
 	h := histories{v: v, p: p, authority: authority, kind: kind, subject: subject}
 	err := v.ScanPrefix(prefix, h.add)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 
 	"github.com/hutong-project/hutong/consensus/storage/store"
 	"github.com/hutong-project/hutong/trust"
@@ -111,9 +112,9 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 }
 
 // TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
-// fixed order. The log may have repeated or settled many of them. A log that was fetched again repeats nearly all, so a long result leaves
-// the repeated ones out; that costs a look-up each. Refusal: TooLarge, for more than MaxReportedEvents. A part of them is never returned,
-// because a mirror would have no doubt about the rest.
+// fixed order. The log may have repeated or settled many of them. A log that was fetched again repeats nearly all, and a connector restates
+// ends and links, so a long result leaves those out; that costs a look-up each. Refusal: TooLarge, for more than MaxReportedEvents. A part
+// of them is never returned, because a mirror would have no doubt about the rest.
 func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
 	v, err := tx.Database()
 	if err != nil {
@@ -130,7 +131,8 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, e
 		last = *c
 		e := c.entry()
 		if long {
-			if logged, err := loggedEvents(v, held, e.Authority, e.Kind, e.Subject); err != nil || repeated(logged, &e) {
+			logged, err := loggedEvents(v, held, e.Authority, e.Kind, e.Subject)
+			if err != nil || slices.ContainsFunc(logged, func(l statuslog.Entry) bool { return l.Repeats(&e) || l.Restates(&e) }) {
 				return err
 			}
 		}

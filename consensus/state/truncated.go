@@ -169,16 +169,12 @@ func withTruncated(r store.Reader, p *registry.Province, authority string, kind 
 	}
 	all := slices.Clip(logged)
 	for _, void := range rows {
-		if !repeated(logged, &void) {
+		if !slices.ContainsFunc(logged, func(e statuslog.Entry) bool { return e.Repeats(&void) }) {
 			all = append(all, void)
 		}
 	}
 	statuslog.SortEntries(all)
 	return all, nil
-}
-
-func repeated(logged []statuslog.Entry, void *statuslog.Entry) bool {
-	return slices.ContainsFunc(logged, func(e statuslog.Entry) bool { return e.Repeats(void) })
 }
 
 // truncatedSubjects returns the subjects of a kind that have truncated events, in order.

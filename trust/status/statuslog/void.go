@@ -1,5 +1,7 @@
 package statuslog
 
+import "slices"
+
 // Adverse reports whether e states a status against a credential, a file, a certificate or a seal.
 func (e *Event) Adverse() bool {
 	return (e.Kind == KindCredential || e.Kind == KindFile || e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status != StatusValid
@@ -42,4 +44,17 @@ func (e *Entry) hasLinkOf(other *Entry) bool {
 func (e *Entry) Repeats(other *Entry) bool {
 	return e.Authority == other.Authority && e.Number == other.Number && e.Kind == other.Kind && e.Subject == other.Subject &&
 		e.Status == other.Status && e.Effective == other.Effective && (e.Status != StatusValid || e.Expires == other.Expires) && e.hasLinkOf(other)
+}
+
+// Restates reports whether e follows the valid entry other, and has its end and its link. Then other leaves no doubt that e would not.
+func (e *Entry) Restates(other *Entry) bool {
+	return other.Status == StatusValid && e.Status == StatusValid && e.follows(other) && e.hasLinkOf(other) &&
+		(!other.Limits() || e.Expires == other.Expires && e.Settles(other))
+}
+
+// DropsEnd reports whether e is a valid correction that reverses a licence's end in history, and states none. Writers refuse it: it
+// cannot be void, so the mistaken end would return without a doubt if e stopped counting.
+func (e *Event) DropsEnd(history []Entry) bool {
+	return e.Corrects != nil && e.Kind == KindCredential && e.Status == StatusValid && e.Expires.IsZero() &&
+		slices.ContainsFunc(history, func(l Entry) bool { return !l.Void && l.Ref == *e.Corrects && l.statesEnd() })
 }

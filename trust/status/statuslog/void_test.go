@@ -51,3 +51,21 @@ func TestNoEventStatesADoubt(t *testing.T) {
 		t.Errorf("ParseStatus(%q) = %v, want a refusal and a status that no batch may have", text, err)
 	}
 }
+
+func TestRestates(t *testing.T) {
+	licence, other := trust.Subject{1}, trust.Subject{2}
+	void := Entry{Recorded: 10, Void: true, Event: Event{Kind: KindAffirmation, Status: StatusValid, Effective: 10, Expires: 50, Licence: &licence}}
+	for name, change := range map[string]func(*Entry){
+		"the same":          func(*Entry) {},
+		"recorded earlier":  func(e *Entry) { e.Recorded = 9 },
+		"effective earlier": func(e *Entry) { e.Effective = 9 },
+		"another end":       func(e *Entry) { e.Expires++ },
+		"another link":      func(e *Entry) { e.Licence = &other },
+		"no link":           func(e *Entry) { e.Licence = nil },
+	} {
+		e := Entry{Recorded: 20, Event: void.Event}
+		if change(&e); e.Restates(&void) != (name == "the same") {
+			t.Errorf("%s: Restates() = %t", name, name != "the same")
+		}
+	}
+}
