@@ -20,7 +20,7 @@ const TooManyEvents = "too-many-events"
 // checkRoom is checkHistories and checkCorrections for a request. It passes a repeated request, which its batch's digest or its idempotency
 // key identifies.
 func (h *Handler) checkRoom(ctx context.Context, authority string, events []statuslog.Event, batch trust.Digest, key string) error {
-	if !slices.ContainsFunc(events, limited) && !slices.ContainsFunc(events, correctsWithoutEnd) {
+	if !slices.ContainsFunc(events, func(e statuslog.Event) bool { return !e.Status.Final() }) {
 		return nil
 	}
 	log, err := h.Source.OwnLogAt(ctx, "", 0, h.Now())
@@ -80,26 +80,19 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 
 func limited(e statuslog.Event) bool { return !e.Status.Final() && e.Corrects == nil }
 
-// checkCorrections rejects a valid correction that reverses a licence's end and states none. Such a correction cannot be void, so the
-// mistaken end would return without a doubt if the correction stopped counting.
+// checkCorrections rejects the events of which statuslog.Event.DropsEnd is true.
 func checkCorrections(log *registry.Log, authority string, events []statuslog.Event) error {
 	for i, e := range events {
-		if !correctsWithoutEnd(e) {
+		if e.Corrects == nil || e.Status != statuslog.StatusValid {
 			continue
 		}
 		entries, err := log.Events(authority, e.Kind, e.Subject)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(entries, func(l statuslog.Entry) bool {
-			return !l.Void && l.Ref == *e.Corrects && l.Status == statuslog.StatusValid && !l.Expires.IsZero()
-		}) {
+		if e.DropsEnd(entries) {
 			return trust.Refuse(trust.Malformed, "event %d corrects an event that states an end, so it must state the right one in expires", i)
 		}
 	}
 	return nil
-}
-
-func correctsWithoutEnd(e statuslog.Event) bool {
-	return e.Corrects != nil && e.Kind == statuslog.KindCredential && e.Status == statuslog.StatusValid && e.Expires.IsZero()
 }

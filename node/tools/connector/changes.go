@@ -204,6 +204,9 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	if next == nil {
 		return nil, full
 	}
+	if next.DropsEnd(h.entries) { // the node would refuse the whole batch
+		return nil, Malformed
+	}
 	if n := len(h.entries); n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
 		return nil, Twice // a batch cannot have both
 	}

@@ -398,3 +398,28 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 		})
 	}
 }
+
+func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
+	s := trusttest.Must(openStore(t.TempDir()))
+	defer s.db.Close()
+	v := s.view()
+	defer v.close()
+	day := func(n trust.Time) trust.Time { return dayOne + n*trusttest.Day }
+	h := history{subject: someKey.subject()}
+	add := func(e statuslog.Event, void bool) {
+		e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: dayOne, Void: void, Event: e})
+	}
+	add(statuslog.Event{Effective: day(0), Expires: day(100), SourceCode: sourceCodePrefix}, false)
+	add(statuslog.Event{Effective: day(50), Expires: day(150)}, true)
+	r := row{key: someKey, status: statuslog.StatusValid, expires: day(400)}
+	for n, want := range []statuslog.Status{statuslog.StatusValid, statuslog.StatusInDoubt} {
+		now := day(101 + 50*trust.Time(n))
+		if e, _ := v.supplement(&r, h, nil, 0, now); e != nil {
+			add(*e, false)
+		}
+		if got := h.state().At(now).Status; got != want || len(h.entries) != 3 {
+			t.Errorf("pass %d: %s after %d events, want %s after one renewal", n, got, len(h.entries), want)
+		}
+	}
+}

@@ -165,8 +165,16 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 		if v.endedByPerson(r, h.lastEnd()) {
 			return nil, cmp.Or(problem, overruled(r, s, now))
 		}
-		if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil && !v.voidEndOfPerson(r, h) {
-			return end, problem
+		if !v.voidEndOfPerson(r, h) {
+			if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil {
+				return end, problem
+			}
+		} else if end := endOf(r, h, s, nil, now); end != nil { // the end that counts can be replaced by an event too early to settle a void one
+			end.Effective = h.lastEnd().Effective
+			if !s.Expires.IsZero() && !slices.ContainsFunc(h.voidEnds(), func(e *statuslog.Entry) bool { return e.Effective <= end.Effective }) {
+				return end, problem
+			}
+			problem = cmp.Or(problem, InDoubt)
 		}
 		if s.At(now).Status == statuslog.StatusInDoubt {
 			problem = cmp.Or(problem, InDoubt)
@@ -186,7 +194,7 @@ func (h *history) voidEnds() (ends []*statuslog.Entry) {
 	return ends
 }
 
-// voidEndOfPerson is endedByPerson for void ends. Any end from the row would settle them, so the connector must write none.
+// voidEndOfPerson is endedByPerson for void ends. An end from the row would settle them.
 func (v *view) voidEndOfPerson(r *row, h history) bool {
 	if r.stated || !slices.ContainsFunc(h.voidEnds(), func(e *statuslog.Entry) bool {
 		return !fromConnector(e) && (r.expires.IsZero() || r.expires > e.Expires)
