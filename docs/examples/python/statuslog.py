@@ -2,6 +2,7 @@
 import hmac
 import re
 from collections import Counter, defaultdict, namedtuple
+from types import SimpleNamespace
 
 from cbor_der import parse_cbor
 from encoding import MAX_TIME, also, array, bstr, distinct, extensions, need, number, one_of, province, record, row, sm3, tstr, versioned
@@ -214,4 +215,5 @@ def void_if_removed(leaves, keep, trust):
     def lifted(event):
         return any(e.place > event.place and (e.corrects == event.place or event.status not in FINAL and settles(e, event))
                    for e in log.history(*event.history))
-    return [event for leaf in signed for event in leaf.batch.events if can_be_void(event) and not lifted(event)]
+    return [SimpleNamespace(**vars(event) | {"source": None})
+            for leaf in signed for event in leaf.batch.events if can_be_void(event) and not lifted(event)]
