@@ -63,9 +63,10 @@ func (p *Page) Problems() []string {
 	}
 	p.Eval("audit.startTabbing()", &unreached)
 	tab := input.DispatchKeyEvent(input.KeyRawDown).WithKey("Tab").WithCode("Tab").WithWindowsVirtualKeyCode(9)
-	// Some controls, such as date fields, have several stops.
-	for round := 0; round < 10 && len(unreached) > 0; round++ {
-		for range unreached {
+	// Some controls, such as date fields, have several stops. A page that refreshes itself replaces controls that were reached already, so
+	// each round goes once around the page.
+	for round, stops := 0, len(unreached); round < 10 && len(unreached) > 0; round++ {
+		for range stops {
 			p.Run(tab)
 		}
 		p.Eval("audit.unreached()", &unreached)
