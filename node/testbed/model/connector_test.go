@@ -275,7 +275,10 @@ func askOwnBatches(v *visit) {
 	subjects, status := v.subjects(v.licence.home().subjectKeys), ""
 	states := []statuslog.State{fold(false, subjects...)}
 	if linked := fold(true, subjects...).Licence; linked != nil {
-		states = append(states, fold(false, *linked))
+		licence := fold(false, *linked)
+		if states = append(states, licence); licence.Licence != nil { // its local name
+			states = append(states, fold(false, *licence.Licence))
+		}
 	}
 	for _, s := range where(states, func(s statuslog.State) bool { return s.Status != 0 }) {
 		status = gravest(status, withEnd(s.Status.String(), s.Expires))
