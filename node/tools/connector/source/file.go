@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -71,7 +72,9 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 const byteOrderMark = "\ufeff"
 
 // blank reports whether a line has no value. Spreadsheets append such rows.
-func blank(line []byte) bool { return len(bytes.Trim(line, ", \t")) == 0 }
+func blank(line []byte) bool {
+	return !bytes.ContainsFunc(line, func(r rune) bool { return r != ',' && !unicode.IsSpace(r) })
+}
 
 func (f File) whole() io.Reader { return io.NewSectionReader(f.Content, 0, math.MaxInt64) }
 

@@ -54,6 +54,7 @@ const known = "identifier/证照标识 handle/状态句柄 subject/主体 file/�
 var files = []struct{ name, text, want string }{
 	{"nothing", "", ""},
 	{"a spreadsheet", "\ufeff状态,证照标识\r\n吊销, A \r\n,\r\n\"a,b\",B\r\n", "2 [A 吊销] false|4 [B a,b] false"},
+	{"other spaces before the header", "\r \n\u3000\nhandle,status\nA,valid\n", "4 [A valid] false"},
 	{"GB 18030", "handle,\xd7\xb4\xcc\xac\nA,\xb5\xf5\xcf\xfa\n", "2 [A 吊销] false"},
 	{"GBK that is valid UTF-8", "handle,status\nA,\xca\xa7\xd0\xa7\n", "2 [A 失效] false"},
 	{"bytes of no encoding", "handle,status\nA,\xfe\x59\nB,\xff\n", "2 [A \u9fb4] false|3 [B \xff] true"},
