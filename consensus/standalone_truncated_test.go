@@ -1,6 +1,7 @@
 package consensus_test
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ import (
 func truncatedOf(r *standalone.Registry) ([]statuslog.Entry, state.TruncatedVersion) {
 	d := r.ReadTx()
 	defer d.Close()
-	return must(d.TruncatedEvents(code)), must(d.TruncatedVersion(code))
+	return must(d.TruncatedEvents(code, math.MaxUint64)), must(d.TruncatedVersion(code))
 }
 
 func invented(handle string) statuslog.Entry {
@@ -93,12 +94,13 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 		}}
 	}
 	w.check(r.ImportTruncated(ctx, code, ends))
-	tx := r.ReadTx()
-	_, err := tx.TruncatedEvents(code)
-	tx.Close()
-	w.wantRefusal("one event too many", err, trust.TooLarge)
-
+	before := r.View().Provinces[code].Log.Size
 	w.check(r.AcceptUpdate(ctx, w.revoke("lost")))
+	tx := r.ReadTx()
+	_, err := tx.TruncatedEvents(code, before)
+	tx.Close()
+	w.wantRefusal("one event too many for a head that lacks the repetition", err, trust.TooLarge)
+
 	got, _ := truncatedOf(r)
 	documents := delta.MarshalTruncated(got)
 	if len(got) != state.MaxReportedEvents || len(documents) != delta.MaxTruncatedDocuments {

@@ -113,9 +113,9 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 
 // TruncatedEvents returns the void entries that this registry keeps from leaves that were truncated from p's log, and those reported to it, in a
 // fixed order. The log may have repeated or settled many of them. A log that was fetched again repeats nearly all, and a connector restates
-// ends and links, so a long result leaves those out; that costs a look-up each. Refusal: TooLarge, for more than MaxReportedEvents. A part
-// of them is never returned, because a mirror would have no doubt about the rest.
-func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, err error) {
+// ends and links, so a long result leaves out those that the first logSize leaves repeat or restate; that costs a look-up each. Refusal:
+// TooLarge, for more than MaxReportedEvents. A part of them is never returned, because a mirror would have no doubt about the rest.
+func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []statuslog.Entry, err error) {
 	v, err := tx.Database()
 	if err != nil {
 		return nil, err
@@ -132,7 +132,9 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, e
 		e := c.entry()
 		if long {
 			logged, err := loggedEvents(v, held, e.Authority, e.Kind, e.Subject)
-			if err != nil || slices.ContainsFunc(logged, func(l statuslog.Entry) bool { return l.Repeats(&e) || l.Restates(&e) }) {
+			if err != nil || slices.ContainsFunc(logged, func(l statuslog.Entry) bool {
+				return l.Ref.Position < logSize && (l.Repeats(&e) || l.Restates(&e))
+			}) {
 				return err
 			}
 		}
@@ -147,7 +149,7 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province) (events []statuslog.Entry, e
 	return events, nil
 }
 
-// A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may have changed.
+// A TruncatedVersion is a comparable value that changes whenever the result of TruncatedEvents may have changed, except by a longer log.
 type TruncatedVersion struct {
 	rows, national uint64
 	reported       string
@@ -156,7 +158,7 @@ type TruncatedVersion struct {
 // Reported returns a digest of the events that an upstream has reported. It is empty if there are none, as on every node.
 func (v TruncatedVersion) Reported() []byte { return []byte(v.reported) }
 
-// TruncatedVersion returns the version of TruncatedEvents(p), without reading them. It is zero if there never were any.
+// TruncatedVersion returns the version of the truncated events of p, without reading them. It is zero if there never were any.
 func (tx *ReadTx) TruncatedVersion(p trust.Province) (TruncatedVersion, error) {
 	held := tx.View.Provinces[p]
 	if held == nil || held.Truncated == 0 {

@@ -170,8 +170,8 @@ func (s *Source) SubtreeRoot(p trust.Province, level uint, index uint64) (trust.
 }
 
 // TruncatedEvents is ReadTx.TruncatedEvents.
-func (s *Source) TruncatedEvents(p trust.Province) ([]statuslog.Entry, error) {
+func (s *Source) TruncatedEvents(p trust.Province, logSize uint64) ([]statuslog.Entry, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
-	return tx.TruncatedEvents(p)
+	return tx.TruncatedEvents(p, logSize)
 }

@@ -123,6 +123,7 @@ func (j *job) accept(ctx context.Context) error {
 	default:
 		if err = j.acceptHead(ctx, held); err == nil {
 			j.resetTimeout()
+			err = j.importTruncated(ctx, j.held()) // the source's earlier report can go now
 		}
 	}
 	if now := j.held().Head; proof != nil && now != nil && now.Epoch == h.Epoch { // no head is accepted after the proof

@@ -52,8 +52,9 @@ type Store interface {
 	Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]byte, error)
 	// SubtreeRoot returns the root of the leaves from index·2^level to the next such index.
 	SubtreeRoot(p trust.Province, level uint, index uint64) (trust.Digest, error)
-	// TruncatedEvents returns the events that new epochs removed from p's log. It refuses more than a manifest can name as TooLarge.
-	TruncatedEvents(p trust.Province) ([]statuslog.Entry, error)
+	// TruncatedEvents returns the events that new epochs removed from p's log. It may omit those that the first logSize leaves make
+	// redundant, and refuses more than a manifest can name as TooLarge.
+	TruncatedEvents(p trust.Province, logSize uint64) ([]statuslog.Entry, error)
 	// TruncatedVersion returns a comparable value that changes with TruncatedEvents.
 	TruncatedVersion(p trust.Province) (any, error)
 }

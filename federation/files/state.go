@@ -200,7 +200,7 @@ func (e *entry) describeTruncated(s Store, p *registry.Province) error {
 	if err != nil || version == e.truncatedFrom {
 		return err
 	}
-	events, err := s.TruncatedEvents(p.Code)
+	events, err := s.TruncatedEvents(p.Code, p.Head.Log.Size)
 	if refusalCode(err) == trust.TooLarge {
 		return errStale // a head without its truncated events could make a revoked credential valid
 	} else if err != nil {

@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -16,10 +17,10 @@ type TruncationImporter interface {
 	// ImportTruncated replaces the reported events of a province. It refuses too many as TooLarge.
 	ImportTruncated(ctx context.Context, p trust.Province, events []statuslog.Entry) error
 	// TruncatedEvents is that of Store.
-	TruncatedEvents(p trust.Province) ([]statuslog.Entry, error)
+	TruncatedEvents(p trust.Province, logSize uint64) ([]statuslog.Entry, error)
 }
 
-// maxTruncatedBytes bounds the memory for the reports of one source, about 400,000 events.
+// maxTruncatedBytes bounds the memory for the reports of one source, about 400,000 events. One province's earlier report may exceed it.
 const maxTruncatedBytes = 32 << 20
 
 // A truncationReport has the truncated events that one source names for a province.
@@ -27,10 +28,14 @@ type truncationReport struct {
 	heard     bool // otherwise these are the events that the registry had at the start
 	digests   delta.Digests
 	documents [][]byte
+	// earlier is the source's report for the log that the registry holds, while that log is shorter than the source's. A report may omit
+	// events that its log restates, so dropping the earlier one before those leaves arrive would end a doubt that nothing has settled.
+	earlier [][]byte
 }
 
-func (r truncationReport) size() (n int64) {
-	for _, document := range r.documents {
+// totalBytes returns the number of bytes in all documents.
+func totalBytes(documents ...[][]byte) (n int64) {
+	for _, document := range slices.Concat(documents...) {
 		n += int64(len(document))
 	}
 	return n
@@ -40,14 +45,16 @@ func (r truncationReport) size() (n int64) {
 func (j *job) importTruncated(ctx context.Context, held *registry.Province) error {
 	importer, ok := j.cfg.Registry.(TruncationImporter)
 	last, report := j.reports[j.from], truncationReport{heard: true, digests: j.Truncated}
+	unchanged := last.heard && slices.Equal(last.digests, report.digests)
+	behind := held.Head != nil && held.Head.Epoch == j.head.Epoch && held.Head.Log.Size < j.head.Log.Size
 	switch {
-	case !ok || last.heard && slices.Equal(last.digests, report.digests):
+	case !ok || unchanged && (behind || last.earlier == nil):
 		return nil
 	case len(j.Truncated) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
 		return trust.Refuse(trust.Malformed, "truncated events in the first epoch")
 	}
 	if j.reports == nil {
-		stored, err := importer.TruncatedEvents(j.code)
+		stored, err := importer.TruncatedEvents(j.code, held.Log.Size)
 		if err != nil && refusalCode(err) != trust.TooLarge { // no union has room for so many, and the log that repeats them must be fetched
 			return err
 		}
@@ -56,61 +63,70 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		for _, u := range j.upstreams {
 			j.reports[u] = inherited
 		}
+		last = inherited
 	}
-	others := j.from.truncatedBytes.Load()
+	var replaced int64
 	if last.heard {
-		others -= last.size()
-	} else {
-		last = truncationReport{}
+		replaced = totalBytes(last.documents, last.earlier)
 	}
-	for _, digest := range j.Truncated {
+	others := j.from.truncatedBytes.Load() - replaced
+	switch {
+	case unchanged:
+		report.documents = last.documents
+	case behind && last.earlier != nil:
+		report.earlier = last.earlier
+	case behind:
+		report.earlier = last.documents
+	}
+	for _, digest := range j.Truncated[len(report.documents):] {
 		document, err := fetchDocument(ctx, j, digest)
 		if err != nil {
 			return err
 		}
-		if report.documents = append(report.documents, document); others+report.size() > maxTruncatedBytes {
+		if report.documents = append(report.documents, document); others+totalBytes(report.documents) > maxTruncatedBytes {
 			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes", maxTruncatedBytes)
 		}
 	}
 	reports := maps.Clone(j.reports)
 	reports[j.from] = report
-	err := j.importUnion(ctx, importer, reports, func(truncationReport) bool { return true })
+	err := j.importUnion(ctx, importer, reports, math.MaxInt64)
 	if refusalCode(err) == trust.TooLarge { // a large report must not keep out a small one
-		err = j.importUnion(ctx, importer, reports, func(r truncationReport) bool { return r.size() <= report.size() })
+		err = j.importUnion(ctx, importer, reports, totalBytes(report.documents))
 	}
 	if err == nil {
 		j.reports = reports
-		j.from.truncatedBytes.Add(report.size() - last.size())
+		j.from.truncatedBytes.Add(totalBytes(report.documents, report.earlier) - replaced)
 	}
 	return err
 }
 
-// importUnion imports the events of the chosen reports. A stale source's report may have events that a dropped leaf has settled. That
-// doubt is kept, because leaving the report out could lose a true one.
-func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport, chosen func(truncationReport) bool) error {
+// importUnion imports the events of the reports of at most maxBytes. A stale source's report may have events that a dropped leaf has
+// settled. That doubt is kept, because leaving the report out could lose a true one.
+func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport, maxBytes int64) error {
+	var chosen [][]byte
+	for _, u := range j.upstreams {
+		if r := reports[u]; totalBytes(r.documents) <= maxBytes {
+			chosen = slices.Concat(chosen, r.documents, r.earlier)
+		}
+	}
 	var all []statuslog.Entry
 	type value struct {
 		statuslog.Entry // without the pointer to its licence
 		licence         trust.Subject
 	}
 	seen := map[value]bool{}
-	for _, u := range j.upstreams {
-		if !chosen(reports[u]) {
-			continue
+	for _, document := range chosen {
+		events, err := delta.ReadTruncated(document)
+		if err != nil {
+			return err
 		}
-		for _, document := range reports[u].documents {
-			events, err := delta.ReadTruncated(document)
-			if err != nil {
-				return err
+		for _, e := range events {
+			key := value{Entry: e}
+			if e.Licence != nil {
+				key.Licence, key.licence = nil, *e.Licence
 			}
-			for _, e := range events {
-				key := value{Entry: e}
-				if e.Licence != nil {
-					key.Licence, key.licence = nil, *e.Licence
-				}
-				if !seen[key] {
-					seen[key], all = true, append(all, e)
-				}
+			if !seen[key] {
+				seen[key], all = true, append(all, e)
 			}
 		}
 	}

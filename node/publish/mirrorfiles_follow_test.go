@@ -218,6 +218,13 @@ func TestANewEpochWhileAway(t *testing.T) {
 			pass(5 * time.Second)
 			away.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
 		}
+
+		// A report may omit what its log restates, so it replaces the earlier one only with the leaves of that log.
+		withoutLeaves := new(tap).set(omitting, flipping(".log"))
+		if err := behind.once(withoutLeaves); err == nil || behind.has(w.a)() {
+			t.Errorf("Once() = %v without the leaves, want an error and no new head", err)
+		}
+		behind.wantStatus(w.a, "lost", statuslog.StatusInDoubt)
 		w.check(behind.once(omitting))
 		behind.wantStatus(w.a, "lost", 0)
 	})
