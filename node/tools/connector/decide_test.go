@@ -372,7 +372,7 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 	revocation := E{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: revoked, Status: statuslog.StatusRevoked, Effective: dayOne}}
 	for name, entries := range map[string][]E{
 		"the only affirmation has an end": {affirm("", dayOne+1, nil)},
-		"an end with the row's link":      {affirm(sourceCodePrefix, 0, nil), affirm("", dayOne+1, &licence)},
+		"an end with the row's link":      {affirm(sourceCodePrefix, 0, &licence), affirm("", dayOne+1, &licence)},
 		"a link to a revoked licence":     {affirm(sourceCodePrefix, 0, &licence), affirm("", 0, &revoked)},
 		"a link to a revoked local name":  {pin(sourceCodePrefix, &licence), pin("", &revoked)},
 	} {
@@ -394,6 +394,48 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 				}
 			} else if e, problem := v.affirmation(&r, dayOne+trusttest.Day); e != nil || problem != InDoubt {
 				t.Errorf("affirmation() = %+v, %d; want only the problem InDoubt", e, problem)
+			}
+		})
+	}
+}
+
+func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
+	file, licence := trust.Subject{1}, trust.Subject{2}
+	day := func(n trust.Time) trust.Time { return dayOne + n*trusttest.Day }
+	for name, effective := range map[string]trust.Time{"later": day(21), "in the same second": day(20), "in a gap": day(10), "before all": day(0)} {
+		t.Run(name, func(t *testing.T) {
+			s := trusttest.Must(openStore(t.TempDir()))
+			defer s.db.Close()
+			var position uint64
+			add := func(e statuslog.Event, void bool) {
+				w := s.change()
+				e.Kind, e.Subject, e.Status = statuslog.KindAffirmation, file, statuslog.StatusValid
+				trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: position}, Recorded: day(21), Void: void, Event: e}))
+				trusttest.Must(0, w.commit(false))
+				position++
+			}
+			add(statuslog.Event{Effective: day(1), Expires: day(5), SourceCode: sourceCodePrefix}, false)
+			add(statuslog.Event{Effective: day(20), Expires: day(200), SourceCode: sourceCodePrefix}, false)
+			add(statuslog.Event{Effective: effective, Expires: day(100)}, true)
+			r := row{key: someKey, subjects: []trust.Subject{file}, other: []trust.Subject{licence}, affirms: true, status: statuslog.StatusValid, expires: day(400)}
+			for pass := range 2 {
+				v := s.view()
+				e, problem := v.affirmation(&r, day(22))
+				h := v.historyOf(statuslog.KindAffirmation, file)
+				v.close()
+				if problem != InDoubt || (e != nil) != (pass == 0) {
+					t.Fatalf("pass %d: affirmation() = %+v, %d; want one event, and always the problem InDoubt", pass, e, problem)
+				}
+				for _, at := range []trust.Time{day(0) + 1, day(15)} {
+					if statuslog.Fold(h.entries, at).At(at).Status == statuslog.StatusValid {
+						t.Errorf("pass %d: valid at %s, when no affirmation counted", pass, at)
+					}
+				}
+				if e != nil {
+					add(*e, false)
+				} else if got := h.state().At(day(101)); got.Licence == nil || *got.Licence != licence || got.Expires != day(200) || got.Status != statuslog.StatusInDoubt {
+					t.Errorf("state = %+v, want the link, the end that counted, and the doubt", got)
+				}
 			}
 		})
 	}

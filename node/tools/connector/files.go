@@ -213,9 +213,6 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		return nil, problem
 	}
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
-	if v.voidEndOfPerson(r, h) {
-		return nil, InDoubt
-	}
 	s := h.state()
 	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCodePrefix, Expires: r.expires}
 	if r.other != nil {
@@ -233,6 +230,9 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if s.Licence == nil || (*s.Licence != licence || s.VoidLink != nil) && !binds(*s.Licence) {
 			e.Licence = &licence
 		}
+	}
+	if v.voidEndOfPerson(r, h) {
+		return onlyLink(e, h, s), InDoubt
 	}
 	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) { // a table without that column must not undo a person's date
 		e.Expires, e.SourceCode = s.Expires, ""
@@ -259,4 +259,28 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		}
 	}
 	return e, problem
+}
+
+// onlyLink reduces the affirmation e to its link, or returns nil if the log needs or accepts none. Without the link, the file would stay
+// valid after its licence is revoked. The result takes effect too early to settle a void end, and repeats the affirmation that counted
+// then. If none did, it ends at once.
+func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event {
+	if e.Licence == nil || s.Entry == nil || statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory {
+		return nil
+	}
+	at := s.Since
+	for _, void := range h.voidEnds() {
+		at = min(at, void.Effective-1)
+	}
+	switch then := statuslog.Fold(h.entries, at); {
+	case at < statuslog.FirstEffective:
+		return nil
+	case then.Entry == nil:
+		e.Effective, e.Expires = at, at+1
+	default:
+		if e.Effective, e.Expires = then.Since, then.Expires; !fromConnector(then.Entry) {
+			e.SourceCode = ""
+		}
+	}
+	return e
 }
