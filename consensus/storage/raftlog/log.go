@@ -105,7 +105,9 @@ func (l *Log) load() error {
 // loadEnd verifies the end record and removes later entries, which an interrupted DeleteRange may leave.
 func (l *Log) loadEnd() error {
 	var record, entry raft.Log
-	if err := l.read(endKey, &record); err != nil {
+	if err := l.read(endKey, &record); errors.Is(err, raft.ErrLogNotFound) { // the last key only begins like its key
+		return disk.Damaged(l.path, errors.New("the record of its last entry is missing"))
+	} else if err != nil {
 		return err
 	}
 	if len(record.Data) != 12 {

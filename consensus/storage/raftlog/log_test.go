@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 
 	"github.com/hutong-project/hutong/consensus/storage/disk"
 )
@@ -168,6 +169,45 @@ func TestLogWithoutChecksumsIsRefused(t *testing.T) {
 	if _, err := Open(path); !disk.IsDamaged(err) {
 		t.Errorf("Open(a log without checksums) = %v, want a damaged file", err)
 	}
+}
+
+// One flipped bit in the count of the root page removes both buckets, and one in the length of a key hides the end record.
+func TestLogWithHiddenRecordsIsRefused(t *testing.T) {
+	end := binary.BigEndian.AppendUint64(nil, endKey)
+	for name, damage := range map[string]func(*bbolt.Tx) error{
+		"no buckets": func(tx *bbolt.Tx) error {
+			return errors.Join(tx.DeleteBucket([]byte("conf")), tx.DeleteBucket([]byte("logs")))
+		},
+		"a longer key": func(tx *bbolt.Tx) error {
+			b := tx.Bucket([]byte("logs"))
+			return errors.Join(b.Put(append(end, 0), bytes.Clone(b.Get(end))), b.Delete(end))
+		},
+	} {
+		path, _ := sample(t, 1)
+		db, err := bbolt.Open(path, 0o600, options())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(db.Update(damage), db.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Open(path); !disk.IsDamaged(err) {
+			t.Errorf("Open(%s) = %v, want a damaged file", name, err)
+		}
+	}
+}
+
+// A crash may come after bbolt has created the file, and before its first transaction.
+func TestLogWithoutTransactionsIsNew(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	db, err := bbolt.Open(path, 0o600, options())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	open(t, path)
 }
 
 func TestLogOfALaterFormatIsRefused(t *testing.T) {

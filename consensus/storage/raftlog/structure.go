@@ -34,14 +34,16 @@ type meta struct{ pageSize, root, pages, transaction uint64 }
 
 // structure walks the pages that the newer header leads to, without mapping the file.
 type structure struct {
-	f    *os.File
-	size uint64 // of the file
-	meta meta
-	seen map[uint64]bool
+	f       *os.File
+	size    uint64 // of the file
+	meta    meta
+	seen    map[uint64]bool
+	buckets int // found so far; the first transaction of a new file, which is number 2, creates two
 }
 
 // checkStructure rejects a file that bbolt could not traverse safely: an invalid header, unordered keys, or a page that has the wrong
-// id, is used twice or is out of bounds. It ignores values. It reads 4 KiB per page, and most pages contain several entries.
+// id, is used twice or is out of bounds. It also rejects a used file that looks new. It ignores values. It reads 4 KiB per page, and most
+// pages contain several entries.
 func checkStructure(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -56,6 +58,9 @@ func checkStructure(path string) error {
 	err = s.headers()
 	if err == nil {
 		err = s.page(s.meta.root, nil, nil, 0)
+	}
+	if err == nil && s.buckets == 0 && s.meta.transaction > 1 { // raft-boltdb would create them again, and the node would forget its vote
+		err = fmt.Errorf("it has no buckets after %d transactions", s.meta.transaction)
 	}
 	if err != nil {
 		return disk.Damaged(path, err)
@@ -214,6 +219,7 @@ func (s *structure) value(name string, part func(from, n uint64) ([]byte, error)
 	if flags != bucketEntry || n < 16 || depth > maxDepth {
 		return fmt.Errorf("%s has an element of kind %d with %d bytes", name, flags, n)
 	}
+	s.buckets++
 	v, err := part(from, n)
 	if err != nil {
 		return err
