@@ -402,7 +402,9 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 	file, licence := trust.Subject{1}, trust.Subject{2}
 	day := func(n trust.Time) trust.Time { return dayOne + n*trusttest.Day }
-	for name, effective := range map[string]trust.Time{"later": day(21), "in the same second": day(20), "in a gap": day(10), "before all": day(0)} {
+	for name, effective := range map[string]trust.Time{
+		"later": day(21), "in the same second": day(20), "in a gap": day(10), "before all": day(0), "at the earliest time": statuslog.FirstEffective,
+	} {
 		t.Run(name, func(t *testing.T) {
 			s := trusttest.Must(openStore(t.TempDir()))
 			defer s.db.Close()
@@ -438,6 +440,48 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A correction may take effect before the event that it reverses. That event must not count for the connector either.
+func TestACorrectedEventDoesNotCount(t *testing.T) {
+	s := trusttest.Must(openStore(t.TempDir()))
+	defer s.db.Close()
+	v := s.view()
+	defer v.close()
+	day := func(n trust.Time) trust.Time { return dayOne + n*trusttest.Day }
+	var h history
+	add := func(e statuslog.Event, void bool) {
+		e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: day(21), Void: void, Event: e})
+	}
+	for name, c := range map[string]struct {
+		voidEnd               bool
+		corrected, table, now trust.Time
+	}{
+		"the person's end stays":                     {false, 100, 400, 101},
+		"the table's end follows a settled void one": {true, 300, 200, 201},
+	} {
+		h = history{subject: someKey.subject()}
+		add(statuslog.Event{Effective: day(20), Expires: day(400), SourceCode: sourceCodePrefix}, false)
+		if c.voidEnd {
+			add(statuslog.Event{Effective: day(10), Expires: day(100)}, true)
+		}
+		add(statuslog.Event{Effective: day(15), Expires: day(c.corrected), Corrects: &statuslog.EventRef{}}, false)
+		if e, _ := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: day(c.table)}, h, nil, 0, day(c.now)); e != nil {
+			add(*e, false)
+		}
+		if got := h.state().At(day(c.now)).Status; got != statuslog.StatusExpired {
+			t.Errorf("%s: status = %s, want expired", name, got)
+		}
+	}
+
+	h = history{subject: someKey.subject()}
+	add(statuslog.Event{Effective: day(1), Licence: &trust.Subject{1}}, true)
+	add(statuslog.Event{Effective: day(2), Licence: &trust.Subject{2}}, false)
+	add(statuslog.Event{Effective: day(3), Corrects: &statuslog.EventRef{Position: 1}}, false)
+	if !h.hasVoidLink(func(trust.Subject) bool { return true }) || h.state().VoidLink == nil {
+		t.Error("a corrected link has replaced a void one")
 	}
 }
 

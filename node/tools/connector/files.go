@@ -262,8 +262,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 }
 
 // onlyLink reduces the affirmation e to its link, or returns nil if the log needs or accepts none. Without the link, the file would stay
-// valid after its licence is revoked. The result takes effect too early to settle a void end, and repeats the affirmation that counted
-// then. If none did, it ends at once.
+// valid after its licence is revoked. The result takes effect too early to settle a void end: before that end, or else before the end that
+// counts. It repeats the affirmation that counted then. If none did, it ends at once.
 func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event {
 	if e.Licence == nil || s.Entry == nil || statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory {
 		return nil
@@ -272,15 +272,15 @@ func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event
 	for _, void := range h.voidEnds() {
 		at = min(at, void.Effective-1)
 	}
-	switch then := statuslog.Fold(h.entries, at); {
-	case at < statuslog.FirstEffective:
-		return nil
-	case then.Entry == nil:
-		e.Effective, e.Expires = at, at+1
-	default:
-		if e.Effective, e.Expires = then.Since, then.Expires; !fromConnector(then.Entry) {
-			e.SourceCode = ""
+	if at < statuslog.FirstEffective {
+		if at = statuslog.FirstEffective; at >= h.lastEnd().Effective {
+			return nil
 		}
+	}
+	if then := statuslog.Fold(h.entries, at); then.Entry == nil {
+		e.Effective, e.Expires = at, at+1
+	} else if e.Effective, e.Expires = then.Since, then.Expires; !fromConnector(then.Entry) {
+		e.SourceCode = ""
 	}
 	return e
 }

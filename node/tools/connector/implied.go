@@ -3,6 +3,7 @@ package connector
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/node/tools/connector/source"
@@ -124,15 +125,9 @@ func (v *view) editedEnd(r *row) (before trust.Time, edited bool) {
 	return 0, false
 }
 
-// lastEnd returns the event that has a licence's end in the log, or the zero entry.
+// lastEnd returns the event that states the end of a licence or a file in the log, or the zero entry.
 func (h *history) lastEnd() *statuslog.Entry {
-	last := &statuslog.Entry{}
-	for i := range h.entries {
-		if e := &h.entries[i]; !e.Void && e.Status == statuslog.StatusValid && !e.Expires.IsZero() && e.Effective >= last.Effective {
-			last = e
-		}
-	}
-	return last
+	return cmp.Or(h.state().LastEnd, &statuslog.Entry{})
 }
 
 // endedByPerson reports whether last is a person's statement of an earlier end than the row's. That end stays until the row's is edited,
@@ -183,11 +178,11 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 	return v.pin(r, h), problem
 }
 
-// voidEnds returns the void ends in h that no event has settled.
+// voidEnds returns the unsettled void ends in h. As in statuslog.Fold, only the end that counts can settle one.
 func (h *history) voidEnds() (ends []*statuslog.Entry) {
+	last := h.lastEnd()
 	for i := range h.entries {
-		e := &h.entries[i]
-		if e.Void && e.Limits() && !slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Settles(e) }) {
+		if e := &h.entries[i]; e.Void && e.Limits() && !last.Settles(e) {
 			ends = append(ends, e)
 		}
 	}
@@ -222,7 +217,7 @@ func voidEndToReplace(r *row, h history, s statuslog.State, now trust.Time) (lat
 // hasVoidLink reports whether h has a void link that no later link has replaced, to a subject for which binds is true. A link from the
 // row would settle it, so the connector must write none, as while it counts.
 func (h *history) hasVoidLink(binds func(trust.Subject) bool) bool {
-	for _, e := range slices.Backward(h.entries) {
+	for _, e := range slices.Backward(statuslog.Uncorrected(h.entries, math.MaxInt64)) {
 		if e.Licence != nil && (!e.Void || binds(*e.Licence)) {
 			return e.Void
 		}

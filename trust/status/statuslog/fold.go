@@ -19,6 +19,8 @@ type State struct {
 	Expires trust.Time // of the deciding final event, or else of the latest affirmation or valid event that has one; zero: 长期 or unknown
 	Entry   *Entry     // the deciding event, in the slice passed to Fold; nil if Status is zero
 
+	// LastEnd is the valid event whose end counts unless the status is final, or nil. It may state that there is no end.
+	LastEnd *Entry
 	// VoidEnd is the unsettled void entry with the earliest end, if that precedes Expires and the subject is valid or has no status. At applies it.
 	VoidEnd *Entry
 	// Successor is named by the last 转出 or re-issue, and is cleared when the subject becomes valid again. A transfer is pending until the
@@ -83,7 +85,7 @@ func Fold(entries []Entry, at trust.Time) State {
 			successor = e.Successor
 		}
 	}
-	state := State{Several: several, Successor: successor, VoidLink: voidLink(entries, linking, standing)}
+	state := State{Several: several, LastEnd: expiring, Successor: successor, VoidLink: voidLink(entries, linking, standing)}
 	if linking != nil {
 		state.Licence = linking.Licence
 	}
