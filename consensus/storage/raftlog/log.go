@@ -90,7 +90,7 @@ func (l *Log) load() error {
 	if err != nil {
 		return err
 	}
-	if last == 0 && !known {
+	if last == 0 && len(l.values) == 0 { // a crash may have come between the two writes; a used log has a term
 		if err := l.storeStable(nil); err != nil {
 			return err
 		}

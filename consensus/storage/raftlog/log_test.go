@@ -210,6 +210,22 @@ func TestLogWithoutTransactionsIsNew(t *testing.T) {
 	open(t, path)
 }
 
+// A crash may come after the empty record of term and vote, and before the end record.
+func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log.db")
+	l := open(t, path)
+	if err := errors.Join(l.bolt.DeleteRange(endKey, endKey), l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	l = open(t, path)
+	if err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 1), l.bolt.DeleteRange(endKey, endKey), l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Open(path); !disk.IsDamaged(err) {
+		t.Errorf("Open(a term without an end record) = %v, want a damaged file", err)
+	}
+}
+
 func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
