@@ -33,6 +33,9 @@ type truncationReport struct {
 	earlier [][]byte
 }
 
+// size returns the bytes of the larger of its two reports, which have most events in common if the source is honest.
+func (r truncationReport) size() int64 { return max(totalBytes(r.documents), totalBytes(r.earlier)) }
+
 // totalBytes returns the number of bytes in all documents.
 func totalBytes(documents ...[][]byte) (n int64) {
 	for _, document := range slices.Concat(documents...) {
@@ -91,7 +94,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	reports[j.from] = report
 	err := j.importUnion(ctx, importer, reports, math.MaxInt64)
 	if refusalCode(err) == trust.TooLarge { // a large report must not keep out a small one
-		err = j.importUnion(ctx, importer, reports, totalBytes(report.documents))
+		err = j.importUnion(ctx, importer, reports, report.size())
 	}
 	if err == nil {
 		j.reports = reports
@@ -105,7 +108,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport, maxBytes int64) error {
 	var chosen [][]byte
 	for _, u := range j.upstreams {
-		if r := reports[u]; totalBytes(r.documents) <= maxBytes {
+		if r := reports[u]; r.size() <= maxBytes {
 			chosen = slices.Concat(chosen, r.documents, r.earlier)
 		}
 	}
