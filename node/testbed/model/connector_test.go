@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hutong-project/hutong/node/api"
@@ -20,6 +21,7 @@ import (
 	"github.com/hutong-project/hutong/node/tools/connector"
 	rows "github.com/hutong-project/hutong/node/tools/connector/source"
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/list"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
@@ -31,6 +33,13 @@ type table struct {
 	seen         map[*licence]bool     // by a complete pass with the present state directory
 	ends         map[*licence]int64    // of each licence's last row that a pass may have read
 	causes       map[*model.Fact]int64 // see model.World.FromTable
+	anchors      []list.Anchor         // of the trust list that the connector has read last
+}
+
+// names reports whether the connector can tell which licence the row of l is about. A file needs its anchor for that, which a restored
+// cluster may lack. The connector then reports the row, and withholds the issuer heartbeat if it is adverse.
+func (t *table) names(l *licence) bool {
+	return !l.truth.File || slices.ContainsFunc(t.anchors, func(a list.Anchor) bool { return a.ID == l.anchor.id })
 }
 
 func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error) (rows.Result, error) {
@@ -169,7 +178,9 @@ func (w *world) pass(a *authority, dir string) {
 	default:
 		w.outcomes.add("operations", "pass of a connector", "complete")
 		for l := range t.rows {
-			t.seen[l] = true
+			if t.names(l) {
+				t.seen[l] = true
+			}
 		}
 		for l := range t.seen {
 			if _, has := t.rows[l]; !has && t.ends[l] != 0 && t.ends[l] < int64(now()) {
@@ -199,6 +210,9 @@ var errCrash = errors.New("the connector has crashed")
 func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Path == "/v1/issuer-heartbeats" {
 		t.truth.IssuerHeartbeat(t.by.Code, int64(now()))
+	}
+	if strings.HasPrefix(r.URL.Path, "/v1/trust-lists/") {
+		return t.readList(r)
 	}
 	if r.URL.Path != "/v1/status-batches" {
 		return t.client.RoundTrip(r)
@@ -252,6 +266,20 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errCrash
 	}
 	return &http.Response{StatusCode: answer.status, Body: io.NopCloser(bytes.NewReader(answer.body))}, nil
+}
+
+// readList passes on the request for a trust list, and notes its anchors.
+func (t tap) readList(r *http.Request) (*http.Response, error) {
+	response, err := t.client.RoundTrip(r)
+	if err != nil || response.StatusCode != http.StatusOK {
+		return response, err
+	}
+	raw, err := io.ReadAll(response.Body)
+	if err = errors.Join(err, response.Body.Close()); err != nil {
+		return nil, err
+	}
+	t.by.table.anchors, response.Body = must(list.Read(raw)).Anchors, io.NopCloser(bytes.NewReader(raw))
+	return response, nil
 }
 
 // askOwnBatches folds the batches from which a connector decides.
