@@ -78,7 +78,7 @@ func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *lice
 	serial := len(w.licences) + 1
 	l := &licence{anchor: a, holder: "张三", number: citizenNumber(serial), truth: model.Credential{
 		Licence: fmt.Sprint("licence-", serial), Anchor: a.id, Authority: a.authority.Code, Province: a.authority.home.name(), Issued: int64(issued),
-		Key: a.keyName(), OtherCA: a.otherCA,
+		Key: a.keyName(), OtherCA: a.otherCA, Shared: !unshared(a),
 	}}
 	if file {
 		l.identify(fmt.Sprintf("MODEL%011d", serial), 1, codes)

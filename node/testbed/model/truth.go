@@ -54,6 +54,7 @@ type Credential struct {
 	File   bool  // it is a sealed PDF, which is in force only if it is affirmed
 
 	OtherCA bool // the province's CA has not certified the key
+	Shared  bool // an anchor of another authority has the same certificate
 }
 
 // A Kind says what a fact is about.
