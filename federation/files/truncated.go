@@ -3,7 +3,6 @@ package files
 import (
 	"context"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/hutong-project/hutong/trust"
@@ -31,10 +30,8 @@ type truncationReport struct {
 	// earlier is the source's report for the log that the registry holds, while that log is shorter than the source's. A report may omit
 	// events that its log restates, so dropping the earlier one before those leaves arrive would end a doubt that nothing has settled.
 	earlier [][]byte
+	size    int // the number of different events in documents and earlier
 }
-
-// size returns the bytes of the larger of its two reports, which have most events in common if the source is honest.
-func (r truncationReport) size() int64 { return max(totalBytes(r.documents), totalBytes(r.earlier)) }
 
 // totalBytes returns the number of bytes in all documents.
 func totalBytes(documents ...[][]byte) (n int64) {
@@ -61,7 +58,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		if err != nil && refusalCode(err) != trust.TooLarge { // no union has room for so many, and the log that repeats them must be fetched
 			return err
 		}
-		inherited := truncationReport{documents: delta.MarshalTruncated(stored)}
+		inherited := truncationReport{documents: delta.MarshalTruncated(stored), size: len(stored)}
 		j.reports = map[*upstream]truncationReport{}
 		for _, u := range j.upstreams {
 			j.reports[u] = inherited
@@ -90,27 +87,47 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes", maxTruncatedBytes)
 		}
 	}
+	events, err := readReports(report)
+	if err != nil {
+		return err
+	}
+	report.size = len(events)
 	reports := maps.Clone(j.reports)
 	reports[j.from] = report
-	err := j.importUnion(ctx, importer, reports, math.MaxInt64)
-	if refusalCode(err) == trust.TooLarge { // a large report must not keep out a small one
-		err = j.importUnion(ctx, importer, reports, report.size())
-	}
-	if err == nil {
+	if err = j.importUnion(ctx, importer, reports); err == nil {
 		j.reports = reports
 		j.from.truncatedBytes.Add(totalBytes(report.documents, report.earlier) - replaced)
 	}
 	return err
 }
 
-// importUnion imports the events of the reports of at most maxBytes. A stale source's report may have events that a dropped leaf has
-// settled. That doubt is kept, because leaving the report out could lose a true one.
-func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport, maxBytes int64) error {
-	var chosen [][]byte
+// importUnion imports the events of all reports. A stale source's report may have events that a dropped leaf has settled. That doubt is
+// kept, because leaving the report out could lose a true one.
+//
+// A large report must not keep out a small one. So while there are too many events, it leaves out the largest report, if that is larger
+// than the one of j's source.
+func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport) error {
+	var chosen []truncationReport
 	for _, u := range j.upstreams {
-		if r := reports[u]; r.size() <= maxBytes {
-			chosen = slices.Concat(chosen, r.documents, r.earlier)
+		chosen = append(chosen, reports[u])
+	}
+	slices.SortStableFunc(chosen, func(a, b truncationReport) int { return b.size - a.size })
+	for ; ; chosen = chosen[1:] {
+		events, err := readReports(chosen...)
+		if err != nil {
+			return err
 		}
+		if err = importer.ImportTruncated(ctx, j.code, events); refusalCode(err) != trust.TooLarge || chosen[0].size <= reports[j.from].size {
+			return err
+		}
+	}
+}
+
+// readReports returns the different events of the reports.
+func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
+	var documents [][]byte
+	for _, r := range reports {
+		documents = slices.Concat(documents, r.documents, r.earlier)
 	}
 	var all []statuslog.Entry
 	type value struct {
@@ -118,10 +135,10 @@ func (j *job) importUnion(ctx context.Context, importer TruncationImporter, repo
 		licence         trust.Subject
 	}
 	seen := map[value]bool{}
-	for _, document := range chosen {
+	for _, document := range documents {
 		events, err := delta.ReadTruncated(document)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, e := range events {
 			key := value{Entry: e}
@@ -133,5 +150,5 @@ func (j *job) importUnion(ctx context.Context, importer TruncationImporter, repo
 			}
 		}
 	}
-	return importer.ImportTruncated(ctx, j.code, all)
+	return all, nil
 }

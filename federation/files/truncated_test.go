@@ -2,40 +2,91 @@ package files
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/offline/delta"
+	"github.com/hutong-project/hutong/trust/registry"
+	"github.com/hutong-project/hutong/trust/registry/head"
+	"github.com/hutong-project/hutong/trust/registry/national"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-// lastImport keeps the events of the last import.
-type lastImport struct {
-	TruncationImporter
+// roomForTen keeps the events of the last import, and refuses more than ten.
+type roomForTen struct {
+	Registry
 	events []statuslog.Entry
 }
 
-func (l *lastImport) ImportTruncated(_ context.Context, _ trust.Province, events []statuslog.Entry) error {
-	l.events = events
+func (r *roomForTen) ImportTruncated(_ context.Context, _ trust.Province, events []statuslog.Entry) error {
+	if len(events) > 10 {
+		return trust.Refuse(trust.TooLarge, "too many")
+	}
+	r.events = events
 	return nil
 }
 
-// A source must not keep out a small report by sending a large one, and then an empty one for a log that it withholds.
-func TestAnEarlierReportCountsAsLarge(t *testing.T) {
-	events := make([]statuslog.Entry, 4)
-	for i := range events {
-		events[i] = statuslog.Entry{Authority: "police", Recorded: trusttest.Day, Event: statuslog.Event{
-			Kind: statuslog.KindCredential, Subject: trust.Subject{byte(i + 1)}, Status: statuslog.StatusRevoked, Effective: statuslog.FirstEffective,
-		}}
+func (r *roomForTen) TruncatedEvents(trust.Province, uint64) ([]statuslog.Entry, error) {
+	return r.events, nil
+}
+
+// reportFiles is a source that has the documents of reports.
+type reportFiles map[string][]byte
+
+func (s reportFiles) Fetch(_ context.Context, name string) ([]byte, error) { return s[name], nil }
+
+func (reportFiles) String() string { return "reports" }
+
+func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
+	const honest, hostile, third = 0, 1, 2
+	type offer struct {
+		from, events int
+		leaves       uint64 // that its log has beyond the registry's, and that the source withholds
 	}
-	honest, hostile := new(upstream), new(upstream)
-	reports := map[*upstream]truncationReport{
-		honest:  {documents: delta.MarshalTruncated(events[:1])},
-		hostile: {earlier: delta.MarshalTruncated(events[1:])},
-	}
-	j, got := &job{province: &province{Follower: &Follower{upstreams: []*upstream{honest, hostile}}}}, new(lastImport)
-	if err := j.importUnion(t.Context(), got, reports, reports[honest].size()); err != nil || len(got.events) != 1 {
-		t.Errorf("importUnion() = %v with %d events, want the one of the honest source", err, len(got.events))
+	for name, offers := range map[string][]offer{
+		"an empty report follows the large one": {{hostile, 9, 0}, {hostile, 0, 1}, {honest, 3, 0}},
+		"a third report is smaller than both":   {{honest, 3, 0}, {hostile, 7, 0}, {third, 1, 0}},
+		"a third report is empty":               {{hostile, 9, 0}, {honest, 3, 0}, {third, 0, 0}},
+		"two small reports of one source":       {{honest, 5, 0}, {hostile, 4, 0}, {hostile, 4, 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stored := new(roomForTen)
+			f := new(Follower)
+			f.cfg.Registry = stored
+			for range 3 {
+				f.upstreams = append(f.upstreams, &upstream{Follower: f, source: reportFiles{}, slots: make(chan struct{}, len(offers))})
+			}
+			p, held := &province{Follower: f}, &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
+			var want []statuslog.Entry
+			for n, o := range offers {
+				events := make([]statuslog.Entry, o.events)
+				for i := range events {
+					events[i] = statuslog.Entry{Authority: "police", Recorded: trusttest.Day, Event: statuslog.Event{
+						Kind: statuslog.KindCredential, Subject: trust.Subject{1, byte(n), byte(i)}, Status: statuslog.StatusRevoked, Effective: statuslog.FirstEffective,
+					}}
+				}
+				j := &job{province: p, from: f.upstreams[o.from], step: &step{head: &head.Document{}}}
+				j.head.Log.Size = o.leaves
+				for _, document := range delta.MarshalTruncated(events) {
+					digest := trust.Digest(sm3.Sum(document))
+					j.Truncated = append(j.Truncated, digest)
+					j.from.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
+				}
+				if err := j.importTruncated(t.Context(), held); err != nil && (o.from != hostile || refusalCode(err) != trust.TooLarge) {
+					t.Fatalf("offer %d: importTruncated() = %v", n, err)
+				}
+				if o.from == honest {
+					want = events
+				}
+			}
+			for _, e := range want {
+				if !slices.ContainsFunc(stored.events, func(s statuslog.Entry) bool { return s.Subject == e.Subject }) {
+					t.Fatalf("the registry has %d events, and lacks one of the honest source", len(stored.events))
+				}
+			}
+		})
 	}
 }
