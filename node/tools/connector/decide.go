@@ -130,6 +130,26 @@ func (h *history) state() statuslog.State {
 	return s
 }
 
+// statedBy returns the event whose author answers for e, which is in force or nil. That is e, unless a person's correction follows it in
+// the log and also states an end, or also an adverse status. Such a correction, if backdated, puts an older event of the connector back in
+// force, and an unchanged table must not undo that.
+func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
+	if e == nil {
+		return nil
+	}
+	stated, follows := e, false
+	for _, c := range statuslog.Uncorrected(h.entries, math.MaxInt64) {
+		switch valid := c.Status == statuslog.StatusValid; {
+		case !follows:
+			follows = c.Ref == e.Ref && c.Void == e.Void
+		case c.Void, c.Corrects == nil, fromConnector(&c), valid && c.Expires.IsZero():
+		case valid == (e.Status == statuslog.StatusValid):
+			stated = &c
+		}
+	}
+	return stated
+}
+
 // decide compares a row of the table with h, the licence's history in the log. It returns the event that makes the log agree with the row,
 // or nil if none is needed or allowed. It also returns the problem to report to the authority, or 0.
 //
@@ -172,7 +192,7 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	case s.Status == statuslog.StatusInDoubt && want.status == statuslog.StatusValid:
 		return nil, InDoubt
 	case !open && !want.status.Final():
-		if why := mayReplace(r, s.Entry, now); why != 0 {
+		if why := mayReplace(r, h.statedBy(s.Entry), now); why != 0 {
 			return nil, why
 		}
 	}

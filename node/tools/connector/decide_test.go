@@ -26,7 +26,8 @@ const dayOne trust.Time = 1_700_000_000
 
 // play runs a story about one licence, and returns the status in the log and the last problem. A step is STATUS@DAY for a row of the table,
 // with the prefix "person:" for a statement in the console or "void:" for an event that was taken back, or "missing" or "twice".
-// "lost" loses the state directory, and "unseen:" marks an event of another one that was backdated to the first day.
+// "corrector:" is a person who corrects the last event, backdated to the first day. "lost" loses the state directory, and
+// "unseen:" marks an event of another one that was backdated to the first day.
 func play(t *testing.T, story string) string {
 	h, now := history{subject: someKey.subject()}, dayOne+100*trusttest.Day
 	var last *row
@@ -48,6 +49,8 @@ func play(t *testing.T, story string) string {
 			entry.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: status, Effective: entry.Recorded}
 			if who == "unseen" {
 				entry.Effective, entry.SourceCode = dayOne, sourceCodePrefix
+			} else if who == "corrector" {
+				entry.Effective, entry.Corrects = dayOne, &h.entries[len(h.entries)-1].Ref
 			}
 			h.entries = append(h.entries, entry)
 			continue
@@ -81,49 +84,51 @@ func TestDecide(t *testing.T) {
 		flapping += fmt.Sprintf("suspended@%d valid@%d ", 2*day-70, 2*day-69)
 	}
 	for story, want := range map[string]string{
-		"valid@1 suspended@2 valid@3":                           "valid -",
-		"suspended@2 not-active@3":                              "not-active -",
-		"valid@1 revoked@2 valid@3":                             "revoked final",
-		"revoked@2 cancelled@3":                                 "revoked -",
-		"valid@1 suspended@2 valid@1":                           "suspended older", // a restore
-		"valid@1 suspended@2 valid@1 valid@9":                   "suspended older", // and then a change of address
-		"valid@1 suspended@1 valid@1":                           "suspended older", // the suspension left the time alone
-		"suspended@1 valid@1":                                   "suspended older",
-		"valid@1 gibberish@1 valid@1":                           "other older",
-		"suspended@2 valid@3 suspended@2 valid@3":               "valid -", // a slow comparison
-		"valid@1 suspended@2 valid@1 missing valid@9":           "suspended older",
-		"valid@1 suspended@2 valid@1 twice valid@9":             "suspended older",
-		"valid@1 suspended@2 valid@1 suspended@4 valid@5":       "valid -",
-		"valid@1 suspended@2 suspended@5 valid@5":               "suspended older", // a change of address, and then a reinstatement without a time
-		"valid@1 suspended@2 suspended@5 valid@6":               "valid -",
-		"unseen:suspended@5 valid@3":                            "suspended older",
-		"unseen:suspended@5 valid@5":                            "suspended older",
-		"unseen:suspended@5 valid@6":                            "valid -",
-		"unseen:suspended@5 suspended@2 valid@3":                "valid -",         // the event was sent late
-		"suspended@0 unseen:valid@2 unseen:suspended@5 valid@2": "suspended older", // the state directory is older than the backup
-		"valid@1 gibberish@2 lost valid@1":                      "other older",
-		"valid@1 missing lost valid@1":                          "valid -",
-		"valid@1 person:suspended@2 valid@3":                    "suspended by-person",
-		"person:suspended@2 valid@3":                            "suspended by-person",
-		"valid@1 person:suspended@2 gibberish@3 valid@4":        "suspended by-person",
-		"valid@1 person:suspended@2 suspended@3 valid@4":        "valid -",
-		"suspended@1 person:suspended@5 valid@4":                "suspended by-person",
-		"suspended@1 person:valid@5 suspended@1":                "suspended -",
-		"valid@1 gibberish@2":                                   "other unknown-status",
-		"valid@1 gibberish@2 valid@2":                           "valid -", // the word was mapped
-		"valid@1 gibberish@2 suspended@2":                       "suspended -",
-		"valid@1 gibberish@2 valid@1":                           "other older",
-		"valid@1 twice":                                         "other twice",
-		"twice valid@1":                                         "valid -",
-		"valid@1 missing":                                       "other missing",
-		"valid@1 missing valid@1":                               "valid -",
-		"suspended@1 missing":                                   "suspended missing",
-		"revoked@1 missing":                                     "revoked -",
-		"void:revoked@1 valid@2":                                "in-doubt in-doubt",
-		"void:revoked@1 revoked@1":                              "revoked -",
-		flapping + "suspended@2 valid@3":                        "suspended history-full",
-		flapping + "suspended@2 revoked@3":                      "revoked -",
-		flapping + "person:other@2 person:valid@3 suspended@4":  "other history-full",
+		"valid@1 suspended@2 valid@3":                                   "valid -",
+		"suspended@2 not-active@3":                                      "not-active -",
+		"valid@1 revoked@2 valid@3":                                     "revoked final",
+		"revoked@2 cancelled@3":                                         "revoked -",
+		"valid@1 suspended@2 valid@1":                                   "suspended older", // a restore
+		"valid@1 suspended@2 valid@1 valid@9":                           "suspended older", // and then a change of address
+		"valid@1 suspended@1 valid@1":                                   "suspended older", // the suspension left the time alone
+		"suspended@1 valid@1":                                           "suspended older",
+		"valid@1 gibberish@1 valid@1":                                   "other older",
+		"suspended@2 valid@3 suspended@2 valid@3":                       "valid -", // a slow comparison
+		"valid@1 suspended@2 valid@1 missing valid@9":                   "suspended older",
+		"valid@1 suspended@2 valid@1 twice valid@9":                     "suspended older",
+		"valid@1 suspended@2 valid@1 suspended@4 valid@5":               "valid -",
+		"valid@1 suspended@2 suspended@5 valid@5":                       "suspended older", // a change of address, and then a reinstatement without a time
+		"valid@1 suspended@2 suspended@5 valid@6":                       "valid -",
+		"unseen:suspended@5 valid@3":                                    "suspended older",
+		"unseen:suspended@5 valid@5":                                    "suspended older",
+		"unseen:suspended@5 valid@6":                                    "valid -",
+		"unseen:suspended@5 suspended@2 valid@3":                        "valid -",         // the event was sent late
+		"suspended@0 unseen:valid@2 unseen:suspended@5 valid@2":         "suspended older", // the state directory is older than the backup
+		"valid@1 gibberish@2 lost valid@1":                              "other older",
+		"valid@1 missing lost valid@1":                                  "valid -",
+		"valid@1 person:suspended@2 valid@3":                            "suspended by-person",
+		"person:suspended@2 valid@3":                                    "suspended by-person",
+		"valid@1 person:suspended@2 gibberish@3 valid@4":                "suspended by-person",
+		"valid@1 person:suspended@2 suspended@3 valid@4":                "valid -",
+		"suspended@1 person:suspended@5 valid@4":                        "suspended by-person",
+		"suspended@1 person:valid@5 suspended@1":                        "suspended -",
+		"suspended@1 valid@2 corrector:suspended@3 valid@2":             "suspended by-person",
+		"suspended@1 valid@2 corrector:suspended@3 suspended@4 valid@5": "valid -",
+		"valid@1 gibberish@2":                                           "other unknown-status",
+		"valid@1 gibberish@2 valid@2":                                   "valid -", // the word was mapped
+		"valid@1 gibberish@2 suspended@2":                               "suspended -",
+		"valid@1 gibberish@2 valid@1":                                   "other older",
+		"valid@1 twice":                                                 "other twice",
+		"twice valid@1":                                                 "valid -",
+		"valid@1 missing":                                               "other missing",
+		"valid@1 missing valid@1":                                       "valid -",
+		"suspended@1 missing":                                           "suspended missing",
+		"revoked@1 missing":                                             "revoked -",
+		"void:revoked@1 valid@2":                                        "in-doubt in-doubt",
+		"void:revoked@1 revoked@1":                                      "revoked -",
+		flapping + "suspended@2 valid@3":                                "suspended history-full",
+		flapping + "suspended@2 revoked@3":                              "revoked -",
+		flapping + "person:other@2 person:valid@3 suspended@4":          "other history-full",
 	} {
 		if got := play(t, story); got != want {
 			t.Errorf("%s: got %s, want %s", strings.TrimPrefix(story, flapping), got, want)
@@ -506,6 +511,39 @@ func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
 		}
 		if got := h.state().At(now).Status; got != want || len(h.entries) != 3 {
 			t.Errorf("pass %d: %s after %d events, want %s after one renewal", n, got, len(h.entries), want)
+		}
+	}
+}
+
+// A backdated correction of a renewal puts the connector's earlier end back in force. That end is the person's now.
+func TestACorrectedRenewalIsNotSentAgain(t *testing.T) {
+	day := func(n trust.Time) trust.Time { return dayOne + n*trusttest.Day }
+	for _, kind := range []statuslog.Kind{statuslog.KindCredential, statuslog.KindAffirmation} {
+		for _, end := range []trust.Time{day(400), 0} {
+			t.Run(fmt.Sprint(kind, " until ", end), func(t *testing.T) {
+				s := trusttest.Must(openStore(t.TempDir()))
+				defer s.db.Close()
+				w := s.change()
+				for i, e := range []statuslog.Event{
+					{Effective: day(99), Expires: day(100), SourceCode: sourceCodePrefix},
+					{Effective: day(105), Expires: cmp.Or(end, statuslog.NoEnd), SourceCode: sourceCodePrefix},
+					{Effective: day(1), Expires: day(100), Corrects: &statuslog.EventRef{Position: 1}},
+				} {
+					e.Kind, e.Subject, e.Status = kind, someKey.subject(), statuslog.StatusValid
+					trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: day(110), Event: e}))
+				}
+				trusttest.Must(0, w.commit(false))
+				v := s.view()
+				defer v.close()
+				r := row{key: someKey, affirms: true, status: statuslog.StatusValid, expires: end}
+				e, problem := v.supplement(&r, v.history(&r), nil, 0, day(111))
+				if kind == statuslog.KindAffirmation {
+					e, problem = v.affirmation(&r, day(111))
+				}
+				if e != nil || end != 0 && problem != ByPerson {
+					t.Errorf("got %+v with the problem %s, want no event, and by-person if the row has an end", e, problem)
+				}
+			})
 		}
 	}
 }

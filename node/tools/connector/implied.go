@@ -157,7 +157,7 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 	s := h.state()
 	if reaches, _ := reach(r, &h, s); reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
 		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
-		if v.endedByPerson(r, h.lastEnd()) {
+		if v.endedByPerson(r, h.statedBy(s.LastEnd)) {
 			return nil, cmp.Or(problem, overruled(r, s, now))
 		}
 		if !v.voidEndOfPerson(r, h) {
@@ -259,7 +259,8 @@ func overruled(r *row, s statuslog.State, now trust.Time) Problem {
 // replaced at once, because a later pass could not tell that the row was edited. So is void, which may be nil.
 func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trust.Time) *statuslog.Event {
 	last := h.lastEnd()
-	renewed := !last.Expires.IsZero() && !fromConnector(last) && r.expires > last.Expires
+	stated := cmp.Or(h.statedBy(s.LastEnd), last)
+	renewed := !stated.Expires.IsZero() && !fromConnector(stated) && r.expires > stated.Expires
 	e := &statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCode(r.word)}
 	if r.stated {
 		e.SourceCode = r.word
@@ -269,7 +270,7 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	e.Effective = max(min(now, end-1), last.Effective, statuslog.FirstEffective)
 	if void != nil {
 		if e.Effective = max(e.Effective, void.Effective); last.Expires.IsZero() {
-			last = void
+			stated = void
 		}
 	}
 	e.Expires = max(end, e.Effective+1)
@@ -279,7 +280,7 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 		return nil
 	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Expires == end })):
 		return nil // a list of changes may be sent again after a renewal
-	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(last)): // the row does not say that there is no end
+	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(stated)): // the row does not say that there is no end
 		return nil
 	case room < 1, room == 1 && !due(r.expires, now): // the last place is kept for an event against the licence
 		return nil

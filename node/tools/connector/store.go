@@ -236,7 +236,10 @@ type history struct {
 func (v *view) history(r *row) history {
 	h := v.historyOf(r.key.kind(), r.allSubjects()...)
 	if r.other != nil && r.key.kind() == statuslog.KindCredential {
-		h.other = new(v.historyOf(statuslog.KindCredential, r.other...)).state()
+		other := v.historyOf(statuslog.KindCredential, r.other...)
+		if h.other = other.state(); !h.other.Final { // a correction must name the final event itself
+			h.other.Entry = other.statedBy(h.other.Entry)
+		}
 	}
 	return h
 }
