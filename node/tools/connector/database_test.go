@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -106,6 +107,15 @@ func badRows(o *office) {
 	o.once(3, false)
 	o.want("suspended valid valid revoked -")
 	o.wantReport()
+
+	// The rows above were confirmed before they left the table. This one is not.
+	o.sql("INSERT INTO $T VALUES (-3, '%s', '吊销', NULL)", other.id(2))
+	o.once(0, true)
+	o.sql("DELETE FROM $T WHERE n < 0")
+	o.once(0, false)
+	if got, want := must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile))), other.id(2)+",revoked,unconfirmed\n"; string(got) != want {
+		o.Errorf("the dropped rows = %q, want %q", got, want)
+	}
 }
 
 func firstLoad(o *office) {

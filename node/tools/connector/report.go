@@ -1,6 +1,7 @@
 package connector
 
 import (
+	"cmp"
 	"encoding/csv"
 	"errors"
 	"os"
@@ -96,9 +97,13 @@ func (o *outbox) writeReport(fill func(reporter) error) (lines int, _ error) {
 // like those of the report, and only grows.
 const DroppedFile = "dropped.csv"
 
-// drops reports whether r takes back an adverse status that the mass-change limit has not cleared. pending and settled may be nil.
-func (a *ChangeBudget) drops(r, pending, settled *row) bool {
-	return pending != nil && !a.clearsAdverse(pending.since) && !pending.missing && !pending.flaw.hidesStatus() &&
+// drops reports whether r takes back an adverse status that is held: by the mass-change limit, or because its row names no licence and is
+// not confirmed. pending and settled may be nil.
+func (s *store) drops(r, pending, settled *row) bool {
+	if last := cmp.Or(pending, settled); last != nil && r.key.kind() == 0 {
+		return r.missing && !last.missing && last.status != statuslog.StatusValid && last.since > s.UnnamedConfirmed
+	}
+	return pending != nil && !s.clearsAdverse(pending.since) && !pending.missing && !pending.flaw.hidesStatus() &&
 		pending.status != statuslog.StatusValid && (settled == nil || settled.status != pending.status) &&
 		(r.missing || r.status == statuslog.StatusValid)
 }

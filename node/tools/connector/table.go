@@ -109,7 +109,7 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 			continue
 		}
 		if c.store.drops(&r, pending, settled) {
-			dropped = append(dropped, pending.line(Unconfirmed))
+			dropped = append(dropped, last.line(Unconfirmed))
 		}
 		next, changed := r.after(last, settled, pass)
 		switch {
