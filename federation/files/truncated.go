@@ -30,7 +30,17 @@ type truncationReport struct {
 	// earlier is the source's report for the log that the registry holds, while that log is shorter than the source's. A report may omit
 	// events that its log restates, so dropping the earlier one before those leaves arrive would end a doubt that nothing has settled.
 	earlier [][]byte
-	size    int // the number of different events in documents and earlier
+	size    int // sizeOf the different events in documents and earlier
+}
+
+// sizeOf estimates the room that events take in a registry, in bytes. A registry limits both their number and their bytes, so neither many
+// short events nor a few long ones may look small.
+func sizeOf(events []statuslog.Entry) (n int) {
+	const perEvent = 192 // a registry's limit on bytes, divided by that on events
+	for i := range events {
+		n += perEvent + len(events[i].Authority)
+	}
+	return n
 }
 
 // totalBytes returns the number of bytes in all documents.
@@ -58,7 +68,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		if err != nil && refusalCode(err) != trust.TooLarge { // no union has room for so many, and the log that repeats them must be fetched
 			return err
 		}
-		inherited := truncationReport{documents: delta.MarshalTruncated(stored), size: len(stored)}
+		inherited := truncationReport{documents: delta.MarshalTruncated(stored), size: sizeOf(stored)}
 		j.reports = map[*upstream]truncationReport{}
 		for _, u := range j.upstreams {
 			j.reports[u] = inherited
@@ -91,7 +101,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	if err != nil {
 		return err
 	}
-	report.size = len(events)
+	report.size = sizeOf(events)
 	reports := maps.Clone(j.reports)
 	reports[j.from] = report
 	if err = j.importUnion(ctx, importer, reports); err == nil {

@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -88,5 +89,12 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestLongEventsMakeALargeReport(t *testing.T) {
+	long := []statuslog.Entry{{Authority: strings.Repeat("A", statuslog.MaxAuthorityBytes)}}
+	if ordinary := slices.Repeat([]statuslog.Entry{{Authority: "police"}}, 3); sizeOf(long) <= sizeOf(ordinary) {
+		t.Errorf("sizeOf() = %d for one long event, want more than the %d of three ordinary ones", sizeOf(long), sizeOf(ordinary))
 	}
 }

@@ -234,10 +234,9 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	if v.voidEndOfPerson(r, h) {
 		return onlyLink(e, h, s), InDoubt
 	}
-	stated := h.statedBy(s.Entry)
-	if r.expires.IsZero() && stated != nil && !fromConnector(stated) { // a table without that column must not undo a person's date
+	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) { // a table without that column must not undo a person's date
 		e.Expires, e.SourceCode = s.Expires, ""
-	} else if v.endedByPerson(r, stated) {
+	} else if v.endedByPerson(r, s.Entry) {
 		e.Expires, e.SourceCode, problem = s.Expires, "", overruled(r, s, now)
 	}
 	void := voidEndToReplace(r, h, s, now)
