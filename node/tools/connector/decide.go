@@ -130,24 +130,24 @@ func (h *history) state() statuslog.State {
 	return s
 }
 
-// statedBy returns the event whose author answers for e, which is in force or nil. That is e, unless a person's correction follows it in
-// the log and also states an end, or also an adverse status. Such a correction, if backdated, puts an older event of the connector back in
-// force, and an unchanged table must not undo that.
+// statedBy returns e, an event in force or nil, with the author who answers for it. A person's backdated correction can put an older event
+// of the connector back in force, and an unchanged table must not undo that. So if a correction follows such an event in the log, and also
+// states an end or an adverse status, the result is a copy with the correction's source code and recorded time, and the later of the ends.
 func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
-	if e == nil {
-		return nil
+	if e == nil || !fromConnector(e) {
+		return e
 	}
-	stated, follows := e, false
+	stated, follows := *e, false
 	for _, c := range statuslog.Uncorrected(h.entries, math.MaxInt64) {
 		switch valid := c.Status == statuslog.StatusValid; {
 		case !follows:
 			follows = c.Ref == e.Ref && c.Void == e.Void
 		case c.Void, c.Corrects == nil, fromConnector(&c), valid && c.Expires.IsZero():
 		case valid == (e.Status == statuslog.StatusValid):
-			stated = &c
+			stated.SourceCode, stated.Recorded, stated.Expires = c.SourceCode, c.Recorded, max(e.Expires, c.Expires)
 		}
 	}
-	return stated
+	return &stated
 }
 
 // decide compares a row of the table with h, the licence's history in the log. It returns the event that makes the log agree with the row,

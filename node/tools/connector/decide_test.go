@@ -515,35 +515,37 @@ func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
 	}
 }
 
-// A backdated correction of a renewal puts the connector's earlier end back in force. That end is the person's now.
-func TestACorrectedRenewalIsNotSentAgain(t *testing.T) {
+// A correction that takes effect before an older end leaves that end in force.
+func TestAnEndAfterABackdatedCorrection(t *testing.T) {
+	s := trusttest.Must(openStore(t.TempDir()))
+	defer s.db.Close()
+	v := s.view()
+	defer v.close()
 	day := func(n trust.Time) trust.Time { return dayOne + n*trusttest.Day }
-	for _, kind := range []statuslog.Kind{statuslog.KindCredential, statuslog.KindAffirmation} {
-		for _, end := range []trust.Time{day(400), 0} {
-			t.Run(fmt.Sprint(kind, " until ", end), func(t *testing.T) {
-				s := trusttest.Must(openStore(t.TempDir()))
-				defer s.db.Close()
-				w := s.change()
-				for i, e := range []statuslog.Event{
-					{Effective: day(99), Expires: day(100), SourceCode: sourceCodePrefix},
-					{Effective: day(105), Expires: cmp.Or(end, statuslog.NoEnd), SourceCode: sourceCodePrefix},
-					{Effective: day(1), Expires: day(100), Corrects: &statuslog.EventRef{Position: 1}},
-				} {
-					e.Kind, e.Subject, e.Status = kind, someKey.subject(), statuslog.StatusValid
-					trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: day(110), Event: e}))
-				}
-				trusttest.Must(0, w.commit(false))
-				v := s.view()
-				defer v.close()
-				r := row{key: someKey, affirms: true, status: statuslog.StatusValid, expires: end}
-				e, problem := v.supplement(&r, v.history(&r), nil, 0, day(111))
-				if kind == statuslog.KindAffirmation {
-					e, problem = v.affirmation(&r, day(111))
-				}
-				if e != nil || end != 0 && problem != ByPerson {
-					t.Errorf("got %+v with the problem %s, want no event, and by-person if the row has an end", e, problem)
-				}
-			})
+	for name, c := range map[string]struct {
+		source                    string // of the end in force
+		inForce, corrected, table trust.Time
+		sends                     bool
+		problem                   Problem
+	}{
+		"the renewal is not sent again":      {sourceCodePrefix, day(100), day(100), day(400), false, ByPerson},
+		"nor is the lack of an end":          {sourceCodePrefix, day(100), day(100), 0, false, 0},
+		"the table agrees with the person":   {sourceCodePrefix, day(100), day(400), day(400), true, 0},
+		"the table shortens the end":         {sourceCodePrefix, day(400), day(100), day(111), true, 0},
+		"a person's earlier end still stays": {"", day(100), day(400), day(300), false, ByPerson},
+	} {
+		h := history{subject: someKey.subject()}
+		for i, e := range []statuslog.Event{
+			{Effective: day(90), Expires: c.inForce, SourceCode: c.source},
+			{Effective: day(105), Expires: statuslog.NoEnd, SourceCode: sourceCodePrefix},
+			{Effective: day(1), Expires: c.corrected, Corrects: &statuslog.EventRef{Position: 1}},
+		} {
+			e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+			h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: day(110), Event: e})
+		}
+		e, problem := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: c.table}, h, nil, 0, day(111))
+		if (e != nil) != c.sends || problem != c.problem {
+			t.Errorf("%s: supplement() = %+v, %s; want an event: %v, and %s", name, e, problem, c.sends, c.problem)
 		}
 	}
 }

@@ -103,7 +103,7 @@ func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 func (h *history) adverseUnderOtherName(s statuslog.State) bool {
 	o := h.other
 	return o.Entry != nil && o.Status != statuslog.StatusValid && o.Status != statuslog.StatusSuperseded && !fromConnector(o.Entry) &&
-		(s.Status == statuslog.StatusValid || fromConnector(s.Entry))
+		(s.Status == statuslog.StatusValid || fromConnector(h.statedBy(s.Entry)))
 }
 
 // expiryLead is how long before a licence expires the connector writes its expiry to the log. Writing every expiry at once would cost an
