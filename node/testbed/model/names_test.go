@@ -126,11 +126,13 @@ func (w *world) relate(d *draft) {
 			f.Status = "cancelled"
 		}
 		d.name = object{"identifier": l.identifier, "localNumber": l.localNumber}
-	case l.lower != nil && d.name["identifier"] != nil:
-		if f.Status == "not-active" {
+	case l.lower != nil:
+		if f.Status == "not-active" { // under any name: an adverse status after it supersedes nothing
 			f.Status = "valid"
 		}
-		f.Supersedes = l.lowerVersions()
+		if d.name["identifier"] != nil {
+			f.Supersedes = l.lowerVersions()
+		}
 	}
 }
 
