@@ -1,0 +1,272 @@
+//go:build integration
+
+package connector
+
+import (
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statement"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// What the connector does about ends and links that are void or corrected.
+
+func onDay(n trust.Time) trust.Time { return dayOne + n*trusttest.Day }
+
+// emptyView returns a view of a new store, which is closed when the test ends.
+func emptyView(t *testing.T) *view {
+	s := trusttest.Must(openStore(t.TempDir()))
+	v := s.view()
+	t.Cleanup(func() {
+		v.close()
+		s.db.Close()
+	})
+	return v
+}
+
+func TestVoidLinksAreSettled(t *testing.T) {
+	s := trusttest.Must(openStore(t.TempDir()))
+	defer s.db.Close()
+	file, licence, other := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	w := s.change()
+	for i, link := range []*trust.Subject{&licence, &other} {
+		trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: dayOne, Void: i == 1, Event: statuslog.Event{
+			Kind: statuslog.KindAffirmation, Subject: file, Status: statuslog.StatusValid, Effective: dayOne, Licence: link,
+		}}))
+	}
+	trusttest.Must(0, w.commit(false))
+	v := s.view()
+	defer v.close()
+	r := row{key: someKey, subjects: []trust.Subject{file}, affirms: true, status: statuslog.StatusValid}
+	if e, problem := v.affirmation(&r, dayOne+1); e != nil || problem != InDoubt {
+		t.Errorf("affirmation() without a licence = %+v, %d; want only the problem InDoubt", e, problem)
+	}
+	r.other = []trust.Subject{licence}
+	if e, _ := v.affirmation(&r, dayOne+1); e == nil || e.Licence == nil || *e.Licence != licence {
+		t.Errorf("affirmation() = %+v, want the link again", e)
+	}
+	linked := statuslog.State{Entry: &statuslog.Entry{}, Licence: &other, VoidLink: &statuslog.Entry{}}
+	if e := statement.Pin(licence, linked, &other); e == nil {
+		t.Error("Pin() = nil, want the link to the local name again")
+	}
+}
+
+func TestVoidEndsAreSettled(t *testing.T) {
+	v := emptyView(t)
+	end, now := dayOne+trusttest.Day, dayOne+100*trusttest.Day
+	for name, test := range map[string]struct {
+		source  string // of the void end
+		row     row
+		want    statuslog.Status
+		problem Problem
+	}{
+		"the table has the end":   {sourceCodePrefix, row{expires: end}, statuslog.StatusExpired, 0},
+		"the table has a renewal": {sourceCodePrefix, row{expires: now + 400*trusttest.Day}, statuslog.StatusValid, 0},
+		"the table has no end":    {sourceCodePrefix, row{}, statuslog.StatusValid, 0},
+		"a person's end":          {"", row{expires: now + 400*trusttest.Day}, statuslog.StatusInDoubt, InDoubt},
+		"and the row's is due":    {"", row{expires: now + 3600}, statuslog.StatusInDoubt, InDoubt},
+		"a list repeats it":       {"", row{stated: true, bySubject: true, effective: end - 1, expires: end}, statuslog.StatusExpired, 0},
+		"a list disowns it":       {"", row{stated: true, bySubject: true, effective: now, expires: statuslog.NoEnd}, statuslog.StatusValid, 0},
+	} {
+		h := history{subject: someKey.subject(), entries: []statuslog.Entry{{Recorded: dayOne, Void: true, Event: statuslog.Event{
+			Kind: statuslog.KindCredential, Subject: someKey.subject(), Status: statuslog.StatusValid, Effective: dayOne, Expires: end, SourceCode: test.source,
+		}}}}
+		r := test.row
+		r.key, r.status = someKey, statuslog.StatusValid
+		var problem Problem
+		for pass := range 2 {
+			var e *statuslog.Event
+			if r.stated {
+				e, problem = decideChange(&r, &h, now, now)
+			} else if e, problem = v.supplement(&r, h, nil, 0, now); e != nil {
+				h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: 1}, Recorded: now, Event: *e})
+			}
+			if pass == 1 && e != nil {
+				t.Errorf("%s: the second pass sends %+v", name, e)
+			}
+		}
+		if got := h.state().At(now).Status; got != test.want || problem != test.problem {
+			t.Errorf("%s: %s with the problem %d, want %s with %d", name, got, problem, test.want, test.problem)
+		}
+	}
+}
+
+// An unchanged table does not undo what a person stated, whether that counts or is void.
+func TestVoidEventsOfPersonsStay(t *testing.T) {
+	type E = statuslog.Entry
+	file, licence, revoked := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	event := func(kind statuslog.Kind, subject trust.Subject, source string, end trust.Time, link *trust.Subject) E {
+		return E{Void: source == "", Event: statuslog.Event{
+			Kind: kind, Subject: subject, Status: statuslog.StatusValid, Effective: dayOne, Expires: end, Licence: link, SourceCode: source,
+		}}
+	}
+	affirm := func(source string, end trust.Time, link *trust.Subject) E {
+		return event(statuslog.KindAffirmation, file, source, end, link)
+	}
+	pin := func(source string, link *trust.Subject) E {
+		return event(statuslog.KindCredential, file, source, 0, link)
+	}
+	revocation := E{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: revoked, Status: statuslog.StatusRevoked, Effective: dayOne}}
+	for name, entries := range map[string][]E{
+		"the only affirmation has an end": {affirm("", dayOne+1, nil)},
+		"an end with the row's link":      {affirm(sourceCodePrefix, 0, &licence), affirm("", dayOne+1, &licence)},
+		"a link to a revoked licence":     {affirm(sourceCodePrefix, 0, &licence), affirm("", 0, &revoked)},
+		"a link to a revoked local name":  {pin(sourceCodePrefix, &licence), pin("", &revoked)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := trusttest.Must(openStore(t.TempDir()))
+			defer s.db.Close()
+			w := s.change()
+			for i, e := range append(entries, revocation) {
+				e.Ref.Position, e.Recorded = uint64(i), dayOne
+				trusttest.Must(0, w.putEntry(&e))
+			}
+			trusttest.Must(0, w.commit(false))
+			v := s.view()
+			defer v.close()
+			r := row{key: someKey, subjects: []trust.Subject{file}, other: []trust.Subject{licence}, affirms: true, pins: true, status: statuslog.StatusValid}
+			if entries[0].Kind == statuslog.KindCredential {
+				if e := v.pin(&r, v.historyOf(statuslog.KindCredential, file)); e != nil {
+					t.Errorf("pin() = %+v, want nil", e)
+				}
+			} else if e, problem := v.affirmation(&r, dayOne+trusttest.Day); e != nil || problem != InDoubt {
+				t.Errorf("affirmation() = %+v, %d; want only the problem InDoubt", e, problem)
+			}
+		})
+	}
+}
+
+func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
+	file, licence := trust.Subject{1}, trust.Subject{2}
+	for name, effective := range map[string]trust.Time{
+		"later": onDay(21), "in the same second": onDay(20), "in a gap": onDay(10), "before all": onDay(0), "at the earliest time": statuslog.FirstEffective,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := trusttest.Must(openStore(t.TempDir()))
+			defer s.db.Close()
+			var position uint64
+			add := func(e statuslog.Event, void bool) {
+				w := s.change()
+				e.Kind, e.Subject, e.Status = statuslog.KindAffirmation, file, statuslog.StatusValid
+				trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: position}, Recorded: onDay(21), Void: void, Event: e}))
+				trusttest.Must(0, w.commit(false))
+				position++
+			}
+			add(statuslog.Event{Effective: onDay(1), Expires: onDay(5), SourceCode: sourceCodePrefix}, false)
+			add(statuslog.Event{Effective: onDay(20), Expires: onDay(200), SourceCode: sourceCodePrefix}, false)
+			add(statuslog.Event{Effective: effective, Expires: onDay(100)}, true)
+			r := row{key: someKey, subjects: []trust.Subject{file}, other: []trust.Subject{licence}, affirms: true, status: statuslog.StatusValid, expires: onDay(400)}
+			for pass := range 2 {
+				v := s.view()
+				e, problem := v.affirmation(&r, onDay(22))
+				h := v.historyOf(statuslog.KindAffirmation, file)
+				v.close()
+				if problem != InDoubt || (e != nil) != (pass == 0) {
+					t.Fatalf("pass %d: affirmation() = %+v, %d; want one event, and always the problem InDoubt", pass, e, problem)
+				}
+				for _, at := range []trust.Time{onDay(0) + 1, onDay(15)} {
+					if statuslog.Fold(h.entries, at).At(at).Status == statuslog.StatusValid {
+						t.Errorf("pass %d: valid at %s, when no affirmation counted", pass, at)
+					}
+				}
+				if e != nil {
+					add(*e, false)
+				} else if got := h.state().At(onDay(101)); got.Licence == nil || *got.Licence != licence || got.Expires != onDay(200) || got.Status != statuslog.StatusInDoubt {
+					t.Errorf("state = %+v, want the link, the end that counted, and the doubt", got)
+				}
+			}
+		})
+	}
+}
+
+// A correction may take effect before the event that it reverses. That event must not count for the connector either.
+func TestACorrectedEventDoesNotCount(t *testing.T) {
+	v := emptyView(t)
+	var h history
+	add := func(e statuslog.Event, void bool) {
+		e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: onDay(21), Void: void, Event: e})
+	}
+	for name, c := range map[string]struct {
+		voidEnd               bool
+		corrected, table, now trust.Time
+	}{
+		"the person's end stays":                     {false, 100, 400, 101},
+		"the table's end follows a settled void one": {true, 300, 200, 201},
+	} {
+		h = history{subject: someKey.subject()}
+		add(statuslog.Event{Effective: onDay(20), Expires: onDay(400), SourceCode: sourceCodePrefix}, false)
+		if c.voidEnd {
+			add(statuslog.Event{Effective: onDay(10), Expires: onDay(100)}, true)
+		}
+		add(statuslog.Event{Effective: onDay(15), Expires: onDay(c.corrected), Corrects: &statuslog.EventRef{}}, false)
+		if e, _ := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: onDay(c.table)}, h, nil, 0, onDay(c.now)); e != nil {
+			add(*e, false)
+		}
+		if got := h.state().At(onDay(c.now)).Status; got != statuslog.StatusExpired {
+			t.Errorf("%s: status = %s, want expired", name, got)
+		}
+	}
+
+	h = history{subject: someKey.subject()}
+	add(statuslog.Event{Effective: onDay(1), Licence: &trust.Subject{1}}, true)
+	add(statuslog.Event{Effective: onDay(2), Licence: &trust.Subject{2}}, false)
+	add(statuslog.Event{Effective: onDay(3), Corrects: &statuslog.EventRef{Position: 1}}, false)
+	if !h.hasVoidLink(func(trust.Subject) bool { return true }) || h.state().VoidLink == nil {
+		t.Error("a corrected link has replaced a void one")
+	}
+}
+
+func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
+	v := emptyView(t)
+	h := history{subject: someKey.subject()}
+	add := func(e statuslog.Event, void bool) {
+		e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: dayOne, Void: void, Event: e})
+	}
+	add(statuslog.Event{Effective: onDay(0), Expires: onDay(100), SourceCode: sourceCodePrefix}, false)
+	add(statuslog.Event{Effective: onDay(50), Expires: onDay(150)}, true)
+	r := row{key: someKey, status: statuslog.StatusValid, expires: onDay(400)}
+	for n, want := range []statuslog.Status{statuslog.StatusValid, statuslog.StatusInDoubt} {
+		now := onDay(101 + 50*trust.Time(n))
+		if e, _ := v.supplement(&r, h, nil, 0, now); e != nil {
+			add(*e, false)
+		}
+		if got := h.state().At(now).Status; got != want || len(h.entries) != 3 {
+			t.Errorf("pass %d: %s after %d events, want %s after one renewal", n, got, len(h.entries), want)
+		}
+	}
+}
+
+// A correction that takes effect before an older end leaves that end in force.
+func TestAnEndAfterABackdatedCorrection(t *testing.T) {
+	v := emptyView(t)
+	for name, c := range map[string]struct {
+		source                    string // of the end in force
+		inForce, corrected, table trust.Time
+		sends                     bool
+		problem                   Problem
+	}{
+		"the renewal is not sent again":      {sourceCodePrefix, onDay(100), onDay(100), onDay(400), false, ByPerson},
+		"nor is the lack of an end":          {sourceCodePrefix, onDay(100), onDay(100), 0, false, 0},
+		"the table agrees with the person":   {sourceCodePrefix, onDay(100), onDay(400), onDay(400), true, 0},
+		"the table shortens the end":         {sourceCodePrefix, onDay(400), onDay(100), onDay(111), true, 0},
+		"a person's earlier end still stays": {"", onDay(100), onDay(400), onDay(300), false, ByPerson},
+	} {
+		h := history{subject: someKey.subject()}
+		for i, e := range []statuslog.Event{
+			{Effective: onDay(90), Expires: c.inForce, SourceCode: c.source},
+			{Effective: onDay(105), Expires: statuslog.NoEnd, SourceCode: sourceCodePrefix},
+			{Effective: onDay(1), Expires: c.corrected, Corrects: &statuslog.EventRef{Position: 1}},
+		} {
+			e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+			h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: onDay(110), Event: e})
+		}
+		e, problem := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: c.table}, h, nil, 0, onDay(111))
+		if (e != nil) != c.sends || problem != c.problem {
+			t.Errorf("%s: supplement() = %+v, %s; want an event: %v, and %s", name, e, problem, c.sends, c.problem)
+		}
+	}
+}
