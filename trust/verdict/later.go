@@ -41,14 +41,17 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 		return true
 	})
 	found, earlier := latest, first.findingsBeyond(latest)
-	if last.File != c.File {
-		found = judge(view, s, last, in)
-	}
-	for _, r := range earlier {
-		if !slices.Contains(aboutCoverage, r.Finding()) && !found.Has(r.Finding()) {
-			found.reportIn(r.Step, r.Finding(), "the first signature: "+r.Detail)
+	if last.File != c.File { // each signature has a range of its own, and several authorities may list the first key
+		switch found = judge(view, s, last, in); {
+		case statesNothing(first): // the affirmation of the last range says which of them has signed
+			probe := *c
+			probe.File = last.File
+			earlier = judge(view, s, &probe, in).Reasons
+		case !sameIssuer(first, found) || first.Has(SeveralIssuers): // nobody lifts what another has stated about the first range
+			earlier = first.Reasons
 		}
 	}
+	found.addFindings(earlier, "the first signature: %s", aboutCoverage...)
 	if ignored > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
 		if len(faults) > 0 {
@@ -77,4 +80,13 @@ func shareAuthority(a, b []signer) bool {
 // findingsBeyond returns the findings of v that did not pass, and whose codes other lacks.
 func (v *Verdict) findingsBeyond(other *Verdict) []Reason {
 	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return r.Outcome == Passed || other.Has(r.Finding()) })
+}
+
+// addFindings reports the findings that did not pass and that v lacks, except the given ones. format has one %s, for the detail.
+func (v *Verdict) addFindings(reasons []Reason, format string, except ...Finding) {
+	for _, r := range reasons {
+		if r.Outcome != Passed && !v.Has(r.Finding()) && !slices.Contains(except, r.Finding()) {
+			v.reportIn(r.Step, r.Finding(), fmt.Sprintf(format, r.Detail))
+		}
+	}
 }

@@ -224,3 +224,99 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 		}
 	}
 }
+
+// The first signature is under a platform's key, and only the second range is affirmed. So nothing about the first range says which of the
+// platform's authorities has signed. The order of their anchors must not decide that.
+func TestSharedFirstKey(t *testing.T) {
+	suspended := func(a *list.Anchor) { suspend(a, issued-day) }
+	withdrawn := func(a *list.Anchor) { withdraw(a, issued-day) }
+	overdue := func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }
+	for name, row := range map[string]struct {
+		change   func(*list.Anchor)
+		ofIssuer bool // otherwise the change is to the other authority's anchor
+		want     verdict.Result
+	}{
+		"the issuer is suspended": {suspended, true, verdict.Indeterminate},
+		"the issuer is withdrawn": {withdrawn, true, verdict.Invalid},
+		"the issuer is overdue":   {overdue, true, verdict.Indeterminate},
+		"the other is suspended":  {suspended, false, verdict.Valid},
+		"the other is withdrawn":  {withdrawn, false, verdict.Valid},
+		"the other is overdue":    {overdue, false, verdict.Valid},
+	} {
+		for _, issuer := range []string{police, library} {
+			w := newWorld(t)
+			w.pdfWorld()
+			double(w, "shared", library).Formats = []string{pdf.Format}
+			once := pdftest.Seal(t, pdftest.Document(), byPolice())
+			twice := pdftest.Seal(t, once, messageBy(w.furtherKey(issuer))).Data
+			changed := w.anchor(shanghai, "shared")
+			if row.ofIssuer == (issuer == police) {
+				changed = w.police()
+			}
+			row.change(changed)
+			for _, file := range [][]byte{twice, once.Data} { // a second signature changes no result
+				affirms(issuer, rangeOf(file))(w)
+				if v := w.present(file); v.Result != row.want {
+					t.Errorf("%s, %d bytes by %s: verdict = %s %v, want %s", name, len(file), issuer, v.Result, findingsOf(v), row.want)
+				}
+			}
+		}
+	}
+}
+
+// A licence with a non-standard identifier names no authority. Its first signature covers too little under each that lists the key.
+func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
+	for _, issuer := range []string{police, library} {
+		w := newWorld(t)
+		w.sealed(plain)
+		w.lists[shanghai].SubjectKeyDigest, w.q.SubjectKeys = fileKey.Digest(), heldKeys{fileKey}
+		double(w, "shared", library).Formats = []string{ofd.Format}
+		first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+		second := first
+		first.Cover = func(name string) bool { return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile }
+		second.Value.Signer = w.furtherKey(issuer)
+		file := ofdtest.Document("ZZBS", "L-1", "证照类型代码", residence).Sign(t, first).Sign(t, second).Zip(t)
+		if v := w.present(file); v.Result != verdict.Valid {
+			t.Errorf("by %s: verdict = %s %v, want valid", issuer, v.Result, findingsOf(v))
+		}
+		suspend(map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}[issuer], issued-day)
+		if v := w.present(file); !v.Has(verdict.AnchorSuspended) {
+			t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended", issuer, v.Result, findingsOf(v))
+		}
+	}
+}
+
+// The police have affirmed the first range. The library shares their key, signs again, and affirms the second range.
+func TestSharedFirstKeyLiftsNothing(t *testing.T) {
+	for name, row := range map[string]struct {
+		end          trust.Time // of the police's affirmation
+		ownKey, both bool       // the library signs with a key of its own; it affirms the first range too
+		want         verdict.Result
+	}{
+		"in force":                        {0, true, false, verdict.Valid},
+		"expired":                         {now - day, true, false, verdict.Invalid},
+		"expired, and the shared key":     {now - day, false, false, verdict.Invalid},
+		"expired, and both ranges":        {now - day, true, true, verdict.Indeterminate},
+		"both ranges, and the shared key": {now - day, false, true, verdict.Indeterminate},
+	} {
+		w := newWorld(t)
+		w.pdfWorld()
+		w.police().Formats = []string{ofd.Format}
+		double(w, "shared", library).Formats = []string{ofd.Format}
+		s := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+		s.Cover = func(name string) bool { return name != ofdbuild.ListFile }
+		once := ofdtest.Document().Sign(t, s)
+		if row.ownKey {
+			s.Value.Signer = w.furtherKey(library)
+		}
+		twice := once.Sign(t, s).Zip(t)
+		ranges := must(formats.Read(string(twice), nil)).File.Ranges
+		fileEvent(police, ranges[0].Digest, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: row.end})(w)
+		if affirms(library, ranges[1].Digest)(w); row.both {
+			affirms(library, ranges[0].Digest)(w)
+		}
+		if v := w.present(twice); v.Result != row.want {
+			t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, findingsOf(v), row.want)
+		}
+	}
+}

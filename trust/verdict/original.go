@@ -65,11 +65,7 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	signers = own.preferGranting(signers)
 	for _, own.issued = range slices.Compact([]trust.Time{o.Issued, cmp.Or(o.Stamped, o.Issued)}) {
 		for _, found := range underEach(signers, own.assessOriginal) {
-			for _, r := range found.Reasons {
-				if r.Outcome != Passed && !v.Has(r.Finding()) {
-					v.reportIn(r.Step, r.Finding(), "the original's signature: "+r.Detail)
-				}
-			}
+			v.addFindings(found.Reasons, "the original's signature: %s")
 		}
 	}
 	if copyMaker {

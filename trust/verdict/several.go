@@ -11,7 +11,8 @@ import (
 // A signature may verify under several anchors: a CA renews a certificate and keeps its key, or one platform signs for many authorities.
 
 // amongSigners returns the verdict for such a signature. signers are those of all that the search prefers. If the results that remain
-// differ, the issuer is undecided.
+// differ, the issuer is undecided. Otherwise the verdict has the findings under all of them, because a later signature may remove those
+// under the first.
 func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 	signers = j.preferGranting(signers)
 	verdicts := underEach(signers, j.assess)
@@ -26,25 +27,35 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 	var summary strings.Builder
 	for i, v := range verdicts {
 		agree = agree && v.Result == first.Result
-		oneIssuer = oneIssuer && v.Issuer.Province == first.Issuer.Province && v.Issuer.Authority == first.Issuer.Authority
+		oneIssuer = oneIssuer && sameIssuer(v, first)
 		if i > 0 {
 			summary.WriteString("; ")
 		}
 		fmt.Fprintf(&summary, "%s/%s: %s", v.Issuer.Province, v.Issuer.Anchor, v.Result)
 	}
-	switch {
-	case !agree:
+	if !agree {
 		v := newVerdict(j.in)
 		v.Credential = describe(j.cred)
 		v.Evidence.NationalList = first.Evidence.NationalList
 		v.pass(StepStructure)
 		v.report(IssuersDisagree, summary.String())
+		if !slices.ContainsFunc(verdicts, func(v *Verdict) bool { return !statesNothing(v) }) {
+			v.report(FileStatusNotStated, "") // for judgeSignatures; dropGenuine removes it
+		}
 		return v.conclude()
-	case !oneIssuer:
-		first.report(SeveralIssuers, summary.String())
-		return first.conclude()
 	}
-	return first
+	for _, v := range verdicts[1:] {
+		first.addFindings(v.Reasons, "under another anchor with the same key: %s")
+	}
+	if !oneIssuer {
+		first.report(SeveralIssuers, summary.String())
+	}
+	return first.conclude()
+}
+
+// sameIssuer reports whether both verdicts name an issuer, and it is the same authority.
+func sameIssuer(a, b *Verdict) bool {
+	return a.Issuer != nil && b.Issuer != nil && a.Issuer.Province == b.Issuer.Province && a.Issuer.Authority == b.Issuer.Authority
 }
 
 func (s signer) sameAuthority(other signer) bool {
