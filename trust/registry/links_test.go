@@ -61,3 +61,39 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 		}
 	}
 }
+
+// A status that leaves the result open, under one name of a file, must not hide one that makes it invalid under another.
+func TestTheGravestNameDecides(t *testing.T) {
+	const valid, expired, revoked = statuslog.StatusValid, statuslog.StatusExpired, statuslog.StatusRevoked
+	const suspended, transferred, other = statuslog.StatusSuspended, statuslog.StatusTransferred, statuslog.StatusOther
+	file, licence, local := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	for _, test := range []struct{ file, licence, local, want statuslog.Status }{
+		{valid, valid, valid, valid},
+		{valid, valid, other, other},
+		{valid, transferred, valid, transferred},
+		{valid, transferred, other, transferred},
+		{valid, transferred, revoked, revoked},
+		{valid, other, suspended, suspended},
+		{valid, other, expired, expired},
+		{valid, suspended, other, suspended},
+		{valid, suspended, revoked, revoked},
+		{expired, transferred, valid, expired},
+		{expired, suspended, valid, expired},
+		{expired, valid, revoked, revoked},
+	} {
+		event := func(kind statuslog.Kind, subject trust.Subject, s statuslog.Status, link *trust.Subject) statuslog.Entry {
+			e := statuslog.Event{Kind: kind, Subject: subject, Status: s, Effective: now - 100, Licence: link}
+			if s == expired {
+				e.Status, e.Expires = valid, now-1
+			}
+			return statuslog.Entry{Event: e}
+		}
+		log := must(view(func(*registry.View, *registry.Province) {}).Log(takenBack{entries: []statuslog.Entry{
+			event(statuslog.KindAffirmation, file, test.file, &licence), event(statuslog.KindCredential, licence, valid, &local),
+			event(statuslog.KindCredential, licence, test.licence, nil), event(statuslog.KindCredential, local, test.local, nil),
+		}}, here, now, nil))
+		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
+			t.Errorf("%+v: the file is %s", test, got)
+		}
+	}
+}

@@ -123,8 +123,8 @@ func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Su
 }
 
 // State returns what one authority's entries about one subject say at a time. Beyond statuslog.Fold, its ends are judged
-// (statuslog.State.At), and an affirmation that names a licence has that licence's state unless the licence is valid. A void link on the
-// way to that licence leaves an otherwise valid affirmation in doubt.
+// (statuslog.State.At), and an affirmation that names a licence has that licence's state unless that is valid or milder than its own. A
+// void link on the way to that licence leaves an otherwise valid affirmation in doubt.
 func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, error) {
 	state := statuslog.Fold(entries, at)
 	if state.Status != statuslog.StatusValid || state.Entry.Kind != statuslog.KindAffirmation {
@@ -134,7 +134,7 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	last := statuslog.Fold(entries, math.MaxInt64)
 	if state.Licence, state.VoidLink = last.Licence, last.VoidLink; state.Licence != nil {
 		linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
-		if linked.Licence = state.Licence; err != nil || linked.Status != 0 && linked.Status != statuslog.StatusValid {
+		if linked.Licence = state.Licence; err != nil || gravity(linked) >= max(gravity(state.At(at)), undecided) {
 			return linked, err
 		}
 		state.VoidLink = cmp.Or(state.VoidLink, linked.VoidLink)
@@ -145,19 +145,42 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	return state, nil
 }
 
-// licenceState returns the state of the licence that a file shows: that under its subject if it is adverse, or else that under the local
-// name to which the subject is linked. VoidLink is always that of the subject.
+// licenceState returns the state of the licence that a file shows: the graver of those under its subject and under the local name to
+// which the subject is linked. VoidLink is always that of the subject.
 func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Time) (statuslog.State, error) {
 	entries, err := l.Events(authority, statuslog.KindCredential, licence)
 	state, _ := l.State(entries, at) // it reads nothing for this kind
 	last := statuslog.Fold(entries, math.MaxInt64)
-	if state.VoidLink = last.VoidLink; err != nil || last.Licence == nil || state.Status != 0 && state.Status != statuslog.StatusValid {
+	if state.VoidLink = last.VoidLink; err != nil || last.Licence == nil || state.Final {
 		return state, err
 	}
 	entries, err = l.Events(authority, statuslog.KindCredential, *last.Licence)
-	state = l.NumberState(entries, at)
+	if local := l.NumberState(entries, at); gravity(local) > gravity(state) {
+		state = local
+	}
 	state.VoidLink = last.VoidLink
 	return state, err
+}
+
+// The results of gravity, from the mildest.
+const (
+	inForce = iota
+	undecided
+	suspended // in old data it may have been lifted
+	notInForce
+)
+
+// gravity orders the states under a file's names, so that a pending transfer under one does not hide a revocation under another.
+func gravity(s statuslog.State) int {
+	switch s.Status {
+	case 0, statuslog.StatusValid:
+		return inForce
+	case statuslog.StatusTransferred, statuslog.StatusOther, statuslog.StatusInDoubt:
+		return undecided
+	case statuslog.StatusSuspended:
+		return suspended
+	}
+	return notInForce
 }
 
 // NumberState is State for the entries about the local name of a licence whose 证照标识 is read too. It leaves out the copies of events
