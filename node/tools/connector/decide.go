@@ -87,6 +87,9 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		return r, true
 	case r.missing:
 		r = *last
+		if settled != nil && !r.expires.IsZero() && (settled.expires.IsZero() || settled.expires > r.expires) {
+			r.expires = settled.expires // the mass-change limit may have held the earlier end, and it does not count obsolete rows
+		}
 		r.missing, r.since = true, pass
 		return r, !last.missing
 	case r.flaw == Twice || r.flaw == Malformed || r.status == last.status:

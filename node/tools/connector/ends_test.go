@@ -3,6 +3,7 @@
 package connector
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/hutong-project/hutong/trust"
@@ -267,6 +268,42 @@ func TestAnEndAfterABackdatedCorrection(t *testing.T) {
 		e, problem := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: c.table}, h, nil, 0, onDay(111))
 		if (e != nil) != c.sends || problem != c.problem {
 			t.Errorf("%s: supplement() = %+v, %s; want an event: %v, and %s", name, e, problem, c.sends, c.problem)
+		}
+	}
+}
+
+// An authority may delete the row of an expired licence before the connector has written the end. Its codes need not state one.
+func TestTheEndOfADeletedRow(t *testing.T) {
+	v, end, now := emptyView(t), onDay(5), onDay(9)
+	for name, test := range map[string]struct {
+		settled trust.Time // the end of the last row that the mass-change limit has cleared
+		renewed trust.Time // when a person stated that the licence has no end; 0: never
+		want    statuslog.Status
+	}{
+		"it has passed":             {end, 0, statuslog.StatusExpired},
+		"a person's older word":     {end, onDay(2), statuslog.StatusExpired},
+		"a person has renewed it":   {end, onDay(6), statuslog.StatusValid},
+		"it was held":               {onDay(400), 0, statuslog.StatusOther},
+		"it was held, and was none": {0, 0, statuslog.StatusOther},
+	} {
+		h := history{subject: someKey.subject()}
+		log := func(e statuslog.Event, at trust.Time) {
+			h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: at, Event: e})
+		}
+		if test.renewed != 0 {
+			log(statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, Effective: test.renewed, Expires: statuslog.NoEnd}, test.renewed)
+		}
+		last := row{key: someKey, status: statuslog.StatusValid, expires: end}
+		settled := last
+		settled.expires = test.settled
+		r, _ := row{key: someKey, missing: true}.after(&last, &settled, 1)
+		e, problem := decide(&r, h, now)
+		supplement, _ := v.supplement(&r, h, e, problem, now)
+		if e = cmp.Or(e, supplement); e != nil {
+			log(*e, now)
+		}
+		if got := h.state().At(now).Status; got != test.want {
+			t.Errorf("%s: the licence is %s, want %s", name, got, test.want)
 		}
 	}
 }

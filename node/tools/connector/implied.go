@@ -157,8 +157,11 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 	s := h.state()
 	if reaches, _ := reach(r, &h, s); reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
 		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
-		if v.endedByPerson(r, h.statedBy(s.LastEnd)) {
+		switch last := h.statedBy(s.LastEnd); {
+		case v.endedByPerson(r, last):
 			return nil, cmp.Or(problem, overruled(r, s, now))
+		case r.missing && last != nil && !fromConnector(last) && last.Recorded > r.expires: // the row may have been deleted before this renewal
+			return nil, problem
 		}
 		if !v.voidEndOfPerson(r, h) {
 			if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil {
