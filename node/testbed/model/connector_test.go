@@ -30,10 +30,10 @@ import (
 // A table is an authority's database.
 type table struct {
 	rows, backup map[*licence]model.Row
-	seen         map[*licence]bool     // by a complete pass with the present state directory
-	ends         map[*licence]int64    // of each licence's last row that a pass may have read
-	causes       map[*model.Fact]int64 // see model.World.FromTable
-	anchors      []list.Anchor         // of the trust list that the connector has read last
+	seen         map[*licence]bool        // by a complete pass with the present state directory
+	read         map[*licence][]model.Row // the rows that passes may have read, in order
+	causes       map[*model.Fact]int64    // see model.World.FromTable
+	anchors      []list.Anchor            // of the trust list that the connector has read last
 }
 
 // names reports whether the connector can tell which licence the row of l is about. A file needs its anchor for that, which a restored
@@ -83,8 +83,22 @@ func (t *table) rowOf(l *licence, status string) model.Row {
 			return model.Row{Status: status}
 		}
 	}
-	return t.rows[cmp.Or(l.shows, l)]
+	l = cmp.Or(l.shows, l)
+	row, has := t.rows[l]
+	validSince := row.Status == "valid"
+	for _, earlier := range slices.Backward(t.read[l]) {
+		if !has && passed(earlier.Expires) {
+			row.Expires = max(row.Expires, earlier.Expires)
+		}
+		// A restore to an older valid row does not take back a reinstatement that an interrupted pass has read.
+		if validSince = validSince && earlier.Status == "valid"; validSince {
+			row.Changed = max(row.Changed, earlier.Changed)
+		}
+	}
+	return row
 }
+
+func passed(end int64) bool { return end != 0 && end < int64(now()) }
 
 func (w *world) synchronize() bool {
 	l := w.someLicence((*licence).fitsTable)
@@ -100,7 +114,7 @@ func (w *world) changeTable(l *licence) {
 	l.tabled = true
 	a := l.authority()
 	if a.table == nil {
-		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}, ends: map[*licence]int64{}, causes: map[*model.Fact]int64{}}
+		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}, read: map[*licence][]model.Row{}, causes: map[*model.Fact]int64{}}
 	}
 	t, dir := a.table, filepath.Join(a.home.dir, "sync-"+a.ID)
 	write := func(word string) {
@@ -158,7 +172,7 @@ func (w *world) pass(a *authority, dir string) {
 	ctx, cancel := context.WithTimeout(context.Background(), writeWithin)
 	defer cancel()
 	for l, row := range t.rows {
-		t.ends[l] = row.Expires
+		t.read[l] = append(t.read[l], row)
 	}
 	out, err := c.Pass(ctx)
 	w.notef("the connector of %s at %s: %+v, %v", a.ID, n.name, out, err)
@@ -183,7 +197,7 @@ func (w *world) pass(a *authority, dir string) {
 			}
 		}
 		for l := range t.seen {
-			if _, has := t.rows[l]; !has && t.ends[l] != 0 && t.ends[l] < int64(now()) {
+			if _, has := t.rows[l]; !has && passed(t.read[l][len(t.read[l])-1].Expires) {
 				continue // a connector forgets an expired licence whose row is archived, and an officer may renew it
 			}
 			if !w.truth.Reflects(n.truth, l.truth, t.rows[l], int64(now())) {
@@ -245,7 +259,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		wrong = errors.Join(wrong, t.truth.FromTable(f, row, causes))
 		l.drafts++
 		licences, facts = append(licences, about), append(facts, t.truth.State(f))
-		if row.Status != "valid" { // a deleted row has no time
+		if causes[facts[len(facts)-1]] = 0; row.Status != "valid" { // a deleted row has no time
 			causes[facts[len(facts)-1]] = row.Changed
 		}
 		e.Reason, indexes = label(facts[len(facts)-1]), append(indexes, uint32(i))

@@ -9,15 +9,19 @@ import (
 type Row struct {
 	Status  string // a status, another word, or empty if the row was deleted
 	Changed int64
-	Expires int64 // 0 if it states no end
+	Expires int64 // 0 if it states no end; of a deleted row, its latest end that has passed
 
 	Effective int64 // when an adverse status began, which may be long before Changed; 0 if it does not say
 }
 
 // FromTable returns an error if a connector must not append the event f, given the licence's row. Call it before f is stated. It judges
-// against the log only if no event about the licence is open or void. causes has Row.Changed of the row behind each adverse event.
+// against the log only if no event about the licence is open or void. causes has each event of the connector and, if that is
+// adverse, Row.Changed of the row behind it.
+//
+// A row that is deleted after its end still ends the licence, unless a person has renewed that since.
 func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
-	if f.Status != row.Status && f.Status != "other" {
+	ends := row.Status == "" && row.Expires != 0 && f.Status == "valid" && f.Expires != 0 && f.Expires <= max(row.Expires, f.Since+1)
+	if f.Status != row.Status && f.Status != "other" && !ends {
 		return errors.New("the row has another status")
 	}
 	if f.Kind == Affirmation {
@@ -27,8 +31,12 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 		return nil
 	}
 	events := eventsUnder(f.About, w.facts)
+	end := lastEnd(events)
+	_, ownEnd := causes[end]
 	switch e := fold(events); {
-	case f.Status == "valid" && f.Expires != 0 && f.Expires != endOf(events) && (e == nil || e.Status == "valid"): // an end or a renewal
+	case ends && !ownEnd && end.Since > row.Expires:
+		return errors.New("a person has renewed the licence since the end of its deleted row")
+	case f.Status == "valid" && f.Expires != 0 && f.Expires != end.Expires && (e == nil || e.Status == "valid"): // an end or a renewal
 	case e == nil && f.Status == "valid", e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":

@@ -202,19 +202,20 @@ func fold(events []*Fact) (decides *Fact) {
 	return decides
 }
 
-// endOf returns the end of the licence, or 0. Of the valid events that state one, that with the latest effective time decides.
-func endOf(events []*Fact) (end int64) {
-	var since int64
+// lastEnd returns the event that states the end of the licence, or a zero fact. Of the valid events with an end, that with the latest
+// effective time decides.
+func lastEnd(events []*Fact) *Fact {
+	last := new(Fact)
 	for _, e := range events {
-		if e.Status == "valid" && e.Expires != 0 && e.Since >= since {
-			end, since = e.Expires, e.Since
+		if e.Status == "valid" && e.Expires != 0 && e.Since >= last.Since {
+			last = e
 		}
 	}
-	return end
+	return last
 }
 
 func judgeEvents(events []*Fact, now int64) Answer {
-	switch e, end := fold(events), endOf(events); {
+	switch e, end := fold(events), lastEnd(events).Expires; {
 	case e == nil:
 		return Valid
 	case e.Status == "valid" && (end == 0 || now <= end):
