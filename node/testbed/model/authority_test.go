@@ -373,8 +373,8 @@ func (w *world) crl() bool {
 	n := pick(w, "node", running(p.nodes))
 	r := w.write(n, request{route: "POST /v1/crls", token: p.authorities[0].Token, mediaType: api.CRLType, body: p.CA.CRL(published)}, nil)
 	for _, f := range w.truth.Facts() {
-		if r.ok() && !delta && f.Kind == model.CRL && f.Province == p.name() && !p.oldEpoch {
-			w.truth.Settle(f, true, int64(now())) // this CRL repeats or replaces what was lost
+		if r.ok() && !delta && f.Kind == model.CRL && f.Province == p.name() && !p.oldEpoch && !slices.Contains(stated, f) {
+			w.truth.Restate(f, int64(now())) // this CRL repeats or replaces what was lost
 		}
 	}
 	for _, f := range stated {

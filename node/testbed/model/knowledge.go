@@ -14,6 +14,7 @@ type fate struct {
 	acknowledged map[string]int64 // when the cluster of a province first confirmed it
 	published    bool             // other provinces confirmed it too, so it survives the loss of its cluster
 	truncated    bool             // a new epoch started from a log without it
+	restated     bool             // it was open, so its place in the log may be that of the later statement
 }
 
 // Open reports whether the fact's province may lack it.
@@ -163,6 +164,12 @@ func (w *World) Settle(f *Fact, logged bool, now int64) {
 	}
 }
 
+// Restate records that an acknowledged statement has repeated or replaced f.
+func (w *World) Restate(f *Fact, now int64) {
+	f.restated = f.restated || f.Open()
+	w.Settle(f, true, now)
+}
+
 // A Statement is the answer of one endpoint about one credential.
 type Statement struct {
 	Endpoint string
@@ -213,7 +220,7 @@ func (w *World) lifted(f *Fact) bool {
 }
 
 // states yields each set of facts that an endpoint may have. It receives the log, the trust lists and the national lists in order, so it
-// lacks an end of each. It may also lack any open event. The slice is reused.
+// lacks an end of each. It may also lack any open or restated event. The slice is reused.
 func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 	return func(yield func([]*Fact) bool) {
 		var walk func(known, rest []*Fact, ended [records]bool) bool
@@ -222,7 +229,7 @@ func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 				return yield(known)
 			}
 			f := rest[0]
-			must, ordered := !slices.Contains(optional, f), f.Kind.Record() != StatusLog || !f.Open()
+			must, ordered := !slices.Contains(optional, f), f.Kind.Record() != StatusLog || !f.Open() && !f.restated
 			if (must || !ordered || !ended[f.Kind.Record()]) && !walk(append(known, f), rest[1:], ended) {
 				return false
 			}
