@@ -63,7 +63,7 @@ func (p *linePort) Close() error {
 
 func (p *linePort) Addr() net.Addr { return &net.UnixAddr{Name: string(p.address)} }
 
-func (p *linePort) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (p *linePort) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error) {
 	p.lines.mu.Lock()
 	far := p.lines.ports[to]
 	p.lines.mu.Unlock()
@@ -76,7 +76,7 @@ func (p *linePort) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn,
 		return &lineConn{a, p, far}, nil
 	case <-far.closed:
 		return nil, errors.New("nobody listens at " + string(to))
-	case <-time.After(timeout):
+	case <-ctx.Done():
 		return nil, errors.New("nobody answers at " + string(to))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,23 +14,29 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hutong-project/hutong/consensus/consensustest"
+	"github.com/hutong-project/hutong/consensus/datadir"
+	"github.com/hutong-project/hutong/consensus/internal/replica"
 	"github.com/hutong-project/hutong/consensus/transport"
 )
 
-// A muteNetwork has peers that accept connections and read, but never respond or connect. It is its own listener.
+// A muteNetwork has peers that read, but never respond or connect. It is its own listener.
 type muteNetwork struct {
-	asked, closed chan struct{}
-	ask, close    sync.Once
+	cut    bool        // the peers do not even accept connections
+	raft   atomic.Bool // Raft has dialed; a membership check allows less time
+	closed chan struct{}
+	close  sync.Once
 }
 
-func (n *muteNetwork) Dial(context.Context, string) (net.Conn, error) {
+func (n *muteNetwork) Dial(ctx context.Context, _ string) (net.Conn, error) {
+	if deadline, _ := ctx.Deadline(); time.Until(deadline) == transport.StepTimeout {
+		n.raft.Store(true)
+	}
+	if n.cut {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	near, far := net.Pipe()
-	go func() {
-		if _, err := far.Read(make([]byte, 1)); err == nil {
-			n.ask.Do(func() { close(n.asked) })
-		}
-		io.Copy(io.Discard, far)
-	}()
+	go io.Copy(io.Discard, far)
 	return near, nil
 }
 
@@ -47,29 +54,40 @@ func (n *muteNetwork) Close() error {
 	return nil
 }
 
-// Close does not wait for the response of a frozen or stopping node.
+// Close does not wait for a node that is frozen or cut off, however far Raft's connection to it has got.
 func TestCloseDoesNotWaitForPeers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		mute := &muteNetwork{asked: make(chan struct{}), closed: make(chan struct{})}
+	t.Run("connecting", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(true, false)) })
+	t.Run("TLS handshake", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(false, true)) })
+	t.Run("connected", func(t *testing.T) { synctest.Test(t, closeBesideMutePeer(false, false)) })
+}
+
+func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
+	return func(t *testing.T) {
+		mute := &muteNetwork{cut: cut, closed: make(chan struct{})}
 		cfg := onDisk(t, consensustest.New(), "data")
 		cfg.FS, cfg.Logs, cfg.Network, cfg.Bind = vfs.NewMem(), raft.NewInmemStore(), mute, mute.Addr().String()
 		cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.Bind}, {ID: "mute", Address: "127.0.0.1:2"}}
-		r, err := Open(cfg)
-		if err != nil {
+		if tls {
+			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.Own, cfg.NodeID), nil)
+		}
+		// Raft dials only from a node that was admitted.
+		if err := cfg.Fill(); err != nil {
 			t.Fatal(err)
 		}
-		select {
-		case <-mute.asked: // for its vote
-		case <-time.After(time.Minute):
+		if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
+			t.Fatal(err)
+		}
+		r := consensustest.Must(Open(cfg))
+		if time.Sleep(time.Minute); !mute.raft.Load() {
 			t.Error("the other node was not asked for its vote")
 		}
 		begin := time.Now()
 		if err := r.Close(); err != nil {
 			t.Errorf("Close() = %v", err)
 		}
-		if took := time.Since(begin); took >= transport.StepTimeout*3/4 {
+		if took := time.Since(begin); took >= transport.StepTimeout/2 {
 			t.Errorf("Close() waited %s for an answer", took)
 		}
 		time.Sleep(time.Minute) // Raft's own goroutines end by their timeouts
-	})
+	}
 }

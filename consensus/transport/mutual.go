@@ -53,13 +53,11 @@ const memberRecheck = time.Second
 func (m *mutual) Addr() net.Addr { return address(m.advertise) }
 
 // Dial connects to the member at an address, and to nobody else.
-func (m *mutual) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+func (m *mutual) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error) {
 	want, err := m.members.At(to)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
 	raw, err := OrTCP(m.network).Dial(ctx, string(to))
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", want, err)

@@ -48,7 +48,7 @@ func talk(t testing.TB, from, to *mutual) (dialled, accepted error) {
 		}
 		done <- err
 	}()
-	c, err := from.Dial(raft.ServerAddress(to.Listener.Addr().String()), time.Minute)
+	c, err := from.Dial(t.Context(), raft.ServerAddress(to.Listener.Addr().String()))
 	if err == nil {
 		_, err = c.Write([]byte{7})
 		if err == nil {
@@ -119,7 +119,7 @@ func TestMutualRefusesAnotherMember(t *testing.T) {
 	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "want n3") {
 		t.Errorf("Dial(the address of n3, where n2 is) = %v, want ErrWrongPeer that names n3", err)
 	}
-	if _, err := n1.Dial("127.0.0.1:1", time.Second); !errors.Is(err, ErrWrongPeer) {
+	if _, err := n1.Dial(t.Context(), "127.0.0.1:1"); !errors.Is(err, ErrWrongPeer) {
 		t.Errorf("Dial(nobody's address) = %v, want ErrWrongPeer", err)
 	}
 	members = members[:2] // n2, with a good certificate, was removed
@@ -149,7 +149,7 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 			heard <- err
 		}
 	}()
-	c, err := n2.Dial(members[0].Address, time.Minute)
+	c, err := n2.Dial(t.Context(), members[0].Address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -89,12 +88,18 @@ func (m Members) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 	return "", fmt.Errorf("%w: %.100q is not a member of the cluster", ErrWrongPeer, string(id))
 }
 
-// A Port accepts and dials connections. It tracks the dialed ones for Disconnect.
-type Port struct {
-	raft.StreamLayer
+// A Layer is a listener that also dials. It must be safe for concurrent use.
+type Layer interface {
+	net.Listener
+	// Dial connects to another node. It returns when ctx is done, at the latest; ctx has no effect on the connection afterwards.
+	Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error)
+}
 
-	mu   sync.Mutex
-	open map[*dialed]struct{} // nil once hung up
+// A Port accepts and dials connections. It implements raft.StreamLayer.
+type Port struct {
+	Layer
+	connected  context.Context // done after Disconnect
+	disconnect context.CancelFunc
 }
 
 // Listen opens the port.
@@ -112,42 +117,33 @@ func Listen(c Config) (*Port, error) {
 	}), nil
 }
 
-// Over returns a Port over any stream layer.
-func Over(s raft.StreamLayer) *Port { return &Port{StreamLayer: s, open: map[*dialed]struct{}{}} }
+// Over returns a Port over any layer.
+func Over(l Layer) *Port {
+	p := &Port{Layer: l}
+	p.connected, p.disconnect = context.WithCancel(context.Background())
+	return p
+}
 
 // Dial connects to another node.
 func (p *Port) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	conn, err := p.StreamLayer.Dial(to, timeout)
+	ctx, cancel := context.WithTimeout(p.connected, timeout)
+	defer cancel()
+	conn, err := p.Layer.Dial(ctx, to)
 	if err != nil {
 		return nil, err
 	}
-	c := &dialed{Conn: conn, of: p}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.open == nil {
-		conn.Close()
-		return nil, fmt.Errorf("connecting to %s: %w", to, net.ErrClosed)
-	}
-	p.open[c] = struct{}{}
-	return c, nil
+	return &dialed{Conn: conn, release: context.AfterFunc(p.connected, func() { conn.Close() })}, nil
 }
 
-// Disconnect closes all dialed connections and prevents new ones.
-func (p *Port) Disconnect() {
-	p.mu.Lock()
-	open := p.open
-	p.open = nil
-	p.mu.Unlock()
-	for c := range open {
-		c.Conn.Close()
-	}
-}
+// Disconnect ends all dialed connections, also those that are still being opened or are dialed later. Raft's shutdown waits for each of
+// its requests, and a node that is frozen or cut off lets one take StepTimeout.
+func (p *Port) Disconnect() { p.disconnect() }
 
 // dialed is an outgoing connection. Its timeout applies to each piece of a write, so a slow link is not mistaken for a dead one.
 type dialed struct {
 	net.Conn
-	of    *Port
-	until time.Time // the earliest deadline for the response; zero: the reader sets its own
+	release func() bool // from Disconnect
+	until   time.Time   // the earliest deadline for the response; zero: the reader sets its own
 }
 
 // SetDeadline implements net.Conn. Each piece written later extends the deadline to StepTimeout from then.
@@ -177,9 +173,7 @@ func (c *dialed) Write(b []byte) (sent int, err error) {
 
 // Close implements net.Conn.
 func (c *dialed) Close() error {
-	c.of.mu.Lock()
-	delete(c.of.open, c)
-	c.of.mu.Unlock()
+	c.release()
 	return c.Conn.Close()
 }
 
@@ -194,9 +188,7 @@ type plain struct {
 func (p plain) Addr() net.Addr { return address(p.advertise) }
 
 // Dial connects to another node.
-func (p plain) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
+func (p plain) Dial(ctx context.Context, to raft.ServerAddress) (net.Conn, error) {
 	return OrTCP(p.network).Dial(ctx, string(to))
 }
 
