@@ -1,6 +1,7 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,40 +19,43 @@ var aboutCoverage = []Finding{ContentNotCovered, ContentAppended, OtherSignature
 //
 // The issuer is the authority that signed first. A later signature is the issuer's if its key is listed for that authority, and a verdict
 // under it has no finding that the verdict under the previous one lacks. Any other signature covers nothing and is only noted, because
-// anybody can add one. The findings against the issuer's earlier signatures remain.
+// anybody can add one. The findings against the issuer's first signature remain.
+//
+// A bare file has a range for each signature, and several authorities may list one key. Only a statement about a range says which of them
+// has signed. So two signatures are compared for the range of the later one, and the first statement decides the issuer for all that follow.
 func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential.Credential, in Input) (*credential.Credential, *Verdict) {
 	first := judge(view, s, c, in)
 	if c == nil || len(c.Later) == 0 || first.Credential == nil {
 		return c, first
 	}
-	issuers, latest, ignored := listing(view, c, in), first, len(c.Later)
+	// forRange returns v, the verdict under a signature, as it would be if that signature had the range of f.
+	forRange := func(f *credential.File, signed credential.Credential, v *Verdict) *Verdict {
+		if signed.File == f {
+			return v
+		}
+		signed.File = f
+		return judge(view, s, &signed, in)
+	}
+	issuers, stated := listing(view, c, in), ifStated(c, first)
+	last, found, ignored := c, first, len(c.Later)
 	var faults []string
-	last := c.Extend(func(next *credential.Credential) bool {
+	c.Extend(func(next *credential.Credential) bool {
 		if next.Signer.KeyID() != c.Signer.KeyID() && !shareAuthority(issuers, listing(view, next, in)) {
 			return false
 		}
-		probe := *next
-		probe.File = c.File // with the same ranges the file has the same status, so a difference is due to the signature
-		v := judge(view, s, &probe, in)
-		if added := v.findingsBeyond(latest); len(added) > 0 {
+		v := judge(view, s, next, in)
+		another := stated != nil && !(sameIssuer(stated, v) && !stated.Has(SeveralIssuers) && !v.Has(SeveralIssuers))
+		stated = cmp.Or(stated, ifStated(next, v))
+		if added := v.findingsBeyond(forRange(next.File, *last, found)); len(added) > 0 {
 			faults = append(faults, string(added[0].Finding()))
 			return false
 		}
-		latest, ignored = v, ignored-1
-		return true
-	})
-	found, earlier := latest, first.findingsBeyond(latest)
-	if last.File != c.File { // each signature has a range of its own, and several authorities may list the first key
-		switch found = judge(view, s, last, in); {
-		case statesNothing(first): // the affirmation of the last range says which of them has signed
-			probe := *c
-			probe.File = last.File
-			earlier = judge(view, s, &probe, in).Reasons
-		case !sameIssuer(first, found) || first.Has(SeveralIssuers): // nobody lifts what another has stated about the first range
-			earlier = first.Reasons
+		if !another {
+			last, found, ignored = next, v, ignored-1
 		}
-	}
-	found.addFindings(earlier, "the first signature: %s", aboutCoverage...)
+		return !another
+	})
+	found.addFindings(forRange(last.File, *c, first).Reasons, "the first signature: %s", aboutCoverage...)
 	if ignored > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
 		if len(faults) > 0 {
@@ -63,6 +67,15 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 		found.Claimed.LastSigner = printable(signer.DisplayName())
 	}
 	return last, found.conclude()
+}
+
+// ifStated returns v, the verdict on c, if c is a bare file and an authority that lists its key has stated something about it. Otherwise it
+// returns nil.
+func ifStated(c *credential.Credential, v *Verdict) *Verdict {
+	if c.IsBareFile() && !statesNothing(v) && (v.Issuer != nil || v.Has(IssuersDisagree)) {
+		return v
+	}
+	return nil
 }
 
 // listing returns the anchors that cover the signer of c. It verifies no signature of the file.

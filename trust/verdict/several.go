@@ -39,13 +39,13 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 		v.Evidence.NationalList = first.Evidence.NationalList
 		v.pass(StepStructure)
 		v.report(IssuersDisagree, summary.String())
-		if !slices.ContainsFunc(verdicts, func(v *Verdict) bool { return !statesNothing(v) }) {
+		if statesNothing(first) {
 			v.report(FileStatusNotStated, "") // for judgeSignatures; dropGenuine removes it
 		}
 		return v.conclude()
 	}
 	for _, v := range verdicts[1:] {
-		first.addFindings(v.Reasons, "under another anchor with the same key: %s")
+		first.addFindings(v.Reasons, "under another anchor with the same key: %s", FileStatusNotStated)
 	}
 	if !oneIssuer {
 		first.report(SeveralIssuers, summary.String())
@@ -83,15 +83,22 @@ func (j *judgement) preferGranting(signers []signer) (granted []signer) {
 func statesNothing(v *Verdict) bool { return v.Has(FileStatusNotStated) }
 
 // withoutSilent drops the verdicts of the authorities that have stated nothing about a bare file, if another has. A revoked certificate
-// may be known in only one province. So a verdict with a further finding never yields to a valid one of another province.
+// may be known in only one province. So a verdict that objects never yields to one of another province that does not. It comes last.
 func withoutSilent(verdicts []*Verdict) []*Verdict {
 	stated := slices.DeleteFunc(slices.Clone(verdicts), statesNothing)
 	if len(stated) == 0 {
 		return verdicts
 	}
-	return slices.DeleteFunc(verdicts, func(v *Verdict) bool {
-		objects := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Outcome != Passed && r.Finding() != FileStatusNotStated })
-		return statesNothing(v) && !(objects && stated[0].Result == Valid && stated[0].Issuer.Province != v.Issuer.Province)
+	first := stated[0]
+	return append(stated, slices.DeleteFunc(verdicts, func(v *Verdict) bool {
+		return !statesNothing(v) || !objects(v) || objects(first) || v.Issuer.Province == first.Issuer.Province
+	})...)
+}
+
+// objects reports whether a verdict on a bare file has a finding that neither an affirmation nor a signature that covers more would remove.
+func objects(v *Verdict) bool {
+	return slices.ContainsFunc(v.Reasons, func(r Reason) bool {
+		return r.Outcome != Passed && r.Finding() != FileStatusNotStated && !slices.Contains(aboutCoverage, r.Finding())
 	})
 }
 

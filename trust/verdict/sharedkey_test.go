@@ -1,0 +1,219 @@
+package verdict_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/formats"
+	"github.com/hutong-project/hutong/trust/credential/ofd"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/credential/pdf"
+	"github.com/hutong-project/hutong/trust/credential/pdf/pdftest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A platform is a world in which two authorities list one key, S. The issuer also has the key I, and the other authority the key O.
+type platform struct {
+	*world
+	issuer, other string
+	keys          map[rune]ofdtest.Holder
+}
+
+// onPlatforms runs f with either authority as the issuer, because the order of their anchors must decide nothing.
+func onPlatforms(t *testing.T, f func(platform)) {
+	for issuer, other := range map[string]string{police: library, library: police} {
+		p := platform{newWorld(t), issuer, other, map[rune]ofdtest.Holder{'S': policeHolder()}}
+		p.pdfWorld()
+		p.police().Formats = []string{ofd.Format, pdf.Format}
+		double(p.world, "shared", library).Formats = []string{ofd.Format, pdf.Format}
+		p.keys['O'] = p.furtherKey(other)
+		p.anchor(shanghai, "the-further").ID = "the-different"
+		p.keys['I'] = p.furtherKey(issuer)
+		f(p)
+	}
+}
+
+// shared returns an authority's anchor for the key S.
+func (p platform) shared(authority string) *list.Anchor {
+	if authority == police {
+		return p.police()
+	}
+	return p.anchor(shanghai, "shared")
+}
+
+// sign returns the revisions of a PDF that is signed with these keys in turn.
+func (p platform) sign(t *testing.T, order string) (revisions [][]byte) {
+	f := pdftest.Document()
+	for _, key := range order {
+		f = pdftest.Seal(t, f, messageBy(p.keys[key]))
+		revisions = append(revisions, f.Data)
+	}
+	return revisions
+}
+
+var ended = statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: now - day}
+
+// Only the last range is affirmed, so nothing about an earlier one says which of the platform's authorities has signed.
+func TestSharedKeyCountsForTheIssuer(t *testing.T) {
+	for name, row := range map[string]struct {
+		change   func(*list.Anchor)
+		ofIssuer verdict.Result // if the change is to the issuer's anchor
+	}{
+		"suspended":     {func(a *list.Anchor) { suspend(a, issued-day) }, verdict.Indeterminate},
+		"withdrawn":     {func(a *list.Anchor) { withdraw(a, issued-day) }, verdict.Invalid},
+		"granted later": {func(a *list.Anchor) { since(a, issued+day) }, verdict.Indeterminate},
+		"overdue":       {func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }, verdict.Indeterminate},
+	} {
+		for _, order := range []string{"S", "SS", "SI", "IS", "SSI", "SIS", "ISI", "ISS"} {
+			for _, ofIssuer := range []bool{false, true} {
+				onPlatforms(t, func(p platform) {
+					changed, want := p.other, verdict.Valid
+					if ofIssuer && strings.Contains(order, "IS") {
+						return // that signature does not count; see TestLaterSignatures
+					} else if ofIssuer {
+						changed, want = p.issuer, row.ofIssuer
+					}
+					row.change(p.shared(changed))
+					file := p.sign(t, order)[len(order)-1]
+					affirms(p.issuer, rangeOf(file))(p.world)
+					if v := p.present(file); v.Result != want {
+						t.Errorf("%s by %s, %s %s: verdict = %s %v, want %s", order, p.issuer, changed, name, v.Result, findingsOf(v), want)
+					}
+				})
+			}
+		}
+	}
+}
+
+// The issuer has affirmed its file. The other authority signs it again, and affirms the new range, and perhaps the issuer's too.
+func TestSharedKeyTakesNoFileOver(t *testing.T) {
+	for _, order := range []string{"SS", "SO", "IS", "SSS", "SSO", "SIS", "SIO", "ISS"} {
+		for _, end := range []trust.Time{0, ended.Expires} {
+			for _, affirmed := range []int{1, 2} {
+				onPlatforms(t, func(p platform) {
+					revisions, e := p.sign(t, order), ended
+					slices.Reverse(revisions)
+					e.Expires = end
+					fileEvent(p.issuer, rangeOf(revisions[1]), e)(p.world)
+					for _, r := range revisions[:affirmed] {
+						affirms(p.other, rangeOf(r))(p.world)
+					}
+					if v := p.present(revisions[0]); v.Result == verdict.Valid {
+						t.Errorf("%s by %s until %s, %d ranges affirmed by the other: verdict = valid %v", order, p.issuer, end, affirmed, findingsOf(v))
+					}
+				})
+			}
+		}
+	}
+}
+
+// An issuer replaces its own expired file by signing it again.
+func TestSharedKeyRenews(t *testing.T) {
+	for _, order := range []string{"SS", "SI", "IS", "SSS"} {
+		onPlatforms(t, func(p platform) {
+			revisions := p.sign(t, order)
+			file := revisions[len(order)-1]
+			fileEvent(p.issuer, rangeOf(revisions[0]), ended)(p.world)
+			affirms(p.issuer, rangeOf(file))(p.world)
+			if v := p.present(file); v.Result != verdict.Valid || v.Issuer.Authority != p.issuer {
+				t.Errorf("%s by %s: verdict = %s %v, want valid", order, p.issuer, v.Result, findingsOf(v))
+			}
+		})
+	}
+}
+
+// Another province lists the first key too, and only it knows that the key was withdrawn. Nothing that the second signature mends hides that.
+func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
+	notList := func(name string) bool { return name != ofdbuild.ListFile }
+	for name, row := range map[string]struct {
+		cover func(string) bool // of the first signature
+		ended bool              // the first range was affirmed, and has expired
+	}{
+		"nothing":         {notList, false},
+		"the list":        {func(string) bool { return true }, false},
+		"omitted content": {func(name string) bool { return notList(name) && !strings.HasSuffix(name, "Content.xml") }, false},
+		"an end":          {notList, true},
+	} {
+		for withdrawn, want := range map[bool]verdict.Result{false: verdict.Valid, true: verdict.Indeterminate} {
+			w := newWorld(t)
+			w.pdfWorld()
+			w.police().Formats = []string{ofd.Format}
+			elsewhere := twin(w)
+			if elsewhere.Formats = []string{ofd.Format}; withdrawn {
+				withdraw(elsewhere, issued-day)
+			}
+			first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}, Cover: row.cover}
+			second := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: w.furtherKey(police), Time: issued}, Cover: notList}
+			file := ofdtest.Document().Sign(t, first).Sign(t, second).Zip(t)
+			ranges := must(formats.Read(string(file), nil)).File.Ranges
+			if affirms(police, ranges[1].Digest)(w); row.ended {
+				fileEvent(police, ranges[0].Digest, ended)(w)
+			}
+			if v := w.present(file); v.Result != want {
+				t.Errorf("%s, withdrawn %v: verdict = %s %v, want %s", name, withdrawn, v.Result, findingsOf(v), want)
+			}
+		}
+	}
+}
+
+// A licence with a non-standard identifier names no authority. Its first signature covers too little under each that lists the key.
+func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
+	for _, issuer := range []string{police, library} {
+		w := newWorld(t)
+		w.sealed(plain)
+		w.lists[shanghai].SubjectKeyDigest, w.q.SubjectKeys = fileKey.Digest(), heldKeys{fileKey}
+		double(w, "shared", library).Formats = []string{ofd.Format}
+		first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+		second := first
+		first.Cover = func(name string) bool { return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile }
+		second.Value.Signer = w.furtherKey(issuer)
+		file := ofdtest.Document("ZZBS", "L-1", "证照类型代码", residence).Sign(t, first).Sign(t, second).Zip(t)
+		if v := w.present(file); v.Result != verdict.Valid {
+			t.Errorf("by %s: verdict = %s %v, want valid", issuer, v.Result, findingsOf(v))
+		}
+		suspend(map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}[issuer], issued-day)
+		if v := w.present(file); !v.Has(verdict.AnchorSuspended) {
+			t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended", issuer, v.Result, findingsOf(v))
+		}
+	}
+}
+
+// The police have affirmed the first range. The library shares their key, signs again, and affirms the second range.
+func TestSharedFirstKeyLiftsNothing(t *testing.T) {
+	for name, row := range map[string]struct {
+		end          trust.Time // of the police's affirmation
+		ownKey, both bool       // the library signs with a key of its own; it affirms the first range too
+		want         verdict.Result
+	}{
+		"in force":                        {0, true, false, verdict.Valid},
+		"expired":                         {now - day, true, false, verdict.Invalid},
+		"expired, and the shared key":     {now - day, false, false, verdict.Invalid},
+		"expired, and both ranges":        {now - day, true, true, verdict.Indeterminate},
+		"both ranges, and the shared key": {now - day, false, true, verdict.Indeterminate},
+	} {
+		w := newWorld(t)
+		w.pdfWorld()
+		w.police().Formats = []string{ofd.Format}
+		double(w, "shared", library).Formats = []string{ofd.Format}
+		s := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
+		s.Cover = func(name string) bool { return name != ofdbuild.ListFile }
+		once := ofdtest.Document().Sign(t, s)
+		if row.ownKey {
+			s.Value.Signer = w.furtherKey(library)
+		}
+		twice := once.Sign(t, s).Zip(t)
+		ranges := must(formats.Read(string(twice), nil)).File.Ranges
+		fileEvent(police, ranges[0].Digest, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: row.end})(w)
+		if affirms(library, ranges[1].Digest)(w); row.both {
+			affirms(library, ranges[0].Digest)(w)
+		}
+		if v := w.present(twice); v.Result != row.want {
+			t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, findingsOf(v), row.want)
+		}
+	}
+}
