@@ -83,23 +83,21 @@ func (j *judgement) preferGranting(signers []signer) (granted []signer) {
 func statesNothing(v *Verdict) bool { return v.Has(FileStatusNotStated) }
 
 // withoutSilent drops the verdicts of the authorities that have stated nothing about a bare file, if another has. A revoked certificate
-// may be known in only one province. So a verdict that objects never yields to one of another province that does not. It comes last.
+// may be known in only one province. So a verdict with a further finding never yields to one of another province that is valid, or that
+// a later signature could make valid by covering more. Such a verdict comes last.
 func withoutSilent(verdicts []*Verdict) []*Verdict {
 	stated := slices.DeleteFunc(slices.Clone(verdicts), statesNothing)
 	if len(stated) == 0 {
 		return verdicts
 	}
 	first := stated[0]
+	if slices.ContainsFunc(first.Reasons, func(r Reason) bool { return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding()) }) {
+		return stated
+	}
 	return append(stated, slices.DeleteFunc(verdicts, func(v *Verdict) bool {
-		return !statesNothing(v) || !objects(v) || objects(first) || v.Issuer.Province == first.Issuer.Province
+		objects := slices.ContainsFunc(v.findingsBeyond(first), func(r Reason) bool { return r.Finding() != FileStatusNotStated })
+		return !statesNothing(v) || !objects || v.Issuer.Province == first.Issuer.Province
 	})...)
-}
-
-// objects reports whether a verdict on a bare file has a finding that neither an affirmation nor a signature that covers more would remove.
-func objects(v *Verdict) bool {
-	return slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		return r.Outcome != Passed && r.Finding() != FileStatusNotStated && !slices.Contains(aboutCoverage, r.Finding())
-	})
 }
 
 // underEach returns the verdicts under the signers, without those that yield to another certificate of the same key. Otherwise a

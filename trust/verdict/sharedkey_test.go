@@ -161,6 +161,29 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 	}
 }
 
+// Another province lists the issuer's key and that of a co-signer, whom only it has suspended. No later signature mends that.
+func TestOtherProvinceObjectsToACosigner(t *testing.T) {
+	w := newWorld(t)
+	w.pdfWorld()
+	w.police().Formats = []string{ofd.Format}
+	twin(w).Formats = []string{ofd.Format}
+	sign := func(by ofdtest.Holder, omitted ...string) ofdtest.Signing {
+		cover := func(name string) bool { return !slices.Contains(omitted, name) }
+		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover}
+	}
+	cosigner := w.furtherKey(library)
+	w.lists[zhejiang].Anchors = append(w.lists[zhejiang].Anchors, anchor("with-the-issuer", harbour, cosigner.Certificate.Raw))
+	file := ofdtest.Document("证照类型代码", residence).Sign(t, sign(cosigner, ofdbuild.ListFile, "OFD.xml")).Sign(t, sign(policeHolder(), ofdbuild.ListFile)).Zip(t)
+	affirms(police, must(formats.Read(string(file), nil)).File.Own)(w)
+	if v := w.present(file); v.Result != verdict.Valid {
+		t.Errorf("verdict = %s %v, want valid", v.Result, findingsOf(v))
+	}
+	suspend(w.anchor(zhejiang, "with-the-issuer"), issued-day)
+	if v := w.present(file); v.Result != verdict.Indeterminate {
+		t.Errorf("during the suspension: verdict = %s %v, want indeterminate", v.Result, findingsOf(v))
+	}
+}
+
 // A licence with a non-standard identifier names no authority. Its first signature covers too little under each that lists the key.
 func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 	for _, issuer := range []string{police, library} {
