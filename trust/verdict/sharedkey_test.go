@@ -1,6 +1,7 @@
 package verdict_test
 
 import (
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -161,26 +162,60 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 	}
 }
 
-// Another province lists the issuer's key and that of a co-signer, whom only it has suspended. No later signature mends that.
-func TestOtherProvinceObjectsToACosigner(t *testing.T) {
-	w := newWorld(t)
-	w.pdfWorld()
-	w.police().Formats = []string{ofd.Format}
-	twin(w).Formats = []string{ofd.Format}
-	sign := func(by ofdtest.Holder, omitted ...string) ofdtest.Signing {
-		cover := func(name string) bool { return !slices.Contains(omitted, name) }
-		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover}
-	}
-	cosigner := w.furtherKey(library)
-	w.lists[zhejiang].Anchors = append(w.lists[zhejiang].Anchors, anchor("with-the-issuer", harbour, cosigner.Certificate.Raw))
-	file := ofdtest.Document("证照类型代码", residence).Sign(t, sign(cosigner, ofdbuild.ListFile, "OFD.xml")).Sign(t, sign(policeHolder(), ofdbuild.ListFile)).Zip(t)
-	affirms(police, must(formats.Read(string(file), nil)).File.Own)(w)
-	if v := w.present(file); v.Result != verdict.Valid {
-		t.Errorf("verdict = %s %v, want valid", v.Result, findingsOf(v))
-	}
-	suspend(w.anchor(zhejiang, "with-the-issuer"), issued-day)
-	if v := w.present(file); v.Result != verdict.Indeterminate {
-		t.Errorf("during the suspension: verdict = %s %v, want indeterminate", v.Result, findingsOf(v))
+// Two provinces list the issuer's first key and that of a co-signer. The provinces that list the key of the issuer's last signature judge
+// the co-signer. Of the findings under an earlier signature a withdrawal remains, but not a doubt.
+func TestWhoJudgesACosigner(t *testing.T) {
+	const shared, own, both = "the shared key", "a key that only Shanghai lists", "the shared key without the page, and then the other"
+	for _, c := range []struct {
+		signedWith string
+		want       map[string]verdict.Result
+	}{
+		{shared, map[string]verdict.Result{"Shanghai suspends": verdict.Indeterminate, "Zhejiang suspends": verdict.Indeterminate, "Zhejiang withdraws": verdict.Indeterminate}},
+		{own, map[string]verdict.Result{"Shanghai suspends": verdict.Indeterminate, "Zhejiang suspends": verdict.Valid, "Zhejiang withdraws": verdict.Valid}},
+		{both, map[string]verdict.Result{"Shanghai suspends": verdict.Indeterminate, "Zhejiang suspends": verdict.Valid, "Zhejiang withdraws": verdict.Indeterminate}},
+	} {
+		c.want["nobody objects"] = verdict.Valid
+		for act, want := range c.want {
+			w := newWorld(t)
+			w.pdfWorld()
+			w.police().Formats = []string{ofd.Format}
+			twin(w).Formats = []string{ofd.Format}
+			cosigner := w.furtherKey(library)
+			w.anchor(shanghai, "the-further").ID = "the-cosigner"
+			w.lists[zhejiang].Anchors = append(w.lists[zhejiang].Anchors, anchor("the-cosigner", harbour, cosigner.Certificate.Raw))
+			further := w.furtherKey(police)
+
+			files := ofdtest.Document("证照类型代码", residence)
+			sign := func(by ofdtest.Holder, omitted string) {
+				cover := func(name string) bool { return name != ofdbuild.ListFile && path.Base(name) != omitted }
+				files = files.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover})
+			}
+			sign(cosigner, "OFD.xml")
+			switch c.signedWith {
+			case shared:
+				sign(policeHolder(), "")
+			case own:
+				sign(further, "")
+			case both:
+				sign(policeHolder(), "Content.xml")
+				sign(further, "")
+			}
+			file := files.Zip(t)
+			ranges := must(formats.Read(string(file), nil)).File.Ranges
+			affirms(police, ranges[len(ranges)-1].Digest)(w)
+
+			switch act {
+			case "Shanghai suspends":
+				suspend(w.anchor(shanghai, "the-cosigner"), issued-day)
+			case "Zhejiang suspends":
+				suspend(w.anchor(zhejiang, "the-cosigner"), issued-day)
+			case "Zhejiang withdraws":
+				withdraw(w.anchor(zhejiang, "the-cosigner"), issued-day)
+			}
+			if v := w.present(file); v.Result != want {
+				t.Errorf("signed with %s; %s: verdict = %s %v, want %s", c.signedWith, act, v.Result, findingsOf(v), want)
+			}
+		}
 	}
 }
 
