@@ -166,16 +166,18 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 // the co-signer. Of the findings under an earlier signature a withdrawal remains, but not a doubt.
 func TestWhoJudgesACosigner(t *testing.T) {
 	const shared, own, both = "the shared key", "a key that only Shanghai lists", "the shared key without the page, and then the other"
+	const valid, indeterminate = verdict.Valid, verdict.Indeterminate
 	for _, c := range []struct {
-		signedWith string
-		want       map[string]verdict.Result
+		name              string
+		act               func(*world)
+		shared, own, both verdict.Result
 	}{
-		{shared, map[string]verdict.Result{"Shanghai suspends": verdict.Indeterminate, "Zhejiang suspends": verdict.Indeterminate, "Zhejiang withdraws": verdict.Indeterminate}},
-		{own, map[string]verdict.Result{"Shanghai suspends": verdict.Indeterminate, "Zhejiang suspends": verdict.Valid, "Zhejiang withdraws": verdict.Valid}},
-		{both, map[string]verdict.Result{"Shanghai suspends": verdict.Indeterminate, "Zhejiang suspends": verdict.Valid, "Zhejiang withdraws": verdict.Indeterminate}},
+		{"nobody objects", func(*world) {}, valid, valid, valid},
+		{"Shanghai suspends", func(w *world) { suspend(w.anchor(shanghai, "the-cosigner"), issued-day) }, indeterminate, indeterminate, indeterminate},
+		{"Zhejiang suspends", func(w *world) { suspend(w.anchor(zhejiang, "the-cosigner"), issued-day) }, indeterminate, valid, valid},
+		{"Zhejiang withdraws", func(w *world) { withdraw(w.anchor(zhejiang, "the-cosigner"), issued-day) }, indeterminate, valid, indeterminate},
 	} {
-		c.want["nobody objects"] = verdict.Valid
-		for act, want := range c.want {
+		for signedWith, want := range map[string]verdict.Result{shared: c.shared, own: c.own, both: c.both} {
 			w := newWorld(t)
 			w.pdfWorld()
 			w.police().Formats = []string{ofd.Format}
@@ -191,7 +193,7 @@ func TestWhoJudgesACosigner(t *testing.T) {
 				files = files.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover})
 			}
 			sign(cosigner, "OFD.xml")
-			switch c.signedWith {
+			switch signedWith {
 			case shared:
 				sign(policeHolder(), "")
 			case own:
@@ -204,16 +206,9 @@ func TestWhoJudgesACosigner(t *testing.T) {
 			ranges := must(formats.Read(string(file), nil)).File.Ranges
 			affirms(police, ranges[len(ranges)-1].Digest)(w)
 
-			switch act {
-			case "Shanghai suspends":
-				suspend(w.anchor(shanghai, "the-cosigner"), issued-day)
-			case "Zhejiang suspends":
-				suspend(w.anchor(zhejiang, "the-cosigner"), issued-day)
-			case "Zhejiang withdraws":
-				withdraw(w.anchor(zhejiang, "the-cosigner"), issued-day)
-			}
+			c.act(w)
 			if v := w.present(file); v.Result != want {
-				t.Errorf("signed with %s; %s: verdict = %s %v, want %s", c.signedWith, act, v.Result, findingsOf(v), want)
+				t.Errorf("signed with %s; %s: verdict = %s %v, want %s", signedWith, c.name, v.Result, findingsOf(v), want)
 			}
 		}
 	}
