@@ -2,6 +2,7 @@
 
 Usage: python3 run.py PATH/TO/hutong. Needs a JDK and BouncyCastle ($BOUNCYCASTLE, by default Debian's).
 """
+
 import contextlib
 import json
 import os
@@ -32,7 +33,15 @@ def hutong(line, code=0):
 
 def java(test, *args, library="", stdin=""):
     # GBK is the default on Chinese Windows. The client must not depend on the default.
-    run("java", "-Dfile.encoding=GBK", "-cp", "hutong-client.jar:tests:" + library, "org.hutong.client." + test, *args, stdin=stdin)
+    run(
+        "java",
+        "-Dfile.encoding=GBK",
+        "-cp",
+        "hutong-client.jar:tests:" + library,
+        "org.hutong.client." + test,
+        *args,
+        stdin=stdin,
+    )
     print("ok  Java:", test)
 
 
@@ -51,12 +60,16 @@ def against_the_demo(demo):
         steps[line["step"]] = line
         if line["step"] == "serving" and line["at"] == "310000":
             nodes.append(line["url"])
+
         if line["step"] == "console":
             break
+
     assert "console" in steps, "the demo ended early"
     tokens, documents = Path(steps["console"]["tokens"]), Path(steps["console"]["documents"])
     token = os.environ["HUTONG_TOKEN"] = (tokens / "officer.token").read_text().strip()
-    authority = json.loads(sharing.send(nodes[0] + "/v1/authority", headers={"Authorization": "Bearer " + token}))["authority"]
+    authority = json.loads(sharing.send(nodes[0] + "/v1/authority", headers={"Authorization": "Bearer " + token}))[
+        "authority"
+    ]
 
     java("ClientTest", nodes[0], nodes[1], authority, documents)
 
@@ -72,7 +85,9 @@ def free_base_port():
         with contextlib.suppress(OSError):
             for offset in 1, 101, 1001:
                 socket.create_server(("127.0.0.1", base + offset)).close()
+
             return base
+
     raise OSError("no free ports")
 
 
@@ -85,9 +100,21 @@ def with_an_own_key():
     hutong("national admit --dir national sh/request.json")
     for key in 1, 2:
         hutong(f"national sign --dir national --key national/keys/national-{key}.pem --yes")
+
     hutong("province join --dir sh national/national.json")
-    run("javac", "-encoding", "UTF-8", "-cp", BOUNCYCASTLE, "-d", "example", *(ROOT / "docs/examples/java").glob("*.java"))
-    Path("police.json").write_text(run("java", "-cp", "example:" + BOUNCYCASTLE, "Hutong", "request", "310000", authority, "police", "police"))
+    run(
+        "javac",
+        "-encoding",
+        "UTF-8",
+        "-cp",
+        BOUNCYCASTLE,
+        "-d",
+        "example",
+        *(ROOT / "docs/examples/java").glob("*.java"),
+    )
+    Path("police.json").write_text(
+        run("java", "-cp", "example:" + BOUNCYCASTLE, "Hutong", "request", "310000", authority, "police", "police")
+    )
     hutong("province anchor import --interval 0 --dir sh police.json --type 11100000000013338W011")
     os.environ["HUTONG_TOKEN"] = hutong(f"province access add police --out - --dir sh --authority {authority}").strip()
     Path("passphrase").touch(0o600)
@@ -104,8 +131,18 @@ with tempfile.TemporaryDirectory() as work:
     os.chdir(work)
     os.environ["HUTONG_PASSPHRASE"] = os.urandom(16).hex()
     run(ROOT / "deploy/java/build.sh", ".")
-    run("javac", "--release", "8", "-encoding", "UTF-8", "-cp", "hutong-client.jar:" + BOUNCYCASTLE, "-d", "tests",
-        *(ROOT / "deploy/java/src/test").rglob("*.java"))
+    run(
+        "javac",
+        "--release",
+        "8",
+        "-encoding",
+        "UTF-8",
+        "-cp",
+        "hutong-client.jar:" + BOUNCYCASTLE,
+        "-d",
+        "tests",
+        *(ROOT / "deploy/java/src/test").rglob("*.java"),
+    )
     java("NearestTest")
     java("UploadTest")
     with_an_own_key()

@@ -1,12 +1,43 @@
-"""The JSON documents, and the rules that each must meet by itself: national list, trust list, head, evidence file, receipts."""
+"""The JSON documents, and the rules that each must meet by itself: national list, trust list, head,
+evidence file, receipts.
+"""
+
 import re
 from itertools import islice
 
 import sm2
 from certificates import canonical_name, certificate
-from encoding import (address, also, anchor_id, any_object, any_time, array, binary, credential_type, digest, distinct, extensions,
-                      filled_string, matching, need, number, one_of, parse_json, pattern, peer, province, reason, record, rising, sm3,
-                      string, text, time, unique, versioned)
+from encoding import (
+    address,
+    also,
+    anchor_id,
+    any_object,
+    any_time,
+    array,
+    binary,
+    credential_type,
+    digest,
+    distinct,
+    extensions,
+    filled_string,
+    matching,
+    need,
+    number,
+    one_of,
+    parse_json,
+    pattern,
+    peer,
+    province,
+    reason,
+    record,
+    rising,
+    sm3,
+    string,
+    text,
+    time,
+    unique,
+    versioned,
+)
 from signatures import Envelope, key
 
 EMPTY_ROOT = sm3(b"")
@@ -53,38 +84,89 @@ def _check_log_state(state):
 
 
 def _ascending(element, member, high):
-    return also(array(element, 0, high), lambda values: rising(getattr(value, member) for value in values), "ascending order")
+    return also(
+        array(element, 0, high), lambda values: rising(getattr(value, member) for value in values), "ascending order"
+    )
 
 
 PROVED_KEYS = array(record({"key": key, "proof": binary()}), 1, 32)
 CLOCKS = record({"headInterval": number(1, 3600), "maxHeadAge": number(0, 604800), "grace": number(0, 31622400)})
 HEAD_NAME = record({"epoch": number(1), "sequence": number(1), "digest": digest})
-AUTHORITIES = also(matching(r"[0-9A-Z]+|[0-9A-Z]{8,}\*"), lambda p: home_of(p[:-1].ljust(18, "0") if "*" in p else p), "a home")
-ENTRY = record({
-    "code": province, "nameZh": text, "nameEn": text, **_periods("admitted", "suspended", "withdrawn"),
-    "lastHead?": HEAD_NAME, "compromised?": record({"head": HEAD_NAME, "trustList": digest, "log": LOG_STATE}),
-    "listKeys": PROVED_KEYS, "listThreshold": number(), "headKeys": PROVED_KEYS,
-    "retiredHeadKeys?": array(record({"key": key, "until": time}), 1, 256),
-    "epoch": number(1), "logState?": LOG_STATE, "peers": PEERS, "algorithms": unique(one_of("SM2", "RS256"), 1),
-    "types": unique(pattern, 0, 1024), "authorities?": unique(AUTHORITIES, 1, 1024), "clocks?": CLOCKS,
-    "caKey?": key, "caCertificate?": binary(1, 4096),
-    "api?": record({"urls": array(address("https?", path=False, limit=256), 1, 64), "cas?": array(binary(1, 4096), 1, 16)}),
-    "codeStarts?": array(any_object, 1, 32)})
+AUTHORITIES = also(
+    matching(r"[0-9A-Z]+|[0-9A-Z]{8,}\*"), lambda p: home_of(p[:-1].ljust(18, "0") if "*" in p else p), "a home"
+)
+ENTRY = record(
+    {
+        "code": province,
+        "nameZh": text,
+        "nameEn": text,
+        **_periods("admitted", "suspended", "withdrawn"),
+        "lastHead?": HEAD_NAME,
+        "compromised?": record({"head": HEAD_NAME, "trustList": digest, "log": LOG_STATE}),
+        "listKeys": PROVED_KEYS,
+        "listThreshold": number(),
+        "headKeys": PROVED_KEYS,
+        "retiredHeadKeys?": array(record({"key": key, "until": time}), 1, 256),
+        "epoch": number(1),
+        "logState?": LOG_STATE,
+        "peers": PEERS,
+        "algorithms": unique(one_of("SM2", "RS256"), 1),
+        "types": unique(pattern, 0, 1024),
+        "authorities?": unique(AUTHORITIES, 1, 1024),
+        "clocks?": CLOCKS,
+        "caKey?": key,
+        "caCertificate?": binary(1, 4096),
+        "api?": record(
+            {"urls": array(address("https?", path=False, limit=256), 1, 64), "cas?": array(binary(1, 4096), 1, 16)}
+        ),
+        "codeStarts?": array(any_object, 1, 32),
+    }
+)
 REVOCATION_REASONS = {  # N4, with their meanings in V13
-    "unspecified": "revoked", "keyCompromise": "revoked", "cACompromise": "revoked", "aACompromise": "revoked",
-    "certificateHold": "suspended", "superseded": "superseded",
-    "affiliationChanged": "cancelled", "cessationOfOperation": "cancelled", "privilegeWithdrawn": "cancelled"}
-SERIES = record({
-    "issuer": lambda value: canonical_name(binary(1, 1024)(value)), "series": digest, "thisUpdate": time,
-    "entries": array(record({"serial": matching("(?!00[0-7]|ff[89a-f])(?:[0-9a-f]{2}){1,64}"), "since": time,
-                             "reason": one_of(*REVOCATION_REASONS)}))})
-NATIONAL_LIST = versioned({
-    "sequence": number(1), "issued": time, "nextUpdate": time, "previous?": digest, "operator": text,
-    "keys": PROVED_KEYS, "threshold": number(), "roots": unique(lambda value: certificate(binary()(value)), 0, 64),
-    "provinces": _ascending(ENTRY, "code", 256),
-    "policy": record({"clocks": CLOCKS, "skew": number(1, 3600), "formatVersion": number(1, 1000)}),
-    "revokedCertificates?": array(SERIES, 1, 128), "outsideCodes?": array(any_object, 1, 32), "catalogue?": array(any_object, 1, 2048),
-    **EXTENSIONS})
+    "unspecified": "revoked",
+    "keyCompromise": "revoked",
+    "cACompromise": "revoked",
+    "aACompromise": "revoked",
+    "certificateHold": "suspended",
+    "superseded": "superseded",
+    "affiliationChanged": "cancelled",
+    "cessationOfOperation": "cancelled",
+    "privilegeWithdrawn": "cancelled",
+}
+SERIES = record(
+    {
+        "issuer": lambda value: canonical_name(binary(1, 1024)(value)),
+        "series": digest,
+        "thisUpdate": time,
+        "entries": array(
+            record(
+                {
+                    "serial": matching("(?!00[0-7]|ff[89a-f])(?:[0-9a-f]{2}){1,64}"),
+                    "since": time,
+                    "reason": one_of(*REVOCATION_REASONS),
+                }
+            )
+        ),
+    }
+)
+NATIONAL_LIST = versioned(
+    {
+        "sequence": number(1),
+        "issued": time,
+        "nextUpdate": time,
+        "previous?": digest,
+        "operator": text,
+        "keys": PROVED_KEYS,
+        "threshold": number(),
+        "roots": unique(lambda value: certificate(binary()(value)), 0, 64),
+        "provinces": _ascending(ENTRY, "code", 256),
+        "policy": record({"clocks": CLOCKS, "skew": number(1, 3600), "formatVersion": number(1, 1000)}),
+        "revokedCertificates?": array(SERIES, 1, 128),
+        "outsideCodes?": array(any_object, 1, 32),
+        "catalogue?": array(any_object, 1, 2048),
+        **EXTENSIONS,
+    }
+)
 
 
 def is_compromised(entry):
@@ -99,7 +181,10 @@ def _check_entry(entry, issued):
     """N2 for one entry."""
     withdrawn, compromised = entry.status == "withdrawn", entry.compromised
     _consistent(1 <= entry.listThreshold <= len(entry.listKeys), "N2: listThreshold")
-    _consistent(rising(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history), "N2: periods")
+    _consistent(
+        rising(since for _, since, _ in periods(entry)) and all(p.status != "withdrawn" for p in entry.history),
+        "N2: periods",
+    )
     _consistent(bool(entry.lastHead) == withdrawn, "N2: lastHead")
     _consistent(not withdrawn or entry.since <= issued and entry.lastHead.epoch == entry.epoch, "N2: withdrawal")
     _consistent(not (entry.caKey and entry.caCertificate), "N2: caKey")
@@ -124,9 +209,14 @@ def national_list(data):
     for series in all_series:
         need(rising(e.serial for e in series.entries), "N4")
         _consistent(all(e.since <= series.thisUpdate for e in series.entries), "N4")
-    _consistent(doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: nextUpdate or previous")
+
+    _consistent(
+        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.sequence == 1), "N2: nextUpdate or previous"
+    )
     _consistent(1 <= doc.threshold <= len(doc.keys) and (doc.roots or not entries), "N2: threshold or roots")
-    _consistent(all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: clocks")
+    _consistent(
+        all(c.maxHeadAge > c.headInterval for c in (doc.policy.clocks, *(e.clocks for e in entries)) if c), "N2: clocks"
+    )
     _consistent(distinct([k.key for k in doc.keys] + [k for e in entries for k in signing_keys(e)]), "N2: repeated key")
     _consistent(distinct(p.id for e in entries for p in e.peers), "N2: repeated peer")
     _check_proofs(doc.keys, "national", "")
@@ -134,29 +224,58 @@ def national_list(data):
         _check_entry(entry, doc.issued)
         _check_proofs(entry.listKeys, "list", entry.code)
         _check_proofs(entry.headKeys, "head", entry.code)
+
     doc.entries = {entry.code: entry for entry in entries}
     return doc
 
 
 STATUS_KEYS = array(record({"key": key, ("from", "start"): number(), "until?": number()}), 0, 64)
-ANCHOR = record({
-    "id": anchor_id, "name": text, "authority": text,
-    "roles": also(unique(one_of("issuer", "sealMaker", "timeStamp", "copyMaker", "ca"), 1, 3),
-                  lambda roles: len(roles) == 1 or not {"copyMaker", "ca"} & set(roles), "roles that go together"),
-    "certificate": binary(), "subjects": unique(matching("[A-Za-z0-9-]{1,64}"), 0, 65536),
-    "credentialTypes": unique(credential_type, 0, 4096), "formats": unique(matching("[A-Za-z0-9.+-]{1,16}"), 0, 16),
-    **_periods("granted", "suspended", "withdrawn"), "compromisedSince?": time, "lastTrustedIndex?": number(),
-    "statusKeys": STATUS_KEYS, "statusSigner": one_of("self", "operator"),
-    "statusCoverage": record({"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400)}),
-    "crls?": unique(filled_string, 1, 8)})
-TRUST_LIST = versioned({
-    "province": province, "epoch": number(1), "version": number(1), "issued": time, "nextUpdate": time, "previous?": digest,
-    "anchors": _ascending(ANCHOR, "id", 100000), "operatorStatusKeys": STATUS_KEYS,
-    "subjectKeyDigest?": digest, "earlierSubjectKeys?": array(digest, 1, 16),
-    "supplyPoints": unique(address(), 0, 64), "peers": PEERS, "encryptionKey?": key, "approvalAbove?": number(1, 2**32 - 1),
-    "openedTypes?": unique(credential_type, 1, 4096), "completeTypes?": unique(credential_type, 1, 4096),
-    "counter?": array(record({"type": credential_type, "fields": array(lambda value: value)}), 1, 4096),
-    "codes?": array(any_object, 1, 32), **EXTENSIONS})
+ANCHOR = record(
+    {
+        "id": anchor_id,
+        "name": text,
+        "authority": text,
+        "roles": also(
+            unique(one_of("issuer", "sealMaker", "timeStamp", "copyMaker", "ca"), 1, 3),
+            lambda roles: len(roles) == 1 or not {"copyMaker", "ca"} & set(roles),
+            "roles that go together",
+        ),
+        "certificate": binary(),
+        "subjects": unique(matching("[A-Za-z0-9-]{1,64}"), 0, 65536),
+        "credentialTypes": unique(credential_type, 0, 4096),
+        "formats": unique(matching("[A-Za-z0-9.+-]{1,16}"), 0, 16),
+        **_periods("granted", "suspended", "withdrawn"),
+        "compromisedSince?": time,
+        "lastTrustedIndex?": number(),
+        "statusKeys": STATUS_KEYS,
+        "statusSigner": one_of("self", "operator"),
+        "statusCoverage": record({"kind": one_of("log", "none"), "since?": time, "interval?": number(3, 2678400)}),
+        "crls?": unique(filled_string, 1, 8),
+    }
+)
+TRUST_LIST = versioned(
+    {
+        "province": province,
+        "epoch": number(1),
+        "version": number(1),
+        "issued": time,
+        "nextUpdate": time,
+        "previous?": digest,
+        "anchors": _ascending(ANCHOR, "id", 100000),
+        "operatorStatusKeys": STATUS_KEYS,
+        "subjectKeyDigest?": digest,
+        "earlierSubjectKeys?": array(digest, 1, 16),
+        "supplyPoints": unique(address(), 0, 64),
+        "peers": PEERS,
+        "encryptionKey?": key,
+        "approvalAbove?": number(1, 2**32 - 1),
+        "openedTypes?": unique(credential_type, 1, 4096),
+        "completeTypes?": unique(credential_type, 1, 4096),
+        "counter?": array(record({"type": credential_type, "fields": array(lambda value: value)}), 1, 4096),
+        "codes?": array(any_object, 1, 32),
+        **EXTENSIONS,
+    }
+)
 
 
 def _check_anchor(anchor):
@@ -167,8 +286,11 @@ def _check_anchor(anchor):
     _consistent((anchor.compromisedSince is None) == (anchor.lastTrustedIndex is None), "T2: lastTrustedIndex")
     if anchor.roles[0] in ("copyMaker", "ca"):
         _consistent(not anchor.statusKeys and anchor.statusSigner == "self" and coverage.kind == "none", "T2: statuses")
+
     if anchor.roles[0] == "ca":
-        _consistent(not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: role ca")
+        _consistent(
+            not (anchor.subjects or anchor.credentialTypes or anchor.formats or anchor.compromisedSince), "T2: role ca"
+        )
 
 
 def trust_list(data):
@@ -181,7 +303,10 @@ def trust_list(data):
         _check_anchor(anchor)
         if interval := anchor.statusCoverage.interval:
             doc.intervals[anchor.authority] = min(interval, doc.intervals.get(anchor.authority, interval))
-    _consistent(doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: nextUpdate or previous")
+
+    _consistent(
+        doc.nextUpdate > doc.issued and (doc.previous is None) == (doc.version == 1), "T2: nextUpdate or previous"
+    )
     _consistent(distinct([doc.encryptionKey, *(k.key for k in doc.status_keys)]), "T2: repeated key")
     _consistent(doc.subjectKeyDigest or not doc.earlierSubjectKeys, "T2: earlierSubjectKeys")
     _consistent(all(k.until is None or k.start < k.until for k in doc.status_keys), "T2: span")
@@ -190,10 +315,19 @@ def trust_list(data):
     return doc
 
 
-HEAD = versioned({
-    "province": province, "epoch": number(1), "sequence": number(1), "issued": time,
-    "trustList": record({"version": number(1), "digest": digest}), "log": LOG_STATE,
-    "nationalList": record({"sequence": number(1), "digest": digest}), "heartbeats?": binary(1), **EXTENSIONS})
+HEAD = versioned(
+    {
+        "province": province,
+        "epoch": number(1),
+        "sequence": number(1),
+        "issued": time,
+        "trustList": record({"version": number(1), "digest": digest}),
+        "log": LOG_STATE,
+        "nationalList": record({"sequence": number(1), "digest": digest}),
+        "heartbeats?": binary(1),
+        **EXTENSIONS,
+    }
+)
 
 
 def _leb128(data):
@@ -204,6 +338,7 @@ def _leb128(data):
         if byte < 128:
             yield value
             value = shift = 0
+
     need(not shift, "H1: LEB128")
 
 
@@ -215,6 +350,7 @@ def head(data):
         times = [doc.issued - n for n in (*islice(numbers, 1), age - 1)] if age else None
         need(times is None or len(times) == 2 and min(times) > 0, "H1: heartbeats")
         doc.beats.append(times)
+
     need(len(doc.beats) <= 2048, "H1: heartbeats")
     _check_log_state(doc.log)
     return doc
@@ -224,13 +360,24 @@ def _at_most(count, element):
     def check(value):
         need(type(value) is not list or len(value) <= count, "E2", "too-large")
         return array(element)(value)
+
     return check
 
 
 SIDE = record({"leaf": binary(), "path": _at_most(53, digest)})
-PROOF = also(record({"kind": one_of("heads", "leaves", "nationalLists"), "province?": province, "a": binary(), "b": binary(),
-                     "fork?": record({"index": number(), "a": SIDE, "b": SIDE})}),
-             lambda p: (p.province is None) == (p.kind == "nationalLists") and (p.fork is None) == (p.kind != "leaves"), "a proof")
+PROOF = also(
+    record(
+        {
+            "kind": one_of("heads", "leaves", "nationalLists"),
+            "province?": province,
+            "a": binary(),
+            "b": binary(),
+            "fork?": record({"index": number(), "a": SIDE, "b": SIDE}),
+        }
+    ),
+    lambda p: (p.province is None) == (p.kind == "nationalLists") and (p.fork is None) == (p.kind != "leaves"),
+    "a proof",
+)
 
 
 def evidence_file(data):
@@ -241,24 +388,62 @@ def evidence_file(data):
 
 def _lenient(table, make=record):
     """In a receipt, an optional member that is empty or zero counts as absent."""
+
     def absent(name, value):
         return f"{name}?" in table and type(value) not in (bool, float) and value in ("", [], {}, 0, "0" * 64)
-    return lambda value: make(table)({name: inner for name, inner in any_object(value).items() if not absent(name, inner)})
+
+    return lambda value: make(table)(
+        {name: inner for name, inner in any_object(value).items() if not absent(name, inner)}
+    )
 
 
-RECEIPT = _lenient({
-    "province": province, "node": string, "evaluatedAt": any_time, "validAt": any_time,
-    "result": one_of("valid", "invalid", "indeterminate", "not-read"), "reasons?": array(string), "credential?": digest,
-    "type?": string, "issuedIn?": province, "issuer?": string,
-    "home?": _lenient({"query": string, "pattern": string, "compared?": array(string), "match?": string,
-                       "types?": lambda value: array(array(credential_type))(list(any_object(value).values()))}),
-    "evidence": _lenient({
-        "nationalList?": number(), "trustList?": record({"epoch": number(), "version": number()}),
-        "head?": record({"sequence": number(), "ageSeconds": number()}), "log?": record({"size": number(), "position?": number()}),
-        "authority?": _lenient({"intervalSeconds": number(), "asOf?": any_time, "ageSeconds?": number()})}),
-    **EXTENSIONS}, versioned)
-BATCH_RECEIPT = _lenient({"province": province, "authority": string, "number": number(), "digest": digest,
-                          "position": number(), "recorded": any_time, "nationalList": number(), **EXTENSIONS}, versioned)
+RECEIPT = _lenient(
+    {
+        "province": province,
+        "node": string,
+        "evaluatedAt": any_time,
+        "validAt": any_time,
+        "result": one_of("valid", "invalid", "indeterminate", "not-read"),
+        "reasons?": array(string),
+        "credential?": digest,
+        "type?": string,
+        "issuedIn?": province,
+        "issuer?": string,
+        "home?": _lenient(
+            {
+                "query": string,
+                "pattern": string,
+                "compared?": array(string),
+                "match?": string,
+                "types?": lambda value: array(array(credential_type))(list(any_object(value).values())),
+            }
+        ),
+        "evidence": _lenient(
+            {
+                "nationalList?": number(),
+                "trustList?": record({"epoch": number(), "version": number()}),
+                "head?": record({"sequence": number(), "ageSeconds": number()}),
+                "log?": record({"size": number(), "position?": number()}),
+                "authority?": _lenient({"intervalSeconds": number(), "asOf?": any_time, "ageSeconds?": number()}),
+            }
+        ),
+        **EXTENSIONS,
+    },
+    versioned,
+)
+BATCH_RECEIPT = _lenient(
+    {
+        "province": province,
+        "authority": string,
+        "number": number(),
+        "digest": digest,
+        "position": number(),
+        "recorded": any_time,
+        "nationalList": number(),
+        **EXTENSIONS,
+    },
+    versioned,
+)
 
 
 def receipt(data):
@@ -267,5 +452,6 @@ def receipt(data):
     if any_object(parse_json(data)).get("payloadType") == "application/vnd.hutong.batch-receipt+json":
         doc = _open(data, "batch-receipt", 8 << 10, BATCH_RECEIPT)
         return doc.envelope, doc.province, doc.recorded
+
     doc = _open(data, "receipt", 4 << 10, RECEIPT)
     return doc.envelope, doc.province, doc.evaluatedAt

@@ -1,4 +1,7 @@
-"""JSON and the forms of values (J1 to J8). A form is a function that checks a decoded value and returns it ready for use."""
+"""JSON and the forms of values (J1 to J8). A form is a function that checks a decoded value and
+returns it ready for use.
+"""
+
 import base64
 import hashlib
 import ipaddress
@@ -39,7 +42,10 @@ def rising(values):
 
 
 def parse_json(data):
-    """J1, and J2 for repeated members. A number that is not digits alone becomes a float, which no form accepts (J3)."""
+    """J1, and J2 for repeated members. A number that is not digits alone becomes a float, which no
+    form accepts (J3).
+    """
+
     def members(pairs):
         need(distinct(name for name, _ in pairs), "J2: repeated member")
         return dict(pairs)
@@ -53,11 +59,16 @@ def parse_json(data):
                 walk(inner, level + 1)
 
     try:
-        value = json.loads(data.decode(), object_pairs_hook=members, parse_constant=lambda _: need(False, "J1: no JSON"),
-                           parse_int=lambda digits: int(digits) if digits.isdigit() else float(digits))
+        value = json.loads(
+            data.decode(),
+            object_pairs_hook=members,
+            parse_constant=lambda _: need(False, "J1: no JSON"),
+            parse_int=lambda digits: int(digits) if digits.isdigit() else float(digits),
+        )
         walk(value, 1)
     except (ValueError, RecursionError) as error:
         raise Refused("malformed", "J1: no JSON") from error
+
     return value
 
 
@@ -65,6 +76,7 @@ def form(test, name):
     def check(value):
         need(test(value), f"J3: expected {name}")
         return value
+
     return check
 
 
@@ -103,7 +115,9 @@ def row(*elements):
 
 
 def record(table):
-    """J2, J6: an object or map. Keys are `name` or `name?`; a CBOR map has (label, name). An absent member becomes None."""
+    """J2, J6: an object or map. Keys are `name` or `name?`; a CBOR map has (label, name). An absent
+    member becomes None.
+    """
     fields = [(*(key if type(key) is tuple else (key.rstrip("?"), key)), check) for key, check in table.items()]
     labels = {label for label, _, _ in fields}
 
@@ -113,7 +127,9 @@ def record(table):
         for label, name, check in fields:
             need(label in value or name.endswith("?"), f"J2: {name} is missing")
             result[name.rstrip("?")] = check(value[label]) if label in value else None
+
         return SimpleNamespace(**result)
+
     return check_record
 
 
@@ -125,6 +141,7 @@ def versioned(table, label="formatVersion"):
         version = value.get(label) if type(value) is dict else None
         need(not (type(version) is int and version > 1), "J7", "unsupported-version")
         return check(value)
+
     return check_document
 
 
@@ -134,18 +151,23 @@ def bstr(low=0, high=MAX_NUMBER):
 
 def tstr(low, high, forbidden):
     """CBOR text, measured in bytes, without the characters of the class `forbidden`."""
-    return also(matching(f"[^{forbidden}]*"), lambda value: low <= len(value.encode()) <= high, f"{low} to {high} bytes of text")
+    return also(
+        matching(f"[^{forbidden}]*"), lambda value: low <= len(value.encode()) <= high, f"{low} to {high} bytes of text"
+    )
 
 
 def binary(low=0, high=MAX_NUMBER):
     """J3, bytes: only the one base64 spelling that an encoder gives."""
+
     def check(value):
         try:
             data = base64.b64decode(string(value), validate=True)
         except ValueError as error:
             raise Refused("malformed", "J3: base64") from error
+
         need(base64.b64encode(data).decode() == value, "J3: base64")
         return bstr(low, high)(data)
+
     return check
 
 
@@ -177,10 +199,14 @@ def matches(patterns, value):
     return any(value.startswith(p[:-1]) if p.endswith("*") else value == p for p in patterns or ())
 
 
-_NOT_DISPLAYED = re.sub(r"[0-9A-F]+", lambda point: rf"\U{point[0]:0>8}", """
+_NOT_DISPLAYED = re.sub(
+    r"[0-9A-F]+",
+    lambda point: rf"\U{point[0]:0>8}",
+    """
     0000-001F 007F-00A0 00AD 034F 0600-0605 061C 06DD 070F 0890-0891 08E2 115F-1160 1680 17B4-17B5 180E
     2000-200F 2028-202F 205F-206F 2800 3164 D800-F8FF FDD0-FDEF FEFF FFA0 FFF0-FFFF 110BD 110CD 13430-1343F
-    1BCA0-1BCA3 1D173-1D17A 1FFFE-1FFFF 2FFFE-2FFFF 3FFFE-E00FF E01F0-10FFFF""").split()
+    1BCA0-1BCA3 1D173-1D17A 1FFFE-1FFFF 2FFFE-2FFFF 3FFFE-E00FF E01F0-10FFFF""",
+).split()
 
 
 def display_text(limit):
@@ -202,6 +228,7 @@ def _is_host(host):
             return len(host) <= 253 and all(re.fullmatch("(?!-).{1,63}(?<!-)", label) for label in labels)
     except ValueError:
         return False
+
     return True
 
 
@@ -213,15 +240,20 @@ def address(scheme="https", path=True, limit=512):
     def is_address(value):
         found = len(value) <= limit and compiled.fullmatch(value)
         return found and _is_host(found[1]) and int(found[2] or 0) <= 65535
+
     return also(string, is_address, "an address")
 
 
-peer = record({"id": matching("[A-Za-z0-9]{1,128}"), "addrs": unique(matching("(?!.*/(?:p2p|ipfs)/)/[!-~]{1,255}"), 0, 16)})
+peer = record(
+    {"id": matching("[A-Za-z0-9]{1,128}"), "addrs": unique(matching("(?!.*/(?:p2p|ipfs)/)/[!-~]{1,255}"), 0, 16)}
+)
 
 
 def extensions(content):
     """J8. `content` is `binary` in JSON and `bstr` in CBOR."""
+
     def check(value):
         array(matching("[a-z0-9.-]{1,64}"), 1, 8)(list(any_object(value)))
         return {name: content(1, 512)(data) for name, data in value.items()}
+
     return check

@@ -1,11 +1,30 @@
-"""Reading an HT1 code (docs/formats/qrcode.md): step 1 of a verification. A refusal has the verdict's reason as its code."""
+"""Reading an HT1 code (docs/formats/qrcode.md): step 1 of a verification. A refusal has the
+verdict's reason as its code.
+"""
+
 import re
 import zlib
 from datetime import datetime
 
 from cbor_der import parse_cbor
 from certificates import readable
-from encoding import MAX_TIME, Refused, also, anchor_id, array, bstr, distinct, matching, need, number, one_of, province, record, row, tstr
+from encoding import (
+    MAX_TIME,
+    Refused,
+    also,
+    anchor_id,
+    array,
+    bstr,
+    distinct,
+    matching,
+    need,
+    number,
+    one_of,
+    province,
+    record,
+    row,
+    tstr,
+)
 from signatures import Sign1
 
 BASE45 = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
@@ -16,10 +35,20 @@ END = "证照有效期截止日期", "有效期截止日期", "有效期至", "�
 NOTHING = re.compile(r"[\s/／_＿\-\u2010-\u2015－]*|无|空|暂无|null|\(null\)|nil|none|n/a|undefined", re.IGNORECASE)
 CONTROLS = r"\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069"
 TIME, CODE = number(1, MAX_TIME), matching("[!-~]{1,64}")
-FACE = also(array(row(tstr(1, 64, CONTROLS), tstr(1, 256, CONTROLS)), 0, 16), lambda face: distinct(n for n, _ in face), "unique names")
-CLAIMS = record({
-    (1, "province"): province, (4, "exp?"): TIME, (5, "nbf?"): TIME, (6, "issued"): TIME,
-    (-70001, "own"): row(one_of(1), one_of(0, 1), anchor_id, CODE, CODE, also(bstr(16, 16), any, "a handle"), FACE)})
+FACE = also(
+    array(row(tstr(1, 64, CONTROLS), tstr(1, 256, CONTROLS)), 0, 16),
+    lambda face: distinct(n for n, _ in face),
+    "unique names",
+)
+CLAIMS = record(
+    {
+        (1, "province"): province,
+        (4, "exp?"): TIME,
+        (5, "nbf?"): TIME,
+        (6, "issued"): TIME,
+        (-70001, "own"): row(one_of(1), one_of(0, 1), anchor_id, CODE, CODE, also(bstr(16, 16), any, "a handle"), FACE),
+    }
+)
 
 
 def _base45(text):
@@ -27,10 +56,11 @@ def _base45(text):
     need(len(text) % 3 != 1 and all(c in BASE45 for c in text), "base45", "scan-incomplete")
     data = bytearray()
     for at in range(0, len(text), 3):
-        group = text[at:at + 3]
+        group = text[at : at + 3]
         value = sum(BASE45.index(c) * 45**i for i, c in enumerate(group))
-        need(value < 256**(len(group) - 1), "base45", "scan-incomplete")
+        need(value < 256 ** (len(group) - 1), "base45", "scan-incomplete")
         data += value.to_bytes(len(group) - 1)
+
     return bytes(data)
 
 
@@ -41,6 +71,7 @@ def _inflate(data):
         result = stream.decompress(data, 16384 + 1)
     except zlib.error as error:
         raise Refused("scan-incomplete", "zlib") from error
+
     need(len(result) <= 16384, "decompressed data", "too-large")
     need(stream.eof and not stream.unused_data, "zlib: not exactly one stream", "scan-incomplete")
     need(data[2] & 7 != 1 or data[2] == 1, "zlib: padding of a single stored block", "scan-incomplete")
@@ -49,13 +80,20 @@ def _inflate(data):
 
 def _x5chain(value):
     """None stands for a certificate that cannot be read (V4)."""
-    return [readable(data) for data in (array(bstr(1, 2048), 2, 3)(value) if type(value) is list else [bstr(1, 2048)(value)])]
+    return [
+        readable(data)
+        for data in (array(bstr(1, 2048), 2, 3)(value) if type(value) is list else [bstr(1, 2048)(value)])
+    ]
 
 
 def _day(value):
     """The first second of a date in China, or None."""
     try:
-        return int(datetime.fromisoformat(value + "T00:00:00+08:00").timestamp()) if re.fullmatch(r"\d{4}-\d\d-\d\d", value) else None
+        return (
+            int(datetime.fromisoformat(value + "T00:00:00+08:00").timestamp())
+            if re.fullmatch(r"\d{4}-\d\d-\d\d", value)
+            else None
+        )
     except ValueError:
         return None
 
@@ -68,8 +106,12 @@ def _claims(message):
     need(not presentation or c.exp and c.exp - c.issued <= 86400, "exp of a presentation")
 
     def stated(names):
-        return {value.strip() for name, value in face
-                if re.sub("[ \u3000:：_-]", "", name).encode().lower().decode() in names and not NOTHING.fullmatch(value.strip())}
+        return {
+            value.strip()
+            for name, value in face
+            if re.sub("[ \u3000:：_-]", "", name).encode().lower().decode() in names
+            and not NOTHING.fullmatch(value.strip())
+        }
 
     need(len(stated(IDENTIFIER)) < 2, "two identifiers")
     c.format, c.signed, c.kid, c.carried = "HT1", signed, signed.header.kid, signed.header.x5chain or []

@@ -1,4 +1,7 @@
-"""What a reader accepts and stores: national lists (N5 to N11), updates (T3, T4, H2 to H9, L1) and evidence (E1, E3); and receipts."""
+"""What a reader accepts and stores: national lists (N5 to N11), updates (T3, T4, H2 to H9, L1) and
+evidence (E1, E3); and receipts.
+"""
+
 from dataclasses import dataclass, field
 
 import documents
@@ -11,10 +14,11 @@ from encoding import Refused, need, rising, sm3
 @dataclass
 class Stored:
     """What the reader has of one province."""
+
     head: object = None
     trust: object = None
     leaves: list = field(default_factory=list)
-    removed: list = field(default_factory=list)     # void events whose leaves H9 has removed (L10)
+    removed: list = field(default_factory=list)  # void events whose leaves H9 has removed (L10)
     subject_keys: set = field(default_factory=set)  # every digest that an accepted trust list has named (L11)
     equivocated: bool = False
 
@@ -23,9 +27,14 @@ class Stored:
 
     def truncate(self, state):
         """H9."""
-        keep = state.size if state.size <= len(self.leaves) and statuslog.root(self.leaves[:state.size]) == state.root else 0
+        keep = (
+            state.size
+            if state.size <= len(self.leaves) and statuslog.root(self.leaves[: state.size]) == state.root
+            else 0
+        )
         if self.trust:
             self.removed += statuslog.void_if_removed(self.leaves, keep, self.trust)
+
         del self.leaves[keep:]
         self.equivocated = False
 
@@ -34,7 +43,10 @@ class Stored:
         self.truncate(compromised.log)
         if self.trust and self.trust.digest != compromised.trustList:
             self.trust, self.subject_keys = None, set()  # L11
-        if self.head and not (self.trust and self.head.digest == compromised.head.digest and self.head.log.size == len(self.leaves)):
+
+        if self.head and not (
+            self.trust and self.head.digest == compromised.head.digest and self.head.log.size == len(self.leaves)
+        ):
             self.head = None
 
 
@@ -45,43 +57,64 @@ def _meets(doc, signers):
 
 def lists_contradict(doc, other):
     """N11."""
-    return (doc.sequence == other.sequence and doc.digest != other.digest
-            or doc.sequence == other.sequence + 1 and doc.previous != other.digest)
+    return (
+        doc.sequence == other.sequence
+        and doc.digest != other.digest
+        or doc.sequence == other.sequence + 1
+        and doc.previous != other.digest
+    )
 
 
 def heads_contradict(a, b):
     """E1."""
     a, b = sorted((a, b), key=lambda head: head.sequence)
     return a.epoch == b.epoch and (
-        a.sequence == b.sequence and a.digest != b.digest
-        or b.trustList.version < a.trustList.version or b.log.size < a.log.size
-        or a.trustList.version == b.trustList.version and a.trustList.digest != b.trustList.digest
-        or a.log.size == b.log.size and a.log.root != b.log.root)
+        a.sequence == b.sequence
+        and a.digest != b.digest
+        or b.trustList.version < a.trustList.version
+        or b.log.size < a.log.size
+        or a.trustList.version == b.trustList.version
+        and a.trustList.digest != b.trustList.digest
+        or a.log.size == b.log.size
+        and a.log.root != b.log.root
+    )
 
 
 def _check_succession(old, new):
     """N8 and N9 for one entry."""
+
     def follows(condition, detail):
         need(condition, f"N9: {detail}", "wrong-succession")
 
     follows(new, "a province is missing")
     need(new.epoch >= old.epoch, "N8: epoch", "rollback")
-    follows(periods(new)[:len(periods(old))] == periods(old) and old.lastHead in (None, new.lastHead), "periods or lastHead")
+    follows(
+        periods(new)[: len(periods(old))] == periods(old) and old.lastHead in (None, new.lastHead),
+        "periods or lastHead",
+    )
     follows(new.epoch > old.epoch or new.logState == old.logState, "logState")
     if new.compromised != old.compromised:
         follows(new.epoch == old.epoch and is_compromised(new), "compromised")
         follows(not is_compromised(old) or new.compromised.head.sequence < old.compromised.head.sequence, "compromised")
+
     if is_compromised(old) and new.epoch > old.epoch:
         former = {proved.key for proved in old.listKeys + old.headKeys}
-        follows(new.logState == old.compromised.log and former.isdisjoint(signing_keys(new)), "the epoch after a compromised one")
+        follows(
+            new.logState == old.compromised.log and former.isdisjoint(signing_keys(new)),
+            "the epoch after a compromised one",
+        )
 
 
 def _check_pinned_head(head, entry):
     """H4."""
     if is_compromised(entry):
         pinned = entry.compromised
-        need((head.sequence, head.digest, head.trustList.digest, head.log)
-             == (pinned.head.sequence, pinned.head.digest, pinned.trustList, pinned.log), "H4", "wrong-succession")
+        need(
+            (head.sequence, head.digest, head.trustList.digest, head.log)
+            == (pinned.head.sequence, pinned.head.digest, pinned.trustList, pinned.log),
+            "H4",
+            "wrong-succession",
+        )
     elif entry.lastHead:
         need(head.sequence <= entry.lastHead.sequence, "H4", "wrong-succession")
         need(head.sequence < entry.lastHead.sequence or head.digest == entry.lastHead.digest, "H4", "digest-mismatch")
@@ -90,8 +123,14 @@ def _check_pinned_head(head, entry):
 def _check_progress(head, accepted, entry):
     """H5, H6."""
     if accepted:
-        need(head.sequence > accepted.sequence and head.issued >= accepted.issued
-             and head.nationalList.sequence >= accepted.nationalList.sequence, "H5", "rollback")
+        need(
+            head.sequence > accepted.sequence
+            and head.issued >= accepted.issued
+            and head.nationalList.sequence >= accepted.nationalList.sequence,
+            "H5",
+            "rollback",
+        )
+
     sequence, since = (accepted.sequence, accepted.issued) if accepted else (0, periods(entry)[0][1])
     need(head.sequence - sequence <= 10 * (max(head.issued - since, 0) + 1), "H6", "fast-forward")
     if not accepted and entry.logState:
@@ -105,7 +144,11 @@ def _extended_log(stored, new, head, accepted):
     run = stored[-1:] + new
     need(rising(leaf.position for leaf in run), "L1: positions")
     need(all(a.recorded <= b.recorded for a, b in zip(run, run[1:])), "L1: recorded falls", "rollback")
-    need(not accepted or all(leaf.recorded >= accepted.issued for leaf in new), "L1: recorded before the accepted head", "rollback")
+    need(
+        not accepted or all(leaf.recorded >= accepted.issued for leaf in new),
+        "L1: recorded before the accepted head",
+        "rollback",
+    )
     need(all(leaf.recorded <= head.issued for leaf in new), "L1: recorded after the head", "from-future")
     leaves = stored + new
     need(len(leaves) == head.log.size and statuslog.root(leaves) == head.log.root, "H8", "root-mismatch")
@@ -130,7 +173,9 @@ class Reader:
     @property
     def contested(self):
         """N11."""
-        return any(sum(k.key in signers for k in self.national.keys) >= self.national.threshold for signers in self.rivals)
+        return any(
+            sum(k.key in signers for k in self.national.keys) >= self.national.threshold for signers in self.rivals
+        )
 
     def accept_national_list(self, data, now):
         old = self.national
@@ -152,6 +197,7 @@ class Reader:
             need(new.issued >= old.issued and new.policy.formatVersion >= old.policy.formatVersion, "N8", "rollback")
             for entry in old.provinces:
                 _check_succession(entry, new.entries.get(entry.code))
+
         need(_meets(new, new), "N5, N7", "threshold-missed")
         need(new.issued <= now + new.policy.skew, "N10", "from-future")
         self.national = self.lists[new.sequence] = new
@@ -161,6 +207,7 @@ class Reader:
             former = old and old.entries.get(entry.code)
             if former and entry.epoch > former.epoch:
                 stored.truncate(entry.logState)
+
             if former and is_compromised(entry) and entry.compromised != former.compromised:
                 stored.return_to(entry.compromised)
 
@@ -170,7 +217,11 @@ class Reader:
         need(code in self.national.entries, "H2", "unknown-province")
         head, keys = documents.head(data), [proved.key for proved in self.national.entries[code].headKeys]
         need(head.province == code, "H2", "foreign-province")
-        need(any(map(head.envelope.signed_by, keys)), "H2", "bad-signature" if any(map(head.envelope.naming, keys)) else "unknown-key")
+        need(
+            any(map(head.envelope.signed_by, keys)),
+            "H2",
+            "bad-signature" if any(map(head.envelope.naming, keys)) else "unknown-key",
+        )
         return head
 
     def _trust_list(self, data, head, entry, old, now):
@@ -183,9 +234,11 @@ class Reader:
         if data is not None:
             need(new.envelope.meets(entry.listThreshold, entry.listKeys), "T3", "threshold-missed")
             need(new.issued <= now + self.national.policy.skew, "T3", "from-future")
+
         if old and old.epoch == new.epoch:
             need(new.issued >= old.issued, "T4", "rollback")
             need(new.version != old.version + 1 or new.previous == old.digest, "T4", "wrong-succession")
+
         return new
 
     def accept_update(self, code, head_data, trust_data, leaves, now):
@@ -196,11 +249,13 @@ class Reader:
         repeated = accepted and accepted.digest == head.digest
         if accepted and heads_contradict(accepted, head):
             stored.equivocated = True
+
         need(repeated or not stored.equivocated, "E1", "equivocation")
         need(head.issued <= now + self.national.policy.skew, "H3", "from-future")
         _check_pinned_head(head, entry)
         if repeated:  # H5
             return
+
         _check_progress(head, accepted, entry)
         trust = self._trust_list(trust_data, head, entry, stored.trust, now)
         stored.leaves = _extended_log(stored.leaves, leaves, head, accepted)
@@ -216,6 +271,7 @@ class Reader:
                 (self._accept_proof if proof.province else self._check_fork_of_lists)(proof)
             except Refused as refusal:
                 refusals.append(refusal)
+
         if refusals:
             raise refusals[0]
 
@@ -231,6 +287,7 @@ class Reader:
                 need(root == head.log.root, "E3", "root-mismatch")
         else:
             need(heads_contradict(a, b), "E3: no contradiction")
+
         stored = self.provinces[proof.province]
         need(stored.head, "E3", "incomplete")
         need(a.epoch == self.national.entries[proof.province].epoch, "E3", "wrong-epoch")
@@ -251,11 +308,14 @@ class Reader:
             envelope, code, made = documents.receipt(data)
         except Refused:
             return "not-read"
+
         entry = self.ready and self.national.entries.get(code)
         if not entry:
             return "indeterminate"
+
         until = {k.key: made for k in entry.headKeys} | {k.key: k.until for k in entry.retiredHeadKeys or ()}
         signers = list(filter(envelope.signed_by, until))
         if entry.status == "admitted" and any(made <= until[key] for key in signers):
             return "confirmed"
+
         return "refused" if not signers and any(map(envelope.naming, until)) else "indeterminate"

@@ -1,10 +1,17 @@
 """Signed containers: the DSSE envelope (S3 to S5) and COSE_Sign1 (RFC 9052; B5)."""
+
 import sm2
 from cbor_der import Tag, cbor_head, parse_cbor
 from encoding import also, array, binary, bstr, need, one_of, parse_json, record, row, sm3, string
 
 key = also(binary(), sm2.point_of, "an SM2 key (S1)")
-_ENVELOPE = record({"payloadType": string, "payload": binary(1), "signatures": array(record({"keyid": string, "sig": binary()}), 0, 64)})
+_ENVELOPE = record(
+    {
+        "payloadType": string,
+        "payload": binary(1),
+        "signatures": array(record({"keyid": string, "sig": binary()}), 0, 64),
+    }
+)
 
 
 class Envelope:
@@ -37,9 +44,13 @@ class Sign1:
         tagged = parse_cbor(data)
         need(type(tagged) is Tag and tagged.number == 18, "no COSE_Sign1")
         protected, _, self.payload, self.signature = row(bstr(), one_of({}), bstr(), bstr(64, 64))(tagged.value)
-        self.header = record({(1, "alg"): one_of(-70001), (16, "typ"): one_of(media_type), **headers})(parse_cbor(protected))
+        self.header = record({(1, "alg"): one_of(-70001), (16, "typ"): one_of(media_type), **headers})(
+            parse_cbor(protected)
+        )
         parts = protected, media_type.encode(), self.payload
         self.message = b"\x84\x6aSignature1" + b"".join(cbor_head(2, len(part)) + part for part in parts)
 
     def signed_by(self, public_key):
-        return sm2.verify(public_key, self.message, int.from_bytes(self.signature[:32]), int.from_bytes(self.signature[32:]))
+        return sm2.verify(
+            public_key, self.message, int.from_bytes(self.signature[:32]), int.from_bytes(self.signature[32:])
+        )

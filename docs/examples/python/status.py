@@ -1,4 +1,7 @@
-"""Step 8 of a verification: the status of the licence and of its certificates (V11 to V14). `v` is a verdict.Verification."""
+"""Step 8 of a verification: the status of the licence and of its certificates (V11 to V14). `v` is
+a verdict.Verification.
+"""
+
 import math
 import re
 
@@ -7,19 +10,31 @@ from statuslog import CRLS, FINAL, LONGEST_HISTORY, UNDATED, State, settles, sta
 from view import certificate_of
 
 FAILED, UNKNOWN, NOTE = range(3)  # in the order of V1
-FAILING_STATES = {"revoked": "credential-revoked", "rescinded": "credential-terminated", "cancelled": "credential-terminated",
-                  "lapsed": "credential-terminated", "superseded": "credential-superseded", "not-active": "credential-not-active",
-                  "suspended": "credential-suspended"}
+FAILING_STATES = {
+    "revoked": "credential-revoked",
+    "rescinded": "credential-terminated",
+    "cancelled": "credential-terminated",
+    "lapsed": "credential-terminated",
+    "superseded": "credential-superseded",
+    "not-active": "credential-not-active",
+    "suspended": "credential-suspended",
+}
 
 
 def issuer_in(identifier):
-    """V9, V11: the AUTHORITY of a local name, or the code that follows the type in a 证照标识 (GB/T 36904)."""
-    found = re.fullmatch(r"LOCAL:[^:]*:([^:]*):.*|(?:1\.2\.156\.3005\.2\.)?[^.]*\.([^.]*)(?:\.[^.]*){3}", (identifier or "").upper())
+    """V9, V11: the AUTHORITY of a local name, or the code that follows the type in a 证照标识
+    (GB/T 36904).
+    """
+    found = re.fullmatch(
+        r"LOCAL:[^:]*:([^:]*):.*|(?:1\.2\.156\.3005\.2\.)?[^.]*\.([^.]*)(?:\.[^.]*){3}", (identifier or "").upper()
+    )
     return found and (found[1] or found[2])
 
 
 def _licence_states(v):
-    """V11: the state under the handle and identifier, then those under the other names; each with the subjects of its name."""
+    """V11: the state under the handle and identifier, then those under the other names; each with
+    the subjects of its name.
+    """
     claims, authority, log, identifier = v.claims, v.anchor.authority, v.province.log, v.claims.identifier
 
     def subjects(name):
@@ -34,23 +49,39 @@ def _licence_states(v):
     for number in claims.numbers + ([identifier.rpartition(":")[2]] if identifier and not dotted else []):
         for issuer in dict.fromkeys([authority, issuer_in(identifier) or authority]):
             local = f"LOCAL:{claims.type}:{issuer}:{number}"
-            names = subjects(local) if re.fullmatch(r"LOCAL:[A-Za-z0-9]{21}:[A-Za-z0-9]{1,32}:[A-Za-z0-9_/-]{1,64}", local) else []
+            names = (
+                subjects(local)
+                if re.fullmatch(r"LOCAL:[A-Za-z0-9]{21}:[A-Za-z0-9]{1,32}:[A-Za-z0-9_/-]{1,64}", local)
+                else []
+            )
             history, void = log.events(authority, "credential", names)
             state = state_of(history, void, v.when)
             if state and dotted and len(history) <= LONGEST_HISTORY:
                 copy, own = state.event, [e for e in void if not of_version(e)]
                 if copy.status == "valid" and of_version(copy) and copy in history:
-                    state = state_of([], [e for e in own if e.status == "valid" and e.effective >= copy.effective and not settles(copy, e)], v.when)
+                    state = state_of(
+                        [],
+                        [
+                            e
+                            for e in own
+                            if e.status == "valid" and e.effective >= copy.effective and not settles(copy, e)
+                        ],
+                        v.when,
+                    )
                 else:
                     state = state_of([e for e in history if not of_version(e)], own, v.when)
+
             yield state, names
+
         bare = log.state(authority, "credential", subjects(number), v.when)
         yield bare._replace(status="other") if bare and bare.status != "valid" else bare, []
 
 
 def _only_links(state):
     """V12."""
-    return (state.status, state.since, state.event.source) == ("valid", UNDATED, "of-file") and not any(e.expires for e in state.remaining)
+    return (state.status, state.since, state.event.source) == ("valid", UNDATED, "of-file") and not any(
+        e.expires for e in state.remaining
+    )
 
 
 def _transfer_confirmed(v, state, names):
@@ -58,10 +89,13 @@ def _transfer_confirmed(v, state, names):
     successor = next((e.successor for e in reversed(state.remaining) if e.successor or e.status == "valid"), None)
     province = successor and v.provinces.get(successor[0])
     for (_, kind, subject), history in province.log.counted.items() if province and province.available else ():
-        if (kind, subject) == ("credential", successor[1]) and (links := [e for e in reversed(history) if e.predecessor]):
+        if (kind, subject) == ("credential", successor[1]) and (
+            links := [e for e in reversed(history) if e.predecessor]
+        ):
             code, predecessor = max(links, key=lambda e: e.effective).predecessor
             if code == v.claims.province and predecessor in names:
                 return True
+
     return False
 
 
@@ -71,6 +105,7 @@ def licence(v):
     if not province.available:
         yield UNKNOWN, 8, "verifier-not-ready"
         return
+
     states, overdue, times = list(_licence_states(v)), province.overdue(authority), province.heartbeat(authority)
     silent = overdue and times and times[1] + province.trust.intervals[authority] + province.clocks.grace < v.now
     for state, names in states:
@@ -82,19 +117,29 @@ def licence(v):
         elif status in FAILING_STATES:
             yield FAILED, 8, FAILING_STATES[status]
         elif status == "transferred":
-            yield (FAILED, 8, "credential-superseded") if _transfer_confirmed(v, state, names) else (UNKNOWN, 8, "transfer-pending")
+            yield (FAILED, 8, "credential-superseded") if _transfer_confirmed(v, state, names) else (
+                UNKNOWN,
+                8,
+                "transfer-pending",
+            )
         elif status != "valid":
             yield UNKNOWN, 8, "status-unknown"
+
     own, *others = (state for state, _ in states)
     unstated = (not own or _only_links(own)) and all(state.status == "valid" for state in others if state)
     handles = claims.identifier and province.handles(claims.identifier)
-    cases = (((claims.identifier or claims.numbers) and province.lacks_key, "verifier-not-ready"),
-             (unstated and claims.identifier and coverage.kind == "log" and not province.trust.subject_keys, "verifier-not-ready"),
-             (overdue, "status-not-reported"),
-             (times and v.when < min(v.now, times[0]), "status-unknown"),
-             (v.when > v.now + v.skew, "valid-at-in-future"),
-             (handles and claims.handle not in handles, "status-unknown"),
-             (unstated and coverage.since and v.when < coverage.since, "status-unknown"))
+    cases = (
+        ((claims.identifier or claims.numbers) and province.lacks_key, "verifier-not-ready"),
+        (
+            unstated and claims.identifier and coverage.kind == "log" and not province.trust.subject_keys,
+            "verifier-not-ready",
+        ),
+        (overdue, "status-not-reported"),
+        (times and v.when < min(v.now, times[0]), "status-unknown"),
+        (v.when > v.now + v.skew, "valid-at-in-future"),
+        (handles and claims.handle not in handles, "status-unknown"),
+        (unstated and coverage.since and v.when < coverage.since, "status-unknown"),
+    )
     yield from ((UNKNOWN, 8, code) for applies, code in cases if applies)
     if unstated and coverage.kind == "none":
         yield NOTE, 8, "status-not-published"
@@ -108,10 +153,13 @@ def _judged(v):
 def _logged_states(v, cert, authorities):
     """V13: (state, history, void events) of a certificate, for each authority apart."""
     for authority in authorities if v.province.available else ():
-        history, void = v.province.log.events(authority, "certificate", [subject_of("certificate", cert.issuer + cert.serial.raw)])
+        history, void = v.province.log.events(
+            authority, "certificate", [subject_of("certificate", cert.issuer + cert.serial.raw)]
+        )
         ever = state_of(history, void, math.inf)
         if ever and ever.status in ("revoked", "in-doubt"):
             yield ever, history, void
+
         if ever and ever.status != "revoked" and (state := state_of(history, void, v.when)):
             yield state, history, void
 
@@ -128,9 +176,11 @@ def _certificate_states(v, cert):
 
 def _by_table(v, state, history, void):
     """V13: the findings for one state."""
+
     def hidden(event):
         return (event.status == "revoked" or event.effective <= v.claims.issued) and not any(
-            settles(e, event) or e.status == event.status and e.effective <= event.effective for e in history)
+            settles(e, event) or e.status == event.status and e.effective <= event.effective for e in history
+        )
 
     if state.status == "suspended" and v.province.freshness == "expired":
         yield UNKNOWN, 8, "data-past-grace"
@@ -149,15 +199,22 @@ def certificates(v):
     """V13."""
     signer = v.path[0]
     direct, indirect = [found for cert in _judged(v) for found in _certificate_states(v, cert)], []
-    twins = [(cert, a.authority) for a in v.province.anchors.values() if (cert := certificate_of(a)) and cert.key == signer.key]
+    twins = [
+        (cert, a.authority)
+        for a in v.province.anchors.values()
+        if (cert := certificate_of(a)) and cert.key == signer.key
+    ]
     for cert in dict.fromkeys([signer, *(cert for cert, _ in twins)]):
         if cert is not signer:
             indirect += _certificate_states(v, cert)
+
         for authority in dict.fromkeys(authority for _, authority in twins if authority != v.anchor.authority):
             owner = cert is signer and (signer, authority) in twins and authority == signer.organization_code
             (direct if owner else indirect).extend(_logged_states(v, cert, [authority]))
+
     for found in direct:
         yield from _by_table(v, *found)
+
     for state, _, _ in indirect:
         if state.status == "revoked" and state.since > v.claims.issued and v.recorded_before(state.since):
             yield NOTE, 8, "signer-ended-later"

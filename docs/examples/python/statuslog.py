@@ -1,15 +1,44 @@
 """The status batch (B1 to B5) and the status log (L1 to L12)."""
+
 import hmac
 import re
 from collections import Counter, defaultdict, namedtuple
 from types import SimpleNamespace
 
 from cbor_der import parse_cbor
-from encoding import MAX_TIME, also, array, bstr, distinct, extensions, need, number, one_of, province, record, row, sm3, tstr, versioned
+from encoding import (
+    MAX_TIME,
+    also,
+    array,
+    bstr,
+    distinct,
+    extensions,
+    need,
+    number,
+    one_of,
+    province,
+    record,
+    row,
+    sm3,
+    tstr,
+    versioned,
+)
 from signatures import Sign1
 
-STATUSES = {1: "valid", 2: "suspended", 3: "rescinded", 4: "cancelled", 5: "lapsed", 6: "transferred", 7: "revoked", 8: "superseded",
-            9: "not-active", 10: "disputed", 11: "settled", 99: "other"}
+STATUSES = {
+    1: "valid",
+    2: "suspended",
+    3: "rescinded",
+    4: "cancelled",
+    5: "lapsed",
+    6: "transferred",
+    7: "revoked",
+    8: "superseded",
+    9: "not-active",
+    10: "disputed",
+    11: "settled",
+    99: "other",
+}
 FINAL = {"rescinded", "cancelled", "lapsed", "revoked", "superseded"}
 KINDS = dict(enumerate(("credential", "certificate", "seal", "crl", "dispute", "issuance", "file", "affirmation"), 1))
 CRLS, DISPUTES = " crls", " disputes"
@@ -27,13 +56,33 @@ def _text(limit):
 SUBJECT = also(bstr(32, 32), any, "a subject that is not all zero")
 TIME = also(number(-62135596800, MAX_TIME), bool, "a time that is not 0")
 LINK = row(province, SUBJECT)
-EVENT = record({
-    (1, "kind"): _word(KINDS), (2, "subject"): SUBJECT, (3, "status"): _word(STATUSES), (4, "effective"): TIME, (5, "expires?"): TIME,
-    (6, "reason?"): _text(256), (7, "source?"): _text(64), (8, "predecessor?"): LINK, (9, "successor?"): LINK,
-    (10, "corrects?"): row(number(), number(0, 4095)), (11, "licence?"): SUBJECT})
-BATCH = versioned({
-    (2, "province"): province, (3, "authority"): _text(512), (4, "number"): number(1), (5, "made"): number(1, MAX_TIME),
-    (6, "operator"): one_of(False, True), (7, "events"): array(EVENT, 1, 4096), (8, "extensions?"): extensions(bstr)}, label=1)
+EVENT = record(
+    {
+        (1, "kind"): _word(KINDS),
+        (2, "subject"): SUBJECT,
+        (3, "status"): _word(STATUSES),
+        (4, "effective"): TIME,
+        (5, "expires?"): TIME,
+        (6, "reason?"): _text(256),
+        (7, "source?"): _text(64),
+        (8, "predecessor?"): LINK,
+        (9, "successor?"): LINK,
+        (10, "corrects?"): row(number(), number(0, 4095)),
+        (11, "licence?"): SUBJECT,
+    }
+)
+BATCH = versioned(
+    {
+        (2, "province"): province,
+        (3, "authority"): _text(512),
+        (4, "number"): number(1),
+        (5, "made"): number(1, MAX_TIME),
+        (6, "operator"): one_of(False, True),
+        (7, "events"): array(EVENT, 1, 4096),
+        (8, "extensions?"): extensions(bstr),
+    },
+    label=1,
+)
 LEAF = row(number(), number(1, MAX_TIME), bstr(1))
 
 
@@ -45,17 +94,22 @@ def _check_event(e, batch):
     need(not e.licence or e.kind == "affirmation" or (e.kind, e.status) == ("credential", "valid"), "B2: licence")
     if e.kind in ("crl", "issuance", "affirmation"):
         need(e.status == "valid" and not (e.predecessor or e.successor or e.corrects), "B2: kinds 4, 6 and 8")
+
     need((e.kind != "crl" or e.expires) and not (e.kind == "file" and e.expires), "B2: expires")
     need(e.kind != "crl" or re.fullmatch("[0-9]*", e.source or ""), "B2: source code of a CRL")
     need(batch.operator or batch.authority not in (CRLS, DISPUTES), "B3: operator")
     need(e.kind in ("certificate", "crl") if batch.authority == CRLS else e.kind != "crl", "B3: CRLs")
-    need((batch.authority == DISPUTES) == (e.kind == "dispute") == (e.status in ("disputed", "settled")), "B3: disputes")
+    need(
+        (batch.authority == DISPUTES) == (e.kind == "dispute") == (e.status in ("disputed", "settled")), "B3: disputes"
+    )
     need(e.kind != "dispute" or not (e.expires or e.reason or e.source or e.corrects), "B3: optional key")
 
 
 class Leaf:
     def __init__(self, data):
-        """The form of a leaf (L1) and of its batch (B1 to B4). Each event learns its batch's number and its place in the log."""
+        """The form of a leaf (L1) and of its batch (B1 to B4). Each event learns its batch's number
+        and its place in the log.
+        """
         self.hash = leaf_hash(data)
         self.position, self.recorded, signed = LEAF(parse_cbor(data))
         need(len(signed) <= 1 << 20, "B1", "too-large")
@@ -65,6 +119,7 @@ class Leaf:
             _check_event(event, batch)
             event.number, event.recorded, event.place = batch.number, self.recorded, (self.position, index)
             event.history = batch.authority, event.kind, event.subject
+
         need(distinct((e.kind, e.subject, e.effective) for e in batch.events), "B4", "contradiction")
 
 
@@ -80,19 +135,24 @@ def root(leaves):
     """L2."""
     if len(leaves) < 2:
         return leaves[0].hash if leaves else sm3(b"")
+
     k = _split(len(leaves))
     return sm3(b"\1" + root(leaves[:k]) + root(leaves[k:]))
 
 
 def root_by_path(leaf, index, size, path):
-    """The root that an inclusion path gives (RFC 6962, section 2.1.1), or None if it does not fit the index and size."""
+    """The root that an inclusion path gives (RFC 6962, section 2.1.1), or None if it does not fit
+    the index and size.
+    """
     if index >= size or size == 1 or not path:
         return leaf_hash(leaf) if (index, size, path) == (0, 1, []) else None
+
     k = _split(size)
     if index < k:
         left, right = root_by_path(leaf, index, k, path[:-1]), path[-1]
     else:
         left, right = path[-1], root_by_path(leaf, index - k, size - k, path[:-1])
+
     return left and right and sm3(b"\1" + left + right)
 
 
@@ -105,6 +165,7 @@ def handle_of(subject_key, identifier):
     name = identifier.encode().upper()
     if name.count(b".") == 4:
         name = b"1.2.156.3005.2." + name
+
     return hmac.digest(subject_key, b"hutong/identifier/v1\0" + name, "sm3")[:16]
 
 
@@ -112,12 +173,15 @@ def can_be_void(event):
     """L10: it is adverse, or it limits."""
     if event.status == "valid":
         return event.kind in ("credential", "affirmation") and event.expires not in (None, MAX_TIME)
+
     return event.kind in ("credential", "certificate", "seal", "file")
 
 
 def _gives_end(event):
     """L9, L10."""
-    return event.status == "valid" and (event.kind == "affirmation" or event.kind == "credential" and bool(event.expires))
+    return event.status == "valid" and (
+        event.kind == "affirmation" or event.kind == "credential" and bool(event.expires)
+    )
 
 
 def _order(event):
@@ -130,13 +194,15 @@ def settles(event, void):
     return fits and event.effective >= void.effective and _order(event) > _order(void)
 
 
-State = namedtuple("State", "status since event remaining", defaults=(None, ()))  # the event that decides; those left by L5 and L6
+# the event that decides; those left by L5 and L6
+State = namedtuple("State", "status since event remaining", defaults=(None, ()))
 
 
 def state_of(history, void, when):
     """L5 to L10 and L12: the state at a time, or None."""
     counts = Counter(e.subject for e in history if e.kind != "crl")
-    too_long = {e.subject: e for e in history if counts[e.subject] > LONGEST_HISTORY}  # L12: the last event of each such subject
+    # L12: the last event of each such subject
+    too_long = {e.subject: e for e in history if counts[e.subject] > LONGEST_HISTORY}
     events = [e for e in history if e.effective <= when and too_long.get(e.subject, e) is e]  # L5
     corrected = {e.corrects for e in events if e.corrects and e.corrects < e.place}  # L6
     events = [e for e in events if e.place not in corrected or e.subject in too_long]
@@ -144,29 +210,44 @@ def state_of(history, void, when):
         first = min(final, key=lambda e: e.effective)
         stolen = first.kind in ("certificate", "seal") and any(e.status == "revoked" for e in final)
         return State("revoked" if stolen else first.status, first.effective, first, events)
+
     if too_long:
         return State("other", UNDATED, history[-1])
+
     decides = None
     for event in events:  # L8
         if not decides or event.effective >= decides.effective or decides.status == "valid" != event.status:
             decides = event
+
     if not decides or decides.status == "valid":
         for event in void:  # L10
             if event.status != "valid" and event.effective <= when and not (decides and settles(decides, event)):
                 return State("in-doubt", event.effective, event, events)
+
         ending = max(filter(_gives_end, reversed(events)), key=lambda e: e.effective, default=None)  # L9
         if ending and ending.expires and when > ending.expires != MAX_TIME:
             return State("expired", ending.expires + 1, decides, events)
-        limits = [e for e in void if e.status == "valid" and e.effective <= when and e.expires < when  # L10
-                  and (decides or e.kind == "credential") and not (ending and settles(ending, e))]
+
+        limits = [
+            e
+            for e in void
+            if e.status == "valid"
+            and e.effective <= when
+            and e.expires < when  # L10
+            and (decides or e.kind == "credential")
+            and not (ending and settles(ending, e))
+        ]
         if limits:
             first = min(limits, key=lambda e: e.expires)
             return State("in-doubt", first.expires + 1, decides or first, events)
+
     return decides and State(decides.status, decides.effective, decides, events)
 
 
 class Log:
-    """A province's leaves, counted under one trust list (L3, L4, L10). `removed` has the void events that H9 took from the log."""
+    """A province's leaves, counted under one trust list (L3, L4, L10). `removed` has the void
+    events that H9 took from the log.
+    """
 
     def __init__(self, leaves, trust, removed):
         self.counted, self.void = defaultdict(list), defaultdict(list)
@@ -176,11 +257,16 @@ class Log:
         last_number = defaultdict(int)
         for leaf in leaves:
             batch, kid = leaf.batch, leaf.signed.header.kid
-            key = (batch.authority in operated and operators.get(kid)) if batch.operator else own.get((batch.authority, kid))
+            key = (
+                (batch.authority in operated and operators.get(kid))
+                if batch.operator
+                else own.get((batch.authority, kid))
+            )
             in_span = key and key.start <= leaf.position and (key.until is None or leaf.position < key.until)
             in_order = in_span and batch.number > last_number[batch.authority]
             if batch.province != trust.province or in_span and not leaf.signed.signed_by(key.key):
                 continue
+
             if in_order:
                 last_number[batch.authority] = batch.number
                 for event in batch.events:
@@ -188,16 +274,22 @@ class Log:
             else:
                 for event in filter(can_be_void, batch.events):
                     self.void[event.history].append(event)
+
         for event in removed:
             again = self.counted.get(event.history, ())
-            if not any((e.number, e.status, e.effective) == (event.number, event.status, event.effective)
-                       and (e.status != "valid" or e.expires == event.expires) for e in again):
+            if not any(
+                (e.number, e.status, e.effective) == (event.number, event.status, event.effective)
+                and (e.status != "valid" or e.expires == event.expires)
+                for e in again
+            ):
                 self.void[event.history].append(event)
 
     def events(self, authority, kind, subjects):
         """The history and the void events of some subjects, taken together in log order (L11)."""
-        return [sorted((e for subject in set(subjects) for e in index.get((authority, kind, subject), ())), key=_order)
-                for index in (self.counted, self.void)]
+        return [
+            sorted((e for subject in set(subjects) for e in index.get((authority, kind, subject), ())), key=_order)
+            for index in (self.counted, self.void)
+        ]
 
     def history(self, authority, kind, subject):
         return self.counted.get((authority, kind, subject), [])
@@ -209,11 +301,21 @@ class Log:
 def void_if_removed(leaves, keep, trust):
     """L10, second case: the events that become void when the log is cut to `keep` leaves."""
     log, listed = Log(leaves, trust, ()), {sm3(k.key): k.key for k in trust.status_keys}
-    signed = [leaf for leaf in leaves[keep:]
-              if leaf.batch.province == trust.province and leaf.signed.signed_by(listed.get(leaf.signed.header.kid, b""))]
+    signed = [
+        leaf
+        for leaf in leaves[keep:]
+        if leaf.batch.province == trust.province and leaf.signed.signed_by(listed.get(leaf.signed.header.kid, b""))
+    ]
 
     def lifted(event):
-        return any(e.place > event.place and (e.corrects == event.place or event.status not in FINAL and settles(e, event))
-                   for e in log.history(*event.history))
-    return [SimpleNamespace(**vars(event) | {"source": None})
-            for leaf in signed for event in leaf.batch.events if can_be_void(event) and not lifted(event)]
+        return any(
+            e.place > event.place and (e.corrects == event.place or event.status not in FINAL and settles(e, event))
+            for e in log.history(*event.history)
+        )
+
+    return [
+        SimpleNamespace(**vars(event) | {"source": None})
+        for leaf in signed
+        for event in leaf.batch.events
+        if can_be_void(event) and not lifted(event)
+    ]

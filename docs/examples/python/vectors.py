@@ -1,4 +1,5 @@
 """Runs test vectors: python3 vectors.py PATH… (files, or directories that are searched for *.json)."""
+
 import sys
 
 sys.dont_write_bytecode = True  # before the imports below
@@ -35,21 +36,25 @@ def offer(reader, item, now):
             reader.accept_update(item["province"], data, trust, [decode(leaf) for leaf in item.get("leaves", ())], now)
     except Refused as refusal:
         return refusal.code
+
     return "accepted"
 
 
 def status(province, query, when):
     if not province or not province.available:
         return UNAVAILABLE
+
     if "subject" in query:
         subjects = [bytes.fromhex(query["subject"])]
     elif handles := [bytes.fromhex(query["handle"])] if "handle" in query else province.handles(query["identifier"]):
         subjects = [subject_of("handle", handle) for handle in handles]
     else:
         return UNAVAILABLE
+
     state = province.log.state(query["authority"], query["kind"], subjects, when)
     if not state:
         return {"result": "none", "reason": province.standing}
+
     since = datetime(1970, 1, 1) + timedelta(seconds=state.since)
     return {"result": state.status, "reason": province.standing, "since": since.isoformat() + "Z"}
 
@@ -57,6 +62,7 @@ def status(province, query, when):
 def anchor(province, query):
     if not province or query["id"] not in province.anchors:
         return {"result": "unavailable", "reason": ""}
+
     code = province.rejection(province.anchors[query["id"]])
     return {"result": "rejected" if code else "counts", "reason": code or ""}
 
@@ -66,11 +72,14 @@ def answer(reader, query, now):
     asked, when = query[kind], time(query["validAt"]) if "validAt" in query else now
     if kind == "receipt":
         return {"result": reader.judge_receipt(decode(asked)), "reason": ""}
+
     if kind == "credential":
         if query["format"] != "HT1":
             raise ValueError(f"unknown format {query['format']}")
+
         result, reasons = verdict.verify(reader, decode(asked), now, when, query.get("acceptStale", False))
         return {"result": result, "reason": reasons[0] if reasons else ""}
+
     province = view.provinces(reader, now).get(asked["province"])
     return status(province, asked, when) if kind == "status" else anchor(province, asked)
 
@@ -81,6 +90,7 @@ def comparisons(vector):
     reader = Reader(bytes.fromhex(vector["pin"]), map(decode, vector.get("subjectKeys", ())))
     for index, item in enumerate(vector["inputs"]):
         yield f"inputs[{index}]", offer(reader, item, time(item.get("clock", vector["clock"]))), item["expect"]
+
     got = answer(reader, vector["query"], time(vector["clock"]))
     for member in "result", "reason", "since":
         yield member, got.get(member), vector.get(member)
@@ -88,20 +98,26 @@ def comparisons(vector):
 
 def main(arguments):
     agree = disagree = unreadable = outside = 0
-    for file in (file for path in map(Path, arguments) for file in (sorted(path.rglob("*.json")) if path.is_dir() else [path])):
+    for file in (
+        file for path in map(Path, arguments) for file in (sorted(path.rglob("*.json")) if path.is_dir() else [path])
+    ):
         try:
             vector = json.loads(file.read_bytes())
             if vector["query"].get("format") in ("OFD", "PDF"):
                 outside += 1
                 continue
+
             wrong = [(what, got, want) for what, got, want in comparisons(vector) if got != want]
         except Exception as error:  # whatever stops a vector fails the run
             print(f"{file}: cannot be run: {error!r}")
             unreadable += 1
             continue
+
         for what, got, want in wrong:
             print(f"{file}: {what}: got {got!r}, want {want!r}")
+
         agree, disagree = agree + (not wrong), disagree + bool(wrong)
+
     print(f"{agree} agree, {disagree} disagree, {unreadable} unreadable, {outside} outside the scope (OFD, PDF)")
     return 0 if agree and not disagree and not unreadable else 1
 

@@ -1,4 +1,5 @@
 """The result for a licence (V1 to V10, V15)."""
+
 import ht1
 import status
 import view
@@ -10,20 +11,30 @@ from statuslog import subject_of
 from view import certificate_of
 
 PKIX = "1.3.6.1.5.5.7.3."
-NOT_FOR_DOCUMENTS = {"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.2.1.21", "1.3.6.1.4.1.311.2.1.22"}
+NOT_FOR_DOCUMENTS = {
+    "1.3.6.1.4.1.311.10.3.3",
+    "2.16.840.1.113730.4.1",
+    "1.3.6.1.4.1.311.2.1.21",
+    "1.3.6.1.4.1.311.2.1.22",
+}
 
 
 def verify(reader, code, now, valid_at=None, accept_stale=False):
     """V1: the result for an HT1 code, and its reason codes."""
     if reader.national and not reader.ready:  # F4
         return "indeterminate", ["verifier-not-ready"]
+
     try:
         claims = ht1.read(code)
     except Refused as refusal:
         return "not-read", [refusal.code]
+
     if not reader.national:
         return "indeterminate", ["verifier-not-ready"]
-    findings = sorted(Verification(reader, claims, now, valid_at or now).run(accept_stale), key=lambda finding: finding[:2])
+
+    findings = sorted(
+        Verification(reader, claims, now, valid_at or now).run(accept_stale), key=lambda finding: finding[:2]
+    )
     result = ("invalid", "indeterminate", "valid")[findings[0][0] if findings else NOTE]
     return result, list(dict.fromkeys(reason for _, _, reason in findings))
 
@@ -31,8 +42,11 @@ def verify(reader, code, now, valid_at=None, accept_stale=False):
 def is_credit_code(code):
     """GB 32100."""
     alphabet = "0123456789ABCDEFGHJKLMNPQRTUWXY"
-    return (len(code) == 18 and all(c in alphabet for c in code)
-            and alphabet.index(code[17]) == -sum(alphabet.index(c) * 3**i for i, c in enumerate(code[:17])) % 31)
+    return (
+        len(code) == 18
+        and all(c in alphabet for c in code)
+        and alphabet.index(code[17]) == -sum(alphabet.index(c) * 3**i for i, c in enumerate(code[:17])) % 31
+    )
 
 
 def _names(anchor, cert):
@@ -42,9 +56,17 @@ def _names(anchor, cert):
 
 def _usage_fits(path):
     """V5."""
+
     def fits(purposes):
-        return purposes is None or purposes == {PKIX + "2"} or any(
-            p in (PKIX + "4", PKIX + "36") or not p.startswith(PKIX) and p not in NOT_FOR_DOCUMENTS for p in purposes)
+        return (
+            purposes is None
+            or purposes == {PKIX + "2"}
+            or any(
+                p in (PKIX + "4", PKIX + "36") or not p.startswith(PKIX) and p not in NOT_FOR_DOCUMENTS
+                for p in purposes
+            )
+        )
+
     return path[0].may(DIGITAL_SIGNATURE | NON_REPUDIATION) and all(fits(cert.purposes) for cert in path)
 
 
@@ -67,21 +89,36 @@ class Verification:
         if self.path:
             for step in self.chain, self.standing, self.theft, self.grant, self.dates:
                 yield from step()
+
             for part in status.licence, status.certificates, status.crls:
                 yield from part(self)
+
         yield from self.freshness(accept_stale)
 
     def covered(self, province, anchor):
-        """V2, V3: the paths to a root of the certificates that have the claimed key id and that an anchor covers."""
+        """V2, V3: the paths to a root of the certificates that have the claimed key id and that an
+        anchor covers.
+        """
         own, carried = certificate_of(anchor), self.claims.carried
         if not own or "ca" in anchor.roles or None in carried:
             return []
-        signers = [cert for cert in dict.fromkeys([own, *carried[:1]]) if cert.key_id.startswith(self.claims.kid)
-                   and (cert is own or not cert.is_ca) and (_names(anchor, cert) if own.is_ca else cert is own)]
+
+        signers = [
+            cert
+            for cert in dict.fromkeys([own, *carried[:1]])
+            if cert.key_id.startswith(self.claims.kid)
+            and (cert is own or not cert.is_ca)
+            and (_names(anchor, cert) if own.is_ca else cert is own)
+        ]
         if not signers or province.rejection(anchor):
             return []
-        return [path for signer in signers for lower in paths([signer], carried[1:], [own])
-                for path in paths(lower, province.cas, self.national.roots)]
+
+        return [
+            path
+            for signer in signers
+            for lower in paths([signer], carried[1:], [own])
+            for path in paths(lower, province.cas, self.national.roots)
+        ]
 
     def in_force(self, path):
         return all(cert.not_before <= self.claims.issued <= cert.not_after for cert in path)
@@ -92,6 +129,7 @@ class Verification:
         if self.province and not self.province.trust:
             yield UNKNOWN, 2, "trust-list-unavailable"
             return
+
         own = self.anchor and certificate_of(self.anchor)
         signers = [own if own and own.key_id.startswith(claims.kid) else None, *claims.carried[:1]]
         if not all(claims.signed.signed_by(cert.key) for cert in signers if cert):
@@ -106,12 +144,17 @@ class Verification:
         claims, home = self.claims, self.provinces.get(home_of(self.claims.authority))
         if self.anchor and self.province.rejection(self.anchor) or None in claims.carried:
             return UNKNOWN, 2, "enrolment-incomplete"
+
         if own and not claims.carried and not own.is_ca and not own.key_id.startswith(claims.kid):
             return FAILED, 2, "issuer-impersonated"
+
         if self.type_is_complete():
             return FAILED, 2, "improperly-issued"
+
         known = self.anchor or any(p is home for p, _ in self.listing(claims.authority))
-        elsewhere = any(claims.signed.signed_by(path[0].key) for p, anchor in self.anchors for path in self.covered(p, anchor))
+        elsewhere = any(
+            claims.signed.signed_by(path[0].key) for p, anchor in self.anchors for path in self.covered(p, anchor)
+        )
         return UNKNOWN, 2, "issuer-in-doubt" if known and not self.renewed() or elsewhere else "issuer-not-enrolled"
 
     def listing(self, authority):
@@ -123,22 +166,42 @@ class Verification:
         carried, anchors = self.claims.carried, [anchor for _, anchor in self.listing(self.claims.authority)]
         if self.anchor and self.province.lists(self.anchor):
             anchors.append(self.anchor)
+
         helpers = carried[1:] + [ca for p in self.provinces.values() for ca in p.cas]
-        return carried and any(paths(carried[:1], helpers, self.national.roots)) and any(
-            carried[0].organization_code == anchor.authority or carried[0].subject == certificate_of(anchor).subject for anchor in anchors)
+        return (
+            carried
+            and any(paths(carried[:1], helpers, self.national.roots))
+            and any(
+                carried[0].organization_code == anchor.authority or carried[0].subject == certificate_of(anchor).subject
+                for anchor in anchors
+            )
+        )
 
     def type_is_complete(self):
         """V4, third row."""
         home, kind = self.provinces.get(home_of(self.claims.authority)), self.claims.type
-        return (home and home.standing == "fresh" and matches(home.entry.types, kind) and kind in (home.trust.completeTypes or ())
-                and not (self.renewed() and any(kind in anchor.credentialTypes for _, anchor in self.listing(self.claims.authority))))
+        return (
+            home
+            and home.standing == "fresh"
+            and matches(home.entry.types, kind)
+            and kind in (home.trust.completeTypes or ())
+            and not (
+                self.renewed()
+                and any(kind in anchor.credentialTypes for _, anchor in self.listing(self.claims.authority))
+            )
+        )
 
     def chain(self):
         """V5."""
         if not self.in_force(self.path):
             yield FAILED, 3, "improperly-issued"
+
         if not _usage_fits(self.path):
-            yield (NOTE, 3, "note") if len(self.path) == 1 and not self.path[0].is_ca else (UNKNOWN, 3, "enrolment-incomplete")
+            yield (NOTE, 3, "note") if len(self.path) == 1 and not self.path[0].is_ca else (
+                UNKNOWN,
+                3,
+                "enrolment-incomplete",
+            )
 
     def standing(self):
         """V6, V7."""
@@ -146,19 +209,32 @@ class Verification:
         anchor_then, province_then = status_at(self.anchor, self.claims.issued), status_at(entry, self.claims.issued)
         if anchor_then is None:
             yield UNKNOWN, 4, "enrolment-incomplete"
+
         if anchor_then == "granted" and status_at(self.anchor, self.now) in ("withdrawn", "suspended"):
             yield NOTE, 4, "signer-ended-later"
+
         if "withdrawn" in (anchor_then, province_then):
             yield FAILED, 4, "signer-revoked"
+
         if "suspended" in (anchor_then, province_then):
             yield UNKNOWN, 4, "signer-unconfirmed"
-        if province_then in (None, "admitted") and {entry.status, status_at(entry, self.now)} & {"suspended", "withdrawn"}:
+
+        if province_then in (None, "admitted") and {entry.status, status_at(entry, self.now)} & {
+            "suspended",
+            "withdrawn",
+        }:
             yield UNKNOWN, 8, "status-unknown"
 
     def issuances(self):
         """The events of kind 6 in which the anchor's authority has logged this credential."""
         signed, log = self.claims.signed, self.province.log
-        return log.history(self.anchor.authority, "issuance", subject_of("issuance", sm3(signed.message) + signed.signature)) if log else []
+        return (
+            log.history(
+                self.anchor.authority, "issuance", subject_of("issuance", sm3(signed.message) + signed.signature)
+            )
+            if log
+            else []
+        )
 
     def recorded_before(self, time):
         return any(event.recorded < time for event in self.issuances())
@@ -170,14 +246,17 @@ class Verification:
         for province, anchor in self.anchors:
             if not (anchor.compromisedSince and (cert := certificate_of(anchor))):
                 continue
+
             if province is self.province:
-                if cert.key in keys[:named + 1] or cert.key in keys and _names(anchor, signer):
+                if cert.key in keys[: named + 1] or cert.key in keys and _names(anchor, signer):
                     thefts.append(anchor)
             elif cert.key == signer.key:
                 earlier = issued < anchor.compromisedSince and self.recorded_before(anchor.compromisedSince)
                 yield (NOTE, 8, "signer-ended-later") if earlier else (UNKNOWN, 8, "signer-unconfirmed")
+
         if not thefts:
             return
+
         if issued >= min(anchor.compromisedSince for anchor in thefts):
             yield FAILED, 4, "signer-revoked"
         elif any(event.place[0] <= min(anchor.lastTrustedIndex for anchor in thefts) for event in self.issuances()):
@@ -191,13 +270,17 @@ class Verification:
         may_issue = "issuer" in anchor.roles and claims.type in anchor.credentialTypes
         if not may_issue or claims.format not in anchor.formats:
             yield UNKNOWN, 5, "enrolment-incomplete"
+
         if not may_issue and self.type_is_complete():
             yield FAILED, 5, "improperly-issued"
+
         if claims.authority != anchor.authority:
             another = self.listing(claims.authority) or is_credit_code(claims.authority)
             yield (FAILED, 5, "improperly-issued") if another else (NOTE, 5, "note")
+
         if (issuer := status.issuer_in(claims.identifier)) != anchor.authority and self.listing(issuer):
             yield FAILED, 5, "improperly-issued"
+
         if self.path[0].algorithm not in self.province.entry.algorithms:
             yield UNKNOWN, 5, "algorithm-not-accepted"
 
@@ -207,12 +290,16 @@ class Verification:
         if self.clock_in_doubt:
             yield UNKNOWN, 7, "clock-in-doubt"
             return
+
         if self.when > claims.end:
             yield FAILED, 7, "expired"
+
         if claims.presentation_end and self.when > claims.presentation_end:
             yield FAILED, 7, "presentation-expired"
+
         if self.when + self.skew < claims.start:
             yield FAILED, 7, "not-yet-valid"
+
         if claims.unread_date:
             yield UNKNOWN, 7, "content-unconfirmed"
 

@@ -1,4 +1,7 @@
-"""What a reader's stored data means at one moment: anchors (T5 to T8), subject keys (L11) and freshness (F1 to F5)."""
+"""What a reader's stored data means at one moment: anchors (T5 to T8), subject keys (L11) and
+freshness (F1 to F5).
+"""
+
 from collections import Counter
 from functools import cached_property
 
@@ -14,12 +17,16 @@ def certificate_of(anchor):
 
 def provinces(reader, now):
     """A view of each province in the national list in force; none under F4."""
-    return {code: Province(reader, entry, now) for code, entry in reader.national.entries.items()} if reader.ready else {}
+    return (
+        {code: Province(reader, entry, now) for code, entry in reader.national.entries.items()} if reader.ready else {}
+    )
 
 
 def _many_are_ahead(reader):
     """F3. This reader belongs to no province."""
-    admitted = [(entry, reader.provinces[entry.code]) for entry in reader.national.provinces if entry.status == "admitted"]
+    admitted = [
+        (entry, reader.provinces[entry.code]) for entry in reader.national.provinces if entry.status == "admitted"
+    ]
     named = [stored.head.nationalList for entry, stored in admitted if stored.head_of(entry) and not stored.equivocated]
     votes = Counter((n.sequence, n.digest) for n in named if n.sequence > reader.national.sequence)
     return any(count >= 2 and 3 * count > len(admitted) for count in votes.values())
@@ -30,7 +37,10 @@ class Province:
         self.reader, self.national, self.entry, self.now = reader, reader.national, entry, now
         self.stored = stored = reader.provinces[entry.code]
         self.clocks = entry.clocks or self.national.policy.clocks
-        self.trust = stored.trust if stored.head and stored.trust.envelope.meets(entry.listThreshold, entry.listKeys) else None  # T5
+        # T5
+        self.trust = (
+            stored.trust if stored.head and stored.trust.envelope.meets(entry.listThreshold, entry.listKeys) else None
+        )
         self.anchors = {anchor.id: anchor for anchor in self.trust.anchors} if self.trust else {}
         self.head = stored.head_of(entry)
         self.available = bool(self.trust and self.head)  # F1
@@ -42,19 +52,32 @@ class Province:
     @cached_property
     def cas(self):
         """T8: the certificates that a path may use."""
-        return [c for c in map(certificate_of, self.anchors.values()) if c and c.is_ca and c.algorithm in self.entry.algorithms]
+        return [
+            c
+            for c in map(certificate_of, self.anchors.values())
+            if c and c.is_ca and c.algorithm in self.entry.algorithms
+        ]
 
     def rejection(self, anchor):
         """T6 to T8: the code with which an anchor is rejected, or None if it counts."""
         cert, entry = certificate_of(anchor), self.entry
         if not cert:
             return "malformed"
+
         if not cert.is_ca and (anchor.subjects or "ca" in anchor.roles):
             return "contradiction"
-        foreign = home_of(anchor.authority) not in (None, entry.code) and not matches(entry.authorities, anchor.authority)
-        if (cert.algorithm not in entry.algorithms or not all(matches(entry.types, t) for t in anchor.credentialTypes)
-                or "issuer" in anchor.roles and foreign):
+
+        foreign = home_of(anchor.authority) not in (None, entry.code) and not matches(
+            entry.authorities, anchor.authority
+        )
+        if (
+            cert.algorithm not in entry.algorithms
+            or not all(matches(entry.types, t) for t in anchor.credentialTypes)
+            or "issuer" in anchor.roles
+            and foreign
+        ):
             return "over-claim"
+
         return None if any(paths([cert], self.cas, self.national.roots)) else "not-chained"
 
     def lists(self, anchor):
@@ -69,14 +92,24 @@ class Province:
 
     def handles(self, identifier):
         """L11: the identifier's handle under each subject key; none if the reader lacks one."""
-        return [] if self.lacks_key else [handle_of(self.reader.subject_keys[digest], identifier) for digest in self.trust.subject_keys]
+        return (
+            []
+            if self.lacks_key
+            else [handle_of(self.reader.subject_keys[digest], identifier) for digest in self.trust.subject_keys]
+        )
 
     @cached_property
     def _deadlines(self):
-        """F2: (last fresh second, grace) of the national list, then of the trust list and the head if they age."""
+        """F2: (last fresh second, grace) of the national list, then of the trust list and the head
+        if they age.
+        """
         deadlines, last = [(self.national.nextUpdate, self.national.policy.clocks.grace)], self.entry.lastHead
         if not last or self.head.sequence < last.sequence:
-            deadlines += [(self.trust.nextUpdate, self.clocks.grace), (self.head.issued + self.clocks.maxHeadAge, self.clocks.grace)]
+            deadlines += [
+                (self.trust.nextUpdate, self.clocks.grace),
+                (self.head.issued + self.clocks.maxHeadAge, self.clocks.grace),
+            ]
+
         return deadlines
 
     @cached_property
@@ -84,17 +117,24 @@ class Province:
         """F2, F3: the code of the first cause (V15) for which the data is not fresh, or None."""
         passed = [self.now > end for end, _ in self._deadlines]
         ahead = self.entry.status == "admitted" and self.head.nationalList.sequence > self.national.sequence
-        causes = ((passed[0], "verifier-not-ready"), (self.reader.contested, "equivocation"),
-                  (_many_are_ahead(self.reader), "verifier-not-ready"), (any(passed[1:]), "stale-data"),
-                  (self.stored.equivocated, "equivocation"), (ahead, "verifier-not-ready"))
+        causes = (
+            (passed[0], "verifier-not-ready"),
+            (self.reader.contested, "equivocation"),
+            (_many_are_ahead(self.reader), "verifier-not-ready"),
+            (any(passed[1:]), "stale-data"),
+            (self.stored.equivocated, "equivocation"),
+            (ahead, "verifier-not-ready"),
+        )
         return next((code for applies, code in causes if applies), None)
 
     @property
     def freshness(self):
         if not self.available:
             return "unavailable"
+
         if any(self.now > end + grace for end, grace in self._deadlines):
             return "expired"
+
         return "stale" if self.stale_cause else "fresh"
 
     @property
@@ -102,12 +142,15 @@ class Province:
         """F3."""
         if self.entry.status != "admitted":
             return self.entry.status
+
         return "equivocating" if self.stored.equivocated else self.freshness
 
     def heartbeat(self, authority):
         """F5: (first, latest), or None."""
         authorities = sorted(self.trust.intervals, key=str.encode)
-        return dict(zip(authorities, self.head.beats)).get(authority) if len(authorities) == len(self.head.beats) else None
+        return (
+            dict(zip(authorities, self.head.beats)).get(authority) if len(authorities) == len(self.head.beats) else None
+        )
 
     def overdue(self, authority):
         """F5."""

@@ -1,8 +1,9 @@
 """Shows one window of Qt WebEngine until standard input ends. qt.go drives it.
 
-The arguments are a directory for the profile, and then flags for Chromium.
-Each line of input is JSON: a key to press, or the files for the next dialogue; a byte on descriptor 3 confirms it.
+The arguments are a directory for the profile, and then flags for Chromium. Each line of input is
+JSON: a key to press, or the files for the next dialogue; a byte on descriptor 3 confirms it.
 """
+
 import json
 import os
 import sys
@@ -30,7 +31,8 @@ class Window(QWebEngineView):
         super().__init__()
         page = Page(profile, self)
         page.featurePermissionRequested.connect(
-            lambda origin, feature: page.setFeaturePermission(origin, feature, QWebEnginePage.PermissionGrantedByUser))
+            lambda origin, feature: page.setFeaturePermission(origin, feature, QWebEnginePage.PermissionGrantedByUser)
+        )
         page.windowCloseRequested.connect(self.close)
         self.setPage(page)
         self.resize(1440, 900)
@@ -48,6 +50,7 @@ def press(event):
     else:
         key = getattr(Qt, "Key_" + name.replace("Arrow", "").replace("Enter", "Return"))
         text = {"Enter": "\r", "Tab": "\t"}.get(name, "")
+
     modifiers = Qt.ShiftModifier if event.get("modifiers", 0) & 8 else Qt.NoModifier
     for kind in QEvent.KeyPress, QEvent.KeyRelease:
         app.sendEvent(windows[0].focusProxy(), QKeyEvent(kind, key, modifiers, text))
@@ -57,11 +60,13 @@ def obey():
     line = sys.stdin.readline()
     if not line:
         return app.quit()
+
     order = json.loads(line)
     if isinstance(order, list):
         files[:] = order
     else:
         press(order)
+
     os.write(3, b".")
 
 
