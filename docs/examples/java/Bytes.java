@@ -17,6 +17,7 @@ final class Bytes {
         for (byte[] part : parts) {
             all.writeBytes(part);
         }
+
         return all.toByteArray();
     }
 
@@ -26,10 +27,14 @@ final class Bytes {
         for (int i = count - 1; i >= 0; i--, value >>>= 8) {
             bytes[i] = (byte) value;
         }
+
         return bytes;
     }
 
-    /** Core deterministic encoding (RFC 8949 section 4.2.1) of Long, Boolean, byte[], String, List and Map. */
+    /**
+     * Core deterministic encoding (RFC 8949 section 4.2.1) of Long, Boolean, byte[], String, List
+     * and Map.
+     */
     static byte[] cbor(Object value) {
         if (value instanceof Boolean b) {
             return new byte[] {(byte) (b ? 0xf5 : 0xf4)};
@@ -49,8 +54,10 @@ final class Bytes {
             for (Map.Entry<byte[], byte[]> entry : sorted.entrySet()) {
                 all = join(all, entry.getKey(), entry.getValue());
             }
+
             return all;
         }
+
         throw new IllegalArgumentException("no CBOR for " + value.getClass());
     }
 
@@ -59,6 +66,7 @@ final class Bytes {
         if (n < 24) {
             return new byte[] {(byte) (major << 5 | n)};
         }
+
         int size = n < 1L << 8 ? 0 : n < 1L << 16 ? 1 : n < 1L << 32 ? 2 : 3;
         return join(new byte[] {(byte) (major << 5 | 24 + size)}, number(n, 1 << size));
     }
@@ -82,6 +90,7 @@ final class Bytes {
                 text.append(BASE45.charAt(n % 45));
             }
         }
+
         return text.toString();
     }
 }

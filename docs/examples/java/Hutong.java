@@ -25,9 +25,11 @@ import java.util.Properties;
 import java.util.Set;
 
 /**
- * An issuing authority and a verifier, written from docs/formats with Java's standard library and BouncyCastle.
+ * An issuing authority and a verifier, written from docs/formats with Java's standard library and
+ * BouncyCastle.
  *
- * <p>The file authority.properties holds private keys in clear text. In production, keep them in a cryptographic module.
+ * <p>The file authority.properties holds private keys in clear text. In production, keep them in a
+ * cryptographic module.
  */
 final class Hutong {
     static final String USAGE = """
@@ -60,21 +62,37 @@ final class Hutong {
         Properties own = new Properties();
         BigInteger credentialKey = Sm2.newKey();
         BigInteger statusKey = Sm2.newKey();
-        own.putAll(Map.of("province", province, "authority", authority, "id", id, "batches", "0",
-            "credentialKey", credentialKey.toString(16), "statusKey", statusKey.toString(16)));
+        own.putAll(Map.of(
+            "province", province,
+            "authority", authority,
+            "id", id,
+            "batches", "0",
+            "credentialKey", credentialKey.toString(16),
+            "statusKey", statusKey.toString(16)));
         save(own);
         // Codes and ids need no JSON escaping. This example assumes that the name contains no quotes.
         byte[] payload = """
             {"formatVersion":1,"province":"%s","authority":"%s","name":"%s","id":"%s","credentialKey":"%s","statusKey":"%s"}"""
-            .formatted(province, authority, name, id, base64(Sm2.publicKey(credentialKey)), base64(Sm2.publicKey(statusKey)))
+            .formatted(
+                province,
+                authority,
+                name,
+                id,
+                base64(Sm2.publicKey(credentialKey)),
+                base64(Sm2.publicKey(statusKey)))
             .getBytes(StandardCharsets.UTF_8);
         String kind = MEDIA + "issuer-request+json";
         List<String> signatures = new ArrayList<>();
         for (BigInteger key : List.of(credentialKey, statusKey)) {
-            signatures.add("{\"keyid\":\"%s\",\"sig\":\"%s\"}".formatted(HEX.formatHex(Sm2.sm3(Sm2.publicKey(key))),
-                base64(Sm2.sign(key, signedText(kind, payload), Sm2.DER))));
+            signatures.add("{\"keyid\":\"%s\",\"sig\":\"%s\"}".formatted(
+                HEX.formatHex(Sm2.sm3(Sm2.publicKey(key))), base64(Sm2.sign(key, signedText(kind, payload), Sm2.DER))));
         }
-        System.out.printf("{\"payloadType\":\"%s\",\"payload\":\"%s\",\"signatures\":[%s]}%n", kind, base64(payload), String.join(",", signatures));
+
+        System.out.printf(
+            "{\"payloadType\":\"%s\",\"payload\":\"%s\",\"signatures\":[%s]}%n",
+            kind,
+            base64(payload),
+            String.join(",", signatures));
     }
 
     static void issue(String type, List<String> claims) throws IOException {
@@ -86,7 +104,11 @@ final class Hutong {
         for (String claim : claims) {
             face.add(List.of(claim.split("=", 2)));
         }
-        byte[] payload = Bytes.cbor(Map.of(1L, own.getProperty("province"), 4L, now + 365 * 86400, 6L, now,
+
+        byte[] payload = Bytes.cbor(Map.of(
+            1L, own.getProperty("province"),
+            4L, now + 365 * 86400,
+            6L, now,
             -70001L, List.of(1L, 0L, own.getProperty("id"), type, own.getProperty("authority"), handle, face)));
         byte[] token = cose(key(own, "credentialKey"), MEDIA + "qr+cwt", payload, 8);
         System.out.println("HT1:" + Bytes.base45(Bytes.stored(token)));
@@ -98,22 +120,33 @@ final class Hutong {
         send(node, own);
         long now = Instant.now().getEpochSecond();
         byte[] subject = Sm2.sm3("hutong/handle/v1\0".getBytes(StandardCharsets.US_ASCII), handle);
-        byte[] batch = Bytes.cbor(Map.of(1L, 1L, 2L, own.getProperty("province"), 3L, own.getProperty("authority"),
-            4L, Long.parseLong(own.getProperty("batches")) + 1, 5L, now, 6L, false,
+        byte[] batch = Bytes.cbor(Map.of(
+            1L, 1L,
+            2L, own.getProperty("province"),
+            3L, own.getProperty("authority"),
+            4L, Long.parseLong(own.getProperty("batches")) + 1,
+            5L, now,
+            6L, false,
             7L, List.of(Map.of(1L, 1L, 2L, subject, 3L, 7L, 4L, now))));
         own.setProperty("unconfirmed", base64(cose(key(own, "statusKey"), MEDIA + "status-batch+cbor", batch, 32)));
         save(own);
         send(node, own);
     }
 
-    /** Sends the pending batch, if any. It stays on disk until a receipt arrives, because a retry must send the same bytes. */
+    /**
+     * Sends the pending batch, if any. It stays on disk until a receipt arrives, because a retry
+     * must send the same bytes.
+     */
     static void send(String node, Properties own) throws IOException, InterruptedException {
         if (!own.containsKey("unconfirmed")) {
             return;
         }
-        Map<?, ?> receipt = (Map<?, ?>) ask(HttpRequest.newBuilder(URI.create(node + "/v1/status-batches"))
-            .header("Content-Type", "application/cose").header("Authorization", "Bearer " + System.getenv("HUTONG_TOKEN"))
-            .POST(HttpRequest.BodyPublishers.ofByteArray(unbase64(own.getProperty("unconfirmed")))));
+
+        Map<?, ?> receipt = (Map<?, ?>) ask(
+            HttpRequest.newBuilder(URI.create(node + "/v1/status-batches"))
+                .header("Content-Type", "application/cose")
+                .header("Authorization", "Bearer " + System.getenv("HUTONG_TOKEN"))
+                .POST(HttpRequest.BodyPublishers.ofByteArray(unbase64(own.getProperty("unconfirmed")))));
         own.remove("unconfirmed");
         own.setProperty("batches", receipt.get("number").toString());
         save(own);
@@ -125,7 +158,8 @@ final class Hutong {
         byte[] id = Arrays.copyOf(Sm2.sm3(Sm2.publicKey(key)), idBytes);
         byte[] head = Bytes.cbor(Map.of(1L, -70001L, 4L, id, 16L, kind));
         byte[] signed = Bytes.cbor(List.of("Signature1", head, kind.getBytes(StandardCharsets.US_ASCII), payload));
-        return Bytes.join(Bytes.head(6, 18), Bytes.cbor(List.of(head, Map.of(), payload, Sm2.sign(key, signed, Sm2.RAW))));
+        return Bytes.join(
+            Bytes.head(6, 18), Bytes.cbor(List.of(head, Map.of(), payload, Sm2.sign(key, signed, Sm2.RAW))));
     }
 
     static BigInteger key(Properties own, String name) {
@@ -137,14 +171,20 @@ final class Hutong {
         try (InputStream in = Files.newInputStream(FILE)) {
             own.load(in);
         }
+
         return own;
     }
 
     static void save(Properties own) throws IOException {
-        Path fresh = Files.createTempFile(Path.of("."), "authority", "", PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
+        Path fresh = Files.createTempFile(
+            Path.of("."),
+            "authority",
+            "",
+            PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
         try (OutputStream out = Files.newOutputStream(fresh)) {
             own.store(out, null);
         }
+
         Files.move(fresh, FILE, StandardCopyOption.ATOMIC_MOVE);
     }
 
@@ -155,6 +195,7 @@ final class Hutong {
         if (!list.digest().equals(pinned)) {
             throw new IllegalStateException("national list " + list.digest() + ", want " + pinned);
         }
+
         Map<?, ?> national = list.value();
         list.verify(MEDIA + "national-list+json", national.get("keys"), (Long) national.get("threshold"));
         inTime("national list", national);
@@ -163,13 +204,15 @@ final class Hutong {
         for (Object province : (List<?>) national.get("provinces")) {
             provinces.put(((Map<?, ?>) province).get("code"), (Map<?, ?>) province);
         }
+
         for (Object served : (List<?>) get(node + "/v1/heads")) {
             Map<?, ?> province = provinces.get(((Map<?, ?>) served).get("province"));
             Object code = province.get("code");
             Envelope signedHead = new Envelope((Map<?, ?>) ((Map<?, ?>) served).get("envelope"));
             signedHead.verify(MEDIA + "head+json", province.get("headKeys"), 1);
             Envelope signedList = new Envelope((Map<?, ?>) get(node + "/v1/trust-lists/" + code));
-            signedList.verify(MEDIA + "trust-list+json", province.get("listKeys"), (Long) province.get("listThreshold"));
+            signedList.verify(
+                MEDIA + "trust-list+json", province.get("listKeys"), (Long) province.get("listThreshold"));
             Map<?, ?> head = signedHead.value();
             Map<?, ?> trusted = signedList.value();
             for (Map<?, ?> statement : List.of(head, trusted)) {
@@ -177,12 +220,18 @@ final class Hutong {
                     throw new IllegalStateException(code + ": a statement of another province or epoch");
                 }
             }
+
             if (!signedList.digest().equals(((Map<?, ?>) head.get("trustList")).get("digest"))) {
                 throw new IllegalStateException(code + ": the head names another trust list");
             }
+
             inTime(code, trusted);
-            System.out.printf("%s: trust list %s with %d anchors, %s batches in the log: good%n", code, trusted.get("version"),
-                ((List<?>) trusted.get("anchors")).size(), ((Map<?, ?>) head.get("log")).get("size"));
+            System.out.printf(
+                "%s: trust list %s with %d anchors, %s batches in the log: good%n",
+                code,
+                trusted.get("version"),
+                ((List<?>) trusted.get("anchors")).size(),
+                ((Map<?, ?>) head.get("log")).get("size"));
         }
     }
 
@@ -213,15 +262,19 @@ final class Hutong {
                 byte[] bytes = unbase64((String) ((Map<?, ?>) key).get("key"));
                 listed.put(HEX.formatHex(Sm2.sm3(bytes)), bytes);
             }
+
             Set<Object> good = new HashSet<>();
             for (Object entry : (List<?>) members.get("signatures")) {
                 Map<?, ?> signature = (Map<?, ?>) entry;
                 byte[] key = listed.get(signature.get("keyid"));
-                if (key != null && Sm2.verify(key, signedText(kind, payload()), unbase64((String) signature.get("sig")), Sm2.DER)) {
+                if (key != null
+                    && Sm2.verify(key, signedText(kind, payload()), unbase64((String) signature.get("sig")), Sm2.DER)) {
                     good.add(signature.get("keyid"));
                 }
             }
-            if (!kind.equals(members.get("payloadType")) || threshold < 1 || threshold > listed.size() || good.size() < threshold) {
+
+            if (!kind.equals(members.get("payloadType")) || threshold < 1 || threshold > listed.size()
+                || good.size() < threshold) {
                 throw new IllegalStateException(kind + ": " + good.size() + " good signatures, want " + threshold);
             }
         }
@@ -229,7 +282,9 @@ final class Hutong {
 
     /** The bytes that an envelope signature covers (DSSE's PAE). */
     static byte[] signedText(String kind, byte[] payload) {
-        return Bytes.join("DSSEv1 %d %s %d ".formatted(kind.length(), kind, payload.length).getBytes(StandardCharsets.US_ASCII), payload);
+        return Bytes.join(
+            "DSSEv1 %d %s %d ".formatted(kind.length(), kind, payload.length).getBytes(StandardCharsets.US_ASCII),
+            payload);
     }
 
     static Object get(String url) throws IOException, InterruptedException {
@@ -237,10 +292,12 @@ final class Hutong {
     }
 
     static Object ask(HttpRequest.Builder request) throws IOException, InterruptedException {
-        HttpResponse<String> answer = HttpClient.newHttpClient().send(request.build(), HttpResponse.BodyHandlers.ofString());
+        HttpResponse<String> answer =
+            HttpClient.newHttpClient().send(request.build(), HttpResponse.BodyHandlers.ofString());
         if (answer.statusCode() != 200) {
             throw new IOException(answer.statusCode() + " " + answer.body());
         }
+
         return Json.parse(answer.body());
     }
 
@@ -254,6 +311,7 @@ final class Hutong {
         if (!base64(data).equals(text)) {
             throw new IllegalArgumentException("base64 with unused bits set");
         }
+
         return data;
     }
 }

@@ -18,6 +18,7 @@ final class Json {
         if (reader.next() != '\0') {
             throw reader.fault("text after the value");
         }
+
         return value;
     }
 
@@ -30,6 +31,7 @@ final class Json {
         while (at < text.length() && " \t\r\n".indexOf(text.charAt(at)) >= 0) {
             at++;
         }
+
         return at < text.length() ? text.charAt(at) : '\0';
     }
 
@@ -49,6 +51,7 @@ final class Json {
         if (depth > 32) {
             throw fault("nested too deeply");
         }
+
         char first = next();
         if (first == '"') {
             return string();
@@ -58,8 +61,10 @@ final class Json {
                 if (!list.isEmpty()) {
                     need(',');
                 }
+
                 list.add(value(depth + 1));
             }
+
             return list;
         } else if (take('{')) {
             Map<String, Object> object = new LinkedHashMap<>();
@@ -67,6 +72,7 @@ final class Json {
                 if (!object.isEmpty()) {
                     need(',');
                 }
+
                 next();
                 String name = string();
                 need(':');
@@ -74,22 +80,27 @@ final class Json {
                     throw fault(name + " appears twice");
                 }
             }
+
             return object;
         }
+
         for (Boolean word : new Boolean[] {true, false}) {
             if (text.startsWith(word.toString(), at)) {
                 at += word.toString().length();
                 return word;
             }
         }
+
         int start = at;
         while (at < text.length() && Character.digit(text.charAt(at), 10) >= 0 && text.charAt(at) < 128) {
             at++;
         }
+
         String digits = text.substring(start, at);
         if (!digits.matches("0|[1-9][0-9]{0,15}") || Long.parseLong(digits) >= 1L << 53) {
             throw fault("unexpected value");
         }
+
         return Long.parseLong(digits);
     }
 
@@ -112,9 +123,11 @@ final class Json {
                 if (which < 0) {
                     break;
                 }
+
                 all.append("\"\\/\b\f\n\r\t".charAt(which));
             }
         }
+
         throw fault("truncated or invalid string");
     }
 }

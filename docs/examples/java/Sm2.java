@@ -14,7 +14,10 @@ import org.bouncycastle.crypto.signers.PlainDSAEncoding;
 import org.bouncycastle.crypto.signers.SM2Signer;
 import org.bouncycastle.crypto.signers.StandardDSAEncoding;
 
-/** SM2 signatures with SM3 (GB/T 32918.2, GB/T 32905) by BouncyCastle, whose default user id is the one that Hutong uses. */
+/**
+ * SM2 signatures with SM3 (GB/T 32918.2, GB/T 32905) by BouncyCastle, whose default user id is the
+ * one that Hutong uses.
+ */
 final class Sm2 {
     /** r and s as a DER sequence, as envelopes carry them. */
     static final DSAEncoding DER = StandardDSAEncoding.INSTANCE;
@@ -22,7 +25,8 @@ final class Sm2 {
     static final DSAEncoding RAW = PlainDSAEncoding.INSTANCE;
 
     private static final X9ECParameters CURVE = GMNamedCurves.getByName("sm2p256v1");
-    private static final ECDomainParameters DOMAIN = new ECDomainParameters(CURVE.getCurve(), CURVE.getG(), CURVE.getN(), CURVE.getH());
+    private static final ECDomainParameters DOMAIN =
+        new ECDomainParameters(CURVE.getCurve(), CURVE.getG(), CURVE.getN(), CURVE.getH());
     /** The bytes before the point in the canonical SubjectPublicKeyInfo. */
     private static final byte[] SPKI = HexFormat.of().parseHex("3059301306072a8648ce3d020106082a811ccf5501822d034200");
 
@@ -33,6 +37,7 @@ final class Sm2 {
         for (byte[] part : parts) {
             digest.update(part, 0, part.length);
         }
+
         byte[] sum = new byte[32];
         digest.doFinal(sum, 0);
         return sum;
@@ -44,6 +49,7 @@ final class Sm2 {
         do {
             key = new BigInteger(256, new SecureRandom());
         } while (key.signum() == 0 || key.compareTo(DOMAIN.getN().subtract(BigInteger.TWO)) > 0);
+
         return key;
     }
 
@@ -67,6 +73,7 @@ final class Sm2 {
         if (publicKey.length != 91 || !Arrays.equals(publicKey, 0, SPKI.length, SPKI, 0, SPKI.length)) {
             return false;
         }
+
         SM2Signer signer = new SM2Signer(encoding);
         byte[] point = Arrays.copyOfRange(publicKey, SPKI.length, publicKey.length);
         signer.init(false, new ECPublicKeyParameters(CURVE.getCurve().decodePoint(point), DOMAIN));

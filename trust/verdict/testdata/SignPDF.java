@@ -1,6 +1,8 @@
-// Signs a PDF with PDFBox and BouncyCastle, for TestPDFTools. It makes its own keys and certificates, and writes to the working directory:
+// Signs a PDF with PDFBox and BouncyCastle, for TestPDFTools. It makes its own keys and
+// certificates, and writes to the working directory:
 //   ALGORITHM-{root,signer,stamper}.der, for SM2 and RSA
-//   ALGORITHM-{plain,direct,stamped,twice}.pdf: with signed attributes, without them, with a time stamp, and signed twice
+//   ALGORITHM-{plain,direct,stamped,twice}.pdf: with signed attributes, without them,
+//     with a time stamp, and signed twice
 //   unsigned.pdf, and from SM2-plain.pdf: saved.pdf, updated.pdf and encrypted.pdf
 // The argument is the time of signing, in seconds since 1970.
 import java.io.*;
@@ -37,13 +39,17 @@ public class SignPDF {
 
     record Party(boolean sm2, KeyPair keys, X509CertificateHolder certificate) {
         ContentSigner signer() throws Exception {
-            return new JcaContentSignerBuilder(sm2 ? "SM3withSM2" : "SHA256withRSA").setProvider("BC").build(keys.getPrivate());
+            return new JcaContentSignerBuilder(sm2 ? "SM3withSM2" : "SHA256withRSA")
+                .setProvider("BC")
+                .build(keys.getPrivate());
         }
 
         SignerInfoGenerator generator(boolean direct) throws Exception {
             var time = new AttributeTable(new Attribute(CMSAttributes.signingTime, new DERSet(new Time(when))));
-            return new JcaSignerInfoGeneratorBuilder(digests()).setDirectSignature(direct)
-                .setSignedAttributeGenerator(new DefaultSignedAttributeTableGenerator(time)).build(signer(), certificate);
+            return new JcaSignerInfoGeneratorBuilder(digests())
+                .setDirectSignature(direct)
+                .setSignedAttributeGenerator(new DefaultSignedAttributeTableGenerator(time))
+                .build(signer(), certificate);
         }
     }
 
@@ -54,15 +60,29 @@ public class SignPDF {
     static Party party(String algorithm, String role, Party root) throws Exception {
         boolean sm2 = algorithm.equals("SM2");
         var generator = sm2 ? KeyPairGenerator.getInstance("EC", "BC") : KeyPairGenerator.getInstance("RSA");
-        if (sm2) generator.initialize(new ECGenParameterSpec("sm2p256v1")); else generator.initialize(2048);
+        if (sm2) {
+            generator.initialize(new ECGenParameterSpec("sm2p256v1"));
+        } else {
+            generator.initialize(2048);
+        }
+
         var keys = generator.generateKeyPair();
         var name = new X500Name("CN=" + algorithm + " " + role);
         long years = 2 * 365 * 86_400_000L;
-        var draft = new JcaX509v3CertificateBuilder(root == null ? name : root.certificate.getSubject(), new BigInteger(64, new SecureRandom()),
-            new Date(when.getTime() - years), new Date(when.getTime() + years), name, keys.getPublic());
+        var draft = new JcaX509v3CertificateBuilder(
+            root == null ? name : root.certificate.getSubject(),
+            new BigInteger(64, new SecureRandom()),
+            new Date(when.getTime() - years),
+            new Date(when.getTime() + years),
+            name,
+            keys.getPublic());
         draft.addExtension(Extension.basicConstraints, true, new BasicConstraints(root == null));
-        draft.addExtension(Extension.keyUsage, true, new KeyUsage(root == null ? KeyUsage.keyCertSign : KeyUsage.digitalSignature));
-        if (role.equals("stamper")) draft.addExtension(Extension.extendedKeyUsage, true, new ExtendedKeyUsage(KeyPurposeId.id_kp_timeStamping));
+        draft.addExtension(
+            Extension.keyUsage, true, new KeyUsage(root == null ? KeyUsage.keyCertSign : KeyUsage.digitalSignature));
+        if (role.equals("stamper")) {
+            draft.addExtension(Extension.extendedKeyUsage, true, new ExtendedKeyUsage(KeyPurposeId.id_kp_timeStamping));
+        }
+
         var certificate = draft.build((root == null ? new Party(sm2, keys, null) : root).signer());
         Files.write(Path.of(algorithm + "-" + role + ".der"), certificate.getEncoded());
         return new Party(sm2, keys, certificate);
@@ -73,12 +93,18 @@ public class SignPDF {
         var digest = stamper.sm2 ? GMObjectIdentifiers.sm3 : NISTObjectIdentifiers.id_sha256;
         var requests = new TimeStampRequestGenerator();
         requests.setCertReq(true);
-        var request = requests.generate(digest, MessageDigest.getInstance(digest.getId(), "BC").digest(info.getSignature()));
-        var tokens = new TimeStampTokenGenerator(stamper.generator(false), digests().get(new AlgorithmIdentifier(digest)), new ASN1ObjectIdentifier("1.2.3"));
+        var request =
+            requests.generate(digest, MessageDigest.getInstance(digest.getId(), "BC").digest(info.getSignature()));
+        var tokens = new TimeStampTokenGenerator(
+            stamper.generator(false),
+            digests().get(new AlgorithmIdentifier(digest)),
+            new ASN1ObjectIdentifier("1.2.3"));
         tokens.addCertificates(new CollectionStore<>(List.of(stamper.certificate)));
         var token = tokens.generate(request, BigInteger.ONE, when).toCMSSignedData().toASN1Structure();
-        var unsigned = new AttributeTable(new Attribute(PKCSObjectIdentifiers.id_aa_signatureTimeStampToken, new DERSet(token)));
-        return CMSSignedData.replaceSigners(message, new SignerInformationStore(SignerInformation.replaceUnsignedAttributes(info, unsigned)));
+        var unsigned =
+            new AttributeTable(new Attribute(PKCSObjectIdentifiers.id_aa_signatureTimeStampToken, new DERSet(token)));
+        return CMSSignedData.replaceSigners(
+            message, new SignerInformationStore(SignerInformation.replaceUnsignedAttributes(info, unsigned)));
     }
 
     static void sign(String from, String to, Party signer, boolean direct, Party stamper) throws Exception {
@@ -108,8 +134,10 @@ public class SignPDF {
                 page.addRect(72, 72, 200, 100);
                 page.stroke();
             }
+
             document.save("unsigned.pdf");
         }
+
         for (var algorithm : List.of("SM2", "RSA")) {
             var root = party(algorithm, "root", null);
             var signer = party(algorithm, "signer", root);
@@ -118,15 +146,18 @@ public class SignPDF {
             sign("unsigned.pdf", algorithm + "-stamped.pdf", signer, false, party(algorithm, "stamper", root));
             sign(algorithm + "-plain.pdf", algorithm + "-twice.pdf", signer, false, null);
         }
+
         var signed = new File("SM2-plain.pdf");
         try (var document = PDDocument.load(signed); var out = new FileOutputStream("updated.pdf")) {
             document.getDocumentCatalog().setLanguage("zh-CN");
             document.getDocumentCatalog().getCOSObject().setNeedToBeUpdated(true);
             document.saveIncremental(out);
         }
+
         try (var document = PDDocument.load(signed)) {
             document.save("saved.pdf");
         }
+
         try (var document = PDDocument.load(signed)) {
             document.protect(new StandardProtectionPolicy("owner", "", new AccessPermission()));
             document.save("encrypted.pdf");

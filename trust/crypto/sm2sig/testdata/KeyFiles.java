@@ -17,15 +17,19 @@ import org.bouncycastle.openssl.jcajce.JceOpenSSLPKCS8EncryptorBuilder;
 import org.bouncycastle.pkcs.PKCS8EncryptedPrivateKeyInfo;
 import org.bouncycastle.pkcs.jcajce.JcePKCSPBEInputDecryptorProviderBuilder;
 
-/** Opens ours.pem with both of BouncyCastle's decryptors, signs the byte 1, and writes the key again in two forms. */
+/**
+ * Opens ours.pem with both of BouncyCastle's decryptors, signs the byte 1, and writes the key again
+ * in two forms.
+ */
 public class KeyFiles {
     public static void main(String[] args) throws Exception {
         Security.addProvider(new BouncyCastleProvider());
         char[] passphrase = Files.readString(Paths.get("passphrase")).toCharArray();
-        PKCS8EncryptedPrivateKeyInfo file = (PKCS8EncryptedPrivateKeyInfo) new PEMParser(new FileReader("ours.pem")).readObject();
+        PKCS8EncryptedPrivateKeyInfo file =
+            (PKCS8EncryptedPrivateKeyInfo) new PEMParser(new FileReader("ours.pem")).readObject();
         file.decryptPrivateKeyInfo(new JcePKCSPBEInputDecryptorProviderBuilder().setProvider("BC").build(passphrase));
-        PrivateKey key = new JcaPEMKeyConverter().setProvider("BC").getPrivateKey(
-            file.decryptPrivateKeyInfo(new JceOpenSSLPKCS8DecryptorProviderBuilder().setProvider("BC").build(passphrase)));
+        PrivateKey key = new JcaPEMKeyConverter().setProvider("BC").getPrivateKey(file.decryptPrivateKeyInfo(
+            new JceOpenSSLPKCS8DecryptorProviderBuilder().setProvider("BC").build(passphrase)));
 
         Signature signer = Signature.getInstance("SM3withSM2", "BC");
         signer.initSign(key);

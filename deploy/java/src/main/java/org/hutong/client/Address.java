@@ -2,9 +2,15 @@ package org.hutong.client;
 
 import java.io.IOException;
 
-/** A node or mirror. Its AddressBook guards the fields that change. Times are those of AddressBook.now. */
+/**
+ * A node or mirror. Its AddressBook guards the fields that change. Times are those of
+ * AddressBook.now.
+ */
 final class Address {
-    /** In the order of preference. AWAITED is only a rank: the probe is late, or the address was down and is being probed. */
+    /**
+     * In the order of preference. AWAITED is only a rank: the probe is late, or the address was
+     * down and is being probed.
+     */
     enum Health { FRESH, STALE, AWAITED, DOWN }
 
     final String base;
@@ -42,6 +48,7 @@ final class Address {
         if (own == null || own.equals(other)) {
             return 0;
         }
+
         return other == null ? 2 : other.startsWith(own.substring(0, 4)) ? 1 : 3;
     }
 }

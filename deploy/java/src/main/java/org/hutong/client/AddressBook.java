@@ -11,12 +11,16 @@ import java.util.List;
 import java.util.Map;
 import org.hutong.client.Address.Health;
 
-/** Knows a client's addresses and chooses among them, like the Go client. Only calls start probes, so an idle client sends nothing. */
+/**
+ * Knows a client's addresses and chooses among them, like the Go client. Only calls start probes,
+ * so an idle client sends nothing.
+ */
 final class AddressBook {
     private static final String MIRROR = "mirror:";
     private static final int MAX_LEARNT = 64;
     private static final long LIST_MILLIS = Duration.ofHours(24).toMillis();
-    private static final int SAME_TRIP_MILLIS = 5; // within one step the order of the addresses decides, so a client does not hop
+    // within one step the order of the addresses decides, so a client does not hop
+    private static final int SAME_TRIP_MILLIS = 5;
     private static final int PROBE_LIMIT = 10; // these three are multiples of probeTimeout
     private static final int RECHECK_BAD = 10;
     private static final int RELIST = 60;
@@ -29,7 +33,9 @@ final class AddressBook {
         boolean anywhere;
         boolean answered; // the call has a response, so it waits only briefly for addresses that were down
         boolean nodesNext; // a mirror lacked data
-        boolean onlyFresh; // the call has a decision from an address that is not fresh, and another such address is no better
+        // the call has a decision from an address that is not fresh, and another such address is no
+        // better
+        boolean onlyFresh;
     }
 
     final int probeTimeout; // milliseconds
@@ -51,14 +57,18 @@ final class AddressBook {
             if (!base.matches("https?://[^?#\\s]+")) {
                 throw new IllegalArgumentException("want an address such as https://host:port");
             }
+
             all.computeIfAbsent(base, b -> new Address(b, true)).untrusted |= mirror;
         }
+
         if (all.values().stream().map(Address::scheme).distinct().count() > 1) {
             throw new IllegalArgumentException("want https in all addresses or in none");
         }
+
         if (region != null && !region.matches("\\d{6}")) {
             throw new IllegalArgumentException("region: want six digits such as 330100");
         }
+
         this.region = region;
         this.probeTimeout = probeTimeout;
         fence = new Fence(discover);
@@ -77,13 +87,17 @@ final class AddressBook {
         return single ? first : null;
     }
 
-    /** Returns the best address that s has not tried. If there is none by the deadline, it throws the cause. */
+    /**
+     * Returns the best address that s has not tried. If there is none by the deadline, it throws
+     * the cause.
+     */
     synchronized Address pick(Search s, long deadline) throws IOException, InterruptedException {
         survey(s);
         for (long entered = now(), now = entered; now < deadline; now = now()) {
             Address a = all.values().stream().filter(x -> offers(s, x)).min(order(s, now)).orElse(null);
             if (a == null) {
-                boolean listOnItsWay = !s.onlyFresh && !fence.isEmpty() && expires < now && all.values().stream().anyMatch(x -> x.probing >= 0);
+                boolean listOnItsWay = !s.onlyFresh && !fence.isEmpty() && expires < now
+                    && all.values().stream().anyMatch(x -> x.probing >= 0);
                 if (!listOnItsWay) {
                     throw new IOException("this call needs a node, and found only mirrors");
                 }
@@ -96,8 +110,10 @@ final class AddressBook {
             } else if (a.probing < 0) { // nothing works, so look again at what failed earlier
                 all.values().stream().filter(x -> offers(s, x) && x.checked <= s.start).forEach(this::probe);
             }
+
             wait(probeTimeout / 2 + 1);
         }
+
         throw new IOException("no address has responded in time");
     }
 
@@ -105,6 +121,7 @@ final class AddressBook {
         if (s.onlyFresh && a.health != Health.FRESH && (a.probing < 0 || now() - a.probing >= probeTimeout)) {
             return false;
         }
+
         return !s.tried.contains(a) && (s.anywhere || !a.isMirror());
     }
 
@@ -124,16 +141,21 @@ final class AddressBook {
         if (a.probing < 0) {
             return usable(s, a) ? a.health : Health.DOWN;
         }
+
         return a.health == Health.DOWN || now - a.probing >= probeTimeout / 2 ? Health.AWAITED : a.health;
     }
 
     /**
-     * Forgets an expired list and starts the probes that are due. An address that has not been tried needs one only if the client must
-     * know where it is, or whether it is a node. Whether it is fresh comes with its response.
+     * Forgets an expired list and starts the probes that are due. An address that has not been
+     * tried needs one only if the client must know where it is, or whether it is a node. Whether it
+     * is fresh comes with its response.
      */
     private void survey(Search s) {
         all.values().removeIf(a -> !a.given && expires < now());
-        all.values().stream().filter(a -> a.due <= now() || a.checked < 0 && (locates || !s.anywhere)).forEach(this::probe);
+        all.values()
+            .stream()
+            .filter(a -> a.due <= now() || a.checked < 0 && (locates || !s.anywhere))
+            .forEach(this::probe);
     }
 
     /** Starts a probe, unless one is running. It carries nothing of the caller's. */
@@ -141,6 +163,7 @@ final class AddressBook {
         if (a.probing >= 0) {
             return;
         }
+
         Request r = new Request("/v1/addresses", "self");
         r.limit = 1 << 20;
         try {
@@ -159,15 +182,18 @@ final class AddressBook {
         if (status == 429 && a.saysMirror != null && a.health != Health.DOWN) {
             set(a, a.health, null);
         } else if (error != null) {
-            set(a, status == 429 || status == 404 ? Health.STALE : Health.DOWN, error); // 404: a gateway passes only some routes
+            // 404: a gateway passes only some routes
+            set(a, status == 429 || status == 404 ? Health.STALE : Health.DOWN, error);
         } else {
             try {
                 Json self = list.object("self");
                 a.saysMirror = !Boolean.FALSE.equals(self.members.get("mirror"));
                 a.region = self.text("region") == null ? a.region : self.text("region");
                 if (locates) {
-                    a.tripMillis = Math.min(tripMillis, a.tripMillis * 3 / 2 + 1); // one slow probe does not make an address far
+                    // one slow probe does not make an address far
+                    a.tripMillis = Math.min(tripMillis, a.tripMillis * 3 / 2 + 1);
                 }
+
                 set(a, self.flag("fresh") ? Health.FRESH : Health.STALE, null);
                 learn(a, list);
             } catch (RuntimeException malformed) { // a member has the wrong type
@@ -176,16 +202,23 @@ final class AddressBook {
         }
     }
 
-    /** A list gives no address more trust than its source has, and only the caller's own addresses are sources. */
+    /**
+     * A list gives no address more trust than its source has, and only the caller's own addresses
+     * are sources.
+     */
     private void learn(Address source, Json list) {
-        long lifetime = list.text("expires") == null ? 0 : Duration.between(Instant.now(), Instant.parse(list.text("expires"))).toMillis();
+        long lifetime = list.text("expires") == null
+            ? 0
+            : Duration.between(Instant.now(), Instant.parse(list.text("expires"))).toMillis();
         if (!source.given || lifetime <= 0 || !source.isNode() && fromNode && expires > now()) {
             return;
         }
+
         List<Json> named = list.objects("addresses");
         named.removeIf(n -> !fence.admits(source.scheme(), n.text("url")));
         Collections.shuffle(named); // equal addresses share the clients
-        named.sort(Comparator.comparing((Json n) -> n.flag("mirror")).thenComparing(n -> Address.distance(region, n.text("region"))));
+        named.sort(Comparator.comparing((Json n) -> n.flag("mirror"))
+            .thenComparing(n -> Address.distance(region, n.text("region"))));
         List<Address> learnt = new ArrayList<>();
         for (Json n : named.subList(0, Math.min(named.size(), MAX_LEARNT))) {
             Address a = all.computeIfAbsent(n.text("url"), url -> new Address(url, false));
@@ -195,6 +228,7 @@ final class AddressBook {
                 learnt.add(a);
             }
         }
+
         all.values().removeIf(a -> !a.given && !learnt.contains(a));
         fromNode = source.isNode();
         expires = now() + Math.min(lifetime, LIST_MILLIS);
@@ -211,7 +245,10 @@ final class AddressBook {
         }
     }
 
-    /** Has the next choice probe all addresses, because what has silenced one may have silenced others. */
+    /**
+     * Has the next choice probe all addresses, because what has silenced one may have silenced
+     * others.
+     */
     synchronized void doubtAll() {
         all.values().stream().filter(a -> a.checked < 0 || now() - a.checked > probeTimeout).forEach(a -> a.due = 0);
     }
@@ -222,9 +259,11 @@ final class AddressBook {
         if (a.checked < 0 || now() - a.checked >= limit || a.health == Health.DOWN) {
             probe(a);
         }
+
         for (long left = limit; a.probing >= 0 && left > 0; left = end - now()) {
             wait(left);
         }
+
         return a.probing < 0 && a.health != Health.DOWN;
     }
 

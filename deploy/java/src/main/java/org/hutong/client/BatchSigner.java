@@ -14,9 +14,11 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Signs status batches with an authority's own status key (docs/spec.md). It is safe for concurrent use.
+ * Signs status batches with an authority's own status key (docs/spec.md). It is safe for concurrent
+ * use.
  *
- * <p>Only this class needs a registered security provider with SM3 and SM3withSM2, such as BouncyCastle.
+ * <p>Only this class needs a registered security provider with SM3 and SM3withSM2, such as
+ * BouncyCastle.
  */
 public final class BatchSigner {
     private static final String TYPE = "application/vnd.hutong.status-batch+cbor";
@@ -27,7 +29,10 @@ public final class BatchSigner {
     private final String authority;
     private final KeyPair key;
 
-    /** The authority is a 统一社会信用代码. The province's trust list must name the key, which is on the named curve sm2p256v1. */
+    /**
+     * The authority is a 统一社会信用代码. The province's trust list must name the key, which is on the
+     * named curve sm2p256v1.
+     */
     public BatchSigner(String province, String authority, KeyPair key) {
         this.province = province;
         this.authority = authority;
@@ -41,14 +46,19 @@ public final class BatchSigner {
         return String.format("%064x", new BigInteger(1, sm3.digest(unhex(handle, 16))));
     }
 
-    /** Signs 1 to 4,096 events. The number starts at 1 and rises by one. Store the result first: a retry must send the same bytes. */
+    /**
+     * Signs 1 to 4,096 events. The number starts at 1 and rises by one. Store the result first: a
+     * retry must send the same bytes.
+     */
     public byte[] sign(long number, List<StatusEvent> events) throws GeneralSecurityException {
         long now = Instant.now().getEpochSecond();
         List<Object> encoded = new ArrayList<>();
         for (StatusEvent event : events) {
             encoded.add(encode(event, now));
         }
-        byte[] payload = Cbor.encode(Json.map(1, 1, 2, province, 3, authority, 4, number, 5, now, 6, false, 7, encoded));
+
+        byte[] payload =
+            Cbor.encode(Json.map(1, 1, 2, province, 3, authority, 4, number, 5, now, 6, false, 7, encoded));
         byte[] keyId = MessageDigest.getInstance("SM3").digest(key.getPublic().getEncoded());
         byte[] header = Cbor.encode(Json.map(1, SM2_WITH_SM3, 4, keyId, 16, TYPE));
         Signature sm2 = Signature.getInstance("SM3withSM2");
@@ -61,10 +71,18 @@ public final class BatchSigner {
         if (e.member.equals("identifier")) {
             throw new IllegalArgumentException("a signed event needs a handle, or the subject from statusByIdentifier");
         }
+
         String subject = e.member.equals("handle") ? subjectOfHandle(e.credential) : e.credential;
-        return Json.map(1, 1, 2, unhex(subject, 32), 3, e.status.number,
-            4, e.effective == null ? now : e.effective.getEpochSecond(), 5, e.expires == null ? null : e.expires.getEpochSecond(),
-            6, e.reason, 7, e.sourceCode, 8, link(e.predecessor), 9, link(e.successor),
+        return Json.map(
+            1, 1,
+            2, unhex(subject, 32),
+            3, e.status.number,
+            4, e.effective == null ? now : e.effective.getEpochSecond(),
+            5, e.expires == null ? null : e.expires.getEpochSecond(),
+            6, e.reason,
+            7, e.sourceCode,
+            8, link(e.predecessor),
+            9, link(e.successor),
             10, e.corrects == null ? null : new ArrayList<>(e.corrects.values()));
     }
 
@@ -80,6 +98,7 @@ public final class BatchSigner {
             at += 2 + der[at + 1];
             System.arraycopy(der, at - length, raw, end - length, length);
         }
+
         return raw;
     }
 
@@ -87,10 +106,12 @@ public final class BatchSigner {
         if (text.length() != 2 * size || !text.matches("[0-9a-fA-F]*")) {
             throw new IllegalArgumentException("want " + 2 * size + " hexadecimal digits");
         }
+
         byte[] bytes = new byte[size];
         for (int i = 0; i < size; i++) {
             bytes[i] = (byte) Integer.parseInt(text.substring(2 * i, 2 * i + 2), 16);
         }
+
         return bytes;
     }
 }

@@ -5,7 +5,10 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
 
-/** Writes deterministic CBOR (RFC 8949, section 4.2.1). The caller supplies map keys in ascending order. */
+/**
+ * Writes deterministic CBOR (RFC 8949, section 4.2.1). The caller supplies map keys in ascending
+ * order.
+ */
 final class Cbor {
     private final ByteArrayOutputStream out = new ByteArrayOutputStream();
 
@@ -34,6 +37,7 @@ final class Cbor {
         } else {
             head(7, (Boolean) value ? 21 : 20);
         }
+
         return this;
     }
 
@@ -47,6 +51,7 @@ final class Cbor {
         while (size-- > 0) {
             out.write((int) (n >> 8 * size));
         }
+
         return this;
     }
 }

@@ -29,19 +29,23 @@ final class Exchange implements Callable<Json> {
         this.request = request;
         connection = (HttpURLConnection) URI.create(base + request.path).toURL().openConnection();
         connection.setConnectTimeout(CONNECT_MILLIS);
-        connection.setReadTimeout(readMillis + 1000 * request.waitSeconds + (request.large() ? transitMillis(request.body.length) : 0));
+        connection.setReadTimeout(
+            readMillis + 1000 * request.waitSeconds + (request.large() ? transitMillis(request.body.length) : 0));
         connection.setInstanceFollowRedirects(false); // a redirect could send the token elsewhere
         connection.setRequestProperty("Accept", "application/json");
         if (request.token != null) {
             connection.setRequestProperty("Authorization", "Bearer " + request.token);
         }
+
         if (request.key != null) {
             connection.setRequestProperty("Idempotency-Key", request.key);
         }
+
         if (request.body != null) {
             connection.setDoOutput(true);
             connection.setRequestProperty("Content-Type", request.type);
-            // Without streaming, the JDK repeats a POST whose response is lost, and hides the progress of the body.
+            // Without streaming, the JDK repeats a POST whose response is lost, and hides the
+            // progress of the body.
             if (request.again == Request.Again.IF_UNSENT || request.large()) {
                 connection.setFixedLengthStreamingMode(request.body.length);
             }
@@ -55,6 +59,7 @@ final class Exchange implements Callable<Json> {
             connection.disconnect();
             throw new IOException("the request was abandoned");
         }
+
         long start = System.nanoTime();
         if (request.large()) {
             upload();
@@ -63,6 +68,7 @@ final class Exchange implements Callable<Json> {
                 out.write(request.body);
             }
         }
+
         Json response = response();
         tripMillis = (System.nanoTime() - start) / 1_000_000;
         return response;
@@ -77,14 +83,20 @@ final class Exchange implements Callable<Json> {
                 written += n;
                 movingUntil = AddressBook.now() + transitMillis(written);
             }
+
             out.close();
-        } catch (IOException e) { // the JDK does not show a response that comes before the end of the body, such as a 408
+        } catch (IOException e) {
+            // the JDK does not show a response that comes before the end of the body, such as a 408
             connection.disconnect();
-            throw new IOException("the upload stalled or was cut off after " + written + " of " + request.body.length + " bytes", e);
+            throw new IOException(
+                "the upload stalled or was cut off after " + written + " of " + request.body.length + " bytes", e);
         }
     }
 
-    /** A write only shows that bytes have entered the buffers of the network. This is the time allowed for them to drain. */
+    /**
+     * A write only shows that bytes have entered the buffers of the network. This is the time
+     * allowed for them to drain.
+     */
     private static int transitMillis(int bytes) {
         return (int) Math.min(1000L * bytes / CHUNK, MAX_TRANSIT_MILLIS);
     }
@@ -120,12 +132,15 @@ final class Exchange implements Callable<Json> {
         } catch (IllegalArgumentException notJson) {
             json = new Json(Json.map());
         }
+
         if (status != HttpURLConnection.HTTP_OK) {
             throw new ProblemException(status, json, connection.getHeaderFieldInt("Retry-After", 1));
         }
+
         if (!json.members.containsKey(request.required)) {
             throw new IOException("the response is truncated or not from a Hutong node");
         }
+
         return json;
     }
 
@@ -138,6 +153,7 @@ final class Exchange implements Callable<Json> {
                 throw new IOException("the response has more than " + limit + " bytes");
             }
         }
+
         return out.toByteArray();
     }
 }

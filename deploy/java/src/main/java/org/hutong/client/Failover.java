@@ -13,9 +13,11 @@ import org.hutong.client.Request.Grade;
 
 /** One call of a client with several addresses, or with a large body (docs/formats/addresses.md). */
 final class Failover {
-    /** The problems with which an address says that it did nothing, and that another one may not have. */
-    private static final List<String> NO_EFFECT =
-        Arrays.asList("no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable");
+    /**
+     * The problems with which an address says that it did nothing, and that another one may not have.
+     */
+    private static final List<String> NO_EFFECT = Arrays.asList(
+        "no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable");
 
     private final AddressBook book;
     private final Request request;
@@ -49,6 +51,7 @@ final class Failover {
             } catch (IOException none) {
                 return result(refusal != null ? refusal : failure != null ? failure : none);
             }
+
             search.tried.add(a);
             Exchange exchange = new Exchange(a.base, request, book.readMillis);
             try {
@@ -63,7 +66,10 @@ final class Failover {
         }
     }
 
-    /** Records a response, and reports whether no other address is worth asking. Later calls avoid an address that is not fresh. */
+    /**
+     * Records a response, and reports whether no other address is worth asking. Later calls avoid
+     * an address that is not fresh.
+     */
     private boolean settles(Address a, Json response) throws IOException {
         Grade grade = gradeOf(response);
         boolean notFresh = response.flag("notFresh");
@@ -71,14 +77,18 @@ final class Failover {
         if (notFresh) {
             book.set(a, Health.STALE, null);
         }
+
         if (isFinal || grade.compareTo(fallbackGrade) >= 0) {
             fallback = response;
             fallbackGrade = grade;
         }
+
         search.nodesNext = true;
         search.onlyFresh |= grade != Grade.LACKING;
-        return isFinal || request.again != Again.HARMLESS
-            || grade == Grade.LACKING && book.isNode(a) && ++lackingNodes == 2; // if two nodes lack it, the province does
+        return isFinal
+            || request.again != Again.HARMLESS
+            // if two nodes lack it, the province does
+            || grade == Grade.LACKING && book.isNode(a) && ++lackingNodes == 2;
     }
 
     private Grade gradeOf(Json response) throws IOException {
@@ -89,11 +99,15 @@ final class Failover {
         }
     }
 
-    /** After a write with an unknown outcome it never throws a refusal, which would say that nothing happened. */
+    /**
+     * After a write with an unknown outcome it never throws a refusal, which would say that nothing
+     * happened.
+     */
     private Json result(IOException e) throws IOException {
         if (fallback != null) {
             return fallback;
         }
+
         throw doubt != null ? doubt : e;
     }
 
@@ -101,10 +115,13 @@ final class Failover {
     private boolean goesOn(Address a, boolean unsent, IOException e) {
         if (e instanceof ProblemException) {
             ProblemException p = (ProblemException) e;
-            boolean gateway = p.code == null && p.status != 429 && p.status != 401; // the JDK may drop the body of a 401
-            if (p.status < 500 && p.status != 421 && !gateway && !(search.anywhere && (p.status == 401 || p.status == 403))) {
+            // the JDK may drop the body of a 401
+            boolean gateway = p.code == null && p.status != 429 && p.status != 401;
+            if (p.status < 500 && p.status != 421 && !gateway
+                && !(search.anywhere && (p.status == 401 || p.status == 403))) {
                 return fallback != null; // another address would say the same, and a rate limit is the caller's to obey
             }
+
             unsent = p.status == 421 || NO_EFFECT.contains(p.code);
             refusal = refusal == null ? p : refusal;
             if (p.status != 421 && !"busy".equals(p.code)) {
@@ -114,13 +131,18 @@ final class Failover {
             failure = failure == null ? e : failure;
             book.set(a, Health.DOWN, e);
         }
+
         if (!unsent && request.again != Again.HARMLESS && doubt == null) {
             doubt = e;
         }
+
         return unsent || request.again != Again.IF_UNSENT;
     }
 
-    /** Tells a slow response from a dead address by probes. So a large file or a long poll is not sent twice. */
+    /**
+     * Tells a slow response from a dead address by probes. So a large file or a long poll is not
+     * sent twice.
+     */
     Json watched(Address a, Exchange exchange) throws IOException, InterruptedException {
         CompletableFuture<Json> done = new CompletableFuture<>();
         book.workers.start(exchange, (response, error) -> {
@@ -130,28 +152,37 @@ final class Failover {
                 done.completeExceptionally(error);
             }
         });
+
         long start = AddressBook.now();
         try {
-            for (long pause = probeTimeout; AddressBook.now() < deadlineOf(exchange); pause = Math.min(2 * pause, 8 * probeTimeout)) {
+            for (long pause = probeTimeout; AddressBook.now() < deadlineOf(exchange);
+                 pause = Math.min(2 * pause, 8 * probeTimeout)) {
                 try {
                     return done.get(pause, TimeUnit.MILLISECONDS);
                 } catch (ExecutionException e) {
                     throw (IOException) e.getCause();
                 } catch (TimeoutException e) {
-                    // An upload that fills the line delays the probes too, and would be no faster to another address.
+                    // An upload that fills the line delays the probes too, and would be no faster
+                    // to another address.
                     if (book.only() != null || AddressBook.now() < exchange.movingUntil) {
                         continue;
                     }
+
                     boolean silent = !book.responds(a, probeTimeout);
-                    long halfTime = (Math.max(start, exchange.movingUntil) + deadlineOf(exchange) + 1000L * request.waitSeconds) / 2;
-                    boolean waiting = !done.isDone() && AddressBook.now() >= exchange.movingUntil; // the probe took time
-                    if (waiting && (silent || AddressBook.now() > halfTime) && book.hasOther(search, a) && mayLeave(exchange)) {
+                    long halfTime = (Math.max(start, exchange.movingUntil) + deadlineOf(exchange)
+                        + 1000L * request.waitSeconds) / 2;
+                    // the probe took time
+                    boolean waiting = !done.isDone() && AddressBook.now() >= exchange.movingUntil;
+                    if (waiting && (silent || AddressBook.now() > halfTime) && book.hasOther(search, a)
+                        && mayLeave(exchange)) {
                         giveAnotherTurn(a, silent);
                         break;
                     }
                 }
             }
-            throw new IOException(exchange.partlySent() ? "the upload to " + a.base + " has stalled" : "no response from " + a.base);
+
+            throw new IOException(
+                exchange.partlySent() ? "the upload to " + a.base + " has stalled" : "no response from " + a.base);
         } finally {
             deadline = deadlineOf(exchange);
             if (!done.isDone()) {

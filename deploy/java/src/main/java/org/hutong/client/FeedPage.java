@@ -8,12 +8,16 @@ public final class FeedPage extends Json {
         super(json.members);
     }
 
-    /** Reports whether the caller must delete all rows of the province before it applies the changes. */
+    /**
+     * Reports whether the caller must delete all rows of the province before it applies the changes.
+     */
     public boolean reset() {
         return text("reset") != null;
     }
 
-    /** Returns the changes in log order, each with authority, kind, subject and the resulting status. */
+    /**
+     * Returns the changes in log order, each with authority, kind, subject and the resulting status.
+     */
     public List<Json> changes() {
         return objects("changes");
     }

@@ -12,8 +12,10 @@ import java.util.regex.Pattern;
 /** The hosts that an address list may name (docs/formats/addresses.md). */
 final class Fence {
     private static final Pattern DOMAIN = Pattern.compile("[a-z0-9.-]*(?<![^.])[a-z][a-z0-9-]*");
-    private static final Pattern IP = Pattern.compile("((25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)(\\.(?!$)|$)){4}|[0-9a-f]*:[0-9a-f:]*");
-    private static final Pattern URL = Pattern.compile("(https?)://([a-z0-9.-]+|\\[[0-9a-f:]+])(:\\d{1,5})?(/[\\w~-][\\w.~-]*+)*+");
+    private static final Pattern IP =
+        Pattern.compile("((25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)(\\.(?!$)|$)){4}|[0-9a-f]*:[0-9a-f:]*");
+    private static final Pattern URL =
+        Pattern.compile("(https?)://([a-z0-9.-]+|\\[[0-9a-f:]+])(:\\d{1,5})?(/[\\w~-][\\w.~-]*+)*+");
 
     private final List<String> domains = new ArrayList<>();
     private final List<String> ranges = new ArrayList<>(); // the leading digits of bits()
@@ -39,17 +41,22 @@ final class Fence {
         return domains.isEmpty() && ranges.isEmpty();
     }
 
-    /** Reports whether url is a plain address with this scheme and a host inside the fence. It asks no name server. */
+    /**
+     * Reports whether url is a plain address with this scheme and a host inside the fence. It asks
+     * no name server.
+     */
     boolean admits(String scheme, String url) {
         Matcher parts = URL.matcher(url);
         if (!parts.matches() || !parts.group(1).equals(scheme)) {
             return false;
         }
+
         String host = parts.group(2);
         String bits = bits(host.replaceAll("[\\[\\]]", ""));
         if (bits != null) {
             return ranges.stream().anyMatch(bits::startsWith);
         }
+
         return domains.stream().anyMatch(d -> host.equals(d) || host.endsWith("." + d));
     }
 
@@ -58,6 +65,7 @@ final class Fence {
         if (!IP.matcher(text).matches()) {
             return null;
         }
+
         try {
             byte[] ip = InetAddress.getByName(text.contains(":") ? "[" + text + "]" : text).getAddress();
             return (ip.length == 4 ? "4" : "6") + new BigInteger(1, ip).setBit(8 * ip.length).toString(2).substring(1);

@@ -15,19 +15,25 @@ import org.hutong.client.Request.Again;
 import org.hutong.client.Request.Grade;
 
 /**
- * Calls the nodes and mirrors of one province (docs/integrate/http.md). It is safe for concurrent use.
+ * Calls the nodes and mirrors of one province (docs/integrate/http.md). It is safe for concurrent
+ * use.
  *
- * <p>An error response throws ProblemException. Any IOException means "unknown", never "invalid". Every call may be repeated with the
- * same arguments, except verify with a purpose: the home may have spent the code. While the node responds with busy, a push waits for
- * Retry-After and tries up to 15 times, about a minute.
+ * <p>An error response throws ProblemException. Any IOException means "unknown", never "invalid".
+ * Every call may be repeated with the same arguments, except verify with a purpose: the home may
+ * have spent the code. While the node responds with busy, a push waits for Retry-After and tries up
+ * to 15 times, about a minute.
  *
- * <p>A file may take any time while it moves. If it stalls, the call throws an IOException that says so, or the problem upload-stalled.
+ * <p>A file may take any time while it moves. If it stalls, the call throws an IOException that
+ * says so, or the problem upload-stalled.
  *
- * <p>With several addresses, a call goes to the nearest fresh one, and to the next if that fails and a repetition is safe
- * (docs/integrate/http.md). A client with a token then uses only nodes.
+ * <p>With several addresses, a call goes to the nearest fresh one, and to the next if that fails
+ * and a repetition is safe (docs/integrate/http.md). A client with a token then uses only nodes.
  */
 public final class HutongClient implements AutoCloseable {
-    /** The size in bytes of the largest file that a node verifies. A larger one is not sent, and throws the problem too-large. */
+    /**
+     * The size in bytes of the largest file that a node verifies. A larger one is not sent, and
+     * throws the problem too-large.
+     */
     public static final int MAX_FILE = 16 << 20;
 
     private static final int PROBE_TIMEOUT_MILLIS = 500;
@@ -41,7 +47,8 @@ public final class HutongClient implements AutoCloseable {
     /**
      * Opens no connection.
      *
-     * @param addresses https://host:port, or several with commas; a mirror's has the form mirror:https://host:port
+     * @param addresses https://host:port, or several with commas; a mirror's has the form
+     *     mirror:https://host:port
      * @param token may be null for verify and status
      */
     public HutongClient(String addresses, String token) {
@@ -52,7 +59,8 @@ public final class HutongClient implements AutoCloseable {
      * Also finds the nearest address. 就近访问
      *
      * @param region where the caller is, as a GB/T 2260 code such as 330100; may be null
-     * @param discover the province's domains or IP ranges, with commas: the client also uses the addresses in them that the province's
+     * @param discover the province's domains or IP ranges, with commas: the client also uses the
+     *     addresses in them that the province's
      *     address list names; null for no discovery
      */
     public HutongClient(String addresses, String token, String region, String discover) {
@@ -77,18 +85,25 @@ public final class HutongClient implements AutoCloseable {
     /** Verifies with parameters such as validAt and disclose. */
     public Verdict verify(byte[] credential, Map<String, String> parameters) throws IOException {
         if (credential.length > MAX_FILE) {
-            throw new ProblemException(413, new Json(Json.map("code", "too-large", "detail", "at most " + MAX_FILE + " bytes")), 0);
+            throw new ProblemException(
+                413, new Json(Json.map("code", "too-large", "detail", "at most " + MAX_FILE + " bytes")), 0);
         }
-        Request r = new Request("/v1/verify" + query(parameters), "result").post("application/octet-stream", credential);
+
+        Request r =
+            new Request("/v1/verify" + query(parameters), "result").post("application/octet-stream", credential);
         if (!parameters.containsKey("purpose")) { // otherwise the home may spend a live code
             r.again = Again.HARMLESS;
             r.anywhere = !parameters.containsKey("index") && !"linearizable".equals(parameters.get("consistency"));
             r.grade = response -> new Verdict(response).grade();
         }
+
         return new Verdict(call(r));
     }
 
-    /** Returns standing and statuses, which has one entry per authority. An empty list does not prove validity. 查询状态 */
+    /**
+     * Returns standing and statuses, which has one entry per authority. An empty list does not
+     * prove validity. 查询状态
+     */
     public Json status(String province, String handle) throws IOException {
         return lookUp(Json.map("province", province, "handle", handle), true);
     }
@@ -101,14 +116,17 @@ public final class HutongClient implements AutoCloseable {
     /**
      * Pushes events for the cluster to sign, and returns the receipt once they are durable. 提交状态变更
      *
-     * @param key 1 to 64 visible ASCII characters; requests with the same key count once within 24 hours
+     * @param key 1 to 64 visible ASCII characters; requests with the same key count once within 24
+     *     hours
      */
     public Json push(String authority, String key, List<StatusEvent> events) throws IOException {
         if (!key.matches("[!-~]{1,64}")) {
             throw new IllegalArgumentException("key: want 1 to 64 visible ASCII characters");
         }
+
         List<Object> encoded = events.stream().map(StatusEvent::json).collect(Collectors.toList());
-        return pushWhileBusy("application/json", key, Json.write(Json.map("authority", authority, "events", encoded)).getBytes(UTF_8));
+        return pushWhileBusy(
+            "application/json", key, Json.write(Json.map("authority", authority, "events", encoded)).getBytes(UTF_8));
     }
 
     /** Pushes a batch from BatchSigner, and returns the receipt once it is durable. */
@@ -116,15 +134,22 @@ public final class HutongClient implements AutoCloseable {
         return pushWhileBusy("application/cose", null, signedBatch);
     }
 
-    /** Returns the changes after a cursor, which is null at first. The node waits 0 to 30 seconds for a change. 订阅状态变更 */
+    /**
+     * Returns the changes after a cursor, which is null at first. The node waits 0 to 30 seconds
+     * for a change. 订阅状态变更
+     */
     public FeedPage feed(String province, String after, int waitSeconds) throws IOException {
-        Request r = new Request("/v1/feed/" + escape(province) + query(Json.map("after", after, "wait", waitSeconds)), "next");
+        Request r =
+            new Request("/v1/feed/" + escape(province) + query(Json.map("after", after, "wait", waitSeconds)), "next");
         r.again = Again.HARMLESS;
         r.waitSeconds = waitSeconds;
         return new FeedPage(call(r));
     }
 
-    /** Ends the threads for several addresses and for large files, and waits for them. A connection that is being opened delays that by up to 5 s. */
+    /**
+     * Ends the threads for several addresses and for large files, and waits for them. A connection
+     * that is being opened delays that by up to 5 s.
+     */
     @Override
     public void close() {
         try {
@@ -135,11 +160,13 @@ public final class HutongClient implements AutoCloseable {
     }
 
     private Json lookUp(Object body, boolean anywhere) throws IOException {
-        Request r = new Request("/v1/credentials/status", "statuses").post("application/json", Json.write(body).getBytes(UTF_8));
+        Request r = new Request("/v1/credentials/status", "statuses")
+            .post("application/json", Json.write(body).getBytes(UTF_8));
         r.again = Again.HARMLESS;
         r.anywhere = anywhere;
         r.grade = response -> OLD_STANDINGS.contains(response.text("standing")) ? Grade.LACKING
-            : response.objects("statuses").stream().allMatch(s -> "valid".equals(s.text("status"))) ? Grade.DECIDED : Grade.ADVERSE;
+            : response.objects("statuses").stream().allMatch(s -> "valid".equals(s.text("status"))) ? Grade.DECIDED
+            : Grade.ADVERSE;
         return call(r);
     }
 
@@ -147,7 +174,7 @@ public final class HutongClient implements AutoCloseable {
         Request r = new Request("/v1/status-batches", "position").post(type, body);
         r.again = Again.IDEMPOTENT; // by its key or its bytes
         r.key = key;
-        for (int attempt = 1; ; attempt++) {
+        for (int attempt = 1;; attempt++) {
             int seconds;
             try {
                 return call(r);
@@ -155,8 +182,10 @@ public final class HutongClient implements AutoCloseable {
                 if (!"busy".equals(problem.code) || attempt == BUSY_ATTEMPTS) {
                     throw problem;
                 }
+
                 seconds = Math.max(0, Math.min(problem.retryAfter, MAX_PAUSE_SECONDS));
             }
+
             try {
                 Thread.sleep((long) (seconds * (1000 + 500 * Math.random())));
             } catch (InterruptedException e) {
@@ -172,8 +201,10 @@ public final class HutongClient implements AutoCloseable {
             if (only == null || token != null && only.untrusted) { // Failover finds no node for that token
                 return new Failover(book, r).run();
             }
+
             Exchange exchange = new Exchange(only.base, r, book.readMillis);
-            return r.large() ? new Failover(book, r).watched(only, exchange) : exchange.call(); // a write to a socket has no timeout
+            // a write to a socket has no timeout
+            return r.large() ? new Failover(book, r).watched(only, exchange) : exchange.call();
         } catch (InterruptedException e) {
             throw interrupted();
         }
@@ -189,6 +220,7 @@ public final class HutongClient implements AutoCloseable {
         for (Map.Entry<?, ?> p : parameters.entrySet()) {
             query.add(escape(p.getKey()) + "=" + escape(p.getValue()));
         }
+
         return query.toString();
     }
 

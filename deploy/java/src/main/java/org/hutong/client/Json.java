@@ -46,6 +46,7 @@ public class Json {
         for (Object item : members.containsKey(name) ? (List<?>) members.get(name) : Collections.emptyList()) {
             all.add(new Json((Map<?, ?>) item));
         }
+
         return all;
     }
 
@@ -62,6 +63,7 @@ public class Json {
                 map.put(pairs[i], pairs[i + 1]);
             }
         }
+
         return map;
     }
 
@@ -71,14 +73,17 @@ public class Json {
             ((Map<?, ?>) value).forEach((k, v) -> out.add(write(k) + ":" + write(v)));
             return out.toString();
         }
+
         if (value instanceof List) {
             StringJoiner out = new StringJoiner(",", "[", "]");
             ((List<?>) value).forEach(v -> out.add(write(v)));
             return out.toString();
         }
+
         if (value instanceof Number || value instanceof Boolean) {
             return value.toString();
         }
+
         StringBuilder out = new StringBuilder("\"");
         for (char c : value.toString().toCharArray()) {
             if (c < ' ' || c == '"' || c == '\\') {
@@ -87,6 +92,7 @@ public class Json {
                 out.append(c);
             }
         }
+
         return out.append('"').toString();
     }
 }

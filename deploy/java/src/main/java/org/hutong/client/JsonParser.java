@@ -7,8 +7,9 @@ import java.util.Map;
 import java.util.regex.Pattern;
 
 /**
- * Parses a node's response. It refuses repeated names, and errors omit the text. It leaves out null and all numbers but whole ones from 0
- * with up to 16 digits: only a member that a later release has added can have them.
+ * Parses a node's response. It refuses repeated names, and errors omit the text. It leaves out null
+ * and all numbers but whole ones from 0 with up to 16 digits: only a member that a later release
+ * has added can have them.
  */
 final class JsonParser {
     private static final int MAX_DEPTH = 32;
@@ -45,6 +46,7 @@ final class JsonParser {
         } else if (take("null")) {
             return LEFT_OUT;
         }
+
         int start = at;
         skip("0123456789+-.eE");
         String number = text.substring(start, at);
@@ -59,6 +61,7 @@ final class JsonParser {
             String name = string();
             require(take(":") && members.put(name, value(depth)) == null);
         }
+
         members.values().removeIf(value -> value == LEFT_OUT);
         return members;
     }
@@ -69,6 +72,7 @@ final class JsonParser {
             require(items.isEmpty() || take(","));
             items.add(value(depth));
         }
+
         items.removeIf(item -> item == LEFT_OUT);
         return items;
     }
@@ -79,6 +83,7 @@ final class JsonParser {
             require(c >= ' ');
             out.append(c == '\\' ? escaped() : c);
         }
+
         return out.toString();
     }
 
@@ -89,6 +94,7 @@ final class JsonParser {
             require(digits.matches("[0-9a-fA-F]{4}"));
             return (char) Integer.parseInt(digits, 16);
         }
+
         int i = "\"\\/bfnrt".indexOf(c);
         require(i >= 0);
         return "\"\\/\b\f\n\r\t".charAt(i);

@@ -2,7 +2,10 @@ package org.hutong.client;
 
 import java.io.IOException;
 
-/** An error response from a node or a proxy (docs/formats/http.md, Problem codes). It says nothing about a credential. */
+/**
+ * An error response from a node or a proxy (docs/formats/http.md, Problem codes). It says nothing
+ * about a credential.
+ */
 public final class ProblemException extends IOException {
     private static final long serialVersionUID = 1;
 

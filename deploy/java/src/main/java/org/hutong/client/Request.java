@@ -8,8 +8,9 @@ final class Request {
     enum Again { IF_UNSENT, IDEMPOTENT, HARMLESS }
 
     /**
-     * Orders the responses that are not final. LACKING: an address with newer data or with subject keys might decide. FORKED: proof of a
-     * fork. ADVERSE is always final: the next address may call itself fresh and still lack a revocation of the last seconds.
+     * Orders the responses that are not final. LACKING: an address with newer data or with subject
+     * keys might decide. FORKED: proof of a fork. ADVERSE is always final: the next address may
+     * call itself fresh and still lack a revocation of the last seconds.
      */
     enum Grade { LACKING, DECIDED, FORKED, ADVERSE }
 

@@ -9,7 +9,16 @@ import java.util.Map;
 public final class StatusEvent {
     /** 有效, 暂扣, 撤销, 注销, 失效, 转出, 吊销, 已变更, 未激活, 其他. */
     public enum Status {
-        VALID(1), SUSPENDED(2), RESCINDED(3), CANCELLED(4), LAPSED(5), TRANSFERRED(6), REVOKED(7), SUPERSEDED(8), NOT_ACTIVE(9), OTHER(99);
+        VALID(1),
+        SUSPENDED(2),
+        RESCINDED(3),
+        CANCELLED(4),
+        LAPSED(5),
+        TRANSFERRED(6),
+        REVOKED(7),
+        SUPERSEDED(8),
+        NOT_ACTIVE(9),
+        OTHER(99);
 
         final int number;
 
@@ -45,7 +54,10 @@ public final class StatusEvent {
         return new StatusEvent("identifier", identifier, status);
     }
 
-    /** Names the credential by its subject of 64 hexadecimal digits, which statusByIdentifier returns to its authority. */
+    /**
+     * Names the credential by its subject of 64 hexadecimal digits, which statusByIdentifier
+     * returns to its authority.
+     */
     public static StatusEvent ofSubject(String subject, Status status) {
         return new StatusEvent("subject", subject, status);
     }
@@ -93,8 +105,15 @@ public final class StatusEvent {
     }
 
     Map<Object, Object> json() {
-        return Json.map(member, credential, "status", status.name().toLowerCase(Locale.ROOT).replace('_', '-'),
-            "effective", effective, "expires", expires, "reason", reason, "sourceCode", sourceCode,
-            "predecessor", predecessor, "successor", successor, "corrects", corrects);
+        return Json.map(
+            member, credential,
+            "status", status.name().toLowerCase(Locale.ROOT).replace('_', '-'),
+            "effective", effective,
+            "expires", expires,
+            "reason", reason,
+            "sourceCode", sourceCode,
+            "predecessor", predecessor,
+            "successor", successor,
+            "corrects", corrects);
     }
 }

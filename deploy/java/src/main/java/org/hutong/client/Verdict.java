@@ -11,7 +11,12 @@ public final class Verdict extends Json {
 
     /** The reasons that describe the data of the address that judged, and not the credential. */
     private static final List<String> LACKS = Arrays.asList(
-        "stale-data", "stale-accepted", "data-past-grace", "trust-list-unavailable", "verifier-not-ready", "clock-in-doubt");
+        "stale-data",
+        "stale-accepted",
+        "data-past-grace",
+        "trust-list-unavailable",
+        "verifier-not-ready",
+        "clock-in-doubt");
     /** These are final at a fresh address, because the next address may only not have seen the fork. */
     private static final List<String> FORKS = Arrays.asList("equivocation");
 
@@ -22,10 +27,14 @@ public final class Verdict extends Json {
     /** Returns the result. An unknown result is INDETERMINATE. */
     public Result result() {
         switch (String.valueOf(members.get("result"))) {
-            case "valid": return Result.VALID;
-            case "invalid": return Result.INVALID;
-            case "not-read": return Result.NOT_READ;
-            default: return Result.INDETERMINATE;
+            case "valid":
+                return Result.VALID;
+            case "invalid":
+                return Result.INVALID;
+            case "not-read":
+                return Result.NOT_READ;
+            default:
+                return Result.INDETERMINATE;
         }
     }
 
@@ -35,10 +44,15 @@ public final class Verdict extends Json {
     }
 
     Grade grade() {
-        if (result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result"))) { // a gateway's own "result"
+        // a gateway's own "result"
+        if (result() == Result.INDETERMINATE && !"indeterminate".equals(members.get("result"))) {
             return Grade.LACKING;
         }
-        return result() == Result.INVALID ? Grade.ADVERSE : has(FORKS) ? Grade.FORKED : has(LACKS) ? Grade.LACKING : Grade.DECIDED;
+
+        return result() == Result.INVALID ? Grade.ADVERSE
+            : has(FORKS) ? Grade.FORKED
+            : has(LACKS) ? Grade.LACKING
+            : Grade.DECIDED;
     }
 
     private boolean has(List<String> codes) {

@@ -8,7 +8,10 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 
-/** Runs exchanges on daemon threads, because a HttpURLConnection cannot be interrupted. A thread ends after an idle minute. */
+/**
+ * Runs exchanges on daemon threads, because a HttpURLConnection cannot be interrupted. A thread
+ * ends after an idle minute.
+ */
 final class Workers {
     static final String THREAD_NAME = "hutong-client";
 
@@ -24,6 +27,7 @@ final class Workers {
         if (threads.isShutdown()) {
             throw new IOException("the client is closed");
         }
+
         running.add(exchange);
         threads.execute(() -> {
             Json response = null;
@@ -35,6 +39,7 @@ final class Workers {
             } catch (RuntimeException e) { // such as the JDK's after disconnect
                 error = new IOException(e);
             }
+
             running.remove(exchange);
             done.accept(response, error);
         });
@@ -54,6 +59,7 @@ final class Workers {
             running.forEach(this::abandon);
             threads.shutdown();
         }
+
         threads.awaitTermination(2L * Exchange.READ_MILLIS, TimeUnit.MILLISECONDS);
     }
 }

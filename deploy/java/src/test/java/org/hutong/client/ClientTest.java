@@ -18,7 +18,10 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.hutong.client.StatusEvent.Status;
 import org.hutong.client.Verdict.Result;
 
-/** Tests the client against the demo, without BouncyCastle. Arguments: node, another node of its cluster, authority, documents. */
+/**
+ * Tests the client against the demo, without BouncyCastle. Arguments: node, another node of its
+ * cluster, authority, documents.
+ */
 final class ClientTest {
     private static final String PROVINCE = "310000";
     private static final String HANDLE = "000102030405060708090a0b0c0d0e0f";
@@ -29,22 +32,29 @@ final class ClientTest {
         String token = System.getenv("HUTONG_TOKEN");
         HutongClient anonymous = new HutongClient(args[0], null);
         verify(anonymous, args[3]);
-        equal("no token", fails("no token", ProblemException.class, () -> anonymous.feed(PROVINCE, null, 0)).code, "unauthorized");
+        equal(
+            "no token",
+            fails("no token", ProblemException.class, () -> anonymous.feed(PROVINCE, null, 0)).code,
+            "unauthorized");
         pushAndFollow(new HutongClient(args[0], token), new HutongClient(args[1], token), args[2]);
     }
 
     private static void json() {
         String deep = String.join("", Collections.nCopies(100_000, "{\"a\":"));
-        for (String bad : new String[] {"", "<html>", "{}x", "{\"a\":1,\"a\":2}", "{\"a\":1,}", "{\"a\":[1 2]}", "{\"a\":\"\\x\"}", deep}) {
+        for (String bad : new String[] {
+                "", "<html>", "{}x", "{\"a\":1,\"a\":2}", "{\"a\":1,}", "{\"a\":[1 2]}", "{\"a\":\"\\x\"}", deep}) {
             fails("malformed JSON", IllegalArgumentException.class, () -> Json.parse(bad));
         }
+
         String good = "{\"a\":[1,true,{}],\"b\":\"𠮷\\n\\u0022\"}";
         equal("escapes", Json.parse(good).text("b"), "𠮷\n\"");
         for (String bad : new String[] {"{\"a\":null,\"a\":1}", "{\"a\":01}", "{\"a\":1.}", "{\"a\":-}"}) {
             fails("malformed JSON", IllegalArgumentException.class, () -> Json.parse(bad));
         }
+
         String added = "\"added\":{\"a\":[null,-1.5e3],\"b\":null},\"Result\":\"valid\"";
-        Verdict later = new Verdict(Json.parse("{" + added + ",\"result\":\"probable\",\"reasons\":[{" + added + ",\"code\":\"new\"}]}"));
+        Verdict later = new Verdict(
+            Json.parse("{" + added + ",\"result\":\"probable\",\"reasons\":[{" + added + ",\"code\":\"new\"}]}"));
         equal("an unknown result", later.result(), Verdict.Result.INDETERMINATE);
         equal("an unknown reason", later.reasons().get(0).text("code"), "new");
         Random random = new Random(1);
@@ -57,6 +67,7 @@ final class ClientTest {
             } catch (IllegalArgumentException rejected) {
                 continue;
             }
+
             equal("round trip", Json.parse(parsed.toString()).members, parsed.members);
         }
     }
@@ -65,16 +76,21 @@ final class ClientTest {
         AtomicInteger calls = new AtomicInteger();
         HttpServer server = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
         server.createContext("/", exchange -> {
-            boolean accept = calls.incrementAndGet() == 3 && "k".equals(exchange.getRequestHeaders().getFirst("Idempotency-Key"));
+            boolean accept =
+                calls.incrementAndGet() == 3 && "k".equals(exchange.getRequestHeaders().getFirst("Idempotency-Key"));
             exchange.getResponseHeaders().set("Retry-After", "0");
             exchange.sendResponseHeaders(accept ? 200 : 503, 0);
             exchange.getResponseBody().write((accept ? "{\"position\":7}" : "{\"code\":\"busy\"}").getBytes("UTF-8"));
             exchange.close();
         });
+
         server.start();
         try {
             HutongClient node = new HutongClient("http://127.0.0.1:" + server.getAddress().getPort(), null);
-            equal("busy twice", node.push("a", "k", singletonList(StatusEvent.ofHandle(HANDLE, Status.REVOKED))).number("position"), 7L);
+            equal(
+                "busy twice",
+                node.push("a", "k", singletonList(StatusEvent.ofHandle(HANDLE, Status.REVOKED))).number("position"),
+                7L);
             equal("always busy", fails("push", ProblemException.class, () -> node.push(new byte[1])).code, "busy");
             equal("attempts", calls.get(), 3 + 15);
         } finally {
@@ -86,7 +102,10 @@ final class ClientTest {
         equal("a file", node.verify(Files.readAllBytes(Paths.get(documents, "sealed.ofd"))).result(), Result.VALID);
         byte[] photo = Files.readAllBytes(Paths.get(documents, "photo.jpg"));
         equal("a photo", node.verify(photo).result(), Result.VALID);
-        equal("before its issue", node.verify(photo, Collections.singletonMap("validAt", "2001-01-01T00:00:00Z")).result(), Result.INVALID);
+        equal(
+            "before its issue",
+            node.verify(photo, Collections.singletonMap("validAt", "2001-01-01T00:00:00Z")).result(),
+            Result.INVALID);
         Verdict forged = node.verify(Files.readAllBytes(Paths.get(documents, "altered.ofd")));
         equal("a forgery", forged.result() + " " + forged.reasons().get(0).text("code"), "INVALID signature-invalid");
         equal("its cause", forged.reasons().get(0).text("en"), "A signed part of the file was altered or removed.");
@@ -101,19 +120,25 @@ final class ClientTest {
         equal("a poll without changes", node.feed(PROVINCE, first.next(), 1).next(), first.next());
 
         String reason = "伪造\"材料\"";
-        List<StatusEvent> revoke = singletonList(StatusEvent.ofHandle(HANDLE, Status.REVOKED).reason(reason).effective(Instant.now()));
+        List<StatusEvent> revoke =
+            singletonList(StatusEvent.ofHandle(HANDLE, Status.REVOKED).reason(reason).effective(Instant.now()));
         Json receipt = node.push(authority, "java-1", revoke);
-        equal("a repeated push", other.push(authority, "java-1", revoke).number("position"), receipt.number("position"));
+        equal(
+            "a repeated push", other.push(authority, "java-1", revoke).number("position"), receipt.number("position"));
         equal("another node accepts the cursor", poll.get().reset(), false);
         equal("the change", poll.get().changes().get(0).text("reason"), reason);
         equal("the status", other.status(PROVINCE, HANDLE).objects("statuses").get(0).text("statusZh"), "吊销");
 
         StatusEvent lift = StatusEvent.ofHandle(HANDLE, Status.VALID);
-        equal("a reused key", fails("push", ProblemException.class, () -> node.push(authority, "java-1", singletonList(lift))).code, "key-reused");
+        equal(
+            "a reused key",
+            fails("push", ProblemException.class, () -> node.push(authority, "java-1", singletonList(lift))).code,
+            "key-reused");
         node.push(authority, "java-2", singletonList(lift));
         FeedPage page = other.feed(PROVINCE, poll.get().next(), 30);
         equal("a revocation is final", page.changes().get(0).text("status"), "revoked");
-        node.push(authority, "java-3", singletonList(lift.corrects(receipt.number("position"), receipt.number("first"))));
+        node.push(
+            authority, "java-3", singletonList(lift.corrects(receipt.number("position"), receipt.number("first"))));
         page = other.feed(PROVINCE, page.next(), 30);
         equal("a correction", page.changes().get(0).text("status"), "valid");
 

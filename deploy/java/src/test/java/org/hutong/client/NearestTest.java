@@ -39,6 +39,7 @@ final class NearestTest {
             e.printStackTrace();
             System.exit(1);
         }
+
         System.exit(0); // the sites have threads
     }
 
@@ -57,7 +58,8 @@ final class NearestTest {
     }
 
     private static HutongClient open(String token, String region, int probeTimeout, Site... sites) {
-        return open(Arrays.stream(sites).map(s -> s.url).collect(Collectors.joining(",")), token, region, null, probeTimeout);
+        return open(
+            Arrays.stream(sites).map(s -> s.url).collect(Collectors.joining(",")), token, region, null, probeTimeout);
     }
 
     private static boolean succeeds(Callable<?> call) throws Exception {
@@ -70,11 +72,20 @@ final class NearestTest {
 
     private static void failover() throws Exception {
         List<Consumer<Site>> failures = new ArrayList<>(Arrays.asList(Site::kill, s -> s.hung = true));
-        for (HttpHandler h : Arrays.asList(Site.RESETS, Site.LOSES, Site.refuses(503, "not-ready"), Site.refuses(421, "node-only"),
-                Site.refuses(403, "forbidden"), Site.says(404, "<html>"), Site.says(200, "{\"result\":\"fail\"}"),
-                Site.says(200, "{\"result\":\"valid\",\"reasons\":1}"), Site.undecided("stale-data"), Site.undecided("verifier-not-ready"))) {
+        for (HttpHandler h : Arrays.asList(
+                Site.RESETS,
+                Site.LOSES,
+                Site.refuses(503, "not-ready"),
+                Site.refuses(421, "node-only"),
+                Site.refuses(403, "forbidden"),
+                Site.says(404, "<html>"),
+                Site.says(200, "{\"result\":\"fail\"}"),
+                Site.says(200, "{\"result\":\"valid\",\"reasons\":1}"),
+                Site.undecided("stale-data"),
+                Site.undecided("verifier-not-ready"))) {
             failures.add(s -> s.does(h));
         }
+
         for (Consumer<Site> fail : failures) {
             Site[] sites = {mirror(HERE), mirror(HERE), mirror(FAR)};
             HutongClient running = open(null, HERE, HASTY, sites);
@@ -82,7 +93,10 @@ final class NearestTest {
             fail.accept(sites[0]);
             fail.accept(sites[1]);
             equal("failure " + failures.indexOf(fail), running.verify("x").result(), Result.VALID);
-            equal("failure " + failures.indexOf(fail) + " at the start", open(null, null, HASTY, sites).verify("x").result(), Result.VALID);
+            equal(
+                "failure " + failures.indexOf(fail) + " at the start",
+                open(null, null, HASTY, sites).verify("x").result(),
+                Result.VALID);
         }
     }
 
@@ -94,16 +108,20 @@ final class NearestTest {
         Site decided = node(HERE).does(Site.undecided("issuer-not-enrolled"));
         equal("a final verdict", open(null, HERE, UNHURRIED, decided, far).verify("x").result(), Result.INDETERMINATE);
         Site old = node(HERE).does(Site.undecided("stale-data"));
-        equal("stale everywhere", open(null, HERE, UNHURRIED, old, node(FAR).does(Site.RESETS)).verify("x").result(), Result.INDETERMINATE);
+        equal(
+            "stale everywhere",
+            open(null, HERE, UNHURRIED, old, node(FAR).does(Site.RESETS)).verify("x").result(),
+            Result.INDETERMINATE);
 
         HutongClient client = open(null, HERE, HASTY / 2, city, far);
         city.hung = true;
         client.verify("x");
         city.hung = false;
         city.calls.set(0);
-        for (long end = AddressBook.now() + 60_000; city.calls.get() == 0 && AddressBook.now() < end; ) {
+        for (long end = AddressBook.now() + 60_000; city.calls.get() == 0 && AddressBook.now() < end;) {
             client.verify("x");
         }
+
         equal("a recovered address is used again", city.calls.get() > 0, true);
     }
 
@@ -116,6 +134,7 @@ final class NearestTest {
         for (HutongClient client : Arrays.asList(open(null, null, UNHURRIED, mirror, node), running, running)) {
             equal("past a mirror that is not fresh", client.verify("x").result(), Result.INVALID);
         }
+
         equal("calls of that mirror", mirror.calls.get(), 3);
         equal("probes", mirror.probes.get() + node.probes.get(), 0);
         Site knowing = node(FAR).does(Site.notFresh("invalid"));
@@ -127,7 +146,10 @@ final class NearestTest {
         Object on(HutongClient client) throws IOException;
     }
 
-    /** Every public method needs a row: whether it reaches a mirror without a token, and whether it is repeated after a lost response. */
+    /**
+     * Every public method needs a row: whether it reaches a mirror without a token, and whether it
+     * is repeated after a lost response.
+     */
     private static void repetition() throws Exception {
         Map<String, String> live = singletonMap("purpose", "p");
         Object[][] rows = {
@@ -140,36 +162,57 @@ final class NearestTest {
             {"push", false, true, (Call) c -> c.push("a", "k", Collections.emptyList())},
             {"feed", false, true, (Call) c -> c.feed("330000", null, 0)},
         };
+
         TreeSet<String> unclassified = Arrays.stream(HutongClient.class.getMethods())
-            .filter(m -> m.getDeclaringClass() == HutongClient.class).map(Method::getName).collect(Collectors.toCollection(TreeSet::new));
+            .filter(m -> m.getDeclaringClass() == HutongClient.class)
+            .map(Method::getName)
+            .collect(Collectors.toCollection(TreeSet::new));
         for (Object[] row : rows) {
             unclassified.remove(row[0]);
             for (String token : new String[] {null, "token"}) {
                 Site[] sites = {mirror(HERE).does(Site.LOSES), node("330101").does(Site.LOSES), node(FAR)};
-                equal(row[0] + " is repeated", succeeds(() -> ((Call) row[3]).on(open(token, HERE, UNHURRIED, sites))), row[2]);
-                equal(row[0] + " reaches a mirror with " + token, sites[0].calls.get() > 0, token == null && (Boolean) row[1]);
+                equal(
+                    row[0] + " is repeated",
+                    succeeds(() -> ((Call) row[3]).on(open(token, HERE, UNHURRIED, sites))),
+                    row[2]);
+                equal(
+                    row[0] + " reaches a mirror with " + token,
+                    sites[0].calls.get() > 0,
+                    token == null && (Boolean) row[1]);
             }
         }
+
         equal("unclassified methods", unclassified.toString(), "[close]");
 
         Site only = node(HERE).does(Site.LOSES);
         succeeds(() -> open("token", null, UNHURRIED, only).verify(new byte[1], live));
         equal("copies of a live code whose response is lost", only.calls.get(), 1);
         Site leaderless = node(HERE).does(Site.refuses(503, "no-leader"));
-        equal("an unspent code", open("token", HERE, UNHURRIED, leaderless, node(FAR)).verify(new byte[1], live).result(), Result.VALID);
+        equal(
+            "an unspent code",
+            open("token", HERE, UNHURRIED, leaderless, node(FAR)).verify(new byte[1], live).result(),
+            Result.VALID);
         Site gateway = node(HERE).does(Site.says(404, "<html>"));
-        equal("a write past a gateway's page", open("token", HERE, UNHURRIED, gateway, node(FAR)).push(new byte[1]).number("position"), 7L);
-        HutongClient doubting = open("token", HERE, UNHURRIED, node(HERE).does(Site.RESETS), node(FAR).does(Site.refuses(401, "unauthorized")));
+        equal(
+            "a write past a gateway's page",
+            open("token", HERE, UNHURRIED, gateway, node(FAR)).push(new byte[1]).number("position"),
+            7L);
+        HutongClient doubting = open(
+            "token", HERE, UNHURRIED, node(HERE).does(Site.RESETS), node(FAR).does(Site.refuses(401, "unauthorized")));
         fails("a refusal after an unknown outcome", IOException.class, () -> doubting.push(new byte[1]));
     }
 
     private static void discovery() throws Exception {
         Site node = node(FAR);
         Site mirror = mirror(HERE);
-        Site seed = node(FAR).names(1, Site.entry(node.url, false, FAR), Site.entry(mirror.url, true, HERE)).does(Site.RESETS);
+        Site seed =
+            node(FAR).names(1, Site.entry(node.url, false, FAR), Site.entry(mirror.url, true, HERE)).does(Site.RESETS);
         open(seed.url, null, HERE, "127.0.0.0/8", UNHURRIED).verify("x");
         equal("the discovered mirror", mirror.calls.get(), 1);
-        equal("the discovered node", open(seed.url, "token", HERE, "127.0.0.1", UNHURRIED).push(new byte[1]).number("position"), 7L);
+        equal(
+            "the discovered node",
+            open(seed.url, "token", HERE, "127.0.0.1", UNHURRIED).push(new byte[1]).number("position"),
+            7L);
 
         Site stranger = node(HERE);
         Object inside = Site.entry(stranger.url, false, HERE);
@@ -178,33 +221,66 @@ final class NearestTest {
             exchange.sendResponseHeaders(307, -1);
             exchange.close();
         });
-        for (Site liar : Arrays.asList(node(FAR).names(1, Site.entry(stranger.url.replace("127.0.0.1", "localhost"), false, HERE)).does(Site.RESETS),
-                node(FAR).names(-1, inside).does(Site.RESETS), node(FAR).names(1, 5).does(Site.RESETS), redirecting)) {
+
+        for (Site liar : Arrays.asList(
+                node(FAR)
+                    .names(1, Site.entry(stranger.url.replace("127.0.0.1", "localhost"), false, HERE))
+                    .does(Site.RESETS),
+                node(FAR).names(-1, inside).does(Site.RESETS),
+                node(FAR).names(1, 5).does(Site.RESETS),
+                redirecting)) {
             equal("a verdict", succeeds(() -> open(liar.url, null, HERE, "127.0.0.1", UNHURRIED).verify("x")), false);
         }
+
         equal("requests to a stranger", stranger.probes.get() + stranger.calls.get(), 0);
         Site liar = node(FAR).names(1, inside);
         for (String address : Arrays.asList("mirror:" + liar.url, mirror(FAR).names(1, inside).url)) {
-            fails("a token by a mirror's list", IOException.class, () -> open(address, "token", HERE, "127.0.0.1", UNHURRIED).push(new byte[1]));
+            fails(
+                "a token by a mirror's list",
+                IOException.class,
+                () -> open(address, "token", HERE, "127.0.0.1", UNHURRIED).push(new byte[1]));
         }
-        fails("a token for the only address", IOException.class, () -> open("mirror:" + liar.url, "token", null, null, UNHURRIED).push(new byte[1]));
+
+        fails(
+            "a token for the only address",
+            IOException.class,
+            () -> open("mirror:" + liar.url, "token", null, null, UNHURRIED).push(new byte[1]));
         equal("tokens for a liar", liar.calls.get() + stranger.calls.get(), 0);
     }
 
     private static void fence() {
         Fence fence = new Fence("ZJ.example, 10.33.0.0/16,fd00::1");
-        for (String good : new String[] {"https://zj.example", "https://m1.zj.example:8101/hutong", "https://10.33.1.2:1", "https://[fd00::1]:1"}) {
+        for (String good : new String[] {
+                "https://zj.example",
+                "https://m1.zj.example:8101/hutong",
+                "https://10.33.1.2:1",
+                "https://[fd00::1]:1"}) {
             equal(good, fence.admits("https", good), true);
         }
-        for (String bad : new String[] {"http://m1.zj.example", "https://evilzj.example", "https://zj.example.evil.example", "https://10.34.0.1",
-                "https://zj.example@evil.example", "https://evil.example/.zj.example", "https://evil.example#.zj.example", "https://010.33.1.2",
-                "https://evil.example\\.zj.example", "https://zj.example/a?b", "https://zj.example/a/../b", "https://zj.example\n",
-                "https://10.33.1.2.evil.example", "https://[fd00::2]", "https://[a21::1]"}) {
+
+        for (String bad : new String[] {
+                "http://m1.zj.example",
+                "https://evilzj.example",
+                "https://zj.example.evil.example",
+                "https://10.34.0.1",
+                "https://zj.example@evil.example",
+                "https://evil.example/.zj.example",
+                "https://evil.example#.zj.example",
+                "https://010.33.1.2",
+                "https://evil.example\\.zj.example",
+                "https://zj.example/a?b",
+                "https://zj.example/a/../b",
+                "https://zj.example\n",
+                "https://10.33.1.2.evil.example",
+                "https://[fd00::2]",
+                "https://[a21::1]"}) {
             equal(bad, fence.admits("https", bad), false);
         }
+
         for (String bad : new String[] {"", "*.example", "0.1", "10.0.0.0/33"}) {
             fails("discover " + bad, IllegalArgumentException.class, () -> new Fence(bad));
         }
+
         fails("a downgrade", IllegalArgumentException.class, () -> new HutongClient("https://a,http://b", null));
     }
 

@@ -9,7 +9,10 @@ import java.net.URI;
 import java.util.Base64;
 import java.util.regex.Pattern;
 
-/** Plays the golden exchanges on standard input like an existing platform, with Java's default headers. Argument: node. */
+/**
+ * Plays the golden exchanges on standard input like an existing platform, with Java's default
+ * headers. Argument: node.
+ */
 final class SharingTest {
     public static void main(String[] args) throws IOException {
         String[] lines = new String(Exchange.readAll(System.in, Integer.MAX_VALUE), UTF_8).split("\n");
@@ -19,11 +22,15 @@ final class SharingTest {
             if (!got.matches(Pattern.quote(lines[i + 1]).replace("…", "\\E[^\"]*\\Q"))) {
                 throw new AssertionError(request[0] + ": got " + got + ", want " + lines[i + 1]);
             }
+
             if (got.contains("\"content\"")) {
                 String content = Json.parse(got).object("data").text("content");
                 byte[] file = content.startsWith("http:") ? send(content, null) : Base64.getDecoder().decode(content);
                 Verdict v = new HutongClient(args[0], null).verify(file);
-                equal(request[0] + " gives a valid copy", v.result() == Verdict.Result.VALID && v.object("credential").object("copy") != null, true);
+                equal(
+                    request[0] + " gives a valid copy",
+                    v.result() == Verdict.Result.VALID && v.object("credential").object("copy") != null,
+                    true);
             }
         }
     }
@@ -34,6 +41,7 @@ final class SharingTest {
             c.setDoOutput(true);
             c.getOutputStream().write(body.getBytes(UTF_8));
         }
+
         return Exchange.readAll(c.getInputStream(), Integer.MAX_VALUE);
     }
 }

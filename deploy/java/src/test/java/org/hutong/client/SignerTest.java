@@ -17,13 +17,17 @@ import org.bouncycastle.jce.spec.ECPrivateKeySpec;
 import org.bouncycastle.jce.spec.ECPublicKeySpec;
 import org.hutong.client.StatusEvent.Status;
 
-/** Pushes signed batches into an empty log. Arguments: node, authority, a throwaway status key in hexadecimal. */
+/**
+ * Pushes signed batches into an empty log. Arguments: node, authority, a throwaway status key in
+ * hexadecimal.
+ */
 final class SignerTest {
     public static void main(String[] args) throws Exception {
         byte[] padded = new byte[64];
         padded[31] = 1;
         padded[63] = -1;
-        equal("short r and s", Arrays.equals(BatchSigner.raw(new byte[] {0x30, 7, 2, 1, 1, 2, 2, 0, -1}), padded), true);
+        equal(
+            "short r and s", Arrays.equals(BatchSigner.raw(new byte[] {0x30, 7, 2, 1, 1, 2, 2, 0, -1}), padded), true);
 
         Security.addProvider(new BouncyCastleProvider());
         HutongClient node = new HutongClient(args[0], System.getenv("HUTONG_TOKEN"));
@@ -31,8 +35,12 @@ final class SignerTest {
         String handle = "000102030405060708090a0b0c0d0e0f";
         String successor = BatchSigner.subjectOfHandle("101112131415161718191a1b1c1d1e1f");
         List<StatusEvent> events = Arrays.asList(
-            StatusEvent.ofHandle(handle, Status.SUPERSEDED).reason("换证").sourceCode("08").successor("310000", successor),
-            StatusEvent.ofSubject(successor, Status.VALID).expires(Instant.parse("2200-01-01T00:00:00Z"))
+            StatusEvent.ofHandle(handle, Status.SUPERSEDED)
+                .reason("换证")
+                .sourceCode("08")
+                .successor("310000", successor),
+            StatusEvent.ofSubject(successor, Status.VALID)
+                .expires(Instant.parse("2200-01-01T00:00:00Z"))
                 .predecessor("310000", BatchSigner.subjectOfHandle(handle)));
         byte[] batch = signer.sign(1, events);
         equal("a repeated batch", node.push(batch).number("position"), node.push(batch).number("position"));
@@ -45,7 +53,8 @@ final class SignerTest {
     private static KeyPair key(BigInteger secret) throws Exception {
         ECParameterSpec curve = ECNamedCurveTable.getParameterSpec("sm2p256v1");
         KeyFactory keys = KeyFactory.getInstance("EC", "BC");
-        return new KeyPair(keys.generatePublic(new ECPublicKeySpec(curve.getG().multiply(secret), curve)),
+        return new KeyPair(
+            keys.generatePublic(new ECPublicKeySpec(curve.getG().multiply(secret), curve)),
             keys.generatePrivate(new ECPrivateKeySpec(secret, curve)));
     }
 }

@@ -18,7 +18,7 @@ import java.util.concurrent.locks.LockSupport;
 /** A node or mirror on a real socket. It misbehaves on demand. */
 final class Site {
     static final HttpHandler VALID = says(200, "{\"result\":\"valid\",\"position\":7,\"statuses\":[],\"next\":\"n\"}");
-    static final HttpHandler HANGS = exchange -> { };
+    static final HttpHandler HANGS = exchange -> {};
     static final HttpHandler LOSES = HttpExchange::close; // the request has arrived, and no response follows
     static final HttpHandler RESETS = exchange -> {
         exchange.sendResponseHeaders(200, 100);
@@ -44,6 +44,7 @@ final class Site {
             (probe ? probes : calls).incrementAndGet();
             (hung ? HANGS : probe ? says(200, Json.write(list)) : handler).handle(exchange);
         });
+
         server.start();
         url = "http://127.0.0.1:" + server.getAddress().getPort();
     }

@@ -22,6 +22,7 @@ final class UploadTest {
             e.printStackTrace();
             System.exit(1);
         }
+
         System.exit(0); // the sites have threads
     }
 
@@ -34,20 +35,27 @@ final class UploadTest {
     private static void refusals() throws Exception {
         Site site = new Site(false, HERE, true).does(Site.refuses(408, "upload-stalled"));
         HutongClient client = new HutongClient(site.url, null);
-        equal("too large", fails("too large", ProblemException.class, () -> client.verify(new byte[HutongClient.MAX_FILE + 1])).code, "too-large");
+        equal(
+            "too large",
+            fails("too large", ProblemException.class, () -> client.verify(new byte[HutongClient.MAX_FILE + 1])).code,
+            "too-large");
         equal("requests for it", site.calls.get(), 0);
         ProblemException stalled = fails("408", ProblemException.class, () -> client.verify(new byte[1 << 20]));
         equal("408", stalled.code + " " + stalled.temporary(), "upload-stalled true");
     }
 
-    /** The upload takes at least twice the time limit, and meanwhile the first address answers no probe. */
+    /**
+     * The upload takes at least twice the time limit, and meanwhile the first address answers no
+     * probe.
+     */
     private static void moving() throws Exception {
         Site first = new Site(false, HERE, true);
         Site second = new Site(false, "330200", true);
         HutongClient client = open(first.url + "," + second.url);
-        for (long end = AddressBook.now() + 60_000; first.calls.get() == 0 && AddressBook.now() < end; ) {
+        for (long end = AddressBook.now() + 60_000; first.calls.get() == 0 && AddressBook.now() < end;) {
             client.verify("x");
         }
+
         second.calls.set(0);
         first.pauseMillis = 2 * READ_MILLIS / (HutongClient.MAX_FILE / Exchange.CHUNK) + 1; // a site has one thread
         equal("two addresses", client.verify(new byte[HutongClient.MAX_FILE]).result(), Result.VALID);
@@ -59,7 +67,9 @@ final class UploadTest {
     private static void stalled() throws Exception {
         try (ServerSocket deaf = new ServerSocket(0, 1, InetAddress.getByName("127.0.0.1"))) {
             HutongClient client = open("http://127.0.0.1:" + deaf.getLocalPort());
-            String error = fails("nobody reads", IOException.class, () -> client.verify(new byte[HutongClient.MAX_FILE])).getMessage();
+            String error =
+                fails("nobody reads", IOException.class, () -> client.verify(new byte[HutongClient.MAX_FILE]))
+                    .getMessage();
             equal(error, error.endsWith("has stalled"), true);
         }
     }
