@@ -1,5 +1,5 @@
-// Finds the sections that contain every word of the query. It compares substrings, so Chinese needs no dictionary.
-// The theme's own search splits text at spaces, and needs a server.
+// Finds the sections that contain every word of the query. It compares substrings, so Chinese needs
+// no dictionary. The theme's own search splits text at spaces, and needs a server.
 (() => {
   const site = new URL(".", document.currentScript.src);
   const query = document.getElementById("query");
@@ -16,6 +16,7 @@
       index = prepare(sections);
       search();
     };
+
     document.head.append(script);
   }
 
@@ -28,7 +29,12 @@
     return all
       .filter(([address]) => (chinese ? !titles.has("zh-CN/" + pageOf(address)) : !address.startsWith("zh-CN/")))
       .filter(([address]) => !split.has(address)) // this entry repeats the sections of its page
-      .map(([address, title, text]) => ({ address, title: plain(title), page: plain(titles.get(pageOf(address))), text: plain(text) }));
+      .map(([address, title, text]) => ({
+        address,
+        title: plain(title),
+        page: plain(titles.get(pageOf(address))),
+        text: plain(text),
+      }));
   }
 
   function score(section, words) {
@@ -38,9 +44,13 @@
     let sum = 0;
     for (const word of words) {
       const points = 10 * title.includes(word) + 3 * page.includes(word) + Math.min(text.split(word).length - 1, 5);
-      if (points === 0) return 0;
+      if (points === 0) {
+        return 0;
+      }
+
       sum += points;
     }
+
     return section.address.startsWith("decisions/") ? sum / 4 : sum; // the manual before its history
   }
 
@@ -53,35 +63,53 @@
   function result({ address, title, page, text }, word) {
     const at = text.toLowerCase().indexOf(word);
     const end = at + word.length;
-    const excerpt = at < 0 ? [text.slice(0, 140)] : [text.slice(Math.max(0, at - 40), at), element("mark", text.slice(at, end)), text.slice(end, end + 100)];
+    const excerpt =
+      at < 0
+        ? [text.slice(0, 140)]
+        : [text.slice(Math.max(0, at - 40), at), element("mark", text.slice(at, end)), text.slice(end, end + 100)];
     const link = element("a", element("b", title === page ? title : `${page} › ${title}`), element("p", ...excerpt));
     link.href = new URL(address, site);
     return link;
   }
 
-  // known divides a Chinese phrase that no section has, such as 如何恢复备份, into the words that some heading has.
+  // known divides a Chinese phrase that no section has, such as 如何恢复备份, into the words that some
+  // heading has.
   function known(phrase) {
-    if (!/^\p{Script=Han}+$/u.test(phrase) || !Intl.Segmenter || index.some((section) => score(section, [phrase]))) return [phrase];
+    if (!/^\p{Script=Han}+$/u.test(phrase) || !Intl.Segmenter || index.some((section) => score(section, [phrase]))) {
+      return [phrase];
+    }
+
     const parts = [...new Intl.Segmenter("zh", { granularity: "word" }).segment(phrase)].map((part) => part.segment);
-    const words = parts.filter((word) => !/^(如何|怎么|怎样|什么|的)$/.test(word) && index.some((section) => section.title.includes(word)));
+    const words = parts.filter((word) =>
+      !/^(如何|怎么|怎样|什么|的)$/.test(word) && index.some((section) => section.title.includes(word))
+    );
     return words.length ? words : [phrase];
   }
 
   function search() {
-    if (!index) return;
+    if (!index) {
+      return;
+    }
+
     const words = query.value.toLowerCase().split(/\s+/).filter(Boolean).flatMap(known);
     const hits = index.map((section) => [score(section, words), section]).filter(([points]) => points > 0);
     hits.sort((a, b) => b[0] - a[0]);
     found.replaceChildren(...hits.slice(0, shown).map(([, section]) => result(section, words[0])));
-    if (words.length && !hits.length) found.append(element("p", found.dataset.none));
+    if (words.length && !hits.length) {
+      found.append(element("p", found.dataset.none));
+    }
   }
 
   query.addEventListener("focus", load, { once: true });
   query.addEventListener("focus", () => opened.checked || opened.click());
   query.addEventListener("input", search);
   query.addEventListener("keydown", (event) => {
-    if (event.key === "Escape") opened.click(), query.blur();
+    if (event.key === "Escape") {
+      opened.click(),
+      query.blur();
+    }
   });
+
   opened.addEventListener("change", () => opened.checked && query.focus());
   query.form.addEventListener("submit", (event) => {
     event.preventDefault();

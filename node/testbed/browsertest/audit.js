@@ -2,10 +2,13 @@
 window.audit = (() => {
   const controls = "a[href], button, input, select, textarea, summary, [tabindex='0']";
   const visible = (e) =>
-    e.checkVisibility?.({ visibilityProperty: true }) ?? (e.getClientRects().length > 0 && getComputedStyle(e).visibility === "visible");
+    e.checkVisibility?.({ visibilityProperty: true }) ??
+    (e.getClientRects().length > 0 && getComputedStyle(e).visibility === "visible");
   const all = (selector, root = document) => [...root.querySelectorAll(selector)].filter(visible);
   const usable = (selector) =>
-    all(selector, document.querySelector("dialog[open]") ?? document).filter((e) => !e.matches(":disabled, [inert], [inert] *"));
+    all(selector, document.querySelector("dialog[open]") ?? document).filter((e) =>
+      !e.matches(":disabled, [inert], [inert] *")
+    );
   const describe = (e) => `<${[e.localName, ...e.classList].join(".")}> ${e.id || e.textContent.trim().slice(0, 30)}`;
   const ownText = (e) => [...e.childNodes].filter((n) => n.nodeType === Node.TEXT_NODE && n.data.trim());
   const containing = (text) => (e) => (e.innerText ?? e.textContent).includes(text);
@@ -16,7 +19,10 @@ window.audit = (() => {
   addEventListener("securitypolicyviolation", (e) => reportViolation(`${e.violatedDirective} blocks ${e.blockedURI}`));
   addEventListener("focusin", (e) => reached.add(e.target), true);
   Element.prototype.addEventListener = function (type, listener, options) {
-    if (type === "click" && listener) clickable.add(this);
+    if (type === "click" && listener) {
+      clickable.add(this);
+    }
+
     EventTarget.prototype.addEventListener.call(this, type, listener, options);
   };
 
@@ -24,7 +30,9 @@ window.audit = (() => {
     const [r, g, b, alpha = 1] = color.match(/[\d.]+/g).map(Number);
     return [r, g, b].map((c, i) => c * alpha * opacity + below[i] * (1 - alpha * opacity));
   }
-  const background = (e) => (e ? blend(getComputedStyle(e).backgroundColor, background(e.parentElement)) : [255, 255, 255]);
+
+  const background = (e) =>
+    e ? blend(getComputedStyle(e).backgroundColor, background(e.parentElement)) : [255, 255, 255];
   const opacity = (e) => (e ? getComputedStyle(e).opacity * opacity(e.parentElement) : 1);
 
   function luminance(color) {
@@ -40,12 +48,16 @@ window.audit = (() => {
     return Math.max(ratio, 1 / ratio);
   }
 
-  // Finds text beyond the edge even if an ancestor clips it. Text that scrolls or is only for screen readers may be there.
+  // Finds text beyond the edge even if an ancestor clips it. Text that scrolls or is only for
+  // screen readers may be there.
   function cutOff(e) {
     for (let a = e; a; a = a.parentElement) {
       const style = getComputedStyle(a);
-      if (style.overflowX === "auto" || style.clipPath !== "none") return false;
+      if (style.overflowX === "auto" || style.clipPath !== "none") {
+        return false;
+      }
     }
+
     return ownText(e).some((text) => {
       const range = new Range();
       range.selectNode(text);
@@ -54,40 +66,70 @@ window.audit = (() => {
   }
 
   function labelled(e) {
-    const named = e.getAttribute("aria-labelledby")?.split(" ").map((id) => document.getElementById(id)).filter(Boolean);
+    const named = e.getAttribute("aria-labelledby")
+      ?.split(" ")
+      .map((id) => document.getElementById(id))
+      .filter(Boolean);
     const sources = [...(e.labels ?? []), ...(named ?? []), ...(e.matches("select, textarea") ? [] : [e])];
     return e.ariaLabel || e.alt || sources.some((s) => s.textContent.trim() || s.querySelector("[aria-label]"));
   }
 
   function finishAnimations() {
-    for (const a of document.getAnimations()) if (a.effect.getComputedTiming().endTime !== Infinity) a.finish();
+    for (const a of document.getAnimations()) {
+      if (a.effect.getComputedTiming().endTime !== Infinity) {
+        a.finish();
+      }
+    }
   }
 
   function inspect() {
     finishAnimations();
     const problems = [];
     const width = document.documentElement.scrollWidth;
-    if (width > innerWidth) problems.push(`overflow: the page is ${width} px wide`);
+    if (width > innerWidth) {
+      problems.push(`overflow: the page is ${width} px wide`);
+    }
+
     for (const e of all("body *")) {
       const report = (what) => problems.push(`${what}: ${describe(e)}`);
       if (ownText(e).length > 0 || e.matches("input:read-write, textarea, select")) {
-        if (contrast(e) < 4.5) report(`contrast ${contrast(e).toFixed(2)}`);
-        if (cutOff(e)) report("overflow");
+        if (contrast(e) < 4.5) {
+          report(`contrast ${contrast(e).toFixed(2)}`);
+        }
+
+        if (cutOff(e)) {
+          report("overflow");
+        }
       }
-      if (ownText(e).some((n) => /\bundefined\b|\bNaN\b|\[object /.test(n.data))) report("missing value");
-      if (e.matches(`${controls}, progress, img, [role=img]`) && !labelled(e)) report("no label");
-      if ((clickable.has(e) || e.onclick) && !e.closest(controls) && !e.querySelector(controls)) report("mouse only");
+
+      if (ownText(e).some((n) => /\bundefined\b|\bNaN\b|\[object /.test(n.data))) {
+        report("missing value");
+      }
+
+      if (e.matches(`${controls}, progress, img, [role=img]`) && !labelled(e)) {
+        report("no label");
+      }
+
+      if ((clickable.has(e) || e.onclick) && !e.closest(controls) && !e.querySelector(controls)) {
+        report("mouse only");
+      }
     }
+
     return problems;
   }
 
-  // Radio buttons, and controls that share one tab stop, are reached with the arrow keys from another member of their group.
+  // Radio buttons, and controls that share one tab stop, are reached with the arrow keys from
+  // another member of their group.
   function byArrows(e) {
-    if (e.type === "radio") return [...reached].some((r) => r.name === e.name);
+    if (e.type === "radio") {
+      return [...reached].some((r) => r.name === e.name);
+    }
+
     return e.tabIndex < 0 && [...reached].some((r) => r.matches("[tabindex='0']") && r.classList[0] === e.classList[0]);
   }
 
-  const unreached = () => usable(controls).filter((e) => !reached.has(e) && !byArrows(e)).map((e) => `no keyboard: ${describe(e)}`);
+  const unreached = () =>
+    usable(controls).filter((e) => !reached.has(e) && !byArrows(e)).map((e) => `no keyboard: ${describe(e)}`);
 
   return {
     inspect,

@@ -7,11 +7,20 @@ import { t } from "/console/lib/text.js";
 export async function call(method, path) {
   try {
     const response = await fetch(path, { method });
-    if (!response.ok) throw new Error(await response.text());
+    if (!response.ok) {
+      throw new Error(await response.text());
+    }
+
     fill($("#problem"));
     return await response.json();
   } catch (error) {
-    if (!$("#problem .notice")) fill($("#problem"), notice("open", t("演示没有应答。它还在运行吗？", "The demo does not answer. Is it still running?")));
+    if (!$("#problem .notice")) {
+      fill(
+        $("#problem"),
+        notice("open", t("演示没有应答。它还在运行吗？", "The demo does not answer. Is it still running?"))
+      );
+    }
+
     throw error;
   }
 }
@@ -28,5 +37,6 @@ export function copyButton(label, text) {
     fill(element, t("已复制", "Copied"));
     setTimeout(fill, 2000, element, label);
   });
+
   return element;
 }

@@ -15,14 +15,21 @@ export function startCodes(licences) {
     buttons.forEach((b, i) => b.setAttribute("aria-pressed", licences[i] === licence));
     show(null);
   };
+
   const copy = copyButton(t("复制动态码", "Copy the code"), () => $("#text").textContent);
   const show = (code) => {
     URL.revokeObjectURL($("#picture").src);
-    if (code) $("#picture").src = URL.createObjectURL(new Blob([Uint8Array.from(atob(code.png), (c) => c.charCodeAt(0))], { type: "image/png" }));
+    if (code) {
+      $("#picture").src = URL.createObjectURL(
+        new Blob([Uint8Array.from(atob(code.png), (c) => c.charCodeAt(0))], { type: "image/png" })
+      );
+    }
+
     $("#picture").style.visibility = code ? "" : "hidden";
     copy.disabled = !code;
     fill($("#text"), code?.text ?? "…");
   };
+
   $("#picture").alt = t("动态码", "Live code");
   fill($("#licences"), buttons);
   fill($("#copy"), copy);
@@ -32,11 +39,18 @@ export function startCodes(licences) {
     if (Date.now() >= renewAt) {
       const licence = chosen;
       const code = await call("POST", `codes/${encodeURIComponent(licence.identifier)}`);
-      if (licence !== chosen) return;
+      if (licence !== chosen) {
+        return;
+      }
+
       renewAt = Date.now() + shownFor;
       show(code);
     }
+
     const seconds = Math.ceil((renewAt - Date.now()) / 1000);
-    fill($("#countdown"), t(`${seconds} 秒后刷新，点证照名称可立即刷新`, `New in ${seconds} s, or when you press a licence`));
+    fill(
+      $("#countdown"),
+      t(`${seconds} 秒后刷新，点证照名称可立即刷新`, `New in ${seconds} s, or when you press a licence`)
+    );
   });
 }

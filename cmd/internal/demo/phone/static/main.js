@@ -8,14 +8,30 @@ import { startCodes } from "./code.js";
 import { startConsents } from "./consent.js";
 
 const sample = ({ file, valid, zh, en }) =>
-  h("li", valid ? sign("ok", t("有效", "valid")) : sign("no", t("无效", "invalid")), h("a", { href: `samples/${file}`, download: file }, file), h("span", t(zh, en)));
+  h(
+    "li",
+    valid ? sign("ok", t("有效", "valid")) : sign("no", t("无效", "invalid")),
+    h("a", { href: `samples/${file}`, download: file }, file),
+    h("span", t(zh, en))
+  );
 
 startShell({ title: t("演示", "Demo"), watch: false });
-call("GET", "config").then((config) => {
-  fill($("#holder"), config.holder);
-  fill($("#counter"), copyButton(t("复制令牌", "Copy the token"), () => config.clerkToken),
-    h("a.button.first", { href: `${config.counter}signin.html?lang=${language}`, target: "_blank", rel: "noopener" }, t("打开窗口页面", "Open the counter")));
-  fill($("#samples"), config.samples.map(sample));
-  startCodes(config.licences);
-  startConsents();
-}, () => {});
+
+call("GET", "config").then(
+  (config) => {
+    fill($("#holder"), config.holder);
+    fill(
+      $("#counter"),
+      copyButton(t("复制令牌", "Copy the token"), () => config.clerkToken),
+      h(
+        "a.button.first",
+        { href: `${config.counter}signin.html?lang=${language}`, target: "_blank", rel: "noopener" },
+        t("打开窗口页面", "Open the counter")
+      )
+    );
+    fill($("#samples"), config.samples.map(sample));
+    startCodes(config.licences);
+    startConsents();
+  },
+  () => {}
+);

@@ -10,11 +10,26 @@ const title = t("接口文档", "API reference");
 
 function typeOf(schema) {
   const name = schema.$ref?.split("/").pop();
-  if (name) return h("a", { href: `#${name}`, onclick: () => reveal(name) }, name);
-  if (schema.oneOf) return schema.oneOf.map(typeOf).join(" | ");
-  if (schema["x-extensible-enum"]) return [...schema["x-extensible-enum"], "…"].join(" | ");
-  if (schema.items) return [typeOf(schema.items), "[]"];
-  if (schema.additionalProperties) return ["{string: ", typeOf(schema.additionalProperties), "}"];
+  if (name) {
+    return h("a", { href: `#${name}`, onclick: () => reveal(name) }, name);
+  }
+
+  if (schema.oneOf) {
+    return schema.oneOf.map(typeOf).join(" | ");
+  }
+
+  if (schema["x-extensible-enum"]) {
+    return [...schema["x-extensible-enum"], "…"].join(" | ");
+  }
+
+  if (schema.items) {
+    return [typeOf(schema.items), "[]"];
+  }
+
+  if (schema.additionalProperties) {
+    return ["{string: ", typeOf(schema.additionalProperties), "}"];
+  }
+
   return schema.format ?? [schema.type ?? "JSON"].flat().join(" | ");
 }
 
@@ -24,46 +39,83 @@ const optional = (required) => !required && h("small.muted", t("（可选）", "
 const part = (heading, content) => content && [h("h3", heading), content];
 const entry = (id, summary, ...body) => h("details", { id }, h("summary", summary), h("div.pad", body));
 const section = (heading, entries) => h("section.sheet", h("div.head", h("h2", heading)), entries);
-const bodies = (content) => Object.entries(content).map(([type, body]) => h("p", h("code", type, " ", typeOf(body["x-itemSchema"] ?? body.schema))));
+
+const bodies = (content) =>
+  Object.entries(content).map(([type, body]) =>
+    h("p", h("code", type, " ", typeOf(body["x-itemSchema"] ?? body.schema)))
+  );
 
 function renderOperation({ method, path, operationId, description, parameters, requestBody, responses, ...names }) {
-  const parameter = (p) => row(p.name, { query: t("查询参数", "query"), path: t("路径", "path"), header: t("请求头", "header") }[p.in], optional(p.required));
-  const response = ([status, r]) => row(status === "default" ? "4xx, 5xx" : status, r.content ? bodies(r.content) : r.description);
-  return entry(operationId, [h("code", `${method.toUpperCase()} ${path}`), " ", t(names["x-summary-zh"], names.summary)],
+  const parameter = (p) =>
+    row(
+      p.name,
+      { query: t("查询参数", "query"), path: t("路径", "path"), header: t("请求头", "header") }[p.in],
+      optional(p.required)
+    );
+  const response = ([status, r]) =>
+    row(status === "default" ? "4xx, 5xx" : status, r.content ? bodies(r.content) : r.description);
+  return entry(
+    operationId,
+    [h("code", `${method.toUpperCase()} ${path}`), " ", t(names["x-summary-zh"], names.summary)],
     h("p", description ?? t("不需要访问令牌。", "Needs no access token.")),
     part(t("参数", "Parameters"), parameters && h("dl.pairs", parameters.map(parameter))),
     part(t("请求", "Request"), requestBody && h("div", bodies(requestBody.content))),
-    part(t("应答", "Responses"), h("dl.pairs", Object.entries(responses).map(response))));
+    part(t("应答", "Responses"), h("dl.pairs", Object.entries(responses).map(response)))
+  );
 }
 
 function renderType([name, { description, properties = {}, required = [] }]) {
-  const field = ([key, schema]) => row(key, h("code", typeOf(schema)), optional(required.includes(key)), comment(schema.description));
+  const field = ([key, schema]) =>
+    row(key, h("code", typeOf(schema)), optional(required.includes(key)), comment(schema.description));
   return entry(name, h("code", name), comment(description), h("dl.pairs", Object.entries(properties).map(field)));
 }
 
 function render({ openapi, tags, paths, components }) {
-  const operations = Object.entries(paths).flatMap(([path, item]) => Object.entries(item).map(([method, o]) => ({ method, path, ...o })));
+  const operations = Object.entries(paths).flatMap(([path, item]) =>
+    Object.entries(item).map(([method, o]) => ({ method, path, ...o }))
+  );
   return [
-    h("p.lead", t("控制台能做的，程序都能通过这些接口做。", "Programs can do everything the console does through this API. "),
-      h("a", { href: source, download: "openapi.json" }, t(`下载 OpenAPI ${openapi} 文件`, `Download as OpenAPI ${openapi}`))),
-    h("div.field", h("label", { for: "filter" }, t("查找路径、用途或字段", "Find a path, purpose or field")),
-      h("input", { type: "text", id: "filter", autocomplete: "off", oninput: filter })),
+    h(
+      "p.lead",
+      t("控制台能做的，程序都能通过这些接口做。", "Programs can do everything the console does through this API. "),
+      h(
+        "a",
+        { href: source, download: "openapi.json" },
+        t(`下载 OpenAPI ${openapi} 文件`, `Download as OpenAPI ${openapi}`)
+      )
+    ),
+    h(
+      "div.field",
+      h("label", { for: "filter" }, t("查找路径、用途或字段", "Find a path, purpose or field")),
+      h("input", { type: "text", id: "filter", autocomplete: "off", oninput: filter })
+    ),
     h("p", { id: "nothing", role: "status" }),
-    tags.map((tag) => section(t(tag["x-name-zh"], tag.name), operations.filter((o) => o.tags.includes(tag.name)).map(renderOperation))),
+    tags.map((tag) =>
+      section(t(tag["x-name-zh"], tag.name), operations.filter((o) => o.tags.includes(tag.name)).map(renderOperation))
+    ),
     section(t("数据类型", "Types"), Object.entries(components.schemas).map(renderType)),
   ];
 }
 
 function filter() {
   const wanted = $("#filter").value.trim().toLowerCase();
-  for (const item of document.querySelectorAll("details")) item.hidden = !item.textContent.toLowerCase().includes(wanted);
-  for (const group of document.querySelectorAll("section")) group.hidden = !$("details:not([hidden])", group);
+  for (const item of document.querySelectorAll("details")) {
+    item.hidden = !item.textContent.toLowerCase().includes(wanted);
+  }
+
+  for (const group of document.querySelectorAll("section")) {
+    group.hidden = !$("details:not([hidden])", group);
+  }
+
   fill($("#nothing"), !$("section:not([hidden])") && t("没有找到。", "Nothing matches."));
 }
 
 function reveal(id) {
   const item = document.getElementById(id);
-  if (!item?.matches("details")) return;
+  if (!item?.matches("details")) {
+    return;
+  }
+
   item.hidden = item.parentElement.hidden = false;
   item.open = true;
   $("summary", item).focus();
@@ -71,7 +123,9 @@ function reveal(id) {
 
 async function start() {
   startShell({ title });
-  const content = await api(source).then(render, () => notice("no", t("节点连不上，请刷新重试。", "The node is unreachable. Reload to try again.")));
+  const content = await api(source).then(render, () =>
+    notice("no", t("节点连不上，请刷新重试。", "The node is unreachable. Reload to try again."))
+  );
   fill($("#main"), h("div.page.narrow.reference", h("h1", title), content));
   addEventListener("hashchange", () => reveal(location.hash.slice(1)));
   reveal(location.hash.slice(1));

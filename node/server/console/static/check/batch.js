@@ -8,35 +8,54 @@ import { verify, verifyLines } from "./verify.js";
 
 const maxRequest = 60_000; // bytes; the node gives precedence to bodies below 64 KiB
 const shownValid = 6;
-const unchecked = { kind: "unread", word: t("还没有核验", "Not checked yet") }; // the face of a row whose upload was interrupted
-const columns = t(["结果", "文件", "证照类型", "省份", "原因", "现在请"], ["Result", "File", "Type", "Province", "Reason", "Do this now"]);
+// the face of a row whose upload was interrupted
+const unchecked = { kind: "unread", word: t("还没有核验", "Not checked yet") };
+
+const columns = t(
+  ["结果", "文件", "证照类型", "省份", "原因", "现在请"],
+  ["Result", "File", "Type", "Province", "Reason", "Do this now"]
+);
 
 // Returns the lines of a text file that has several credentials, and null for any other file.
 async function linesOf(file) {
-  if (!/\.(txt|csv)$/i.test(file.name) || file.size > 16 << 20) return null;
+  if (!/\.(txt|csv)$/i.test(file.name) || file.size > 16 << 20) {
+    return null;
+  }
+
   const lines = (await file.text().catch(() => "")).split(/\r?\n/);
   return lines.filter((line) => /^H[TC]1:/.test(line)).length > 1 ? lines : null;
 }
 
-/** Splits files into jobs of one request each. A job has the names of its rows, and either a file or texts. */
+/**
+ * Splits files into jobs of one request each. A job has the names of its rows, and either a file or
+ * texts.
+ */
 export async function jobsOf(files) {
   const jobs = [];
   for (const file of files.sort((a, b) => pathOf(a).localeCompare(pathOf(b)))) {
     const lines = await linesOf(file);
-    if (!lines) jobs.push({ names: [pathOf(file)], file });
+    if (!lines) {
+      jobs.push({ names: [pathOf(file)], file });
+    }
+
     let room = 0;
     for (const [i, line] of (lines ?? []).entries()) {
-      if (line === "") continue;
+      if (line === "") {
+        continue;
+      }
+
       const size = new TextEncoder().encode(JSON.stringify({ credential: line })).length + 1;
       if (size > room) {
         jobs.push({ names: [], texts: [] });
         room = maxRequest;
       }
+
       room -= size;
       jobs.slice(-1)[0].names.push(`${pathOf(file)}:${i + 1}`);
       jobs.slice(-1)[0].texts.push(line);
     }
   }
+
   return jobs;
 }
 
@@ -49,12 +68,19 @@ function rowOf(name, v) {
 }
 
 const renderRow = ({ face, cells: [word, ...rest] }) =>
-  h(`tr.${face.kind}`, h("td.nowrap", sign(face.kind), " ", h("b", word)), rest.map((cell) => (cell ? h("td", cell) : h("td.none", "–"))));
+  h(
+    `tr.${face.kind}`,
+    h("td.nowrap", sign(face.kind), " ", h("b", word)),
+    rest.map((cell) => (cell ? h("td", cell) : h("td.none", "–")))
+  );
 
-// Strangers choose the file names, so a cell must not start a formula. The byte order mark tells Excel that this is UTF-8.
+// Strangers choose the file names, so a cell must not start a formula. The byte order mark tells
+// Excel that this is UTF-8.
 function toCSV(rows) {
   const quote = (cell) => `"${cell.replace(/^\s*[=+\-@]/, "'$&").replaceAll('"', '""')}"`;
-  return "\ufeff" + [columns, ...rows.map((row) => row.cells)].map((cells) => `${cells.map(quote).join(",")}\r\n`).join("");
+  return (
+    "\ufeff" + [columns, ...rows.map((row) => row.cells)].map((cells) => `${cells.map(quote).join(",")}\r\n`).join("")
+  );
 }
 
 /** A Batch runs jobs two at a time. Its element shows the progress, and then the results. */
@@ -71,25 +97,36 @@ export class Batch {
     const title = t(`正在核验 ${total} 份…`, `Checking ${total} items…`);
     const progress = h("progress", { max: total, value: 0, "aria-label": title });
     fill(this.element, h("div.pad", h("h1", title), progress));
-    for (const job of jobs) this.#results.set(job, []); // keeps their order
+    for (const job of jobs) {
+      this.#results.set(job, []); // keeps their order
+    }
+
     const queue = jobs.values(); // shared by the workers
     const { signal } = this.#stopped;
     const work = async () => {
       for (const job of queue) {
-        if (signal.aborted) return;
+        if (signal.aborted) {
+          return;
+        }
+
         let counted = 0;
         const onProgress = (share) => {
           progress.value += (share - counted) * job.names.length;
           counted = share;
         };
+
         const judge = (copy) => verify(copy, { signal, onProgress });
         const verdicts = job.file ? (await judgeSmallFirst(job.file, judge)).slice(0, 1) : await verifyLines(job.texts);
         this.#results.set(job, verdicts.map((v, line) => rowOf(job.names[line], v)));
         onProgress(1);
       }
     };
+
     await Promise.all([work(), work()]);
-    if (signal.aborted) return;
+    if (signal.aborted) {
+      return;
+    }
+
     this.#rows = [...this.#results.values()].flat().sort((a, b) => a.rank - b.rank);
     this.#render(shownValid);
   }
@@ -101,7 +138,10 @@ export class Batch {
 
   /** Prints all rows. It does nothing while jobs are running. */
   print() {
-    if (!this.#rows) return;
+    if (!this.#rows) {
+      return;
+    }
+
     this.#render(Infinity);
     window.print();
   }
@@ -112,19 +152,44 @@ export class Batch {
     const open = rows.length - count(faces.valid);
     const shown = rows.slice(0, rows.filter((row) => !row.quiet).length + maxQuiet);
     const more = rows.length - shown.length;
-    const totals = [faces.valid, faces.invalid, faces.indeterminate, faces["not-read"], ...(count(unchecked) > 0 ? [unchecked] : [])];
+    const totals = [
+      faces.valid,
+      faces.invalid,
+      faces.indeterminate,
+      faces["not-read"],
+      ...(count(unchecked) > 0 ? [unchecked] : []),
+    ];
     const again = [...this.#results].filter(([, own]) => own.some((row) => row.face === unchecked)).map(([job]) => job);
-    fill(this.element,
-      h("div.head",
-        h("h1", { role: "alert" }, t(`共 ${rows.length} 份，${open} 份需要处理`, `${rows.length} in all, ${open} to attend to`)),
-        h("div.buttons",
+    fill(
+      this.element,
+      h(
+        "div.head",
+        h(
+          "h1",
+          { role: "alert" },
+          t(`共 ${rows.length} 份，${open} 份需要处理`, `${rows.length} in all, ${open} to attend to`)
+        ),
+        h(
+          "div.buttons",
           again.length > 0 && button(t("再试一次", "Try again"), () => this.run(again)),
-          button(t("导出表格", "Export the table"), () => download(t("核验结果.csv", "results.csv"), "text/csv", toCSV(rows))),
-          button(t("打印清单", "Print the list"), () => this.print(), "F8"))),
+          button(t("导出表格", "Export the table"), () =>
+            download(t("核验结果.csv", "results.csv"), "text/csv", toCSV(rows))
+          ),
+          button(t("打印清单", "Print the list"), () => this.print(), "F8")
+        )
+      ),
       h("div.pad", h("div.sum", totals.map((face) => h("div", sign(face.kind), face.word, h("b", count(face)))))),
-      h("div.scroll", { tabindex: 0, role: "region", "aria-label": t("核验结果", "Results") },
-        h("table.stack", h("thead", h("tr", columns.map((name) => h("th", name)))), h("tbody", shown.map(renderRow)))),
-      more > 0 && h("p.pad.muted.small", t(`需要处理的排在前面。另有 ${more} 份有效。`, `${more} more are valid. `),
-        button(t("全部显示", "Show all"), () => this.#render(Infinity))));
+      h(
+        "div.scroll",
+        { tabindex: 0, role: "region", "aria-label": t("核验结果", "Results") },
+        h("table.stack", h("thead", h("tr", columns.map((name) => h("th", name)))), h("tbody", shown.map(renderRow)))
+      ),
+      more > 0 &&
+        h(
+          "p.pad.muted.small",
+          t(`需要处理的排在前面。另有 ${more} 份有效。`, `${more} more are valid. `),
+          button(t("全部显示", "Show all"), () => this.#render(Infinity))
+        )
+    );
   }
 }

@@ -1,26 +1,58 @@
-// A province's own code: the clerk's choice among candidates, and the one request that sends the code home.
+// A province's own code: the clerk's choice among candidates, and the one request that sends the
+// code home.
 
 import { api } from "../lib/api.js";
 import { button, h } from "../lib/dom.js";
 import { workstationPurpose, setting, t } from "../lib/text.js";
 import { localVerdict } from "./verify.js";
 
-/** Returns the verdict on a code that cannot be sent because no office is signed in. The caller shows the sign-in form with it. */
-export const signIn = () => localVerdict("indeterminate", "sign-in",
-  { zh: "这种码要以本单位的身份向发码省核验，现在没有登录或登录已过期", en: "This code must be checked with its home in your office's name, and no office is signed in." },
-  { zh: "请用办事单位的账号登录，之后自动核验，不用再扫。请勿打开、拍照或转发此码。", en: "Sign in for your office; the code is then checked without another scan. Do not open, photograph or forward it." });
+/**
+ * Returns the verdict on a code that cannot be sent because no office is signed in. The caller
+ * shows the sign-in form with it.
+ */
+export const signIn = () =>
+  localVerdict(
+    "indeterminate",
+    "sign-in",
+    {
+      zh: "这种码要以本单位的身份向发码省核验，现在没有登录或登录已过期",
+      en: "This code must be checked with its home in your office's name, and no office is signed in.",
+    },
+    {
+      zh: "请用办事单位的账号登录，之后自动核验，不用再扫。请勿打开、拍照或转发此码。",
+      en:
+        "Sign in for your office; the code is then checked without another scan. Do not open, photograph or forward it.",
+    }
+  );
 
 /** Returns the verdict on a code at a mirror that has no home node to send it through. */
-export const needsNode = () => localVerdict("indeterminate", "needs-node",
-  { zh: "这种码要向发码省核验，本镜像节点不能办理", en: "This code must be checked with its home, and this mirror cannot ask it." },
-  { zh: "请使用本省节点的核验页。请勿打开、拍照或转发此码。", en: "Use the check page of a node. Do not open, photograph or forward the code." });
+export const needsNode = () =>
+  localVerdict(
+    "indeterminate",
+    "needs-node",
+    {
+      zh: "这种码要向发码省核验，本镜像节点不能办理",
+      en: "This code must be checked with its home, and this mirror cannot ask it.",
+    },
+    {
+      zh: "请使用本省节点的核验页。请勿打开、拍照或转发此码。",
+      en: "Use the check page of a node. Do not open, photograph or forward the code.",
+    }
+  );
 
 /** Returns the headers of a request in a user's session. */
 export const headersOf = (user) => ({ "Hutong-Session": user.id });
 
-const lost = () => localVerdict("indeterminate", "unanswered",
-  { zh: "没有收到发码省的答复", en: "No answer came from the code's home." },
-  { zh: "请持证人刷新后再扫一次，刚才的码可能已被用掉。", en: "Ask the holder for a fresh code, because this one may be spent." });
+const lost = () =>
+  localVerdict(
+    "indeterminate",
+    "unanswered",
+    { zh: "没有收到发码省的答复", en: "No answer came from the code's home." },
+    {
+      zh: "请持证人刷新后再扫一次，刚才的码可能已被用掉。",
+      en: "Ask the holder for a fresh code, because this one may be spent.",
+    }
+  );
 
 /** Returns the clerk's session headers, or null unless an office is signed in. */
 export async function officeHeaders() {
@@ -29,26 +61,51 @@ export async function officeHeaders() {
 }
 
 /**
- * Sends a code to one of its candidates and returns { verdict, envelope?, … } as POST /v1/verify/receipt does. The home may spend the
- * code, so the request is never repeated and asks for the receipt at once.
+ * Sends a code to one of its candidates and returns { verdict, envelope?, … } as POST
+ * /v1/verify/receipt does. The home may spend the code, so the request is never repeated and asks
+ * for the receipt at once.
  */
 export async function sendHome(credential, { province, pattern }, headers) {
   const body = new FormData();
   body.set("credential", credential);
-  for (const [name, value] of Object.entries({ province, pattern, purpose: workstationPurpose(), clerk: setting("workstation") })) {
-    if (value) body.set(name, value);
+  for (const [name, value] of Object.entries({
+    province,
+    pattern,
+    purpose: workstationPurpose(),
+    clerk: setting("workstation"),
+  })) {
+    if (value) {
+      body.set(name, value);
+    }
   }
+
   api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => {}); // Scanning counts as work.
   try {
     return await api("../v1/verify/receipt", { method: "POST", headers, body, timeout: 30_000 });
   } catch ({ status, message }) {
-    if (status !== 400) return { verdict: [401, 403].includes(status) ? signIn() : lost() };
-    return { verdict: localVerdict("indeterminate", "refused", { zh: message, en: message }, { zh: "请检查“设置与帮助”中的内容。", en: "Check the settings of this workstation." }) };
+    if (status !== 400) {
+      return { verdict: [401, 403].includes(status) ? signIn() : lost() };
+    }
+
+    return {
+      verdict: localVerdict(
+        "indeterminate",
+        "refused",
+        { zh: message, en: message },
+        { zh: "请检查“设置与帮助”中的内容。", en: "Check the settings of this workstation." }
+      ),
+    };
   }
 }
 
-/** Returns one button for each candidate. One that cannot be asked is shown too, so that the clerk does not pick another for it. */
+/**
+ * Returns one button for each candidate. One that cannot be asked is shown too, so that the clerk
+ * does not pick another for it.
+ */
 export function choices(candidates, onChoice) {
   const label = (c) => `${t(c.provinceZh, c.provinceEn)} · ${c.app ?? c.name ?? "?"}`;
-  return h("div.buttons.choices", candidates.map((c) => Object.assign(button(label(c), () => onChoice(c)), { disabled: !c.served })));
+  return h(
+    "div.buttons.choices",
+    candidates.map((c) => Object.assign(button(label(c), () => onChoice(c)), { disabled: !c.served }))
+  );
 }

@@ -1,4 +1,5 @@
-// The check page. It shows one view at a time, and drops a response if its view has been replaced meanwhile.
+// The check page. It shows one view at a time, and drops a response if its view has been replaced
+// meanwhile.
 
 import { offerCamera } from "../lib/camera.js";
 import { $, button, fill, h, notice, sign } from "../lib/dom.js";
@@ -31,11 +32,13 @@ function show(next) {
   view = next;
   shownAt = Date.now();
   fill($("#result"), view.element);
-  field.placeholder = view instanceof Result ? t("可以扫下一个", "Ready for the next one") : t("可以扫码了", "Ready to scan");
+  field.placeholder =
+    view instanceof Result ? t("可以扫下一个", "Ready for the next one") : t("可以扫码了", "Ready to scan");
   return view;
 }
 
-const showMessage = (title, text, action) => show({ element: h("div.wait", sign("unread"), h("h1", title), h("p", text), action) });
+const showMessage = (title, text, action) =>
+  show({ element: h("div.wait", sign("unread"), h("h1", title), h("p", text), action) });
 
 function showWaiting() {
   const title = [
@@ -47,7 +50,10 @@ function showWaiting() {
 }
 
 function showReading() {
-  if (!lost) fill($("#connection"));
+  if (!lost) {
+    fill($("#connection"));
+  }
+
   tidyFollowUps();
   scrollTo(0, 0);
   return showMessage(t("正在读取…", "Reading…"), t("上一个结果已收起。", "The last result has been put away."));
@@ -59,47 +65,84 @@ async function check(source, { inputMethod } = {}) {
   const earlier = [...pending];
   timer = setTimeout(() => {
     const ahead = earlier.filter((request) => pending.has(request)).length;
-    fill($("h1", reading.element), ahead > 0 ? t(`排队中，前面还有 ${ahead} 个`, `Queued behind ${ahead}`) : t("排队中，请稍候", "Queued, please wait"));
+    fill(
+      $("h1", reading.element),
+      ahead > 0
+        ? t(`排队中，前面还有 ${ahead} 个`, `Queued behind ${ahead}`)
+        : t("排队中，请稍候", "Queued, please wait")
+    );
   }, busyAfter);
+
   const options = watchUpload(reading);
   let shown;
   const [v, credential] = await judgeSmallFirst(source, async (copy) => {
-    // The fields of a code, scanned or photographed, are disclosed only on F2, because sending it again costs little.
-    if (!(copy instanceof Blob) || copy.type.startsWith("image/")) return verify(copy, options);
+    // The fields of a code, scanned or photographed, are disclosed only on F2, because sending it
+    // again costs little.
+    if (!(copy instanceof Blob) || copy.type.startsWith("image/")) {
+      return verify(copy, options);
+    }
+
     shown = await verifyAndShow(copy, { ...options, session: await officeHeaders() }); // The record names the office.
     return shown.verdict;
   });
+
   const served = v.candidates?.filter((c) => c.served) ?? [];
   const headers = served.length > 0 && (await officeHeaders());
-  if (view !== reading) return;
-  if (v.interrupted) return showInterrupted(source, v);
-  if (v.reasons[0]?.code === "is-a-receipt") return showReceiptCheck(credential, v);
+  if (view !== reading) {
+    return;
+  }
+
+  if (v.interrupted) {
+    return showInterrupted(source, v);
+  }
+
+  if (v.reasons[0]?.code === "is-a-receipt") {
+    return showReceiptCheck(credential, v);
+  }
+
   if (served.length > 0 && canSignIn()) {
-    const proceed = (session) => v.reasons[0].code === "code-ambiguous"
-      ? showResult(new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, session)) }))
-      : askHome(credential, served[0], session);
+    const proceed = (session) =>
+      v.reasons[0].code === "code-ambiguous"
+        ? showResult(
+            new Result(credential, v, { extra: choices(v.candidates, (c) => askHome(credential, c, session)) })
+          )
+        : askHome(credential, served[0], session);
     return headers ? proceed(headers) : offerSignIn(proceed);
   }
+
   showResult(served.length > 0 ? new Result(null, needsNode()) : new Result(credential, v, { shown }));
   if (inputMethod && v.result === "not-read") {
-    view.element.append(notice("open", h("strong", t("输入法处于中文状态，扫码可能出错。", "An input method is on and may garble scans. ")),
-      t("请按 Shift 切换到英文，再扫一次。", "Press Shift to switch to English, and scan again.")));
+    view.element.append(
+      notice(
+        "open",
+        h("strong", t("输入法处于中文状态，扫码可能出错。", "An input method is on and may garble scans. ")),
+        t("请按 Shift 切换到英文，再扫一次。", "Press Shift to switch to English, and scan again.")
+      )
+    );
   }
+
   record(v);
-  if (v.local || lost) watchNode();
+  if (v.local || lost) {
+    watchNode();
+  }
 }
 
-// Returns the options of a request whose progress is shown in a message, and which ends when that is replaced.
+// Returns the options of a request whose progress is shown in a message, and which ends when that
+// is replaced.
 function watchUpload(message) {
   const title = t("正在上传并核验…", "Sending and checking…");
   const bar = h("progress", { "aria-label": title, "aria-live": "off" });
   message.upload = new AbortController();
   const onProgress = (share) => {
     bar.value = share;
-    if (view !== message || bar.isConnected) return;
+    if (view !== message || bar.isConnected) {
+      return;
+    }
+
     clearTimeout(timer);
     fill($("h1", message.element), title).after(bar);
   };
+
   return { signal: message.upload.signal, onProgress };
 }
 
@@ -125,33 +168,52 @@ function keepResult() {
 async function showReceiptCheck(receipt, v) {
   const reading = view;
   const element = await import("./proof.js").then(({ checkReceipt }) => checkReceipt(receipt), () => null);
-  if (view === reading) showResult(element ? { element } : new Result(receipt, v));
+  if (view === reading) {
+    showResult(element ? { element } : new Result(receipt, v));
+  }
 }
 
-// Calls proceed(headers) once an office has signed in, if the result is still shown. The form leaves the focus to the next scan.
+// Calls proceed(headers) once an office has signed in, if the result is still shown. The form
+// leaves the focus to the next scan.
 async function offerSignIn(proceed) {
   const before = view;
   let result;
   const onDone = (headers) => {
-    if (view !== result) return;
+    if (view !== result) {
+      return;
+    }
+
     field.focus();
     return headers ? proceed(headers) : showWaiting();
   };
-  const extra = await import("./office.js").then(({ signInForCode }) => signInForCode(onDone))
+
+  const extra = await import("./office.js")
+    .then(({ signInForCode }) => signInForCode(onDone))
     .catch(() => notice("open", t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly.")));
-  if (view !== before) return;
+  if (view !== before) {
+    return;
+  }
+
   extra.addEventListener("input", keepResult); // The rest of a token must not be taken for a scan.
   result = new Result(null, signIn(), { extra });
   showResult(result);
   $(".verdict", result.element).classList.add("compact");
 }
 
-// Replacing the view removes the other choices, so one scan goes to one province. The result does not keep the code.
+// Replacing the view removes the other choices, so one scan goes to one province. The result does
+// not keep the code.
 async function askHome(code, home, headers) {
   const asking = showMessage(t(`正在向${home.provinceZh}核验…`, `Asking ${home.provinceEn}…`), home.name);
   const signed = await sendHome(code, home, headers);
-  if (view !== asking) return;
-  if (signed.verdict.reasons[0]?.code === "sign-in") return offerSignIn((session) => askHome(code, home, session)); // The code was not sent.
+  if (view !== asking) {
+    return;
+  }
+
+  // The code was not sent.
+  if (signed.verdict.reasons[0]?.code === "sign-in") {
+    return offerSignIn((session) => askHome(code, home, session));
+  }
+
   showResult(new Result(null, signed.verdict, { signed }));
   record(signed.verdict);
 }
@@ -159,9 +221,18 @@ async function askHome(code, home, headers) {
 async function checkFiles(files) {
   const reading = showReading();
   const jobs = await jobsOf(files);
-  if (view !== reading) return;
-  if (jobs.length === 0) return showMessage(t("文件夹是空的", "The folder is empty"));
-  if (jobs.length === 1 && jobs[0].file) return check(jobs[0].file);
+  if (view !== reading) {
+    return;
+  }
+
+  if (jobs.length === 0) {
+    return showMessage(t("文件夹是空的", "The folder is empty"));
+  }
+
+  if (jobs.length === 1 && jobs[0].file) {
+    return check(jobs[0].file);
+  }
+
   batch?.stop();
   batch = show(new Batch());
   batch.run(jobs);
@@ -172,41 +243,83 @@ function dismiss() {
     batch.stop();
     batch = null;
   }
+
   $("#settings").open = false;
-  if (!$(".receipt")) tidyFollowUps();
-  if (!view.closeReceipt?.()) showWaiting();
+  if (!$(".receipt")) {
+    tidyFollowUps();
+  }
+
+  if (!view.closeReceipt?.()) {
+    showWaiting();
+  }
+
   field.focus();
 }
 
 function showConnection() {
-  if (lost === Boolean(node.lostAt)) return;
+  if (lost === Boolean(node.lostAt)) {
+    return;
+  }
+
   lost = !lost;
-  fill($("#connection"), lost
-    ? notice("no", h("strong", t("连不上核验服务，现在不能核验。", "The service is unreachable. ")),
-      t(`${clock(node.lostAt)} 起断开，系统每 5 秒自动重试，恢复后会提示，不用刷新。`, "This page retries every 5 s. Do not reload it. "),
-      h("a.node-only", { href: "patrol.html", target: "_blank" }, t("离线核验（需事先安装）", "Check offline (if installed)")))
-    : notice("ok", t("核验服务已恢复，可以扫码了。", "The service is back. You can scan again.")));
+  fill(
+    $("#connection"),
+    lost
+      ? notice(
+          "no",
+          h("strong", t("连不上核验服务，现在不能核验。", "The service is unreachable. ")),
+          t(
+            `${clock(node.lostAt)} 起断开，系统每 5 秒自动重试，恢复后会提示，不用刷新。`,
+            "This page retries every 5 s. Do not reload it. "
+          ),
+          h(
+            "a.node-only",
+            { href: "patrol.html", target: "_blank" },
+            t("离线核验（需事先安装）", "Check offline (if installed)")
+          )
+        )
+      : notice("ok", t("核验服务已恢复，可以扫码了。", "The service is back. You can scan again."))
+  );
 }
 
-const shortcuts = { F2: () => view.viewer?.toggle(), F4: () => $("#files").click(), F8: () => view.print?.(), Escape: dismiss };
+const shortcuts = {
+  F2: () => view.viewer?.toggle(),
+  F4: () => $("#files").click(),
+  F8: () => view.print?.(),
+  Escape: dismiss,
+};
 
 document.addEventListener("keydown", (event) => {
-  if (!shortcuts[event.key] || event.altKey || event.ctrlKey) return;
+  if (!shortcuts[event.key] || event.altKey || event.ctrlKey) {
+    return;
+  }
+
   event.preventDefault();
   shortcuts[event.key]();
 });
+
 document.addEventListener("click", ({ target }) => target.closest(".button") && field.focus({ preventScroll: true }));
 document.addEventListener("node", showConnection);
 listenForPaging(() => view.viewer);
 document.addEventListener("viewed", keepResult); // Reading a page starts the minute again.
-for (const id of ["#workstation", "#purpose"]) $(id).addEventListener("input", showWaiting); // A scan that lands there must not leave the last result standing.
-$("#follow-ups").addEventListener("input", ({ target }) => target.type === "radio" || showWaiting()); // Nor one that lands here.
+// A scan that lands there must not leave the last result standing.
+for (const id of ["#workstation", "#purpose"]) {
+  $(id).addEventListener("input", showWaiting);
+}
+
+// Nor one that lands here.
+$("#follow-ups").addEventListener("input", ({ target }) => target.type === "radio" || showWaiting());
 addEventListener("pagehide", showWaiting); // The Back button must not bring back a result.
+
 // Timers stop while a device sleeps.
-document.addEventListener("visibilitychange", () => view instanceof Result && Date.now() - shownAt > resultLifetime && showWaiting());
+document.addEventListener("visibilitychange", () =>
+  view instanceof Result && Date.now() - shownAt > resultLifetime && showWaiting()
+);
+
 for (const input of document.querySelectorAll("input[type=file]")) {
   $(`[data-opens=${input.id}]`).onclick = () => input.click();
-  // If the camera fails, the last result must not pass for the next. As onclick, a false would cancel the dialogue.
+  // If the camera fails, the last result must not pass for the next. As onclick, a false would
+  // cancel the dialogue.
   input.addEventListener("click", () => view instanceof Result && showWaiting());
   input.onchange = () => {
     checkFiles([...input.files].filter((file) => !input.webkitdirectory || !isSystemFile(file)));
@@ -216,7 +329,9 @@ for (const input of document.querySelectorAll("input[type=file]")) {
 
 // The style sheet gives these views the whole page.
 new MutationObserver(() => {
-  for (const name of ["batch", "receipt"]) document.body.classList.toggle(`with-${name}`, Boolean($(`#result .${name}`)));
+  for (const name of ["batch", "receipt"]) {
+    document.body.classList.toggle(`with-${name}`, Boolean($(`#result .${name}`)));
+  }
 }).observe($("#result"), { childList: true, subtree: true });
 
 startShell({ page: "check" });
@@ -224,6 +339,13 @@ startWorkstation();
 showWaiting();
 listenForScans(field, { onStart: showReading, onScan: check, onCancel: showWaiting });
 listenForDrops(checkFiles);
-offerCamera({ show: (element) => show({ element }), sight, onCode: (frame) => showReading() && check(frame), onClose: showWaiting });
+
+offerCamera({
+  show: (element) => show({ element }),
+  sight,
+  onCode: (frame) => showReading() && check(frame),
+  onClose: showWaiting,
+});
+
 field.focus();
 performance.mark("ready");

@@ -1,5 +1,5 @@
-// What the check page does in the name of the office. The page needs no session, so it never locks: the sign-in form appears in the follow-up
-// or the result that needs it.
+// What the check page does in the name of the office. The page needs no session, so it never locks:
+// the sign-in form appears in the follow-up or the result that needs it.
 
 import { api } from "../lib/api.js";
 import { $, fill, h } from "../lib/dom.js";
@@ -9,36 +9,55 @@ import { t } from "../lib/text.js";
 import { startFollowUp } from "../services/followup.js";
 import { headersOf } from "./code.js";
 
-const objection = (user) => !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
+const objection = (user) =>
+  !["requester", "authority"].includes(user?.role) && t("请用办事单位的账号登录。", "Sign in for an office.");
 
-// Shows the sign-in form in place of an element's content, until an office has signed in. It returns the user.
+// Shows the sign-in form in place of an element's content, until an office has signed in. It
+// returns the user.
 async function signIn(element, state) {
   const before = [...element.childNodes];
   const { user } = await new Promise((onDone) => {
-    fill(element, h("p", t("这一步要以本单位的身份办理。请登录，之后会自动继续。", "This step needs your office's sign-in. It continues afterwards.")),
-      signInForm(state, { role: "requester", objection, onDone }));
+    fill(
+      element,
+      h(
+        "p",
+        t(
+          "这一步要以本单位的身份办理。请登录，之后会自动继续。",
+          "This step needs your office's sign-in. It continues afterwards."
+        )
+      ),
+      signInForm(state, { role: "requester", objection, onDone })
+    );
     $("input", element)?.focus();
   });
+
   showUser(user);
   fill(element, before);
   return user;
 }
 
 /**
- * Returns the sign-in form for a scanned code. It throws an APIError. Once an office has signed in, onDone gets the session's headers,
- * or null if the code must not be used any more: a later scan that lands in the token's field may be another person's.
+ * Returns the sign-in form for a scanned code. It throws an APIError. Once an office has signed in,
+ * onDone gets the session's headers, or null if the code must not be used any more: a later scan
+ * that lands in the token's field may be another person's.
  */
 export async function signInForCode(onDone) {
   let scanned = false;
   let attempts = 0;
-  const oninput = ({ target }) => (scanned ||= target.type === "password" && !/^(.{0,2}|h[tl]_[\w+/=-]*)$/.test(target.value.trim()));
+  const oninput = ({ target }) =>
+    (scanned ||= target.type === "password" && !/^(.{0,2}|h[tl]_[\w+/=-]*)$/.test(target.value.trim()));
   const onsubmit = () => (scanned ||= ++attempts > 1); // A scan that was appended to a token looks like a wrong token.
   const done = ({ user }) => {
     showUser(user);
     onDone(scanned ? null : headersOf(user));
   };
+
   const state = await api("../v1/session", { timeout: 5000 });
-  return h("div.sign-in", { oninput, onsubmit, "aria-live": "off" }, signInForm(state, { role: "requester", objection, onDone: done }));
+  return h(
+    "div.sign-in",
+    { oninput, onsubmit, "aria-live": "off" },
+    signInForm(state, { role: "requester", objection, onDone: done })
+  );
 }
 
 // Returns the ask of services/form.js for one follow-up.
@@ -48,8 +67,15 @@ function askIn(element) {
     const state = await api("../v1/session", { timeout: 5000 });
     const user = objection(state.user) ? await signIn(element, state) : state.user;
     const headers = headersOf(user);
-    if (!renewed) renewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
-    if (!element.isConnected) return new Promise(() => {}); // The follow-up has ended. A sign-in in another window still wakes its form.
+    if (!renewed) {
+      renewed = await api("../v1/session/renew", { method: "POST", headers, timeout: 5000 }).catch(() => false);
+    }
+
+    // The follow-up has ended. A sign-in in another window still wakes its form.
+    if (!element.isConnected) {
+      return new Promise(() => {});
+    }
+
     return api(`../v1/${path}`, { json, headers: { ...headers, ...more }, timeout: 30_000 });
   };
 }

@@ -1,4 +1,5 @@
-// Leads from a result to a copy or an objection. These follow-ups stay on this page, below the result, so nothing is stored or put in an address.
+// Leads from a result to a copy or an objection. These follow-ups stay on this page, below the
+// result, so nothing is stored or put in an address.
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { holderIn } from "../lib/fields.js";
@@ -9,11 +10,22 @@ import { post } from "./verify.js";
 
 const tray = $("#follow-ups");
 
-/** Removes the follow-ups, except those that wait or have an unsaved copy. It marks these, so that they do not pass for the next person's. */
+/**
+ * Removes the follow-ups, except those that wait or have an unsaved copy. It marks these, so that
+ * they do not pass for the next person's.
+ */
 export function tidyFollowUps() {
   for (const followUp of [...tray.children]) {
-    if (!followUp.classList.contains("pending")) followUp.remove();
-    else if (!$(".earlier", followUp)) followUp.prepend(h("p.earlier", t("这是此前的申请，不属于上面的结果。", "This is an earlier request. It does not belong to the result above.")));
+    if (!followUp.classList.contains("pending")) {
+      followUp.remove();
+    } else if (!$(".earlier", followUp)) {
+      followUp.prepend(
+        h(
+          "p.earlier",
+          t("这是此前的申请，不属于上面的结果。", "This is an earlier request. It does not belong to the result above.")
+        )
+      );
+    }
   }
 }
 
@@ -23,49 +35,124 @@ addEventListener("pagehide", () => fill(tray));
 function followUpButton(kind, find) {
   let followUp;
   const control = button(kind === "copy" ? t("调取加注件", "Get a copy") : t("提出异议", "Object"), async () => {
-    if (followUp?.isConnected) return followUp.scrollIntoView();
-    for (const other of tray.querySelectorAll(":scope > :not(.pending)")) other.remove();
+    if (followUp?.isConnected) {
+      return followUp.scrollIntoView();
+    }
+
+    for (const other of tray.querySelectorAll(":scope > :not(.pending)")) {
+      other.remove();
+    }
+
     const place = (followUp = tray.appendChild(h("p.muted", t("正在读取…", "Loading…"))));
     const [module, licence] = await Promise.all([import("./office.js").catch(() => null), find()]);
-    if (!place.isConnected) return;
-    if (module && licence.identifier) followUp = module.startForOffice(kind, licence);
-    else followUp = notice("open", module ? licence : t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."));
+    if (!place.isConnected) {
+      return;
+    }
+
+    if (module && licence.identifier) {
+      followUp = module.startForOffice(kind, licence);
+    } else {
+      followUp = notice(
+        "open",
+        module ? licence : t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly.")
+      );
+    }
+
     place.replaceWith(followUp);
     followUp.scrollIntoView({ block: "nearest" });
     $("h2", followUp)?.focus({ preventScroll: true });
-    if (!licence.identifier || !module) followUp = null; // The next press tries again.
+    if (!licence.identifier || !module) {
+      followUp = null; // The next press tries again.
+    }
   });
+
   return control;
 }
 
 const remark = (...text) => h("p.small.muted.no-follow-up", text);
 
-const searchInstead = (why) => remark(why, " ", h("a", { href: "services.html#search", target: "_blank" }, t("按姓名和号码查找", "Search by name and number")));
+const searchInstead = (why) =>
+  remark(
+    why,
+    " ",
+    h("a", { href: "services.html#search", target: "_blank" }, t("按姓名和号码查找", "Search by name and number"))
+  );
 
 function followUpButtons(inForce, find) {
-  if (!isSecureContext) return [remark(t("调取加注件和提出异议需要登录，请使用 https:// 开头的地址。", "Copies and objections need a sign-in, and so the https:// address."))];
+  if (!isSecureContext) {
+    return [
+      remark(
+        t(
+          "调取加注件和提出异议需要登录，请使用 https:// 开头的地址。",
+          "Copies and objections need a sign-in, and so the https:// address."
+        )
+      ),
+    ];
+  }
+
   return [inForce && followUpButton("copy", find), followUpButton("object", find)];
 }
 
-/** Returns the buttons that lead on from the verdict on a credential, or a sentence that says why there are none. */
+/**
+ * Returns the buttons that lead on from the verdict on a credential, or a sentence that says why
+ * there are none.
+ */
 export function onwardFrom(v, credential) {
   if (!v.credential?.identified) {
-    return v.result === "valid" && !v.home && !isFile(v) && searchInstead(t("此证照不带证照标识，不能由此调取加注件或提出异议。", "It carries no identifier, so no copy or objection can start here."));
+    return (
+      v.result === "valid" &&
+      !v.home &&
+      !isFile(v) &&
+      searchInstead(
+        t(
+          "此证照不带证照标识，不能由此调取加注件或提出异议。",
+          "It carries no identifier, so no copy or objection can start here."
+        )
+      )
+    );
   }
+
   return followUpButtons(v.result === "valid", async () => {
-    const shown = v.credential.disclosed ? v // The identifier is personal data.
+    // The identifier is personal data.
+    const shown = v.credential.disclosed
+      ? v
       : await post("../v1/verify?disclose=true", credential, { session: await officeHeaders() }).catch(() => null);
     const { identifier, face = [] } = shown?.credential ?? {};
-    if (!identifier) return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
-    return { identifier, province: v.issuer.province, typeName: typeOf(v), holder: holderIn(face), purpose: workstationPurpose() };
+    if (!identifier) {
+      return t("没有读到证照标识，请重新核验后再试。", "The identifier could not be read. Check the credential again.");
+    }
+
+    return {
+      identifier,
+      province: v.issuer.province,
+      typeName: typeOf(v),
+      holder: holderIn(face),
+      purpose: workstationPurpose(),
+    };
   });
 }
 
-/** Like onwardFrom, for one licence that a province's own code shows. The code's purpose and consent go with it. */
+/**
+ * Like onwardFrom, for one licence that a province's own code shows. The code's purpose and consent
+ * go with it.
+ */
 export function onwardFromHome({ province }, licence) {
   const { identifier, holderCode, holder } = licence;
   if (!identifier?.startsWith("1.2.156.3005.2.")) {
-    return searchInstead(t("发码省没有给出证照标识，不能由此调取加注件或提出异议。", "The home gave no identifier, so no copy or objection can start here."));
+    return searchInstead(
+      t(
+        "发码省没有给出证照标识，不能由此调取加注件或提出异议。",
+        "The home gave no identifier, so no copy or objection can start here."
+      )
+    );
   }
-  return followUpButtons(true, async () => ({ identifier, province, typeName: typeNameOf(licence), holder, holderCode, purpose: workstationPurpose() }));
+
+  return followUpButtons(true, async () => ({
+    identifier,
+    province,
+    typeName: typeNameOf(licence),
+    holder,
+    holderCode,
+    purpose: workstationPurpose(),
+  }));
 }

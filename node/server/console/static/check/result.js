@@ -10,7 +10,10 @@ import { onwardFrom } from "./onward.js";
 import { renderShown } from "./shown.js";
 import { post } from "./verify.js";
 
-/** A Result holds a credential and shows its verdict. It changes only its own element, so a late response cannot reach the next result. */
+/**
+ * A Result holds a credential and shows its verdict. It changes only its own element, so a late
+ * response cannot reach the next result.
+ */
 export class Result {
   element = h("div");
   #credential;
@@ -22,8 +25,9 @@ export class Result {
   viewer;
 
   /**
-   * For a code that has been sent home, credential is null and signed is the response with its receipt. For a file, shown is the response
-   * with its first pages and its receipt, which wait here for F2 and F8. extra is shown below the advice.
+   * For a code that has been sent home, credential is null and signed is the response with its
+   * receipt. For a file, shown is the response with its first pages and its receipt, which wait
+   * here for F2 and F8. extra is shown below the advice.
    */
   constructor(credential, verdict, { signed, shown, extra } = {}) {
     this.#signed = shown?.receipt ? { ...shown.receipt, verdict } : signed;
@@ -36,26 +40,43 @@ export class Result {
 
   #render(...notices) {
     const v = this.#verdict;
-    this.viewer = new Viewer(v, (number) => this.#load(number), (changed) => {
-      this.#replace(changed);
-      this.#render();
-    });
+    this.viewer = new Viewer(
+      v,
+      (number) => this.#load(number),
+      (changed) => {
+        this.#replace(changed);
+        this.#render();
+      }
+    );
     const receipt = this.#hasReceipt() && button(t("打印回执", "Print a receipt"), () => this.print(), "F8");
-    const sealed = v.credential?.sealedBytes && this.#credential instanceof Blob && button(t("保存签章时的版本", "Save the sealed version"),
-      () => download("sealed.pdf", "application/pdf", this.#credential.slice(0, v.credential.sealedBytes)));
-    const actions = v.local ? [] : [this.viewer.button, sealed, receipt, canSignIn() && onwardFrom(v, this.#credential)];
+    const sealed =
+      v.credential?.sealedBytes &&
+      this.#credential instanceof Blob &&
+      button(t("保存签章时的版本", "Save the sealed version"), () =>
+        download("sealed.pdf", "application/pdf", this.#credential.slice(0, v.credential.sealedBytes))
+      );
+    const actions = v.local
+      ? []
+      : [this.viewer.button, sealed, receipt, canSignIn() && onwardFrom(v, this.#credential)];
     fill(this.element, renderVerdict(v, { actions, extra: this.#extra }), notices);
   }
 
   async #load(number) {
     const file = this.#credential;
-    if (this.#shown && answers(this.#shown, number)) return { ...this.#shown, file };
-    return { ...(await post(`../v1/verify/pages/${number}`, file, { session: await officeHeaders() })), file }; // The record names the office.
+    if (this.#shown && answers(this.#shown, number)) {
+      return { ...this.#shown, file };
+    }
+
+    // The record names the office.
+    return { ...(await post(`../v1/verify/pages/${number}`, file, { session: await officeHeaders() })), file };
   }
 
   // What came with one verdict must not be shown for a later one.
   #replace(verdict) {
-    if (verdict !== this.#verdict) this.#signed = this.#shown = null;
+    if (verdict !== this.#verdict) {
+      this.#signed = this.#shown = null;
+    }
+
     this.#verdict = verdict;
   }
 
@@ -65,27 +86,45 @@ export class Result {
   }
 
   /**
-   * Shows the receipt, or prints it if it is shown. The node signs only its own findings, so if no receipt came with the verdict, it
-   * judges again for the same moment.
+   * Shows the receipt, or prints it if it is shown. The node signs only its own findings, so if no
+   * receipt came with the verdict, it judges again for the same moment.
    */
   async print() {
-    if ($(".receipt", this.element)) return window.print();
-    if (!this.#hasReceipt()) return;
+    if ($(".receipt", this.element)) {
+      return window.print();
+    }
+
+    if (!this.#hasReceipt()) {
+      return;
+    }
+
     try {
-      const signed = this.#signed ?? (await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential));
-      if (!signed.envelope) throw new Error("no receipt");
+      const signed =
+        this.#signed ?? (await post(`../v1/verify/receipt?validAt=${this.#verdict.validAt}`, this.#credential));
+      if (!signed.envelope) {
+        throw new Error("no receipt");
+      }
+
       const { renderReceipt } = await import("./receipt.js");
       this.#replace(signed.verdict);
       fill(this.element, renderReceipt(signed, () => this.closeReceipt()));
       $(".first", this.element).focus({ preventScroll: true });
     } catch {
-      this.#render(notice("open", t("节点现在不能签发回执，请稍后再试。", "The node cannot sign a receipt right now. Try again later.")));
+      this.#render(
+        notice(
+          "open",
+          t("节点现在不能签发回执，请稍后再试。", "The node cannot sign a receipt right now. Try again later.")
+        )
+      );
     }
   }
 
   /** Returns from the receipt to the verdict, and reports whether a receipt was shown. */
   closeReceipt() {
-    if (!$(".receipt", this.element)) return false;
+    if (!$(".receipt", this.element)) {
+      return false;
+    }
+
     this.#render();
     return true;
   }

@@ -1,4 +1,5 @@
-// Asks the node for verdicts. A failed request gives a verdict too, which is never valid and has local: true.
+// Asks the node for verdicts. A failed request gives a verdict too, which is never valid and has
+// local: true.
 
 import { APIError, api, deadline } from "../lib/api.js";
 import { uploader } from "../lib/upload.js";
@@ -7,7 +8,8 @@ const maxFile = 16 << 20; // httpapi.MaxFile
 const timeout = 30_000;
 const attempts = 4;
 
-// The node detects the format from the bytes. With its own media type, a JSON file could set parameters such as validAt.
+// The node detects the format from the bytes. With its own media type, a JSON file could set
+// parameters such as validAt.
 const headers = { "Content-Type": "application/octet-stream" };
 
 /** Returns a verdict that the page has made itself. */
@@ -16,14 +18,33 @@ export function localVerdict(result, code, message, advice) {
 }
 
 // Says nothing about the credential, so whoever gets it offers another try and shows no result.
-const interrupted = (status) => ({ interrupted: true, ...localVerdict("indeterminate", "interrupted", status && status !== 408
-  ? { zh: `核验服务正忙或暂时接不通（${status}），没有传完`, en: `The service is busy or out of reach (${status}), so the transfer did not finish.` }
-  : { zh: "网络线路太慢或已中断，没有传完", en: "The line is too slow or has dropped, so the transfer did not finish." },
-  { zh: "这与证照是否有效无关。请再试一次；仍然不行，请告诉值班人员。", en: "This says nothing about the licence. Try again. If it keeps failing, tell the engineer on duty." }) });
+const interrupted = (status) => ({
+  interrupted: true,
+  ...localVerdict(
+    "indeterminate",
+    "interrupted",
+    status && status !== 408
+      ? {
+          zh: `核验服务正忙或暂时接不通（${status}），没有传完`,
+          en: `The service is busy or out of reach (${status}), so the transfer did not finish.`,
+        }
+      : {
+          zh: "网络线路太慢或已中断，没有传完",
+          en: "The line is too slow or has dropped, so the transfer did not finish.",
+        },
+    {
+      zh: "这与证照是否有效无关。请再试一次；仍然不行，请告诉值班人员。",
+      en: "This says nothing about the licence. Try again. If it keeps failing, tell the engineer on duty.",
+    }
+  ),
+});
 
 /** Returns the verdict for a request that failed with an HTTP status, or with 0 if no response came. */
 function unanswered(status) {
-  if (status === 408) return interrupted(status);
+  if (status === 408) {
+    return interrupted(status);
+  }
+
   const message = status
     ? { zh: `核验服务没有给出结果（${status}）`, en: `The service gave no result (${status}).` }
     : { zh: "刚才的证照没有送到核验服务", en: "The credential did not reach the service." };
@@ -33,13 +54,23 @@ function unanswered(status) {
   });
 }
 
-const unusableFile = (size) => localVerdict("not-read", "unusable-file",
-  size > maxFile ? { zh: "文件大于 16 MB", en: "The file is larger than 16 MB." } : { zh: "文件是空的，或打不开", en: "The file is empty or unreadable." },
-  { zh: "请对方提供签发时的原文件。", en: "Ask for the file as it was issued." });
+const unusableFile = (size) =>
+  localVerdict(
+    "not-read",
+    "unusable-file",
+    size > maxFile
+      ? { zh: "文件大于 16 MB", en: "The file is larger than 16 MB." }
+      : { zh: "文件是空的，或打不开", en: "The file is empty or unreadable." },
+    { zh: "请对方提供签发时的原文件。", en: "Ask for the file as it was issued." }
+  );
 
-const unusableLine = () => localVerdict("not-read", "unusable-line",
-  { zh: "这一行不是证照码", en: "This line is not a credential's code." },
-  { zh: "请每行只放一个证照码。", en: "Put one code on each line." });
+const unusableLine = () =>
+  localVerdict(
+    "not-read",
+    "unusable-line",
+    { zh: "这一行不是证照码", en: "This line is not a credential's code." },
+    { zh: "请每行只放一个证照码。", en: "Put one code on each line." }
+  );
 
 // Repeats a request each second while the node is busy.
 async function whileBusy(request) {
@@ -47,18 +78,22 @@ async function whileBusy(request) {
     try {
       return await request();
     } catch (error) {
-      if (attempt === attempts || ![429, 503].includes(error.status)) throw error;
+      if (attempt === attempts || ![429, 503].includes(error.status)) {
+        throw error;
+      }
     }
+
     await new Promise((resolve) => setTimeout(resolve, 1000));
   }
 }
 
 /**
- * Posts a credential, which is text or a Blob, and returns the response. session has further headers. signal and onProgress apply to a
- * Blob, as in uploader. It throws an APIError.
+ * Posts a credential, which is text or a Blob, and returns the response. session has further
+ * headers. signal and onProgress apply to a Blob, as in uploader. It throws an APIError.
  */
 export function post(path, body, { session, signal, onProgress } = {}) {
-  const [, kind] = /\.(zip|eml|json|pdf|html?)$/i.exec(body.name ?? "") ?? []; // decides which program shows the file to the clerk
+  // decides which program shows the file to the clerk
+  const [, kind] = /\.(zip|eml|json|pdf|html?)$/i.exec(body.name ?? "") ?? [];
   const address = kind ? `${path}${path.includes("?") ? "&" : "?"}as=${kind}` : path;
   const transport = body instanceof Blob ? { send: uploader(timeout, onProgress), signal } : { timeout };
   return whileBusy(() => api(address, { method: "POST", headers: { ...headers, ...session }, body, ...transport }));
@@ -72,15 +107,22 @@ export const pending = new Set();
 
 // Returns the body of the response, or else { verdict } with a local verdict.
 async function judge(path, credential, options) {
-  if (credential.size === 0 || credential.size > maxFile) return { verdict: unusableFile(credential.size) };
+  if (credential.size === 0 || credential.size > maxFile) {
+    return { verdict: unusableFile(credential.size) };
+  }
+
   const request = post(path, credential, options);
   pending.add(request);
   try {
     const response = await request;
-    if (response?.verdict?.reasons) return response;
+    if (response?.verdict?.reasons) {
+      return response;
+    }
+
     return { verdict: response?.reasons ? response : unanswered(0) };
   } catch ({ status }) {
-    const ended = !status || [429, 502, 503, 504].includes(status); // by the line, a proxy, or a node that needed the memory
+    // by the line, a proxy, or a node that needed the memory
+    const ended = !status || [429, 502, 503, 504].includes(status);
     return { verdict: ended && credential instanceof Blob ? interrupted(status) : unanswered(status) };
   } finally {
     pending.delete(request);
@@ -91,8 +133,8 @@ async function judge(path, credential, options) {
 export const verify = async (credential, options) => (await judge("../v1/verify", credential, options)).verdict;
 
 /**
- * Like verify, but returns { verdict, pages?, receipt?, … } as POST /v1/verify/pages/1 does, so that the file need not be sent again.
- * The node records that as a disclosure.
+ * Like verify, but returns { verdict, pages?, receipt?, … } as POST /v1/verify/pages/1 does, so
+ * that the file need not be sent again. The node records that as a disclosure.
  */
 export const verifyAndShow = (file, options) => judge("../v1/verify/pages/1?receipt=true&ifSmall=true", file, options);
 
@@ -101,11 +143,20 @@ export async function verifyLines(texts) {
   const body = texts.map((credential) => `${JSON.stringify({ credential })}\n`).join("");
   try {
     const lines = await whileBusy(async () => {
-      const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, body, signal: deadline(timeout) };
+      const init = {
+        method: "POST",
+        headers: { "Content-Type": "application/x-ndjson" },
+        body,
+        signal: deadline(timeout),
+      };
       const response = await fetch("../v1/verify/batch", init);
-      if (!response.ok) throw new APIError(response.status);
+      if (!response.ok) {
+        throw new APIError(response.status);
+      }
+
       return (await response.text()).trim().split("\n").map((line) => JSON.parse(line));
     });
+
     const answers = new Map(lines.filter((answer) => !answer.aborted).map((answer) => [answer.line, answer]));
     return texts.map((_, i) => {
       const { verdict, error } = answers.get(i + 1) ?? {};

@@ -6,8 +6,20 @@ import { faceOf, findings, provinceOf, textOf, typeOf } from "../lib/verdict.js"
 
 const [kept, shown] = [50, 7];
 
-// The members of a verdict that a check keeps: its result, and its type and province in both languages.
-const members = ["result", "issuer", "credential", "home", "licences", "type", "typeName", "typeNameEn", "provinceZh", "provinceEn"];
+// The members of a verdict that a check keeps: its result, and its type and province in both
+// languages.
+const members = [
+  "result",
+  "issuer",
+  "credential",
+  "home",
+  "licences",
+  "type",
+  "typeName",
+  "typeNameEn",
+  "provinceZh",
+  "provinceEn",
+];
 
 // The checks, newest first. Each has its number within its day. None has personal data.
 let checks = [];
@@ -18,15 +30,19 @@ export function startWorkstation() {
   try {
     checks = JSON.parse(sessionStorage.getItem("checks")) ?? [];
   } catch {} // The list starts empty.
+
   for (const name of ["workstation", "purpose"]) {
     const input = $(`#${name}`);
     input.value = setting(name);
     input.oninput = () => {
-      saveSetting(name, input.value.replace(/(H[TCR]1[:：]|https?[:：]|[a-z\d]*\d[a-z\d]{5}).*/i, "")); // A scan may land in this field.
+      // A scan may land in this field.
+      saveSetting(name, input.value.replace(/(H[TCR]1[:：]|https?[:：]|[a-z\d]*\d[a-z\d]{5}).*/i, ""));
       render();
     };
+
     input.addEventListener("keydown", (event) => event.key === "Enter" && !event.isComposing && $("#code").focus());
   }
+
   $("#tones").checked = setting("tones") === "on";
   $("#tones").onchange = ({ target }) => saveSetting("tones", target.checked ? "on" : "");
   render();
@@ -42,17 +58,27 @@ export function record(v) {
   try {
     sessionStorage.setItem("checks", JSON.stringify(checks));
   } catch {} // The list lasts until the page is closed.
+
   render();
-  if ($("#tones").checked) sound(v.result === "valid");
+  if ($("#tones").checked) {
+    sound(v.result === "valid");
+  }
 }
 
 function render() {
-  fill($(".log h2"), setting("workstation") || t("最近核验", "Last checks"), h("span.nowrap", t(`今天 ${countToday()} 次`, `${countToday()} today`)));
-  fill($(".log ol"), checks.slice(0, shown).map((check) => {
-    const { kind, word } = faceOf(check);
-    const note = [provinceOf(check), check.reason && textOf(check.reason)].filter(Boolean).join(" · ");
-    return h("li", sign(kind, word), h("b", typeOf(check) || word), h("time", clock(check.time)), h("span", note));
-  }));
+  fill(
+    $(".log h2"),
+    setting("workstation") || t("最近核验", "Last checks"),
+    h("span.nowrap", t(`今天 ${countToday()} 次`, `${countToday()} today`))
+  );
+  fill(
+    $(".log ol"),
+    checks.slice(0, shown).map((check) => {
+      const { kind, word } = faceOf(check);
+      const note = [provinceOf(check), check.reason && textOf(check.reason)].filter(Boolean).join(" · ");
+      return h("li", sign(kind, word), h("b", typeOf(check) || word), h("time", clock(check.time)), h("span", note));
+    })
+  );
 }
 
 // Valid is short and high; everything else is long and low.

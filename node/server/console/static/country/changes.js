@@ -6,33 +6,101 @@ import { provinceName } from "../lib/shell.js";
 import { t, when } from "../lib/text.js";
 import { get, memberLink, muted, nothing, part, say } from "./parts.js";
 
-const rollbackPoint = (before) => before && h("details", h("summary", t("如果这是盗用密钥的人做的", "If a thief did this")),
-  h("p", t(`把该成员的数据退回到 ${when(before.issued)} 的声明，此后的全部作废。在 hutong national compromised 后加上：`,
-    `Go back to the member's head of ${when(before.issued)}, which drops everything after it. Give hutong national compromised this flag:`)),
-  h("p.code", `--head ${before.digest}`));
+const rollbackPoint = (before) =>
+  before &&
+  h(
+    "details",
+    h("summary", t("如果这是盗用密钥的人做的", "If a thief did this")),
+    h(
+      "p",
+      t(
+        `把该成员的数据退回到 ${when(before.issued)} 的声明，此后的全部作废。在 hutong national compromised 后加上：`,
+        `Go back to the member's head of ${when(before.issued)}, which drops everything after it. Give hutong national compromised this flag:`
+      )
+    ),
+    h("p.code", `--head ${before.digest}`)
+  );
 
-const warningRow = (w, brief) => h("li", sign("open"), h("div", h("b", memberLink(w)), " ", muted(when(w.time)),
-  h("p", say(w.text), w.more && t(`（同类另有 ${count(w.more)} 条）`, ` (and ${count(w.more)} more of this kind)`)), !brief && rollbackPoint(w.before)));
+const warningRow = (w, brief) =>
+  h(
+    "li",
+    sign("open"),
+    h(
+      "div",
+      h("b", memberLink(w)),
+      " ",
+      muted(when(w.time)),
+      h("p", say(w.text), w.more && t(`（同类另有 ${count(w.more)} 条）`, ` (and ${count(w.more)} more of this kind)`)),
+      !brief && rollbackPoint(w.before)
+    )
+  );
 
-/** Lists the warnings of an api.CountryChanges. With a limit it shows only the first ones, and leads to the rest. */
+/**
+ * Lists the warnings of an api.CountryChanges. With a limit it shows only the first ones, and leads
+ * to the rest.
+ */
 export function warningSheet({ warnings, behind }, limit) {
-  const link = warnings.length > limit ? t(`查看全部 ${warnings.length} 条`, `See all ${warnings.length}`) : t("查看变更", "See the changes");
+  const link =
+    warnings.length > limit
+      ? t(`查看全部 ${warnings.length} 条`, `See all ${warnings.length}`)
+      : t("查看变更", "See the changes");
   const names = behind?.map(provinceName).join(t("、", ", "));
-  return sheet(t("可疑变更", "What looks wrong"), limit ? h("a", { href: "#changes" }, link) : muted(t("警告不改变核验结果", "a warning changes no verdict")),
-    names && notice("open", t(`本节点还没有检查完这些成员的最新数据，警告可能不全：${names}`, `Warnings may be missing. This node has not examined the newest data of: ${names}`)),
-    warnings.length > 0 ? h("ol.story.warnings", warnings.slice(0, limit).map((w) => warningRow(w, limit))) : nothing(t("最近 7 天没有发现。", "Nothing in the last 7 days.")));
+  return sheet(
+    t("可疑变更", "What looks wrong"),
+    limit ? h("a", { href: "#changes" }, link) : muted(t("警告不改变核验结果", "a warning changes no verdict")),
+    names &&
+      notice(
+        "open",
+        t(
+          `本节点还没有检查完这些成员的最新数据，警告可能不全：${names}`,
+          `Warnings may be missing. This node has not examined the newest data of: ${names}`
+        )
+      ),
+    warnings.length > 0
+      ? h("ol.story.warnings", warnings.slice(0, limit).map((w) => warningRow(w, limit)))
+      : nothing(t("最近 7 天没有发现。", "Nothing in the last 7 days."))
+  );
 }
 
-const historyRow = (e) => h("li", sign(e.warnings ? "open" : "paper"), h("div", h("b", memberLink(e), " ", say(e.title)), " ", muted(when(e.time)),
-  h("ul", e.lines.map((line) => h("li", say(line))))));
+const historyRow = (e) =>
+  h(
+    "li",
+    sign(e.warnings ? "open" : "paper"),
+    h(
+      "div",
+      h("b", memberLink(e), " ", say(e.title)),
+      " ",
+      muted(when(e.time)),
+      h("ul", e.lines.map((line) => h("li", say(line))))
+    )
+  );
 
 /** Lists the history of an api.CountryChanges. */
-export const historySheet = ({ history }) => sheet(t("信任清单的变更", "History of trust lists"), muted(t("最新的在上面", "newest first")),
-  history.length > 0 ? h("ol.story.history", history.map(historyRow)) : nothing(t("还没有记录。", "There is no entry yet.")));
+export const historySheet = ({ history }) =>
+  sheet(
+    t("信任清单的变更", "History of trust lists"),
+    muted(t("最新的在上面", "newest first")),
+    history.length > 0
+      ? h("ol.story.history", history.map(historyRow))
+      : nothing(t("还没有记录。", "There is no entry yet."))
+  );
 
 export function changesScreen() {
-  const changes = part(t("变更", "the changes"), () => get("country/changes"), (c) => [
-    headline(c.warnings.length > 0 || c.behind ? "open" : "ok", say(c.summary), t("这里只有每个成员最近的几次变更。点成员的名字可以看到全部。", "These are the last few changes of each member. Its name leads to all of them.")),
-    (c.warnings.length > 0 || c.behind) && warningSheet(c), historySheet(c)]);
+  const changes = part(
+    t("变更", "the changes"),
+    () => get("country/changes"),
+    (c) => [
+      headline(
+        c.warnings.length > 0 || c.behind ? "open" : "ok",
+        say(c.summary),
+        t(
+          "这里只有每个成员最近的几次变更。点成员的名字可以看到全部。",
+          "These are the last few changes of each member. Its name leads to all of them."
+        )
+      ),
+      (c.warnings.length > 0 || c.behind) && warningSheet(c),
+      historySheet(c),
+    ]
+  );
   return { element: h("div.parts", changes.element), parts: [changes] };
 }

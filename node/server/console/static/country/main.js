@@ -1,4 +1,5 @@
-// The coordinator's page. The fragment selects a screen, which is { element, parts }; see part in parts.js. The page changes nothing.
+// The coordinator's page. The fragment selects a screen, which is { element, parts }; see part in
+// parts.js. The page changes nothing.
 
 import { $, fill, h } from "../lib/dom.js";
 import { startShell } from "../lib/shell.js";
@@ -37,7 +38,10 @@ function route() {
 }
 
 startShell({ page: "country" }).then(() => {
-  fill($("#main"), h("div.page", h("nav.tabs", { "aria-label": t("全国概况", "State of the country") }, tabs), content));
+  fill(
+    $("#main"),
+    h("div.page", h("nav.tabs", { "aria-label": t("全国概况", "State of the country") }, tabs), content)
+  );
   addEventListener("hashchange", route);
   route();
 });

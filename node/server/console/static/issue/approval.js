@@ -1,11 +1,21 @@
-// The second officer's screens: the list of proposals, and one proposal. The node enforces who may decide.
+// The second officer's screens: the list of proposals, and one proposal. The node enforces who may
+// decide.
 
 import { $, button, download, h, notice } from "../lib/dom.js";
 import { pause, sheet, table } from "../lib/parts.js";
 import { t, when } from "../lib/text.js";
 import { ask, persist, profile } from "./requests.js";
 import { crumb, go, state } from "./screen.js";
-import { attempt, confirmation, effectOf, eventTable, speaker, statement, summary, unknownOutcome } from "./statement.js";
+import {
+  attempt,
+  confirmation,
+  effectOf,
+  eventTable,
+  speaker,
+  statement,
+  summary,
+  unknownOutcome,
+} from "./statement.js";
 import { count, numberOf, sentence } from "./words.js";
 
 const stages = {
@@ -20,42 +30,96 @@ const stages = {
 /** Reports whether a proposal still needs an officer. */
 export const isOpen = (p) => p.stage === "pending" || p.stage === "approved";
 
-const titleOf = (p) => (p.count === 1 ? `${effectOf(p.events[0])} ${numberOf(p.events[0].subject)}` : t(`批量 ${count(p.count)} 行`, `${count(p.count)} lines`));
+const titleOf = (p) =>
+  p.count === 1
+    ? `${effectOf(p.events[0])} ${numberOf(p.events[0].subject)}`
+    : t(`批量 ${count(p.count)} 行`, `${count(p.count)} lines`);
 
 /** Creates the list of all open proposals and the latest closed ones. */
 export function proposalList(proposals) {
-  if (proposals.length === 0 && !profile.secondOfficer) return null;
+  if (proposals.length === 0 && !profile.secondOfficer) {
+    return null;
+  }
+
   const open = proposals.filter(isOpen);
-  const row = (p) => [titleOf(p), `${p.proposer} ${when(p.proposed)}`, stages[p.stage], p.decider,
-    button(isOpen(p) && !p.own ? t("复核", "Review") : t("查看", "Open"), () => go("approval", p.id))];
-  const heads = [t("事项", "Change"), t("提请", "Proposed"), t("进展", "Stage"), t("决定人", "Decided by"), t("操作", "Action")];
-  return sheet(t("复核事项", "Approvals"), t(`${open.length} 件等待复核`, `${open.length} waiting`),
-    proposals.length > 0 && table(heads, [...open, ...proposals.filter((p) => !isOpen(p)).slice(0, 20)].map(row)));
+  const row = (p) => [
+    titleOf(p),
+    `${p.proposer} ${when(p.proposed)}`,
+    stages[p.stage],
+    p.decider,
+    button(isOpen(p) && !p.own ? t("复核", "Review") : t("查看", "Open"), () => go("approval", p.id)),
+  ];
+  const heads = [
+    t("事项", "Change"),
+    t("提请", "Proposed"),
+    t("进展", "Stage"),
+    t("决定人", "Decided by"),
+    t("操作", "Action"),
+  ];
+  return sheet(
+    t("复核事项", "Approvals"),
+    t(`${open.length} 件等待复核`, `${open.length} waiting`),
+    proposals.length > 0 && table(heads, [...open, ...proposals.filter((p) => !isOpen(p)).slice(0, 20)].map(row))
+  );
 }
 
-/** Shows a proposal, or its progress once it is recorded. credential is optional. late means that another decision came first. */
+/**
+ * Shows a proposal, or its progress once it is recorded. credential is optional. late means that
+ * another decision came first.
+ */
 export async function approvalScreen({ page, show, signal }, id, credential, late = false) {
   const p = await ask(`status-proposals/${id}`);
-  if (signal.aborted) return;
+  if (signal.aborted) {
+    return;
+  }
+
   const [first] = p.events;
-  const event = p.count === 1 && first.kind === "credential" && !first.expires && !first.predecessor && !first.sourceCode ? first : undefined;
-  const people = t(`${p.proposer} 于${when(p.proposed)} 提请。`, `Proposed by ${p.proposer}, ${when(p.proposed)}. `) +
+  const event =
+    p.count === 1 && first.kind === "credential" && !first.expires && !first.predecessor && !first.sourceCode
+      ? first
+      : undefined;
+  const people =
+    t(`${p.proposer} 于${when(p.proposed)} 提请。`, `Proposed by ${p.proposer}, ${when(p.proposed)}. `) +
     (p.decider ? t(`${p.decider} 于${when(p.decided)} 决定。`, `Decided by ${p.decider}, ${when(p.decided)}.`) : "");
-  const warning = late && p.stage !== "outdated" && notice("open", t("这件事已先有了结果，您的决定没有记录。", "This was settled first. Your decision was not recorded."));
-  if (p.stage === "recorded") return go("progress", p.position, { credential, event, remarks: [warning, h("p.lead", people)] });
+  const warning =
+    late &&
+    p.stage !== "outdated" &&
+    notice(
+      "open",
+      t("这件事已先有了结果，您的决定没有记录。", "This was settled first. Your decision was not recorded.")
+    );
+  if (p.stage === "recorded") {
+    return go("progress", p.position, { credential, event, remarks: [warning, h("p.lead", people)] });
+  }
 
   history.replaceState(null, "", `#approval=${id}`);
   page.classList.add("narrow");
   const lines = event ? sentence(event, credential?.typeName) : [titleOf(p)];
-  const save = () => download("proposal.ndjson", "application/x-ndjson", p.events.map((e) => `${JSON.stringify(e)}\n`).join(""));
-  show(crumb(credential),
-    state(isOpen(p) ? "open" : "no", stages[p.stage], people,
-      event && button(t("状态记录", "History"), () => go("credential", credential?.query ?? { subject: event.subject }))),
+  const save = () =>
+    download("proposal.ndjson", "application/x-ndjson", p.events.map((e) => `${JSON.stringify(e)}\n`).join(""));
+  show(
+    crumb(credential),
+    state(
+      isOpen(p) ? "open" : "no",
+      stages[p.stage],
+      people,
+      event && button(t("状态记录", "History"), () => go("credential", credential?.query ?? { subject: event.subject }))
+    ),
     warning,
-    !event && isOpen(p) && sheet(t("将声明", "To be said"), button(t("下载全部", "Download all"), save), summary(p.events, 20),
-      p.count > 20 && h("details.pad", h("summary", t("按原顺序查看每一行", "Every line, in order")), eventTable(p.events))),
-    h("section.says", isOpen(p) && speaker(), statement(lines), isOpen(p) && decision(p, event, credential)));
-  if (p.own && p.stage === "pending") await awaitDecision(p, credential, signal);
+    !event &&
+      isOpen(p) &&
+      sheet(
+        t("将声明", "To be said"),
+        button(t("下载全部", "Download all"), save),
+        summary(p.events, 20),
+        p.count > 20 &&
+          h("details.pad", h("summary", t("按原顺序查看每一行", "Every line, in order")), eventTable(p.events))
+      ),
+    h("section.says", isOpen(p) && speaker(), statement(lines), isOpen(p) && decision(p, event, credential))
+  );
+  if (p.own && p.stage === "pending") {
+    await awaitDecision(p, credential, signal);
+  }
 }
 
 function decision(p, event, credential) {
@@ -64,23 +128,58 @@ function decision(p, event, credential) {
       await persist(() => ask(`status-proposals/${p.id}/${verb}`, {}), () => report(unknownOutcome()));
       go("approval", p.id, credential);
     } catch (error) {
-      if (error.problem?.code !== "conflict") throw error;
+      if (error.problem?.code !== "conflict") {
+        throw error;
+      }
+
       go("approval", p.id, credential, true);
     }
   };
-  const reject = p.stage === "pending" && button(p.own ? t("撤回", "Withdraw") : t("退回", "Reject"), () => attempt($(".messages"), decide("reject")));
+
+  const reject =
+    p.stage === "pending" &&
+    button(p.own ? t("撤回", "Withdraw") : t("退回", "Reject"), () => attempt($(".messages"), decide("reject")));
   if (p.own && p.stage === "pending") {
-    return [h("p", t("请本机关另一位经办人在 7 天内登录复核。", "Ask another officer of this authority to sign in and approve it within 7 days.")), h("div.messages"), reject];
+    return [
+      h(
+        "p",
+        t(
+          "请本机关另一位经办人在 7 天内登录复核。",
+          "Ask another officer of this authority to sign in and approve it within 7 days."
+        )
+      ),
+      h("div.messages"),
+      reject,
+    ];
   }
+
   return [
-    event && !credential && h("p", t("请按决定书查找这个证照，核对编号是否一致。", "Find the credential that the decision names, and compare its number.")),
-    confirmation({ subject: event?.subject, lines: p.count, text: t("同意，向全国声明", "Approve and say nationwide"), action: decide("approve") }, reject),
+    event &&
+      !credential &&
+      h(
+        "p",
+        t(
+          "请按决定书查找这个证照，核对编号是否一致。",
+          "Find the credential that the decision names, and compare its number."
+        )
+      ),
+    confirmation(
+      {
+        subject: event?.subject,
+        lines: p.count,
+        text: t("同意，向全国声明", "Approve and say nationwide"),
+        action: decide("approve"),
+      },
+      reject
+    ),
   ];
 }
 
 async function awaitDecision({ id }, credential, signal) {
   for (await pause(2000); !signal.aborted; await pause(2000)) {
     const now = (await ask("status-proposals").catch(() => [])).find((p) => p.id === id);
-    if (now && !isOpen(now) && !signal.aborted) return go("approval", id, credential);
+    if (now && !isOpen(now) && !signal.aborted) {
+      return go("approval", id, credential);
+    }
   }
 }

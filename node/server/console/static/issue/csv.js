@@ -1,4 +1,5 @@
-// Reads files of events (docs/issue/database.md) and names their faults by line and column. The node checks each event again.
+// Reads files of events (docs/issue/database.md) and names their faults by line and column. The
+// node checks each event again.
 
 import { t } from "../lib/text.js";
 import { reasonFault, statuses } from "./words.js";
@@ -6,19 +7,27 @@ import { reasonFault, statuses } from "./words.js";
 const names = ["handle", "identifier", "subject"];
 const columns = [...names, "localNumber", "kind", "status", "reason", "sourceCode", "effective", "expires"];
 const exportAgain = t("从签发系统重新导出这一行", "Export this line again");
-const statusByWord = new Map(Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.also].map((word) => [word, name])));
+
+const statusByWord = new Map(
+  Object.entries(statuses).flatMap(([name, s]) => [name, s.zh, ...s.also].map((word) => [word, name]))
+);
 
 /** Encodes rows, with the byte order mark that spreadsheets need. */
-export const toCSV = (rows) => `\ufeff${rows.map((row) => row.map((v) => `"${String(v ?? "").replaceAll('"', '""')}"`).join(",")).join("\r\n")}\r\n`;
+export const toCSV = (rows) =>
+  `\ufeff${rows.map((row) => row.map((v) => `"${String(v ?? "").replaceAll('"', '""')}"`).join(",")).join("\r\n")}\r\n`;
 
 /** Converts RFC 3339 to whole seconds in UTC, or returns undefined. A time without a zone is local. */
 export function parseTime(text) {
   const [, day] = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?$/.exec(text) ?? [];
-  if (!day || !new Date(day).toJSON()?.startsWith(day)) return undefined; // Date turns 30 February into March.
+  if (!day || !new Date(day).toJSON()?.startsWith(day)) {
+    return undefined; // Date turns 30 February into March.
+  }
+
   return new Date(text).toJSON()?.replace(/\.\d+/, "");
 }
 
-// Follows charset.Guesser: 失效 in GBK is valid UTF-8 too. Invalid bytes become U+FFFD, and split refuses their line.
+// Follows charset.Guesser: 失效 in GBK is valid UTF-8 too. Invalid bytes become U+FFFD, and split
+// refuses their line.
 function decode(bytes) {
   const text = new TextDecoder().decode(bytes);
   const marked = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
@@ -38,21 +47,36 @@ function isUTF8(bytes) {
 
 // Returns the fields of a line, or null if it is too long, undecodable or wrongly quoted.
 function split(line) {
-  if (line.length > 8192 || line.includes("\ufffd")) return null;
+  if (line.length > 8192 || line.includes("\ufffd")) {
+    return null;
+  }
+
   const pattern = /(?:"((?:[^"]|"")*)"|([^",]*))(,|$)/y;
   for (let fields = [], match; (match = pattern.exec(line)); ) {
     fields.push(match[1]?.replaceAll('""', '"') ?? match[2]);
-    if (!match[3]) return fields;
+    if (!match[3]) {
+      return fields;
+    }
   }
+
   return null;
 }
 
 const hexadecimal = (digits) => (text) => {
-  if (text.length !== digits) return { problem: t(`有 ${text.length} 位，应为 ${digits} 位`, `${text.length} digits, not ${digits}`) };
-  return /^[0-9a-f]+$/i.test(text) ? text.toLowerCase() : { problem: t("只能有 0–9 和 a–f", "Only 0–9 and a–f are allowed") };
+  if (text.length !== digits) {
+    return { problem: t(`有 ${text.length} 位，应为 ${digits} 位`, `${text.length} digits, not ${digits}`) };
+  }
+
+  return /^[0-9a-f]+$/i.test(text)
+    ? text.toLowerCase()
+    : { problem: t("只能有 0–9 和 a–f", "Only 0–9 and a–f are allowed") };
 };
-const time = (text) => (/(Z|[+-]\d\d:\d\d)$/.test(text) && parseTime(text)) ||
-  { problem: t("没有这个时间，或缺少时区", "Not a real time with a zone"), remedy: t("写成 ", "Write it like ") + "2026-01-31T08:00:00+08:00" };
+
+const time = (text) =>
+  (/(Z|[+-]\d\d:\d\d)$/.test(text) && parseTime(text)) || {
+    problem: t("没有这个时间，或缺少时区", "Not a real time with a zone"),
+    remedy: t("写成 ", "Write it like ") + "2026-01-31T08:00:00+08:00",
+  };
 
 // Each returns a column's value, or a fault.
 const readers = {
@@ -60,32 +84,68 @@ const readers = {
   subject: hexadecimal(64),
   effective: time,
   expires: time,
-  status: (text) => statusByWord.get(text) ??
-    { problem: t("没有这种状态", "No such status"), remedy: t("填“注销”“吊销”“撤销”“失效”“暂扣”或“有效”", "Use cancelled, revoked, rescinded, lapsed, suspended or valid") },
-  reason: (text) => (reasonFault(text) ? { problem: reasonFault(text), remedy: t("改写。原因在全国可见", "Rewrite it: every province can read it") } : text),
+  status: (text) =>
+    statusByWord.get(text) ?? {
+      problem: t("没有这种状态", "No such status"),
+      remedy: t(
+        "填“注销”“吊销”“撤销”“失效”“暂扣”或“有效”",
+        "Use cancelled, revoked, rescinded, lapsed, suspended or valid"
+      ),
+    },
+  reason: (text) =>
+    reasonFault(text)
+      ? { problem: reasonFault(text), remedy: t("改写。原因在全国可见", "Rewrite it: every province can read it") }
+      : text,
 };
 
 // A fault quotes its field unless that may be personal data.
 function readLine(header, fields) {
-  if (fields?.length !== header.length) return { problem: t(`读不出 ${header.length} 列`, `It does not have ${header.length} readable columns`) };
+  if (fields?.length !== header.length) {
+    return { problem: t(`读不出 ${header.length} 列`, `It does not have ${header.length} readable columns`) };
+  }
+
   const event = {};
   for (const [i, column] of header.entries()) {
     const text = fields[i];
-    if (!text && column !== "status") continue;
+    if (!text && column !== "status") {
+      continue;
+    }
+
     const value = readers[column]?.(text) ?? text;
-    if (value.problem) return { ...value, column, content: reasonFault(text) ? t("（不显示）", "(hidden)") : text.slice(0, 40) };
+    if (value.problem) {
+      return { ...value, column, content: reasonFault(text) ? t("（不显示）", "(hidden)") : text.slice(0, 40) };
+    }
+
     event[column] = value;
   }
-  if (names.filter((name) => event[name]).length === 1) return { event };
-  return { problem: t("handle、identifier、subject 应恰好填一个", "Give exactly one of handle, identifier and subject") };
+
+  if (names.filter((name) => event[name]).length === 1) {
+    return { event };
+  }
+
+  return {
+    problem: t("handle、identifier、subject 应恰好填一个", "Give exactly one of handle, identifier and subject"),
+  };
 }
 
-/** Returns one row for each line that is not empty: { line, remedy }, and either event or { problem, column, content }. */
+/**
+ * Returns one row for each line that is not empty: { line, remedy }, and either event or
+ * { problem, column, content }.
+ */
 export function readEvents(bytes) {
   const [header, ...lines] = decode(bytes).split(/\r?\n/).map(split);
   const known = header?.every((name, i) => columns.includes(name) && header.indexOf(name) === i);
   if (!known || !header.includes("status") || !names.some((name) => header.includes(name))) {
-    return [{ line: 1, problem: t("列名不对", "Wrong column names"), remedy: t("存为 CSV，第一行如 ", "Save as CSV with a first line like ") + "handle,status,reason" }];
+    return [
+      {
+        line: 1,
+        problem: t("列名不对", "Wrong column names"),
+        remedy: t("存为 CSV，第一行如 ", "Save as CSV with a first line like ") + "handle,status,reason",
+      },
+    ];
   }
-  return lines.flatMap((fields, i) => (fields?.every((f) => !f) ? [] : { line: i + 2, remedy: exportAgain, ...readLine(header, fields) }));
+
+  return lines.flatMap((fields, i) =>
+    fields?.every((f) => !f) ? [] : { line: i + 2, remedy: exportAgain, ...readLine(header, fields) }
+  );
 }

@@ -25,16 +25,34 @@ function watchLoss() {
   const show = () => {
     const loss = node.state?.loss;
     place.hidden = !loss;
-    fill(place, loss && notice("no", lossText(loss), t("。请核对这段时间的状态变更、审批和异议，缺少的请重新办理。", ". Check your status changes, approvals and objections of that time, and repeat those that are missing.")));
+    fill(
+      place,
+      loss &&
+        notice(
+          "no",
+          lossText(loss),
+          t(
+            "。请核对这段时间的状态变更、审批和异议，缺少的请重新办理。",
+            ". Check your status changes, approvals and objections of that time, and repeat those that are missing."
+          )
+        )
+    );
   };
+
   $("#main").before(place);
   document.addEventListener("node", show);
   show();
 }
 
 Object.assign(screens, {
-  start, approval: approvalScreen, change: changeScreen, credential: credentialScreen, progress: progressScreen, upload: uploadScreen,
+  start,
+  approval: approvalScreen,
+  change: changeScreen,
+  credential: credentialScreen,
+  progress: progressScreen,
+  upload: uploadScreen,
 });
+
 startShell({ page: "issue" }).then(async () => {
   await requireSession("authority");
   watchLoss();

@@ -10,8 +10,9 @@ import { crumb, state } from "./screen.js";
 import { count, sentence, statusOf } from "./words.js";
 
 /**
- * Follows a position until every province has it. All of about is optional: credential; event and its index in the batch;
- * overruled, the number of events without effect; remarks, elements to show.
+ * Follows a position until every province has it. All of about is optional: credential; event and
+ * its index in the batch; overruled, the number of events without effect; remarks, elements to
+ * show.
  */
 export async function progressScreen({ show, signal }, position, about = {}) {
   history.replaceState(null, "", `#progress=${position}`);
@@ -22,15 +23,31 @@ export async function progressScreen({ show, signal }, position, about = {}) {
       progress = await ask(`status-progress/${position}`);
     } catch (error) {
       silent = transient(error);
-      if (!silent && error.status !== 404) throw error;
+      if (!silent && error.status !== 404) {
+        throw error;
+      }
     }
+
     const seen = JSON.stringify([progress, silent]);
     if (seen !== shown) {
-      show(crumb(about.credential), silent && notice("open", t("节点没有应答，正在重试。", "The node does not respond; retrying.")),
-        progress ? describe(progress, about) : state("open", t("还没有查到记录", "No record yet"), t("查到后这里会显示各省的情况。", "The provinces appear once there is one.")));
+      show(
+        crumb(about.credential),
+        silent && notice("open", t("节点没有应答，正在重试。", "The node does not respond; retrying.")),
+        progress
+          ? describe(progress, about)
+          : state(
+              "open",
+              t("还没有查到记录", "No record yet"),
+              t("查到后这里会显示各省的情况。", "The provinces appear once there is one.")
+            )
+      );
     }
+
     shown = seen;
-    if (progress?.provinces.every((p) => p.confirmed)) return;
+    if (progress?.provinces.every((p) => p.confirmed)) {
+      return;
+    }
+
     await pause(wait);
   }
 }
@@ -39,7 +56,10 @@ const delay = (ms) => (ms < 60_000 ? (Math.ceil(ms / 100) / 10).toFixed(1) + t("
 
 function headline(provinces, missing, word) {
   const [all, done] = [provinces.length + 1, provinces.length + 1 - missing.length];
-  if (done < all) return t(`${word}，${all} 省中 ${done} 省已生效`, `${word}; in force in ${done} of ${all} provinces`);
+  if (done < all) {
+    return t(`${word}，${all} 省中 ${done} 省已生效`, `${word}; in force in ${done} of ${all} provinces`);
+  }
+
   const slowest = Math.max(0, ...provinces.map((p) => p.withinMillis));
   const time = slowest > 0 && slowest < 60_000 ? t(`，用时不到 ${delay(slowest)}`, ` within ${delay(slowest)}`) : "";
   return t("全国已生效", "In force nationwide") + time;
@@ -47,23 +67,57 @@ function headline(provinces, missing, word) {
 
 function describe({ position, recorded, provinces }, { credential, event, index, overruled, remarks }) {
   const missing = provinces.filter((p) => !p.confirmed).map((p) => provinceName(p.province));
-  const [at, number] = [`${date(recorded)} ${clock(recorded, true)}`, index === undefined ? position : `${position}/${index}`];
+  const [at, number] = [
+    `${date(recorded)} ${clock(recorded, true)}`,
+    index === undefined ? position : `${position}/${index}`,
+  ];
   const tile = (code) => {
-    if (code === node.state?.province) return { kind: "own", note: t("本省", "own") };
+    if (code === node.state?.province) {
+      return { kind: "own", note: t("本省", "own") };
+    }
+
     const p = provinces.find((p) => p.province === code);
-    return p && (p.confirmed ? { note: delay(p.withinMillis) } : { kind: "stale", sign: "open", note: t("等待中", "waits") });
+    return (
+      p && (p.confirmed ? { note: delay(p.withinMillis) } : { kind: "stale", sign: "open", note: t("等待中", "waits") })
+    );
   };
+
   return [
-    state("ok", headline(provinces, missing, event && !overruled ? statusOf(event.status).state : t("已记录", "Recorded")),
+    state(
+      "ok",
+      headline(provinces, missing, event && !overruled ? statusOf(event.status).state : t("已记录", "Recorded")),
       t(`${at} 由本省集群记录，记录号 ${number}。`, `Recorded by this province on ${at} as ${number}.`),
-      button(t("打印声明回执", "Print the receipt"), () => print())),
-    event && h("p.lead", profile.name, t("：", ": "), sentence({ ...event, effective: event.effective ?? recorded }, credential?.typeName).join(t("", " "))),
-    overruled > 0 && notice("open", t(`${count(overruled)} 条没有改变状态：证照另有吊销、注销等记录，只能更正。`,
-      `${count(overruled)} of the events changed nothing: the credential has a final status, which only a correction lifts.`)),
+      button(t("打印声明回执", "Print the receipt"), () => print())
+    ),
+    event &&
+      h(
+        "p.lead",
+        profile.name,
+        t("：", ": "),
+        sentence({ ...event, effective: event.effective ?? recorded }, credential?.typeName).join(t("", " "))
+      ),
+    overruled > 0 &&
+      notice(
+        "open",
+        t(
+          `${count(overruled)} 条没有改变状态：证照另有吊销、注销等记录，只能更正。`,
+          `${count(overruled)} of the events changed nothing: the credential has a final status, which only a correction lifts.`
+        )
+      ),
     remarks,
-    sheet(t("各省生效情况", "Provinces"), t("数字是从记录到生效最多用了多久", "The longest that each can have taken"), provinceGrid(tile, provinces.map((p) => p.province))),
-    missing.length > 0 && notice("open", h("strong", t(`${missing.join("、")}还没有确认收到。`, `Not confirmed yet by ${missing.join(", ")}. `)),
-      t("恢复连接后会自动收到，不用再操作。在此之前那里仍按原状态核验；数据滞后以后显示“无法判定”。",
-        "It arrives by itself once the link is back. Until then checks there use the earlier status, and show “Indeterminate” once the data is stale.")),
+    sheet(
+      t("各省生效情况", "Provinces"),
+      t("数字是从记录到生效最多用了多久", "The longest that each can have taken"),
+      provinceGrid(tile, provinces.map((p) => p.province))
+    ),
+    missing.length > 0 &&
+      notice(
+        "open",
+        h("strong", t(`${missing.join("、")}还没有确认收到。`, `Not confirmed yet by ${missing.join(", ")}. `)),
+        t(
+          "恢复连接后会自动收到，不用再操作。在此之前那里仍按原状态核验；数据滞后以后显示“无法判定”。",
+          "It arrives by itself once the link is back. Until then checks there use the earlier status, and show “Indeterminate” once the data is stale."
+        )
+      ),
   ];
 }

@@ -7,7 +7,10 @@ import { authorized } from "../lib/session.js";
 /** The response of GET /v1/authority. main.js fills it. */
 export const profile = {};
 
-/** Calls the API below /v1/. It posts json, if given. If the session has ended, it waits for the user to sign in again. */
+/**
+ * Calls the API below /v1/. It posts json, if given. If the session has ended, it waits for the
+ * user to sign in again.
+ */
 export const ask = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: authorized });
 
 /** Returns for each event what it would do. */
@@ -16,7 +19,10 @@ export const preview = (events) => ask("status-previews", { authority: profile.a
 /** Reports whether a request may succeed, or may have succeeded, despite an error. */
 export const transient = ({ status }) => status === 0 || status === 408 || status === 429 || status >= 500;
 
-/** Repeats request() until the node accepts or rejects it, and calls onUnknown() before each repetition. */
+/**
+ * Repeats request() until the node accepts or rejects it, and calls onUnknown() before each
+ * repetition.
+ */
 export async function persist(request, onUnknown) {
   const warn = (event) => event.preventDefault();
   addEventListener("beforeunload", warn);
@@ -25,8 +31,11 @@ export async function persist(request, onUnknown) {
       try {
         return await request();
       } catch (error) {
-        if (!transient(error)) throw error;
+        if (!transient(error)) {
+          throw error;
+        }
       }
+
       onUnknown();
       await pause(wait);
     }
@@ -35,6 +44,13 @@ export async function persist(request, onUnknown) {
   }
 }
 
-/** Sends events under a key or a revision. It returns a proposal if approval is set, and a receipt otherwise. */
+/**
+ * Sends events under a key or a revision. It returns a proposal if approval is set, and a receipt
+ * otherwise.
+ */
 export const declare = ({ events, approval, revision, key = revision }) =>
-  ask(approval ? "status-proposals" : "status-batches", { authority: profile.authority, events, revision }, { "Idempotency-Key": key });
+  ask(
+    approval ? "status-proposals" : "status-batches",
+    { authority: profile.authority, events, revision },
+    { "Idempotency-Key": key }
+  );

@@ -10,8 +10,9 @@ export const screens = {};
 let leaving = new AbortController();
 
 /**
- * Opens a screen. Its view has page, the element; show(...children), which fills it; and signal, which aborts when the user leaves.
- * A screen that was left has a detached element, so a late response never appears under another credential.
+ * Opens a screen. Its view has page, the element; show(...children), which fills it; and signal,
+ * which aborts when the user leaves. A screen that was left has a detached element, so a late
+ * response never appears under another credential.
  */
 export async function go(name, ...args) {
   leaving.abort();
@@ -23,15 +24,31 @@ export async function go(name, ...args) {
   try {
     await screens[name]({ page, show, signal: leaving.signal }, ...args);
   } catch (error) {
-    if (error.status === undefined) throw error;
-    show(crumb(), state("open", t("没有完成", "Not completed"), explain(error), button(t("再试一次", "Try again"), () => go(name, ...args))));
+    if (error.status === undefined) {
+      throw error;
+    }
+
+    show(
+      crumb(),
+      state(
+        "open",
+        t("没有完成", "Not completed"),
+        explain(error),
+        button(t("再试一次", "Try again"), () => go(name, ...args))
+      )
+    );
   }
 }
 
 /** Creates the way back to a credential, or to the start. */
 export function crumb(credential) {
-  const text = credential ? t("返回证照 ", "Back to credential ") + credential.number : t("返回证照状态", "Back to credential status");
-  return h("p.crumb.noprint", h("button", { type: "button", onclick: () => go("credential", credential?.query) }, text));
+  const text = credential
+    ? t("返回证照 ", "Back to credential ") + credential.number
+    : t("返回证照状态", "Back to credential status");
+  return h(
+    "p.crumb.noprint",
+    h("button", { type: "button", onclick: () => go("credential", credential?.query) }, text)
+  );
 }
 
 /** Creates the sign and the sentence on top of a screen. */

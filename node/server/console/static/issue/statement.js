@@ -7,35 +7,54 @@ import { profile } from "./requests.js";
 import { count, explain, moment, numberOf, verbOf } from "./words.js";
 
 /** Creates the first line of the box. */
-export const speaker = () => h("p.who", t(`确认后，将以${profile.name}的名义向全国声明：`, `Once confirmed, ${profile.name} says nationwide:`));
+export const speaker = () =>
+  h("p.who", t(`确认后，将以${profile.name}的名义向全国声明：`, `Once confirmed, ${profile.name} says nationwide:`));
 
 /** Creates the statement from its lines. */
 export const statement = (lines) => h("p.what", lines.map((line, i) => [i > 0 && h("br"), line]));
 
 /** Creates the notice for a write with an unknown outcome. */
 export const unknownOutcome = () =>
-  notice("open", t("还不知道是否已记录，正在用同一编号重试。不会重复声明。", "It is not known yet whether this was recorded. Retrying with the same key; nothing is said twice."));
+  notice(
+    "open",
+    t(
+      "还不知道是否已记录，正在用同一编号重试。不会重复声明。",
+      "It is not known yet whether this was recorded. Retrying with the same key; nothing is said twice."
+    )
+  );
 
-/** Disables the page's controls while action(report) runs. report(...children) fills messages, as does an APIError. */
+/**
+ * Disables the page's controls while action(report) runs. report(...children) fills messages, as
+ * does an APIError.
+ */
 export async function attempt(messages, action) {
   const focused = document.activeElement;
   const controls = messages.closest(".page").querySelectorAll("button:enabled, input:enabled");
-  for (const control of controls) control.disabled = true;
+  for (const control of controls) {
+    control.disabled = true;
+  }
+
   try {
     fill(messages, h("p.muted", { role: "status" }, t("正在发送…", "Sending…")));
     await action((...children) => fill(messages, children));
   } catch (error) {
-    if (error.status === undefined) throw error;
+    if (error.status === undefined) {
+      throw error;
+    }
+
     fill(messages, notice("no", explain(error)));
   } finally {
-    for (const control of controls) control.disabled = false;
+    for (const control of controls) {
+      control.disabled = false;
+    }
+
     focused.focus();
   }
 }
 
 /**
- * Creates a form that attempts action once the user has typed the last four digits of subject, or the number of lines.
- * Enter in the field does not submit, because a scanner ends with Enter.
+ * Creates a form that attempts action once the user has typed the last four digits of subject, or
+ * the number of lines. Enter in the field does not submit, because a scanner ends with Enter.
  */
 export function confirmation({ subject, lines, text, action }, ...buttons) {
   const [label, expected] = subject
@@ -44,27 +63,55 @@ export function confirmation({ subject, lines, text, action }, ...buttons) {
   const input = h("input.short", { id: "confirm", type: "text", autocomplete: "off" });
   const messages = h("div.messages");
   const onclick = () => {
-    if (input.value.normalize("NFKC").toLowerCase().replace(/[\s,]/g, "") === expected) return attempt(messages, action);
+    if (input.value.normalize("NFKC").toLowerCase().replace(/[\s,]/g, "") === expected) {
+      return attempt(messages, action);
+    }
+
     fill(messages, notice("no", t(`还没有发出。请${label}。`, `Nothing was sent. ${label}.`)));
     input.focus();
   };
-  return h("div",
-    h("p.muted.lead", t("声明会永久保留。改错了只能用“更正”收回，原声明仍可查到。", "A statement is permanent. Only a correction takes it back, and both stay visible.")),
-    field(label, input), messages, h("div.buttons", h("button.button.final", { type: "button", onclick }, text), buttons));
+
+  return h(
+    "div",
+    h(
+      "p.muted.lead",
+      t(
+        "声明会永久保留。改错了只能用“更正”收回，原声明仍可查到。",
+        "A statement is permanent. Only a correction takes it back, and both stay visible."
+      )
+    ),
+    field(label, input),
+    messages,
+    h("div.buttons", h("button.button.final", { type: "button", onclick }, text), buttons)
+  );
 }
 
 /** Tells an authority that signs for itself how to send a file. */
 export const ownSignature = (file) => [
-  h("p.lead", t("本机关自己签名，浏览器里没有密钥。请在保管密钥的电脑上运行：", "This authority signs for itself, and the browser has no key. Run this where the key is:")),
+  h(
+    "p.lead",
+    t(
+      "本机关自己签名，浏览器里没有密钥。请在保管密钥的电脑上运行：",
+      "This authority signs for itself, and the browser has no key. Run this where the key is:"
+    )
+  ),
   h("p.lead", h("code", `hutong issuer sync ${file}`)),
 ];
 
 const aboutCredential = (e) => !e.kind || e.kind === "credential";
 
 /** Returns what an event does, and to what if that is no credential. */
-export const effectOf = (e) => e.kind === "affirmation" ? t("确认有效：一份盖章文件", "Affirm: a sealed file")
-  : verbOf(e) + (aboutCredential(e) ? "" : e.kind === "file" ? t("：一份盖章文件", ": a sealed file") : e.kind === "seal"
-  ? t("：印章及盖有该章的全部证照", ": a seal, with all licences that bear it") : t("：签发证书及其下全部证照", ": a certificate, with all its credentials"));
+export const effectOf = (e) =>
+  e.kind === "affirmation"
+    ? t("确认有效：一份盖章文件", "Affirm: a sealed file")
+    : verbOf(e) +
+        (aboutCredential(e)
+          ? ""
+          : e.kind === "file"
+            ? t("：一份盖章文件", ": a sealed file")
+            : e.kind === "seal"
+              ? t("：印章及盖有该章的全部证照", ": a seal, with all licences that bear it")
+              : t("：签发证书及其下全部证照", ": a certificate, with all its credentials"));
 
 const linkOf = (link) => `${link.province} ${numberOf(link.subject)}`;
 
@@ -73,13 +120,21 @@ export function eventTable(events) {
   const row = (e) => [
     [h("span.mono", numberOf(e.subject)), e.origin && h("span.muted", " ", e.origin)],
     [
-      effectOf(e), e.corrects && t("，收回声明 ", ", takes back statement ") + `${e.corrects.position}/${e.corrects.index}`,
-      e.successor && t("，新证照 ", ", successor ") + linkOf(e.successor), e.predecessor && t("，原证照 ", ", predecessor ") + linkOf(e.predecessor),
+      effectOf(e),
+      e.corrects && t("，收回声明 ", ", takes back statement ") + `${e.corrects.position}/${e.corrects.index}`,
+      e.successor && t("，新证照 ", ", successor ") + linkOf(e.successor),
+      e.predecessor && t("，原证照 ", ", predecessor ") + linkOf(e.predecessor),
     ],
     [e.reason ?? "–", e.sourceCode && ` (${e.sourceCode})`],
-    [e.effective ? moment(e.effective) : t("声明时", "when said"), e.expires && t("，有效期至 ", ", expires ") + moment(e.expires)],
+    [
+      e.effective ? moment(e.effective) : t("声明时", "when said"),
+      e.expires && t("，有效期至 ", ", expires ") + moment(e.expires),
+    ],
   ];
-  return table([t("编号", "Number"), t("改为", "Change"), t("原因", "Reason"), t("生效时间", "Effective")], events.map(row));
+  return table(
+    [t("编号", "Number"), t("改为", "Change"), t("原因", "Reason"), t("生效时间", "Effective")],
+    events.map(row)
+  );
 }
 
 // Returns the values by key(value), in order of first appearance.
@@ -87,32 +142,54 @@ function groupBy(values, key) {
   const groups = new Map();
   for (const value of values) {
     const k = key(value);
-    if (!groups.has(k)) groups.set(k, []);
+    if (!groups.has(k)) {
+      groups.set(k, []);
+    }
+
     groups.get(k).push(value);
   }
+
   return [...groups];
 }
 
 // Describes the earliest and the latest value of a time, if any event has it.
 function span(label, times) {
   const sorted = times.filter(Boolean).map((time) => [Date.parse(time), time]).sort(([a], [b]) => a - b);
-  return sorted.length > 0 && h("p.pad", `${label} (${count(sorted.length)}): ${moment(sorted[0][1])} – ${moment(sorted[sorted.length - 1][1])}`);
+  return (
+    sorted.length > 0 &&
+    h("p.pad", `${label} (${count(sorted.length)}): ${moment(sorted[0][1])} – ${moment(sorted[sorted.length - 1][1])}`)
+  );
 }
 
 /**
- * Creates the totals by effect, the spans of the dates, and a table. The table has every correction and certificate, and then limit more
- * events. The rarest sort of event comes first, so a line cannot hide behind routine ones.
+ * Creates the totals by effect, the spans of the dates, and a table. The table has every correction
+ * and certificate, and then limit more events. The rarest sort of event comes first, so a line
+ * cannot hide behind routine ones.
  */
 export function summary(events, limit) {
   const grave = events.filter((e) => e.corrects || !aboutCredential(e));
-  const sortOf = (e) => JSON.stringify([e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor, !e.predecessor]);
-  const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf).map(([, all]) => all).sort((a, b) => a.length - b.length);
+  const sortOf = (e) =>
+    JSON.stringify([e.status, e.reason, e.sourceCode, !e.effective, !e.expires, !e.successor, !e.predecessor]);
+  const sorts = groupBy(events.filter((e) => !e.corrects && aboutCredential(e)), sortOf)
+    .map(([, all]) => all)
+    .sort((a, b) => a.length - b.length);
   const others = [...sorts.map((all) => all[0]), ...sorts.flatMap((all) => all.slice(1))];
   const rest = others.length - limit;
   return [
-    grave.length > 0 && notice("open", t(`有 ${count(grave.length)} 行是更正或涉及签发证书，列在最前。`, `Corrections and certificates come first: ${count(grave.length)}.`)),
-    h("div.pad.sum", groupBy(events, effectOf).map(([effect, all]) => h("div", effect, " ", h("b", count(all.length))))),
-    span(t("指定生效时间", "Effective"), events.map((e) => e.effective)), span(t("有效期至", "Expires"), events.map((e) => e.expires)),
+    grave.length > 0 &&
+      notice(
+        "open",
+        t(
+          `有 ${count(grave.length)} 行是更正或涉及签发证书，列在最前。`,
+          `Corrections and certificates come first: ${count(grave.length)}.`
+        )
+      ),
+    h(
+      "div.pad.sum",
+      groupBy(events, effectOf).map(([effect, all]) => h("div", effect, " ", h("b", count(all.length))))
+    ),
+    span(t("指定生效时间", "Effective"), events.map((e) => e.effective)),
+    span(t("有效期至", "Expires"), events.map((e) => e.expires)),
     eventTable([...grave, ...others.slice(0, limit)]),
     rest > 0 && h("p.pad.muted", t(`还有 ${count(rest)} 行`, `${count(rest)} more lines`)),
   ];

@@ -1,6 +1,7 @@
 // The Upload screen. The whole file is checked before anything is sent.
 //
-// The batches and their idempotency keys depend only on the file. Choosing it again therefore resumes an upload, in any browser.
+// The batches and their idempotency keys depend only on the file. Choosing it again therefore
+// resumes an upload, in any browser.
 
 import { button, download, h, notice } from "../lib/dom.js";
 import { firstButton, sheet, table } from "../lib/parts.js";
@@ -19,10 +20,21 @@ const maxBytes = 1000 << 10; // of a batch's events; a request and a signed batc
 const maxFaults = 200; // on the screen
 
 const utf8 = (value) => new TextEncoder().encode(JSON.stringify(value));
-const withOrigin = ({ event, subject, line }) => ({ ...event, subject, origin: t(`第 ${line} 行 `, `line ${line} `) + (event.handle ?? "") });
+
+const withOrigin = ({ event, subject, line }) => ({
+  ...event,
+  subject,
+  origin: t(`第 ${line} 行 `, `line ${line} `) + (event.handle ?? ""),
+});
 
 function chooser(text) {
-  const input = h("input", { type: "file", id: "file", accept: ".csv", hidden: true, onchange: () => go("upload", input.files[0]) });
+  const input = h("input", {
+    type: "file",
+    id: "file",
+    accept: ".csv",
+    hidden: true,
+    onchange: () => go("upload", input.files[0]),
+  });
   return [input, firstButton(text, () => input.click())];
 }
 
@@ -31,32 +43,71 @@ export async function uploadScreen(view, file) {
   const bytes = file && file.size <= maxFile && (await file.arrayBuffer().catch(() => null));
   const rows = bytes ? readEvents(bytes) : [];
   if (rows.length === 0) {
-    return view.show(crumb(),
-      state("unread", t("批量上传", "Upload a file"), t("CSV 文件，一行一个证照。先检查，确认后才声明。", "CSV, one credential a line. Nothing is sent until you confirm."),
+    return view.show(
+      crumb(),
+      state(
+        "unread",
+        t("批量上传", "Upload a file"),
+        t(
+          "CSV 文件，一行一个证照。先检查，确认后才声明。",
+          "CSV, one credential a line. Nothing is sent until you confirm."
+        ),
         chooser(t("选择文件", "Choose a file")),
-        button(t("下载模板", "Download a template"), () => download("status.csv", "text/csv", toCSV([["handle", "identifier", "status", "reason", "effective"]])))),
-      file && notice("no", t("文件没有内容、打不开，或大于 16 MB。", "The file has no events, is unreadable, or is larger than 16 MB.")));
+        button(t("下载模板", "Download a template"), () =>
+          download("status.csv", "text/csv", toCSV([["handle", "identifier", "status", "reason", "effective"]]))
+        )
+      ),
+      file &&
+        notice(
+          "no",
+          t("文件没有内容、打不开，或大于 16 MB。", "The file has no events, is unreadable, or is larger than 16 MB.")
+        )
+    );
   }
+
   await checkAtNode(rows);
   const faults = rows.filter((row) => row.problem);
   const good = rows.filter((row) => !row.problem && !row.repeated);
   const [n, repeated] = [count(good.length), rows.length - faults.length - good.length];
-  const totals = good.length > 0 && sheet(faults.length > 0 ? t(`其余 ${n} 行将声明`, `The other ${n} lines`) : t(`${n} 行将声明`, `${n} lines to say`),
-    repeated > 0 && t(`略过重复的 ${repeated} 行`, `${repeated} repeated lines are skipped`), summary(good.map(withOrigin), 3));
-  if (faults.length > 0) return view.show(crumb(), describeFaults(file, rows.length, faults), totals);
+  const totals =
+    good.length > 0 &&
+    sheet(
+      faults.length > 0 ? t(`其余 ${n} 行将声明`, `The other ${n} lines`) : t(`${n} 行将声明`, `${n} lines to say`),
+      repeated > 0 && t(`略过重复的 ${repeated} 行`, `${repeated} repeated lines are skipped`),
+      summary(good.map(withOrigin), 3)
+    );
+  if (faults.length > 0) {
+    return view.show(crumb(), describeFaults(file, rows.length, faults), totals);
+  }
 
   const approval = good.some((row) => row.approval);
-  const text = approval ? t(`提请复核 ${n} 行`, `Ask for approval of ${n} lines`) : t(`向全国声明 ${n} 行`, `Say ${n} lines nationwide`);
-  view.show(crumb(),
-    state("ok", t(`${n} 行都没有写错，还没有发出`, `All ${n} lines are correct; nothing was sent yet`), file.name, chooser(t("重新选择文件", "Choose another file"))),
+  const text = approval
+    ? t(`提请复核 ${n} 行`, `Ask for approval of ${n} lines`)
+    : t(`向全国声明 ${n} 行`, `Say ${n} lines nationwide`);
+  view.show(
+    crumb(),
+    state(
+      "ok",
+      t(`${n} 行都没有写错，还没有发出`, `All ${n} lines are correct; nothing was sent yet`),
+      file.name,
+      chooser(t("重新选择文件", "Choose another file"))
+    ),
     [...new Set(good.flatMap((row) => row.warnings ?? []))].map((text) => notice("open", text)),
     totals,
-    h("section.says", speaker(), statement([t(`以上 ${n} 个证照改变状态。`, `These ${n} credentials change their status.`)]),
-      profile.operated ? confirmation({ lines: good.length, text, action: () => send(view, file, good, approval) }) : ownSignature("FILE.csv")));
+    h(
+      "section.says",
+      speaker(),
+      statement([t(`以上 ${n} 个证照改变状态。`, `These ${n} credentials change their status.`)]),
+      profile.operated
+        ? confirmation({ lines: good.length, text, action: () => send(view, file, good, approval) })
+        : ownSignature("FILE.csv")
+    )
+  );
 }
 
 // The node adds an event for each lower version of an identifier, and one for a local number.
-const mostEvents = ({ identifier, localNumber }) => (Number(/\.(\d{3})\..$/.exec(identifier ?? "")?.[1]) || 1) + (localNumber ? 1 : 0);
+const mostEvents = ({ identifier, localNumber }) =>
+  (Number(/\.(\d{3})\..$/.exec(identifier ?? "")?.[1]) || 1) + (localNumber ? 1 : 0);
 
 function batchesOf(rows) {
   const batches = [];
@@ -68,24 +119,37 @@ function batchesOf(rows) {
       batches.push([]);
       [size, total] = [bytes, events];
     }
+
     batches.slice(-1)[0].push(row);
   }
+
   return batches;
 }
 
-// Adds the node's findings to the rows. A credential may have only one line, so the order in which batches are approved does not matter.
+// Adds the node's findings to the rows. A credential may have only one line, so the order in which
+// batches are approved does not matter.
 async function checkAtNode(rows) {
   const seen = new Map();
   for (const batch of batchesOf(rows.filter((row) => !row.problem))) {
-    for (const [i, { fault, subject, status, approval, warnings }] of (await preview(batch.map((row) => row.event))).entries()) {
+    for (const [i, { fault, subject, status, approval, warnings }] of (await preview(
+      batch.map((row) => row.event)
+    )).entries()) {
       const [row, earlier] = [Object.assign(batch[i], { subject, approval, warnings }), seen.get(subject)];
-      const remove = (problem) => Object.assign(row, { problem, remedy: t("删去这一行，单独办理", "Remove the line and handle it separately") });
-      if (fault && new Date(row.event.effective) > Date.now()) remove(t("生效时间还没有到", "The effective time is in the future"));
-      else if (fault) row.problem = t("节点不接受：", "The node rejects it: ") + fault;
-      else if (earlier && JSON.stringify(earlier.event) === JSON.stringify(row.event)) row.repeated = true;
-      else if (earlier) remove(t(`与第 ${earlier.line} 行是同一个证照`, `Line ${earlier.line} is about the same credential`));
-      else if (status !== row.event.status) remove(t(`证照仍会是“${statusOf(status).state}”`, `It would stay “${statusOf(status).state}”`));
-      else seen.set(subject, row);
+      const remove = (problem) =>
+        Object.assign(row, { problem, remedy: t("删去这一行，单独办理", "Remove the line and handle it separately") });
+      if (fault && new Date(row.event.effective) > Date.now()) {
+        remove(t("生效时间还没有到", "The effective time is in the future"));
+      } else if (fault) {
+        row.problem = t("节点不接受：", "The node rejects it: ") + fault;
+      } else if (earlier && JSON.stringify(earlier.event) === JSON.stringify(row.event)) {
+        row.repeated = true;
+      } else if (earlier) {
+        remove(t(`与第 ${earlier.line} 行是同一个证照`, `Line ${earlier.line} is about the same credential`));
+      } else if (status !== row.event.status) {
+        remove(t(`证照仍会是“${statusOf(status).state}”`, `It would stay “${statusOf(status).state}”`));
+      } else {
+        seen.set(subject, row);
+      }
     }
   }
 }
@@ -94,13 +158,22 @@ function describeFaults(file, lines, faults) {
   const heads = [t("行", "Line"), t("列", "Column"), t("内容", "Content"), t("问题", "Problem"), t("怎样改", "Remedy")];
   const rows = faults.map((f) => [f.line, f.column, f.content, f.problem, f.remedy]);
   // The list omits the content, which a spreadsheet might run as a formula.
-  const save = () => download("faults.csv", "text/csv", toCSV([heads, ...rows].map((row) => row.filter((_, i) => i !== 2))));
+  const save = () =>
+    download("faults.csv", "text/csv", toCSV([heads, ...rows].map((row) => row.filter((_, i) => i !== 2))));
   const [all, wrong] = [count(lines), count(faults.length)];
   return [
-    state("no", t(`${all} 行中有 ${wrong} 行写错，还没有发出任何声明`, `${wrong} of ${all} lines are wrong; nothing was sent`),
+    state(
+      "no",
+      t(`${all} 行中有 ${wrong} 行写错，还没有发出任何声明`, `${wrong} of ${all} lines are wrong; nothing was sent`),
       t(`${file.name}。改好后重新选择文件。`, `${file.name}. Correct it and choose it again.`),
-      chooser(t("重新选择文件", "Choose the file again")), button(t("下载错误清单", "Download the faults"), save)),
-    sheet(t("写错的行", "Wrong lines"), rows.length > maxFaults && t(`前 ${maxFaults} 行`, `The first ${maxFaults}`), table(heads, rows.slice(0, maxFaults))),
+      chooser(t("重新选择文件", "Choose the file again")),
+      button(t("下载错误清单", "Download the faults"), save)
+    ),
+    sheet(
+      t("写错的行", "Wrong lines"),
+      rows.length > maxFaults && t(`前 ${maxFaults} 行`, `The first ${maxFaults}`),
+      table(heads, rows.slice(0, maxFaults))
+    ),
   ];
 }
 
@@ -112,31 +185,72 @@ async function keyOf(file, events) {
 async function send(view, file, rows, approval) {
   const [results, started] = [[], Date.now()];
   let sent = 0;
-  const report = (title, detail, ...buttons) => view.show(
-    state("open", t(`${title}，已发出 ${count(sent)} / ${count(rows.length)} 行`, `${title}: ${count(sent)} of ${count(rows.length)} lines sent`), detail, buttons),
-    h("progress", { value: sent, max: rows.length, "aria-label": title }));
-  const resumes = t("会从断开处继续，不会重复声明。关闭了本页，24 小时内再选同一个文件即可。",
-    "It goes on where it was, and nothing is said twice. If you close this page, choose the same file within 24 hours.");
+  const report = (title, detail, ...buttons) =>
+    view.show(
+      state(
+        "open",
+        t(
+          `${title}，已发出 ${count(sent)} / ${count(rows.length)} 行`,
+          `${title}: ${count(sent)} of ${count(rows.length)} lines sent`
+        ),
+        detail,
+        buttons
+      ),
+      h("progress", { value: sent, max: rows.length, "aria-label": title })
+    );
+  const resumes = t(
+    "会从断开处继续，不会重复声明。关闭了本页，24 小时内再选同一个文件即可。",
+    "It goes on where it was, and nothing is said twice. If you close this page, choose the same file within 24 hours."
+  );
   try {
     for (const batch of batchesOf(rows)) {
       report(t("正在发送", "Sending"), file.name);
       const events = batch.map((row) => row.event);
       const key = await keyOf(file, events);
-      results.push(await persist(() => declare({ events, approval, key }), () => report(t("连接中断", "Cut off"), resumes)));
+      results.push(
+        await persist(() => declare({ events, approval, key }), () => report(t("连接中断", "Cut off"), resumes))
+      );
       sent += batch.length;
       keepAlive();
     }
   } catch (error) {
-    if (error.status === undefined) throw error;
-    return report(t("已停下", "Stopped"), explain(error), firstButton(t("继续", "Go on"), () => send(view, file, rows, approval)));
+    if (error.status === undefined) {
+      throw error;
+    }
+
+    return report(
+      t("已停下", "Stopped"),
+      explain(error),
+      firstButton(t("继续", "Go on"), () => send(view, file, rows, approval))
+    );
   }
-  if (approval && results.length === 1) return go("approval", results[0].id);
-  if (approval) return view.show(crumb(), state("open", t(`已分 ${results.length} 批提请复核`, `Proposed in ${results.length} batches`), file.name), proposalList(results));
+
+  if (approval && results.length === 1) {
+    return go("approval", results[0].id);
+  }
+
+  if (approval) {
+    return view.show(
+      crumb(),
+      state("open", t(`已分 ${results.length} 批提请复核`, `Proposed in ${results.length} batches`), file.name),
+      proposalList(results)
+    );
+  }
+
   const first = results[0].recorded;
   const remarks = [
     h("p.lead", t(`${file.name}，共 ${count(sent)} 行。`, `${file.name}, ${count(sent)} lines.`)),
-    new Date(first) < started - 60_000 && notice("open", t(`这个文件${when(first)} 发过，发过的行没有再声明。要再次声明，请另存文件。`,
-      `This file was sent before (${when(first)}), and those lines were not said again. To say them again, save it anew.`)),
+    new Date(first) < started - 60_000 &&
+      notice(
+        "open",
+        t(
+          `这个文件${when(first)} 发过，发过的行没有再声明。要再次声明，请另存文件。`,
+          `This file was sent before (${when(first)}), and those lines were not said again. To say them again, save it anew.`
+        )
+      ),
   ];
-  go("progress", Math.max(...results.map((r) => r.position)), { remarks, overruled: results.flatMap((r) => r.overruled ?? []).length });
+  go("progress", Math.max(...results.map((r) => r.position)), {
+    remarks,
+    overruled: results.flatMap((r) => r.overruled ?? []).length,
+  });
 }

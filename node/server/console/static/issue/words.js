@@ -8,22 +8,33 @@ const status = (zh, verb, state, more) => ({ zh, verb: t(zh, verb), state, sign:
 export const statuses = {
   valid: status("恢复有效", "Reinstate", t("有效", "Valid"), { sign: "ok", also: ["有效", "01"] }),
   suspended: status("暂扣", "Suspend", t("已暂扣", "Suspended"), {
-    also: ["02"], hint: t("可以解除", "Can be lifted"), shown: t("证照已被暂扣", "The credential is suspended."),
+    also: ["02"],
+    hint: t("可以解除", "Can be lifted"),
+    shown: t("证照已被暂扣", "The credential is suspended."),
   }),
   revoked: status("吊销", "Revoke", t("已吊销", "Revoked"), {
-    final: true, also: ["07"], hint: t("因违法被处罚，不能恢复", "A penalty; final"), shown: t("证照已被吊销", "The credential has been revoked."),
+    final: true,
+    also: ["07"],
+    hint: t("因违法被处罚，不能恢复", "A penalty; final"),
+    shown: t("证照已被吊销", "The credential has been revoked."),
   }),
   cancelled: status("注销", "Cancel", t("已注销", "Cancelled"), {
-    final: true, also: ["04"], hint: t("本人申请、死亡或期满，不能恢复", "On request, death or expiry; final"),
+    final: true,
+    also: ["04"],
+    hint: t("本人申请、死亡或期满，不能恢复", "On request, death or expiry; final"),
     shown: t("证照已注销", "The credential has been cancelled."),
   }),
   rescinded: status("撤销", "Rescind", t("已撤销", "Rescinded"), {
-    final: true, also: ["03"], hint: t("当初不应签发，不能恢复", "It should not have been issued; final"),
+    final: true,
+    also: ["03"],
+    hint: t("当初不应签发，不能恢复", "It should not have been issued; final"),
     shown: t("证照已被撤销", "The credential has been rescinded."),
   }),
   lapsed: status("失效", "Lapse", t("已失效", "Lapsed"), { final: true, also: ["05"] }),
   superseded: status("变更", "Supersede", t("已变更", "Superseded"), {
-    final: true, also: ["已变更", "已延续"], hint: t("由新证照取代，不能恢复", "A new credential replaces it; final"),
+    final: true,
+    also: ["已变更", "已延续"],
+    hint: t("由新证照取代，不能恢复", "A new credential replaces it; final"),
     shown: t("证照已变更或延续，由新证照取代", "The credential has been replaced by a newer one."),
   }),
   transferred: status("转出", "Transfer", t("已转出", "Transferred"), { sign: "open", also: ["办理转出", "06"] }),
@@ -35,7 +46,8 @@ export const statuses = {
 Object.defineProperty(statuses, "in-doubt", { value: { sign: "open", state: t("状态存疑", "In doubt") } });
 
 /** Returns the words for a status that a node has named. An unknown one is not valid. */
-export const statusOf = (name) => statuses[name] ?? { sign: "open", verb: name, state: t("状态不明", "Unknown status") };
+export const statusOf = (name) =>
+  statuses[name] ?? { sign: "open", verb: name, state: t("状态不明", "Unknown status") };
 
 /** Returns the name of the status that the history's event in force gives, which may be absent. */
 export const statusUnder = (current) => (current?.void ? "in-doubt" : current?.event.status ?? "valid");
@@ -54,42 +66,79 @@ export const moment = (time) => `${date(time)} ${clock(time)}`;
 
 /** Returns the statement that an event makes, as lines. */
 export function sentence(event, typeName = t("证照", "The credential")) {
-  const from = event.effective ? t(` ${moment(event.effective)} `, moment(event.effective)) : t("声明时", "the time of this statement");
+  const from = event.effective
+    ? t(` ${moment(event.effective)} `, moment(event.effective))
+    : t("声明时", "the time of this statement");
   const number = numberOf(event.subject);
   const state = (event.corrects ? "corrected to " : "") + statusOf(event.status).state.toLowerCase();
   return [
-    t(`${typeName}（编号 ${number}）自${from}起${verbOf(event)}。`, `${typeName} (number ${number}) is ${state} from ${from}.`),
-    event.successor && t(`新证照编号 ${numberOf(event.successor.subject)}。`, `Its successor has the number ${numberOf(event.successor.subject)}.`),
+    t(
+      `${typeName}（编号 ${number}）自${from}起${verbOf(event)}。`,
+      `${typeName} (number ${number}) is ${state} from ${from}.`
+    ),
+    event.successor &&
+      t(
+        `新证照编号 ${numberOf(event.successor.subject)}。`,
+        `Its successor has the number ${numberOf(event.successor.subject)}.`
+      ),
     event.reason && t(`原因：${event.reason}。`, `Reason: ${event.reason}.`),
   ].filter(Boolean);
 }
 
 // Common surnames, without those that begin ordinary reasons, such as 许 (许可) and 高.
 const surname = "[王李张刘陈杨黄赵吴周徐孙马朱胡郭何林罗郑梁谢宋唐韩冯邓曹彭肖田董袁潘蒋蔡杜叶苏魏吕丁沈姚卢姜崔谭]";
-const namePattern = new RegExp(`姓名\\s*:|先生|女士|${surname}某|(^|[\\s,、:(]|当事人|持证人|驾驶人)${surname}\\p{sc=Han}{1,2}($|[\\s,。、)因])|\\bM(r|s|rs)\\.? `, "u");
 
-/** Returns why a reason must not be published, or "". It catches slips; it cannot recognise every name. */
+const namePattern = new RegExp(
+  `姓名\\s*:|先生|女士|${surname}某|(^|[\\s,、:(]|当事人|持证人|驾驶人)${surname}\\p{sc=Han}{1,2}($|[\\s,。、)因])|\\bM(r|s|rs)\\.? `,
+  "u"
+);
+
+/**
+ * Returns why a reason must not be published, or "". It catches slips; it cannot recognise every
+ * name.
+ */
 export function reasonFault(reason) {
   const plain = reason.normalize("NFKC");
-  if (/(\d[ -]?){7}/.test(plain.replace(/\b\d{4}-\d\d-\d\d(?!\d)/g, "/"))) return t("像是含有证号或电话", "It seems to contain an ID or phone number");
-  if (namePattern.test(plain)) return t("像是含有姓名", "It seems to contain a name");
-  if (new TextEncoder().encode(reason).length > 256) return t("太长，最多 85 个汉字", "It is longer than 256 bytes");
+  if (/(\d[ -]?){7}/.test(plain.replace(/\b\d{4}-\d\d-\d\d(?!\d)/g, "/"))) {
+    return t("像是含有证号或电话", "It seems to contain an ID or phone number");
+  }
+
+  if (namePattern.test(plain)) {
+    return t("像是含有姓名", "It seems to contain a name");
+  }
+
+  if (new TextEncoder().encode(reason).length > 256) {
+    return t("太长，最多 85 个汉字", "It is longer than 256 bytes");
+  }
+
   return "";
 }
 
-const overtaken = t("另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
-  "Another officer has just decided. Your action was not recorded. Go back and read the new status.");
+const overtaken = t(
+  "另一位经办人刚刚作了决定，您的这次操作没有记录。请返回查看最新状态。",
+  "Another officer has just decided. Your action was not recorded. Go back and read the new status."
+);
+
 const problems = {
   conflict: overtaken,
   "key-reused": overtaken,
   "same-officer": t("不能复核自己提请的事项。", "You cannot approve your own proposal."),
-  "approval-required": t("这项改变需要第二位经办人复核，例如今天的改变已经太多。请刷新本页后提请复核。", "This change needs a second officer, for example after many changes today. Reload this page and propose it."),
-  "no-subject-key": t("本省不按证照标识记录状态。请扫码，或输入 32 位状态编号。", "This province keeps no statuses by identifier. Scan, or type the handle."),
+  "approval-required": t(
+    "这项改变需要第二位经办人复核，例如今天的改变已经太多。请刷新本页后提请复核。",
+    "This change needs a second officer, for example after many changes today. Reload this page and propose it."
+  ),
+  "no-subject-key": t(
+    "本省不按证照标识记录状态。请扫码，或输入 32 位状态编号。",
+    "This province keeps no statuses by identifier. Scan, or type the handle."
+  ),
   "unknown-key": t("本省平台不能代本机关签名。", "The province cannot sign for this authority."),
 };
 
 /** Explains an APIError. */
 export function explain(error) {
-  if (error.status === 0) return t("节点没有应答。", "The node did not respond.");
+  if (error.status === 0) {
+    return t("节点没有应答。", "The node did not respond.");
+  }
+
   return problems[error.problem.code] ?? t("节点没有接受：", "The node did not accept it: ") + error.message;
 }

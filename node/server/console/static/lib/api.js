@@ -1,4 +1,5 @@
-// Calls the node's HTTP API (docs/integrate/http.md). A proxy may serve the node under a path, so addresses are relative to the page.
+// Calls the node's HTTP API (docs/integrate/http.md). A proxy may serve the node under a path, so
+// addresses are relative to the page.
 
 import { language } from "./text.js";
 
@@ -22,21 +23,34 @@ export function deadline(ms) {
 }
 
 /**
- * Sends a request and returns its JSON body, or null for status 204. It throws an APIError unless the status is 2xx.
- * The options are those of fetch, and: json, a value to POST; timeout, in milliseconds; send, a replacement for fetch.
+ * Sends a request and returns its JSON body, or null for status 204. It throws an APIError unless
+ * the status is 2xx. The options are those of fetch, and: json, a value to POST; timeout, in
+ * milliseconds; send, a replacement for fetch.
  */
 export async function api(path, { json, timeout, send = fetch, ...init } = {}) {
   if (json !== undefined) {
-    init = { method: "POST", ...init, body: JSON.stringify(json), headers: { "Content-Type": "application/json", ...init.headers } };
+    init = {
+      method: "POST",
+      ...init,
+      body: JSON.stringify(json),
+      headers: { "Content-Type": "application/json", ...init.headers },
+    };
   }
+
   init.headers = { "Accept-Language": language, ...init.headers };
-  if (timeout) init.signal = deadline(timeout);
+  if (timeout) {
+    init.signal = deadline(timeout);
+  }
+
   let response;
   try {
     response = await send(path, init);
-    if (response.ok) return response.status === 204 ? null : await response.json();
+    if (response.ok) {
+      return response.status === 204 ? null : await response.json();
+    }
   } catch {
     throw new APIError(0);
   }
+
   throw new APIError(response.status, await response.json().catch(() => ({})));
 }

@@ -3,7 +3,9 @@
 
 (function () {
   // Both came with Chromium 86. A browser's name says little: vendors change it.
-  if (document.documentElement.replaceChildren && window.CSS && CSS.supports("selector(:focus-visible)")) return;
+  if (document.documentElement.replaceChildren && window.CSS && CSS.supports("selector(:focus-visible)")) {
+    return;
+  }
 
   function add(parent, tag, text) {
     var element = parent.appendChild(document.createElement(tag));
@@ -12,12 +14,23 @@
   }
 
   window.onload = function () {
-    while (document.body.firstChild) document.body.removeChild(document.body.firstChild);
+    while (document.body.firstChild) {
+      document.body.removeChild(document.body.firstChild);
+    }
+
     var page = add(document.body, "div", "");
     page.className = "page narrow pad";
     add(page, "h1", "浏览器版本太旧，打不开本页");
-    add(page, "p", "请改用内核为 Chromium 86 或更新的浏览器，或 Firefox 91、Safari 15.4 及以上版本。双核浏览器请从“兼容模式”（IE 模式）切换到“极速模式”。");
+    add(
+      page,
+      "p",
+      "请改用内核为 Chromium 86 或更新的浏览器，或 Firefox 91、Safari 15.4 及以上版本。双核浏览器请从“兼容模式”（IE 模式）切换到“极速模式”。"
+    );
     add(page, "h2", "This browser is too old for this page").lang = "en";
-    add(page, "p", "Use a browser that is built on Chromium 86 or later, or Firefox 91, or Safari 15.4. If your browser has an Internet Explorer mode, leave that mode.").lang = "en";
+    add(
+      page,
+      "p",
+      "Use a browser that is built on Chromium 86 or later, or Firefox 91, or Safari 15.4. If your browser has an Internet Explorer mode, leave that mode."
+    ).lang = "en";
   };
 })();

@@ -1,4 +1,5 @@
-// The live scanner. It shows the camera's picture and has Hutong's own reader look at one frame after another, until one shows a code.
+// The live scanner. It shows the camera's picture and has Hutong's own reader look at one frame
+// after another, until one shows a code.
 
 import { $, button, fill, h, sign } from "./dom.js";
 import { smallJPEG } from "./files.js";
@@ -13,24 +14,55 @@ const wanted = { video: { facingMode: "environment", width: { ideal: 1920 }, hei
 
 const aim = t("把二维码放在画面中，拿稳。", "Hold the code steady in the picture.");
 
-// A title and a hint for each way in which the scanner ends without a code. The first two names are those of getUserMedia.
+// A title and a hint for each way in which the scanner ends without a code. The first two names are
+// those of getUserMedia.
 const endings = {
-  NotAllowedError: [t("浏览器不允许使用摄像头", "The camera was refused"),
-    t("请点地址栏旁的图标，允许本页使用摄像头。也可以改为拍照。", "Allow it at the icon beside the address, or take a photo instead.")],
-  NotFoundError: [t("没有找到摄像头", "No camera was found"), t("请接上摄像头，或改用扫码枪、照片。", "Connect one, or use a scanner or a photo instead.")],
-  broken: [t("摄像头不能用", "The camera does not work"),
-    t("它可能被别的程序占用，或已断开。也可以改为拍照。", "Another program may be using it, or it is unplugged. You can take a photo instead.")],
-  insecure: [t("本页没有加密，不能打开摄像头", "The camera needs HTTPS"),
-    t("请改为拍照，或向本省平台值班索取 https 开头的地址。", "Take a photo instead, or ask the node's operator for the https address.")],
-  unanswered: [t("现在不能识别画面", "The picture cannot be read now"), t("核验服务没有应答，摄像头已关闭。", "The verifier did not answer. The camera is off.")],
-  idle: [t("摄像头已关闭", "The camera is off"),
-    t(`${idleSeconds} 秒内没有读到二维码。请再试一次，或改为拍照。`, `It saw no code for ${idleSeconds} s. Try again, or take a photo instead.`)],
-  hidden: [t("摄像头已关闭", "The camera is off"), t("离开本页时，摄像头自动关闭。", "It stops when you leave the page.")],
+  NotAllowedError: [
+    t("浏览器不允许使用摄像头", "The camera was refused"),
+    t(
+      "请点地址栏旁的图标，允许本页使用摄像头。也可以改为拍照。",
+      "Allow it at the icon beside the address, or take a photo instead."
+    ),
+  ],
+  NotFoundError: [
+    t("没有找到摄像头", "No camera was found"),
+    t("请接上摄像头，或改用扫码枪、照片。", "Connect one, or use a scanner or a photo instead."),
+  ],
+  broken: [
+    t("摄像头不能用", "The camera does not work"),
+    t(
+      "它可能被别的程序占用，或已断开。也可以改为拍照。",
+      "Another program may be using it, or it is unplugged. You can take a photo instead."
+    ),
+  ],
+  insecure: [
+    t("本页没有加密，不能打开摄像头", "The camera needs HTTPS"),
+    t(
+      "请改为拍照，或向本省平台值班索取 https 开头的地址。",
+      "Take a photo instead, or ask the node's operator for the https address."
+    ),
+  ],
+  unanswered: [
+    t("现在不能识别画面", "The picture cannot be read now"),
+    t("核验服务没有应答，摄像头已关闭。", "The verifier did not answer. The camera is off."),
+  ],
+  idle: [
+    t("摄像头已关闭", "The camera is off"),
+    t(
+      `${idleSeconds} 秒内没有读到二维码。请再试一次，或改为拍照。`,
+      `It saw no code for ${idleSeconds} s. Try again, or take a photo instead.`
+    ),
+  ],
+  hidden: [
+    t("摄像头已关闭", "The camera is off"),
+    t("离开本页时，摄像头自动关闭。", "It stops when you leave the page."),
+  ],
 };
 
 /**
- * Connects the button #camera. Each press calls show(element) with a new view; the camera stops when that element leaves the page.
- * sight(frame) resolves to a formats.Sighting. onCode(frame) gets the JPEG Blob that shows a code, and must replace the view.
+ * Connects the button #camera. Each press calls show(element) with a new view; the camera stops
+ * when that element leaves the page. sight(frame) resolves to a formats.Sighting. onCode(frame)
+ * gets the JPEG Blob that shows a code, and must replace the view.
  */
 export function offerCamera({ show, sight, onCode, onClose }) {
   $(".scan").classList.toggle("live", Boolean(navigator.mediaDevices));
@@ -44,7 +76,10 @@ export function offerCamera({ show, sight, onCode, onClose }) {
 class Camera {
   #element;
   #video = Object.assign(h("video", { playsinline: true, "aria-hidden": "true" }), { muted: true });
-  #hint = h("p", t("正在打开摄像头。浏览器询问时，请选“允许”。", "Starting the camera. If the browser asks, allow it."));
+  #hint = h(
+    "p",
+    t("正在打开摄像头。浏览器询问时，请选“允许”。", "Starting the camera. If the browser asks, allow it.")
+  );
   #stream;
   #ended = false;
   #removal = new MutationObserver(() => this.#element.isConnected || this.#end());
@@ -57,15 +92,24 @@ class Camera {
   }
 
   async scan(sight, onCode) {
-    if (!navigator.mediaDevices) return this.#end(isSecureContext ? "NotFoundError" : "insecure");
+    if (!navigator.mediaDevices) {
+      return this.#end(isSecureContext ? "NotFoundError" : "insecure");
+    }
+
     try {
       this.#stream = await navigator.mediaDevices.getUserMedia(wanted);
-      if (this.#ended) return this.#end(); // The view went while the browser asked.
+      if (this.#ended) {
+        return this.#end(); // The view went while the browser asked.
+      }
+
       this.#stream.getTracks()[0].onended = () => this.#end("broken");
       this.#video.srcObject = this.#stream;
       await this.#video.play();
       const frame = await this.#watch(sight);
-      if (this.#ended) return;
+      if (this.#ended) {
+        return;
+      }
+
       this.#end();
       onCode(frame);
     } catch ({ name }) {
@@ -78,27 +122,56 @@ class Camera {
     const idleAt = Date.now() + idleSeconds * 1000;
     fill(this.#hint, aim);
     for (let failures = 0; !this.#ended; await pause(failures > 0 ? failureGap : frameGap)) {
-      if (Date.now() > idleAt) return this.#end("idle");
+      if (Date.now() > idleAt) {
+        return this.#end("idle");
+      }
+
       const frame = await smallJPEG(this.#video, this.#video.videoWidth, this.#video.videoHeight);
       const { codes } = await sight(frame).catch(() => ({}));
-      if (codes === "one") return frame;
+      if (codes === "one") {
+        return frame;
+      }
+
       failures = codes ? 0 : failures + 1;
-      if (failures === maxFailures) return this.#end("unanswered");
-      const hint = codes === "several" ? t("画面中有多个二维码，请只留一个。", "There are several codes. Show only one.") : aim;
-      if (hint !== this.#hint.textContent) fill(this.#hint, hint); // Screen readers speak each change.
+      if (failures === maxFailures) {
+        return this.#end("unanswered");
+      }
+
+      const hint =
+        codes === "several" ? t("画面中有多个二维码，请只留一个。", "There are several codes. Show only one.") : aim;
+      if (hint !== this.#hint.textContent) {
+        fill(this.#hint, hint); // Screen readers speak each change.
+      }
     }
   }
 
   #end(ending) {
-    for (const track of this.#stream?.getTracks() ?? []) track.stop();
-    if (this.#ended) return;
+    for (const track of this.#stream?.getTracks() ?? []) {
+      track.stop();
+    }
+
+    if (this.#ended) {
+      return;
+    }
+
     this.#ended = true;
     this.#removal.disconnect();
     document.removeEventListener("visibilitychange", this.#onHidden);
-    if (!ending) return;
+    if (!ending) {
+      return;
+    }
+
     const [title, hint] = endings[ending];
-    fill(this.#element, sign("unread"), h("h1", title), h("p", hint), h("div.buttons",
-      button(t("拍照", "Take a photo"), () => $("[data-opens=photo]").click()),
-      ending !== "insecure" && button(t("再试一次", "Try again"), () => $("#camera").click())));
+    fill(
+      this.#element,
+      sign("unread"),
+      h("h1", title),
+      h("p", hint),
+      h(
+        "div.buttons",
+        button(t("拍照", "Take a photo"), () => $("[data-opens=photo]").click()),
+        ending !== "insecure" && button(t("再试一次", "Try again"), () => $("#camera").click())
+      )
+    );
   }
 }

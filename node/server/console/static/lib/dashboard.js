@@ -12,7 +12,8 @@ export const columns = (...names) => h("thead", h("tr", names.map((name) => h("t
 export const scrolling = (label, table) => h("div.scroll", { tabindex: 0, role: "region", "aria-label": label }, table);
 
 /** Lists [name, value] pairs, except those without a value. */
-export const pairs = (...rows) => h("dl.pairs", rows.filter(([, value]) => value).map(([name, value]) => [h("dt", name), h("dd", value)]));
+export const pairs = (...rows) =>
+  h("dl.pairs", rows.filter(([, value]) => value).map(([name, value]) => [h("dt", name), h("dd", value)]));
 
 /** Like fill, but keeps the focus on the control with the same address or data-key. */
 export function redraw(element, ...children) {
@@ -21,10 +22,15 @@ export function redraw(element, ...children) {
   const matches = () => [...element.querySelectorAll("a, button")].filter((e) => key(e) === focused);
   const index = matches().indexOf(document.activeElement);
   fill(element, children);
-  if (focused) matches()[index]?.focus({ preventScroll: true });
+  if (focused) {
+    matches()[index]?.focus({ preventScroll: true });
+  }
 }
 
-/** Like provinceGrid, for tiles that are links. The grid is one stop for Tab; the arrows move within it. */
+/**
+ * Like provinceGrid, for tiles that are links. The grid is one stop for Tab; the arrows move within
+ * it.
+ */
 export function linkGrid(describe, codes) {
   const element = provinceGrid(describe, codes);
   const links = [...element.querySelectorAll("a")];
@@ -35,9 +41,13 @@ export function linkGrid(describe, codes) {
   element.addEventListener("focusin", (event) => rove(event.target));
   element.addEventListener("keydown", (event) => {
     const move = { ArrowLeft: -1, ArrowUp: -1, ArrowRight: 1, ArrowDown: 1 }[event.key];
-    if (!move) return;
+    if (!move) {
+      return;
+    }
+
     event.preventDefault();
     links[links.indexOf(event.target) + move]?.focus();
   });
+
   return element;
 }

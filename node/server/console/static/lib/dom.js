@@ -5,7 +5,10 @@ export const $ = (selector, root = document) => root.querySelector(selector);
 
 const present = (value) => value !== null && value !== undefined && value !== false;
 
-/** Replaces an element's children and returns it. It flattens arrays and skips null, undefined and false. */
+/**
+ * Replaces an element's children and returns it. It flattens arrays and skips null, undefined and
+ * false.
+ */
 export function fill(element, ...children) {
   element.replaceChildren(...children.flat(Infinity).filter(present));
   return element;
@@ -16,21 +19,32 @@ function build(namespace, name, children) {
   const element = document.createElementNS(namespace, tag);
   const attributes = children[0]?.constructor === Object ? children.shift() : {};
   for (const [key, value] of Object.entries(attributes)) {
-    if (key.startsWith("on")) element.addEventListener(key.slice(2), value);
-    else if (present(value)) element.setAttribute(key, value === true ? "" : value);
+    if (key.startsWith("on")) {
+      element.addEventListener(key.slice(2), value);
+    } else if (present(value)) {
+      element.setAttribute(key, value === true ? "" : value);
+    }
   }
-  if (classes.length > 0) element.classList.add(...classes.filter(Boolean));
+
+  if (classes.length > 0) {
+    element.classList.add(...classes.filter(Boolean));
+  }
+
   return fill(element, children);
 }
 
-/** Creates an element: h("a.button.first", { href, onclick }, "text", child). The attributes are optional. */
+/**
+ * Creates an element: h("a.button.first", { href, onclick }, "text", child). The attributes are
+ * optional.
+ */
 export const h = (name, ...children) => build("http://www.w3.org/1999/xhtml", name, children);
 
 /** Like h, for SVG elements. */
 export const svg = (name, ...children) => build("http://www.w3.org/2000/svg", name, children);
 
 /** Creates a button that does not submit a form. key names its shortcut, if it has one. */
-export const button = (text, onclick, key) => h("button.button", { type: "button", onclick }, text, key && h("kbd", key));
+export const button = (text, onclick, key) =>
+  h("button.button", { type: "button", onclick }, text, key && h("kbd", key));
 
 // The paths of each sign, by CSS class.
 const shapes = {
@@ -41,7 +55,10 @@ const shapes = {
   unread: { d: "M8 30V8h22M66 8h22v22M88 66v22H66M30 88H8V66M24 48h48" },
 };
 
-/** Creates a sign: ok (circle), no (octagon), open (triangle), paper or unread. Screen readers skip it unless it has a label. */
+/**
+ * Creates a sign: ok (circle), no (octagon), open (triangle), paper or unread. Screen readers skip
+ * it unless it has a label.
+ */
 export function sign(kind, label) {
   const aria = label ? { role: "img", "aria-label": label } : { "aria-hidden": "true" };
   const paths = Object.entries(shapes[kind]).map(([name, d]) => svg(`path.${name}`, { d }));

@@ -1,4 +1,5 @@
-// Labels and orders a licence's fields for a clerk. GB/T 36903 gives each field a Chinese, an English and a short name, and issuers use all three.
+// Labels and orders a licence's fields for a clerk. GB/T 36903 gives each field a Chinese, an
+// English and a short name, and issuers use all three.
 
 import { h } from "./dom.js";
 import { date, t } from "./text.js";
@@ -6,37 +7,44 @@ import { date, t } from "./text.js";
 const NAMES = 3; // the last place of the fields that may name the holder
 const OWN = 6; // the place of the fields that the table lacks, such as 准驾车型
 
-// Each row has a place in the list, a label, and the names. The holder comes first, and the long codes last.
-// The second and the third row may name a representative if the first is there.
-const known = new Map([
-  [1, t("持证人", "Holder"), "持证主体 持证主体名称 certificateHolderName certificateHolder CZZT"],
-  [2, t("持证人", "Holder"), "持证人 holder"],
-  [3, t("姓名", "Name"), "姓名 name"],
-  [4, t("持证人号码", "Holder's number"), "持证主体代码 certificateHolderCode CZZTDM"],
-  [5, t("证照名称", "Title"), "证照名称 certificateName ZZMC"],
-  [5, t("证照编号", "Number"), "证照编号 certificateNumber ZZBH"],
-  [7, t("有效期自", "Valid from"), "证照有效期起始日期 有效期起始日期 certificateEffectiveDate ZZYXQQSRQ"],
-  [8, t("有效期至", "Expires"), "证照有效期截止日期 有效期截止日期 certificateExpiringDate ZZYXQJZRQ"],
-  [9, t("签发机关", "Issued by"), "证照颁发机构 证照颁发机构名称 certificateIssuingAuthorityName ZZBFJG"],
-  [9, t("颁发日期", "Issued"), "证照颁发日期 certificateIssuedDate ZZBFRQ"],
-  [10, t("证照类型名称", "Type"), "证照类型名称 certificateTypeName ZZLXMC"],
-  [10, t("证照类型代码", "Type code"), "证照类型代码 certificateTypeCode ZZLXDM"],
-  [10, t("颁发机构代码", "Issuer's credit code"), "证照颁发机构代码 certificateIssuingAuthorityCode ZZBFJGDM"],
-  [11, t("证照标识", "Identifier"), "证照标识 电子证照标识 certificateIdentifier ZZBS"],
-].flatMap(([place, label, names]) => names.toLowerCase().split(" ").map((name) => [name, { place, label }])));
+// Each row has a place in the list, a label, and the names. The holder comes first, and the long
+// codes last. The second and the third row may name a representative if the first is there.
+const known = new Map(
+  [
+    [1, t("持证人", "Holder"), "持证主体 持证主体名称 certificateHolderName certificateHolder CZZT"],
+    [2, t("持证人", "Holder"), "持证人 holder"],
+    [3, t("姓名", "Name"), "姓名 name"],
+    [4, t("持证人号码", "Holder's number"), "持证主体代码 certificateHolderCode CZZTDM"],
+    [5, t("证照名称", "Title"), "证照名称 certificateName ZZMC"],
+    [5, t("证照编号", "Number"), "证照编号 certificateNumber ZZBH"],
+    [7, t("有效期自", "Valid from"), "证照有效期起始日期 有效期起始日期 certificateEffectiveDate ZZYXQQSRQ"],
+    [8, t("有效期至", "Expires"), "证照有效期截止日期 有效期截止日期 certificateExpiringDate ZZYXQJZRQ"],
+    [9, t("签发机关", "Issued by"), "证照颁发机构 证照颁发机构名称 certificateIssuingAuthorityName ZZBFJG"],
+    [9, t("颁发日期", "Issued"), "证照颁发日期 certificateIssuedDate ZZBFRQ"],
+    [10, t("证照类型名称", "Type"), "证照类型名称 certificateTypeName ZZLXMC"],
+    [10, t("证照类型代码", "Type code"), "证照类型代码 certificateTypeCode ZZLXDM"],
+    [10, t("颁发机构代码", "Issuer's credit code"), "证照颁发机构代码 certificateIssuingAuthorityCode ZZBFJGDM"],
+    [11, t("证照标识", "Identifier"), "证照标识 电子证照标识 certificateIdentifier ZZBS"],
+  ].flatMap(([place, label, names]) => names.toLowerCase().split(" ").map((name) => [name, { place, label }]))
+);
 
 const about = ({ name }) => known.get(name.toLowerCase()) ?? { place: OWN, label: name };
 
 /** Returns claims ({ name, value }) in the order in which a clerk reads them. It drops none. */
 export const ordered = (claims) => [...claims].sort((a, b) => about(a).place - about(b).place);
 
-// Eight digits may as well be a number, so only the name makes a field a date: 初次领证日期, 有效期至, certificateIssuedDate, ZZBFRQ.
+// Eight digits may as well be a number, so only the name makes a field a date: 初次领证日期, 有效期至,
+// certificateIssuedDate, ZZBFRQ.
 const dateName = /(日期|有效期限?[自至起止]|[a-z]Date|^ZZ[A-Z]+RQ)$/;
 
-// GB/T 36903 writes a date as YYYYMMDD. Any other value, such as 长期 or a day that does not exist, stays as it was signed.
+// GB/T 36903 writes a date as YYYYMMDD. Any other value, such as 长期 or a day that does not exist,
+// stays as it was signed.
 function readable({ name, value }) {
   const digits = dateName.test(name) && /^(\d{4})(\d\d)(\d\d)$/.exec(value);
-  if (!digits) return value;
+  if (!digits) {
+    return value;
+  }
+
   const [year, month, day] = digits.slice(1).map(Number);
   const noon = new Date(year, month - 1, day, 12);
   return noon.getFullYear() === year && noon.getMonth() === month - 1 ? date(noon) : value;

@@ -19,31 +19,45 @@ function toJPEG(image, width, height) {
   return new Promise((resolve) => canvas.toBlob(resolve, "image/jpeg", 0.85));
 }
 
-/** Resolves to a JPEG of an image or a video's frame of the given size, with at most 1,400 pixels on its long side. */
+/**
+ * Resolves to a JPEG of an image or a video's frame of the given size, with at most 1,400 pixels on
+ * its long side.
+ */
 export function smallJPEG(image, width, height) {
   const long = Math.max(width, height, smallSide);
   return toJPEG(image, (width * smallSide) / long, (height * smallSide) / long);
 }
 
 /**
- * Resolves to a copy of a File in memory, so that what is shown later is what was judged, whatever happens on the disk. A file that
- * cannot be read becomes empty. Text, and a file that is too large to be judged, stay as they are.
+ * Resolves to a copy of a File in memory, so that what is shown later is what was judged, whatever
+ * happens on the disk. A file that cannot be read becomes empty. Text, and a file that is too large
+ * to be judged, stay as they are.
  */
 export async function inMemory(input) {
-  if (!(input instanceof File) || input.size > largestFile) return input;
+  if (!(input instanceof File) || input.size > largestFile) {
+    return input;
+  }
+
   return new File([await input.arrayBuffer().catch(() => "")], input.name, { type: input.type });
 }
 
-// Yields what to verify, the smallest first. The last has the bytes of the input, unless that is an image that nodes would not take.
+// Yields what to verify, the smallest first. The last has the bytes of the input, unless that is an
+// image that nodes would not take.
 async function* copiesOf(input) {
   const image = input.type?.startsWith("image/") && (await createImageBitmap(input).catch(() => null));
-  if (!image) return yield await inMemory(input); // If it is a damaged image, the verdict will say so.
+  if (!image) {
+    return yield await inMemory(input); // If it is a damaged image, the verdict will say so.
+  }
+
   try {
     const { width, height } = image;
     const [long, short] = [Math.max(width, height), Math.min(width, height)];
     const scale = Math.min(1, longSide / long, shortSide / short);
     const accepted = scale === 1 && input.size <= smallFile && /\/(png|jpeg|webp)$/.test(input.type);
-    if (long > smallSide && !(accepted && input.size <= tinyFile)) yield (await smallJPEG(image, width, height)) ?? input;
+    if (long > smallSide && !(accepted && input.size <= tinyFile)) {
+      yield (await smallJPEG(image, width, height)) ?? input;
+    }
+
     yield accepted ? input : ((await toJPEG(image, width * scale, height * scale)) ?? input);
   } finally {
     image.close();
@@ -51,15 +65,19 @@ async function* copiesOf(input) {
 }
 
 /**
- * Has a text or a Blob judged, and returns [verdict, credential]. judge(credential) resolves to a verdict. It gets a small copy of a
- * photo first, and a large one only if that is not read. Later requests about the result must send the returned credential.
+ * Has a text or a Blob judged, and returns [verdict, credential]. judge(credential) resolves to a
+ * verdict. It gets a small copy of a photo first, and a large one only if that is not read. Later
+ * requests about the result must send the returned credential.
  */
 export async function judgeSmallFirst(input, judge) {
   let last;
   for await (const copy of copiesOf(input)) {
     last = [await judge(copy), copy];
-    if (last[0].result !== "not-read") break;
+    if (last[0].result !== "not-read") {
+      break;
+    }
   }
+
   return last;
 }
 
@@ -73,29 +91,47 @@ export const pathOf = (file) => file.path || file.webkitRelativePath || file.nam
 async function filesBelow(entry) {
   const path = entry.fullPath.slice(1);
   try {
-    if (entry.isFile) return [Object.assign(await new Promise(entry.file.bind(entry)), { path })];
+    if (entry.isFile) {
+      return [Object.assign(await new Promise(entry.file.bind(entry)), { path })];
+    }
+
     const reader = entry.createReader();
     const files = [];
-    for (let part; (part = await new Promise(reader.readEntries.bind(reader))).length > 0; ) { // at most 100 entries a call
-      for (const child of part) if (!isSystemFile(child)) files.push(...(await filesBelow(child)));
+    // at most 100 entries a call
+    for (let part; (part = await new Promise(reader.readEntries.bind(reader))).length > 0; ) {
+      for (const child of part) {
+        if (!isSystemFile(child)) {
+          files.push(...(await filesBelow(child)));
+        }
+      }
     }
+
     return files;
   } catch {
     return [new File([], path)];
   }
 }
 
-/** Calls onFiles with the array of Files that were dropped or pasted anywhere on the page, including those in folders. */
+/**
+ * Calls onFiles with the array of Files that were dropped or pasted anywhere on the page, including
+ * those in folders.
+ */
 export function listenForDrops(onFiles) {
   const frame = h("div.drop", h("p", t("松开即核验", "Drop to check")));
   frame.addEventListener("dragleave", () => frame.remove());
   for (const type of ["dragenter", "dragover"]) {
     document.addEventListener(type, (event) => {
-      if (!event.dataTransfer.types.includes("Files")) return;
+      if (!event.dataTransfer.types.includes("Files")) {
+        return;
+      }
+
       event.preventDefault();
-      if (!frame.isConnected) document.body.append(frame);
+      if (!frame.isConnected) {
+        document.body.append(frame);
+      }
     });
   }
+
   document.addEventListener("drop", async (event) => {
     event.preventDefault();
     frame.remove();
@@ -103,7 +139,13 @@ export function listenForDrops(onFiles) {
       const entry = item.webkitGetAsEntry();
       return entry?.isDirectory ? filesBelow(entry) : item.getAsFile();
     });
-    if (found.length > 0) onFiles((await Promise.all(found)).flat());
+
+    if (found.length > 0) {
+      onFiles((await Promise.all(found)).flat());
+    }
   });
-  document.addEventListener("paste", ({ clipboardData }) => clipboardData.files.length > 0 && onFiles([...clipboardData.files]));
+
+  document.addEventListener("paste", ({ clipboardData }) =>
+    clipboardData.files.length > 0 && onFiles([...clipboardData.files])
+  );
 }

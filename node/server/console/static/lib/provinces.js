@@ -4,36 +4,64 @@ import { h, sign } from "./dom.js";
 import { provinceName } from "./shell.js";
 import { t } from "./text.js";
 
-// Each province has the first two digits of its code, its name, its abbreviation and its English name.
+// Each province has the first two digits of its code, its name, its abbreviation and its English
+// name.
 const regions = [
-  [t("华北 东北", "N, NE"), "11 北京 京 Beijing,12 天津 津 Tianjin,13 河北 冀 Hebei,14 山西 晋 Shanxi,15 内蒙古 蒙 Nei Mongol," +
-    "21 辽宁 辽 Liaoning,22 吉林 吉 Jilin,23 黑龙江 黑 Heilongjiang"],
-  [t("华东", "E"), "31 上海 沪 Shanghai,32 江苏 苏 Jiangsu,33 浙江 浙 Zhejiang,34 安徽 皖 Anhui,35 福建 闽 Fujian," +
-    "36 江西 赣 Jiangxi,37 山东 鲁 Shandong,71 台湾 台 Taiwan"],
-  [t("中南", "S"), "41 河南 豫 Henan,42 湖北 鄂 Hubei,43 湖南 湘 Hunan,44 广东 粤 Guangdong,45 广西 桂 Guangxi," +
-    "46 海南 琼 Hainan,81 香港 港 Hong Kong,82 澳门 澳 Macao"],
+  [
+    t("华北 东北", "N, NE"),
+    "11 北京 京 Beijing,12 天津 津 Tianjin,13 河北 冀 Hebei,14 山西 晋 Shanxi,15 内蒙古 蒙 Nei Mongol," +
+      "21 辽宁 辽 Liaoning,22 吉林 吉 Jilin,23 黑龙江 黑 Heilongjiang",
+  ],
+  [
+    t("华东", "E"),
+    "31 上海 沪 Shanghai,32 江苏 苏 Jiangsu,33 浙江 浙 Zhejiang,34 安徽 皖 Anhui,35 福建 闽 Fujian," +
+      "36 江西 赣 Jiangxi,37 山东 鲁 Shandong,71 台湾 台 Taiwan",
+  ],
+  [
+    t("中南", "S"),
+    "41 河南 豫 Henan,42 湖北 鄂 Hubei,43 湖南 湘 Hunan,44 广东 粤 Guangdong,45 广西 桂 Guangxi," +
+      "46 海南 琼 Hainan,81 香港 港 Hong Kong,82 澳门 澳 Macao",
+  ],
   [t("西南", "SW"), "50 重庆 渝 Chongqing,51 四川 川 Sichuan,52 贵州 贵 Guizhou,53 云南 云 Yunnan,54 西藏 藏 Xizang"],
   [t("西北", "NW"), "61 陕西 陕 Shaanxi,62 甘肃 甘 Gansu,63 青海 青 Qinghai,64 宁夏 宁 Ningxia,65 新疆 新 Xinjiang"],
-].map(([name, provinces]) => [name, provinces.split(",").map((text) => {
-  const [digits, zh, short, ...en] = text.split(" ");
-  return { code: `${digits}0000`, long: t(zh, en.join(" ")), short };
-})]);
+].map(([name, provinces]) => [
+  name,
+  provinces.split(",").map((text) => {
+    const [digits, zh, short, ...en] = text.split(" ");
+    return { code: `${digits}0000`, long: t(zh, en.join(" ")), short };
+  }),
+]);
 
-/** Returns the name of a province without 省, 市 or 自治区, or undefined for a code that has no place in the grid. */
+/**
+ * Returns the name of a province without 省, 市 or 自治区, or undefined for a code that has no place in
+ * the grid.
+ */
 export const placeName = (code) => regions.flatMap(([, row]) => row).find((p) => p.code === code)?.long;
 
 /**
- * Creates the grid. describe(code) returns { kind, note, sign, href } for a tile, or nothing for a province that is not connected.
- * kind is own, stale, gone or absent. Those of codes that have no place in the grid get rows at the end.
+ * Creates the grid. describe(code) returns { kind, note, sign, href } for a tile, or nothing for a
+ * province that is not connected. kind is own, stale, gone or absent. Those of codes that have no
+ * place in the grid get rows at the end.
  */
 export function provinceGrid(describe, codes = []) {
   const tile = ({ code, long, short }) => {
     const d = describe(code) ?? { kind: "out", note: t("未接入", "none") };
-    return h(`${d.href ? "a" : "div"}.tile.${d.kind ?? ""}`, { href: d.href },
-      h("b", h("span.long", long), h("span.short", short)), h("small", d.note), d.sign && sign(d.sign));
+    return h(
+      `${d.href ? "a" : "div"}.tile.${d.kind ?? ""}`,
+      { href: d.href },
+      h("b", h("span.long", long), h("span.short", short)),
+      h("small", d.note),
+      d.sign && sign(d.sign)
+    );
   };
-  const others = codes.filter((code) => !placeName(code)).map((code) => ({ code, long: provinceName(code), short: code.slice(0, 2) }));
+
+  const others = codes
+    .filter((code) => !placeName(code))
+    .map((code) => ({ code, long: provinceName(code), short: code.slice(0, 2) }));
   const rows = [...regions];
-  while (others.length > 0) rows.push([t("其他", "More"), others.splice(0, 8)]);
+  while (others.length > 0) {
+    rows.push([t("其他", "More"), others.splice(0, 8)]);
+  }
+
   return h("div.provinces", rows.map(([name, row]) => h("div.row", h("span", name), row.map(tile))));
 }

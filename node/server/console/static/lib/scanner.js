@@ -1,7 +1,8 @@
 // Reads barcode scanners that act as keyboards, and pasted text.
 //
-// The field is read-only, which makes browsers bypass input methods. If one interferes anyway, event.key is wrong but
-// event.code still names the physical key, so both readings are kept. Spaces are never trimmed: they are base45 digits.
+// The field is read-only, which makes browsers bypass input methods. If one interferes anyway,
+// event.key is wrong but event.code still names the physical key, so both readings are kept. Spaces
+// are never trimmed: they are base45 digits.
 
 import { t } from "./text.js";
 
@@ -13,29 +14,62 @@ const prefix = /^H[TCR]1[:：]/i;
 
 // The US layout, which scanners assume: each key's character without and with Shift.
 const layout = {
-  Space: "  ", Minus: "-_", Equal: "=+", Semicolon: ";:", Period: ".>", Slash: "/?", Backquote: "`~",
-  NumpadAdd: "++", NumpadSubtract: "--", NumpadMultiply: "**", NumpadDivide: "//", NumpadDecimal: "..",
+  Space: "  ",
+  Minus: "-_",
+  Equal: "=+",
+  Semicolon: ";:",
+  Period: ".>",
+  Slash: "/?",
+  Backquote: "`~",
+  NumpadAdd: "++",
+  NumpadSubtract: "--",
+  NumpadMultiply: "**",
+  NumpadDivide: "//",
+  NumpadDecimal: "..",
 };
-for (const c of "ABCDEFGHIJKLMNOPQRSTUVWXYZ") layout[`Key${c}`] = c.toLowerCase() + c;
-for (const d of "0123456789") Object.assign(layout, { [`Digit${d}`]: d + ")!@#$%^&*("[d], [`Numpad${d}`]: d + d });
 
-/** Undoes Caps Lock and full-width colons in a QR code's text. Other text, such as a province's own code, is case-sensitive and stays. */
+for (const c of "ABCDEFGHIJKLMNOPQRSTUVWXYZ") {
+  layout[`Key${c}`] = c.toLowerCase() + c;
+}
+
+for (const d of "0123456789") {
+  Object.assign(layout, { [`Digit${d}`]: d + ")!@#$%^&*("[d], [`Numpad${d}`]: d + d });
+}
+
+/**
+ * Undoes Caps Lock and full-width colons in a QR code's text. Other text, such as a province's own
+ * code, is case-sensitive and stays.
+ */
 const normalize = (text) => (prefix.test(text) ? text.toUpperCase().replaceAll("：", ":") : text);
 
 function textOf(keys) {
   const physical = keys.map((k) => k.physical ?? k.typed).join("");
-  return normalize(prefix.test(physical) || /^https?:\/\//.test(physical) ? physical : keys.map((k) => k.typed ?? k.physical).join(""));
+  return normalize(
+    prefix.test(physical) || /^https?:\/\//.test(physical) ? physical : keys.map((k) => k.typed ?? k.physical).join("")
+  );
 }
 
-/** Reports whether a QR code's text has come to its end: its base45 (RFC 9285) holds a whole zlib stream with the right checksum. */
+/**
+ * Reports whether a QR code's text has come to its end: its base45 (RFC 9285) holds a whole zlib
+ * stream with the right checksum.
+ */
 async function isComplete(text) {
-  if (!prefix.test(text)) return false;
+  if (!prefix.test(text)) {
+    return false;
+  }
+
   try {
     const bytes = text.slice(4).match(/.{1,3}/g).flatMap((group) => {
-      const n = [...group].reduceRight((sum, c) => sum * 45 + "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:".indexOf(c), 0);
+      const n = [...group].reduceRight(
+        (sum, c) => sum * 45 + "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:".indexOf(c),
+        0
+      );
       return group.length === 3 ? [n >> 8, n & 255] : [n];
     });
-    await new Response(Uint8Array.from(bytes)).body.pipeThrough(new DecompressionStream("deflate")).pipeTo(new WritableStream());
+
+    await new Response(Uint8Array.from(bytes)).body
+      .pipeThrough(new DecompressionStream("deflate"))
+      .pipeTo(new WritableStream());
     return true;
   } catch {
     return false;
@@ -43,9 +77,10 @@ async function isComplete(text) {
 }
 
 /**
- * Takes scans anywhere on the page, unless another text field has the focus. field shows only how many characters came.
- * It calls onStart() at the first character, and then onScan(text, { inputMethod }), or onCancel() for a stray key or Escape.
- * If a scanner pauses in a code, onScan gets the part and later the whole. The returned function stops listening.
+ * Takes scans anywhere on the page, unless another text field has the focus. field shows only how
+ * many characters came. It calls onStart() at the first character, and then onScan(text,
+ * { inputMethod }), or onCancel() for a stray key or Escape. If a scanner pauses in a code, onScan
+ * gets the part and later the whole. The returned function stops listening.
  */
 export function listenForScans(field, { onStart, onScan, onCancel }) {
   let keys = [];
@@ -67,12 +102,21 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
   }
 
   function send() {
-    if (keys.length === sent) return;
-    if (/^H[TCR]1:/.test(textOf(keys.slice(sent, sent + 4)))) keys = keys.slice(sent); // a new credential
+    if (keys.length === sent) {
+      return;
+    }
+
+    if (/^H[TCR]1:/.test(textOf(keys.slice(sent, sent + 4)))) {
+      keys = keys.slice(sent); // a new credential
+    }
+
     sent = keys.length;
     showCount();
-    if (keys.length < 4) onCancel?.();
-    else onScan(textOf(keys), { inputMethod: keys.some((k) => !k.typed || k.typed > "~") });
+    if (keys.length < 4) {
+      onCancel?.();
+    } else {
+      onScan(textOf(keys), { inputMethod: keys.some((k) => !k.typed || k.typed > "~") });
+    }
   }
 
   function end() {
@@ -82,11 +126,16 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
 
   async function probe() {
     const own = (timer = setTimeout(pause, sendAfter - probeAfter));
-    if ((await isComplete(textOf(keys.slice(sent)))) && timer === own) send();
+    if ((await isComplete(textOf(keys.slice(sent)))) && timer === own) {
+      send();
+    }
   }
 
   function pause() {
-    if (prefix.test(textOf(keys))) send();
+    if (prefix.test(textOf(keys))) {
+      send();
+    }
+
     timer = setTimeout(end, endAfter - sendAfter);
   }
 
@@ -95,15 +144,25 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
       field.focus();
       onStart?.();
     }
-    if (keys.length < maxLength) keys.push(key);
+
+    if (keys.length < maxLength) {
+      keys.push(key);
+    }
+
     frame ||= requestAnimationFrame(showCount);
     clearTimeout(timer);
     timer = setTimeout(probe, probeAfter);
   }
 
   function keydown(event) {
-    if (event.ctrlKey || event.metaKey || event.altKey) return;
-    const key = { physical: layout[event.code]?.[+event.shiftKey], typed: event.key.length === 1 ? event.key : undefined };
+    if (event.ctrlKey || event.metaKey || event.altKey) {
+      return;
+    }
+
+    const key = {
+      physical: layout[event.code]?.[+event.shiftKey],
+      typed: event.key.length === 1 ? event.key : undefined,
+    };
     const is = (name) => event.key === name || event.code.endsWith(name);
     if (is("Escape") && keys.length > 0) {
       reset();
@@ -111,7 +170,8 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
     } else if ((is("Enter") || is("Tab")) && keys.length > 0) {
       event.preventDefault();
       end();
-    } else if ((key.physical ?? key.typed) && (keys.length > 0 || event.key !== " ")) { // A first space presses a button.
+    } else if ((key.physical ?? key.typed) && (keys.length > 0 || event.key !== " ")) {
+      // A first space presses a button.
       event.preventDefault();
       add(key);
     }
@@ -119,7 +179,10 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
 
   function paste(event) {
     const text = event.clipboardData.getData("text").replace(/[\r\n\t]+$/, "");
-    if (!text || event.clipboardData.files.length > 0) return;
+    if (!text || event.clipboardData.files.length > 0) {
+      return;
+    }
+
     event.preventDefault();
     reset();
     onStart?.();
@@ -129,9 +192,15 @@ export function listenForScans(field, { onStart, onScan, onCancel }) {
   const elsewhere = ({ target }) => target !== field && target.matches?.(":read-write, select, dialog[open] *");
   const handlers = { keydown, paste };
   const listener = (event) => elsewhere(event) || handlers[event.type](event);
-  for (const type in handlers) document.addEventListener(type, listener);
+  for (const type in handlers) {
+    document.addEventListener(type, listener);
+  }
+
   return () => {
-    for (const type in handlers) document.removeEventListener(type, listener);
+    for (const type in handlers) {
+      document.removeEventListener(type, listener);
+    }
+
     reset();
   };
 }

@@ -10,9 +10,18 @@ const header = "Hutong-Session";
 const renewEvery = 30_000; // milliseconds
 
 const roleNeeded = {
-  operator: t("本页只供平台运维人员使用，请用运维人员的令牌或账号登录。", "This page is for platform operators. Sign in as an operator."),
-  authority: t("本页只供签发机关使用，请用签发机关的令牌或账号登录。", "This page is for issuing authorities. Sign in as an officer of one."),
-  requester: t("本页只供办事单位和签发机关使用，请用其令牌或账号登录。", "This page is for offices and issuing authorities. Sign in for one."),
+  operator: t(
+    "本页只供平台运维人员使用，请用运维人员的令牌或账号登录。",
+    "This page is for platform operators. Sign in as an operator."
+  ),
+  authority: t(
+    "本页只供签发机关使用，请用签发机关的令牌或账号登录。",
+    "This page is for issuing authorities. Sign in as an officer of one."
+  ),
+  requester: t(
+    "本页只供办事单位和签发机关使用，请用其令牌或账号登录。",
+    "This page is for offices and issuing authorities. Sign in for one."
+  ),
 };
 
 let state = null; // the latest response of /v1/session that had this page's user
@@ -22,8 +31,9 @@ let renewedAt = 0;
 let expiry;
 
 /**
- * Returns the user ({ name, displayName, role, authority }) once somebody with one of the roles is signed in. Until then, the sign-in
- * form replaces the page's content. Without a role, anybody will do. A page calls it once, after startShell.
+ * Returns the user ({ name, displayName, role, authority }) once somebody with one of the roles is
+ * signed in. Until then, the sign-in form replaces the page's content. Without a role, anybody will
+ * do. A page calls it once, after startShell.
  */
 export async function requireSession(role, ...others) {
   let next = await loadState();
@@ -31,41 +41,69 @@ export async function requireSession(role, ...others) {
   if (!next.user || objection(next.user)) {
     next = await cover((onDone) => [
       h("h1", t("登录", "Sign in")),
-      h("p.lead", t("核验不用登录。改变证照状态和管理节点需要登录。", "Checking needs no sign-in. Changing a status and managing nodes do.")),
+      h(
+        "p.lead",
+        t(
+          "核验不用登录。改变证照状态和管理节点需要登录。",
+          "Checking needs no sign-in. Changing a status and managing nodes do."
+        )
+      ),
       signInForm(next, { role, objection, onDone }),
-      h("p", h("a.button.quiet.node-only", { href: "country.html" }, t("全国概况", "State of the country")),
-        h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))),
+      h(
+        "p",
+        h("a.button.quiet.node-only", { href: "country.html" }, t("全国概况", "State of the country")),
+        h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))
+      ),
     ]);
   }
+
   setSession(next);
-  for (const type of ["keydown", "pointerdown", "wheel"]) addEventListener(type, keepAlive, { capture: true, passive: true });
+  for (const type of ["keydown", "pointerdown", "wheel"]) {
+    addEventListener(type, keepAlive, { capture: true, passive: true });
+  }
+
   document.addEventListener("visibilitychange", () => document.hidden || checkExpiry());
   return next.user;
 }
 
 /**
- * Like fetch, with the session. If the session has ended, it asks the same person to sign in again and repeats the request.
- * That is safe because status 401 means that the node did nothing. The body must not be a stream.
+ * Like fetch, with the session. If the session has ended, it asks the same person to sign in again
+ * and repeats the request. That is safe because status 401 means that the node did nothing. The
+ * body must not be a stream.
  */
 export async function authorized(path, init = {}) {
   let { signal } = init;
   for (;;) {
     if (resuming) {
       await resuming;
-      if (signal?.aborted) signal = deadline(30_000); // Signing in used up the time.
+      if (signal?.aborted) {
+        signal = deadline(30_000); // Signing in used up the time.
+      }
     }
+
     const before = signIns;
     const headers = new Headers(init.headers);
     headers.set(header, state.user.id);
     const response = await fetch(path, { ...init, headers, signal });
-    if (response.status !== 401) return response;
-    if (before === signIns) lock();
+    if (response.status !== 401) {
+      return response;
+    }
+
+    if (before === signIns) {
+      lock();
+    }
   }
 }
 
-/** Renews the session. Keys and the pointer do so by themselves, but requests do not: a page that polls still locks. */
+/**
+ * Renews the session. Keys and the pointer do so by themselves, but requests do not: a page that
+ * polls still locks.
+ */
 export async function keepAlive() {
-  if (resuming || Math.abs(Date.now() - renewedAt) < renewEvery) return;
+  if (resuming || Math.abs(Date.now() - renewedAt) < renewEvery) {
+    return;
+  }
+
   renewedAt = Date.now();
   // After a failure, the next request or the timer locks the page.
   await post("../v1/session/renew").then(setSession, () => {});
@@ -76,7 +114,9 @@ export async function signOut() {
   try {
     await post("../v1/session/end");
   } catch (error) {
-    if (error.status !== 401) throw error;
+    if (error.status !== 401) {
+      throw error;
+    }
   }
 }
 
@@ -86,8 +126,14 @@ const fetchState = () => api("../v1/session", { timeout: 10_000 }).catch(() => n
 async function loadState() {
   for (;;) {
     const next = await fetchState();
-    if (next) return next;
-    await cover((retry) => [notice("no", t("节点连不上。", "The node is unreachable.")), button(t("重试", "Try again"), retry)]);
+    if (next) {
+      return next;
+    }
+
+    await cover((retry) => [
+      notice("no", t("节点连不上。", "The node is unreachable.")),
+      button(t("重试", "Try again"), retry),
+    ]);
   }
 }
 
@@ -102,20 +148,36 @@ function setSession(next) {
 async function checkExpiry() {
   const before = signIns;
   const next = await fetchState();
-  if (resuming || before !== signIns) return;
-  if (next?.user?.id === state.user.id) setSession(next);
-  else if (next || Date.now() >= state.endsAt) lock();
+  if (resuming || before !== signIns) {
+    return;
+  }
+
+  if (next?.user?.id === state.user.id) {
+    setSession(next);
+  } else if (next || Date.now() >= state.endsAt) {
+    lock();
+  }
 }
 
 // Only the same person can unlock the page, so that nobody sends what somebody else prepared.
 function lock() {
-  if (resuming) return;
+  if (resuming) {
+    return;
+  }
+
   const { id, role, displayName } = state.user;
-  const objection = (user) => user.id !== id && t(`只有 ${displayName} 能继续这一页。`, `Only ${displayName} can continue on this page.`);
+  const objection = (user) =>
+    user.id !== id && t(`只有 ${displayName} 能继续这一页。`, `Only ${displayName} can continue on this page.`);
   showUser(null);
   resuming = cover((onDone) => [
     h("h1", t("登录已过期", "Your session has ended")),
-    h("p.lead", t(`已填写的内容都还在。请 ${displayName} 重新登录后继续。`, `What you typed is kept. Sign in again as ${displayName} to continue.`)),
+    h(
+      "p.lead",
+      t(
+        `已填写的内容都还在。请 ${displayName} 重新登录后继续。`,
+        `What you typed is kept. Sign in again as ${displayName} to continue.`
+      )
+    ),
     signInForm(state, { role, objection, onDone }),
     h("p", button(t("放弃已填内容，换人登录", "Discard it and change user"), () => location.reload())),
   ]).then((next) => {
@@ -125,18 +187,23 @@ function lock() {
   });
 }
 
-// Hides the page's content and shows render(done) until done is called. It returns the argument of done.
+// Hides the page's content and shows render(done) until done is called. It returns the argument of
+// done.
 async function cover(render) {
   const [content, focused, top] = [$("main"), document.activeElement, scrollY];
   const screen = h("main.signin");
   // The hidden page must not take a token for a scan or an upload.
-  for (const type of ["keydown", "paste", "drop"]) screen.addEventListener(type, (event) => event.stopPropagation());
+  for (const type of ["keydown", "paste", "drop"]) {
+    screen.addEventListener(type, (event) => event.stopPropagation());
+  }
+
   const result = await new Promise((done) => {
     screen.append(h("div.page.narrow", render(done)));
     content.hidden = $(".bar .account").hidden = true; // Following that link would lose what was typed.
     content.after(screen);
     $("input, button", screen)?.focus();
   });
+
   screen.remove();
   content.hidden = $(".bar .account").hidden = false;
   focused?.focus();

@@ -4,34 +4,77 @@ import { api } from "./api.js";
 import { button, fill, h, notice } from "./dom.js";
 import { t } from "./text.js";
 
-/** The BroadcastChannel on which the identity provider's window reports its outcome: "done" or a key of failures. */
+/**
+ * The BroadcastChannel on which the identity provider's window reports its outcome: "done" or a key
+ * of failures.
+ */
 export const outcomeChannel = "signin";
 
-const forPlatform = (zh, en) => t(`${zh}请告知省平台，在此之前可用访问令牌登录。`, `${en} Tell the provincial platform, and use an access token meanwhile.`);
+const forPlatform = (zh, en) =>
+  t(
+    `${zh}请告知省平台，在此之前可用访问令牌登录。`,
+    `${en} Tell the provincial platform, and use an access token meanwhile.`
+  );
 
 /** Why signing in can fail. */
 export const failures = {
   token: t("令牌不对，或已停用。", "The token is wrong or no longer in use."),
-  certificate: t("证书未登记或已过期，或者登录码已失效。", "The certificate is not enrolled or has expired, or the sign-in code is no longer valid."),
-  "certificate-required": t("请用证书登录，或粘贴 hutong login 生成的登录码。", "Sign in with a certificate, or paste the code from hutong login."),
+  certificate: t(
+    "证书未登记或已过期，或者登录码已失效。",
+    "The certificate is not enrolled or has expired, or the sign-in code is no longer valid."
+  ),
+  "certificate-required": t(
+    "请用证书登录，或粘贴 hutong login 生成的登录码。",
+    "Sign in with a certificate, or paste the code from hutong login."
+  ),
   machine: t("这是供程序使用的凭据，不能登录。", "This access is for a program and cannot sign in."),
   file: t("这个文件里应当有且只有一个访问令牌。", "The file must contain exactly one access token."),
   node: t("节点没有应答，请稍后再试。", "The node did not respond. Try again shortly."),
-  cookie: t("浏览器没有保存登录状态，请允许本站使用 Cookie。", "The browser did not keep the session. Allow cookies for this site."),
+  cookie: t(
+    "浏览器没有保存登录状态，请允许本站使用 Cookie。",
+    "The browser did not keep the session. Allow cookies for this site."
+  ),
   // The rest are the causes in node/security/access/openid/cause.go.
   refused: t("统一身份认证没有完成，请再试一次。", "Single sign-on did not complete. Try again."),
-  "no-role": t("这个账号没有本平台的权限，请联系省平台开通。", "This account has no role here. Ask the provincial platform for one."),
-  unavailable: t("统一身份认证现在连不上，请稍后再试，或用访问令牌登录。", "Single sign-on is unreachable. Try later, or use an access token."),
+  "no-role": t(
+    "这个账号没有本平台的权限，请联系省平台开通。",
+    "This account has no role here. Ask the provincial platform for one."
+  ),
+  unavailable: t(
+    "统一身份认证现在连不上，请稍后再试，或用访问令牌登录。",
+    "Single sign-on is unreachable. Try later, or use an access token."
+  ),
   busy: t("现在登录的人太多，请稍后再试。", "Too many people are signing in. Try again shortly."),
-  "other-browser": t("这次登录不是从本页的地址开始的。请允许 Cookie，从省平台给的地址打开本页再试。", "This sign-in did not start at this address. Allow cookies, and try again from the address that the provincial platform gave you."),
+  "other-browser": t(
+    "这次登录不是从本页的地址开始的。请允许 Cookie，从省平台给的地址打开本页再试。",
+    "This sign-in did not start at this address. Allow cookies, and try again from the address that the provincial platform gave you."
+  ),
   late: t("登录用时超过了 10 分钟，请再试一次。", "Signing in took more than 10 minutes. Try again."),
-  denied: t("登录已取消，或统一身份认证不允许这个账号进入本平台。", "The sign-in was cancelled, or single sign-on does not let this account in."),
-  "code-refused": t("统一身份认证不认可这次登录，请再试一次。", "Single sign-on did not recognize this attempt. Try again."),
-  "other-attempt": t("统一身份认证的答复不属于这次登录，请再试一次。", "The answer of single sign-on belongs to another attempt. Try again."),
-  "no-groups": forPlatform("统一身份认证没有提供这个账号所属的组。", "Single sign-on did not say which groups this account is in."),
-  untrusted: forPlatform("节点不信任统一身份认证的证书。", "The node does not trust the certificate of single sign-on."),
+  denied: t(
+    "登录已取消，或统一身份认证不允许这个账号进入本平台。",
+    "The sign-in was cancelled, or single sign-on does not let this account in."
+  ),
+  "code-refused": t(
+    "统一身份认证不认可这次登录，请再试一次。",
+    "Single sign-on did not recognize this attempt. Try again."
+  ),
+  "other-attempt": t(
+    "统一身份认证的答复不属于这次登录，请再试一次。",
+    "The answer of single sign-on belongs to another attempt. Try again."
+  ),
+  "no-groups": forPlatform(
+    "统一身份认证没有提供这个账号所属的组。",
+    "Single sign-on did not say which groups this account is in."
+  ),
+  untrusted: forPlatform(
+    "节点不信任统一身份认证的证书。",
+    "The node does not trust the certificate of single sign-on."
+  ),
   discovery: forPlatform("节点读不懂统一身份认证的配置。", "The node cannot read the configuration of single sign-on."),
-  "client-refused": forPlatform("统一身份认证不接受本平台的客户端编号或密钥。", "Single sign-on does not accept this platform's client ID or secret."),
+  "client-refused": forPlatform(
+    "统一身份认证不接受本平台的客户端编号或密钥。",
+    "Single sign-on does not accept this platform's client ID or secret."
+  ),
   "no-id-token": forPlatform("统一身份认证没有发来身份令牌。", "Single sign-on sent no ID token."),
   algorithm: forPlatform("统一身份认证使用了不支持的签名算法。", "Single sign-on signs with an unsupported algorithm."),
   "key-set": forPlatform("节点读不到统一身份认证的公钥。", "The node cannot read the public keys of single sign-on."),
@@ -46,13 +89,23 @@ export const failures = {
 const maxFileSize = 16 << 10;
 
 /**
- * Creates the form, or a notice without any field if the connection is not secure. state is the response of GET /v1/session.
- * objection(user) returns a text if that user will not do. onDone receives the new state.
+ * Creates the form, or a notice without any field if the connection is not secure. state is the
+ * response of GET /v1/session. objection(user) returns a text if that user will not do. onDone
+ * receives the new state.
  */
 export function signInForm(state, { role, objection, onDone }) {
-  if (!isSecureContext || !state.secure) return insecureNotice();
+  if (!isSecureContext || !state.secure) {
+    return insecureNotice();
+  }
+
   const message = h("div");
-  const field = h("input", { type: "password", id: "signin-token", "aria-describedby": "signin-hint", autocomplete: "off", required: true });
+  const field = h("input", {
+    type: "password",
+    id: "signin-token",
+    "aria-describedby": "signin-hint",
+    autocomplete: "off",
+    required: true,
+  });
   const picker = h("input", { type: "file", id: "signin-file", hidden: true, onchange: readFile });
   const channel = new BroadcastChannel(outcomeChannel);
   channel.onmessage = ({ data }) => (data === "done" ? finish() : fail(failures[data]));
@@ -65,8 +118,14 @@ export function signInForm(state, { role, objection, onDone }) {
   // Reads the session back, which proves that the browser kept the cookie.
   async function finish() {
     const next = await api("../v1/session", { timeout: 10_000 }).catch(() => null);
-    if (!next?.user) return fail(next ? failures.cookie : failures.node);
-    if (objection(next.user)) return fail(objection(next.user));
+    if (!next?.user) {
+      return fail(next ? failures.cookie : failures.node);
+    }
+
+    if (objection(next.user)) {
+      return fail(objection(next.user));
+    }
+
     channel.close();
     onDone(next);
   }
@@ -74,8 +133,14 @@ export function signInForm(state, { role, objection, onDone }) {
   async function send(token) {
     field.value = "";
     fill(message);
-    if (token.startsWith("hl_")) return sendCode(token.slice(3));
-    if (!/^[!-~]{1,512}$/.test(token)) return fail(failures.token);
+    if (token.startsWith("hl_")) {
+      return sendCode(token.slice(3));
+    }
+
+    if (!/^[!-~]{1,512}$/.test(token)) {
+      return fail(failures.token);
+    }
+
     await start({ Authorization: `Bearer ${token}` }, failures.token);
   }
 
@@ -92,14 +157,20 @@ export function signInForm(state, { role, objection, onDone }) {
   async function start(headers, refused) {
     const request = api("../v1/session", { method: "POST", headers, timeout: 10_000 });
     await request.then(finish, (error) => {
-      if (["certificate-required", "machine"].includes(error.problem.code)) return fail(failures[error.problem.code]);
+      if (["certificate-required", "machine"].includes(error.problem.code)) {
+        return fail(failures[error.problem.code]);
+      }
+
       fail([400, 401, 403].includes(error.status) ? refused : failures.node);
     });
   }
 
   async function readFile() {
     const [file] = picker.files;
-    if (!file) return;
+    if (!file) {
+      return;
+    }
+
     const text = file.size <= maxFileSize ? await file.text().catch(() => "") : "";
     picker.value = "";
     const tokens = text.match(/ht_[\w-]+/g);
@@ -113,24 +184,56 @@ export function signInForm(state, { role, objection, onDone }) {
 
   // The provider gets a window of its own, so that this page keeps what was typed.
   const openProvider = () => open(`../v1/session/oidc?role=${role ?? ""}`, "_blank", "noopener");
-  const hint = t("由省平台发放，本页不保存。关闭浏览器或 15 分钟不用即退出。",
-    "The provincial platform issues it; this page does not store it. Closing the browser or 15 idle minutes sign you out.");
-  if (state.user && objection(state.user)) fill(message, notice("open", objection(state.user)));
-  return [message, h("form.sheet.pad", { onsubmit },
-    h("div.field", h("label", { for: field.id }, t("访问令牌", "Access token")), h("p.hint", { id: "signin-hint" }, hint), field),
-    h("div.buttons",
-      h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
-      button(t("从文件读取", "Read from a file"), () => picker.click()),
-      state.certificate && button(t("用证书登录", "Use my certificate"), () => start({ "Hutong-Login": "tlcp" }, failures.certificate)),
-      state.oidc && button(t("用统一身份认证登录", "Use single sign-on"), openProvider)),
-    picker)];
+  const hint = t(
+    "由省平台发放，本页不保存。关闭浏览器或 15 分钟不用即退出。",
+    "The provincial platform issues it; this page does not store it. Closing the browser or 15 idle minutes sign you out."
+  );
+  if (state.user && objection(state.user)) {
+    fill(message, notice("open", objection(state.user)));
+  }
+
+  return [
+    message,
+    h(
+      "form.sheet.pad",
+      { onsubmit },
+      h(
+        "div.field",
+        h("label", { for: field.id }, t("访问令牌", "Access token")),
+        h("p.hint", { id: "signin-hint" }, hint),
+        field
+      ),
+      h(
+        "div.buttons",
+        h("button.button.first", { type: "submit" }, t("登录", "Sign in")),
+        button(t("从文件读取", "Read from a file"), () => picker.click()),
+        state.certificate &&
+          button(t("用证书登录", "Use my certificate"), () => start({ "Hutong-Login": "tlcp" }, failures.certificate)),
+        state.oidc && button(t("用统一身份认证登录", "Use single sign-on"), openProvider)
+      ),
+      picker
+    ),
+  ];
 }
 
 function insecureNotice() {
   const [what, advice] = isSecureContext
-    ? [t("节点不能确认连接已加密，不能登录", "The node cannot confirm encryption, so you cannot sign in"),
-      t("请省平台检查 api.trustedProxies 和 X-Forwarded-Proto。", "Ask the provincial platform to check api.trustedProxies and X-Forwarded-Proto.")]
-    : [t("本页没有加密，不能登录", "This page is not encrypted, so you cannot sign in"),
-      t("令牌可能在途中被人看到。请向省平台索取以 https:// 开头的地址。", "Others could read your token. Ask the provincial platform for the https:// address.")];
-  return [notice("no", h("strong", what), h("p", advice)), h("a.button.to-check", { href: "./" }, t("去核验", "Go to Check"))];
+    ? [
+        t("节点不能确认连接已加密，不能登录", "The node cannot confirm encryption, so you cannot sign in"),
+        t(
+          "请省平台检查 api.trustedProxies 和 X-Forwarded-Proto。",
+          "Ask the provincial platform to check api.trustedProxies and X-Forwarded-Proto."
+        ),
+      ]
+    : [
+        t("本页没有加密，不能登录", "This page is not encrypted, so you cannot sign in"),
+        t(
+          "令牌可能在途中被人看到。请向省平台索取以 https:// 开头的地址。",
+          "Others could read your token. Ask the provincial platform for the https:// address."
+        ),
+      ];
+  return [
+    notice("no", h("strong", what), h("p", advice)),
+    h("a.button.to-check", { href: "./" }, t("去核验", "Go to Check")),
+  ];
 }

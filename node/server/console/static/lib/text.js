@@ -19,11 +19,15 @@ export function saveSetting(name, value) {
 /** Returns the purpose that the workstation sends to other provinces. */
 export const workstationPurpose = () => setting("purpose").trim() || "政务服务事项办理";
 
-// A link chooses the language with ?lang=zh or ?lang=en. The parameter leaves the address, or it would undo the user's next switch.
+// A link chooses the language with ?lang=zh or ?lang=en. The parameter leaves the address, or it
+// would undo the user's next switch.
 function linkedLanguage() {
   const address = new URL(location.href);
   const linked = address.searchParams.get("lang");
-  if (linked !== "zh" && linked !== "en") return "";
+  if (linked !== "zh" && linked !== "en") {
+    return "";
+  }
+
   saveSetting("language", linked);
   address.searchParams.delete("lang");
   history.replaceState(history.state, "", address);
@@ -36,19 +40,35 @@ export const language = (linkedLanguage() || setting("language")) === "en" ? "en
 /** Returns the text in the user's language. */
 export const t = (zh, en) => (language === "en" ? en : zh);
 
-/** Translates static HTML. An element has its Chinese text as content and its English text in data-en. */
+/**
+ * Translates static HTML. An element has its Chinese text as content and its English text in data-en.
+ */
 export function translate() {
   document.documentElement.lang = t("zh-CN", "en");
-  if (language !== "en") return;
-  for (const element of document.querySelectorAll("[data-en]")) element.textContent = element.dataset.en;
+  if (language !== "en") {
+    return;
+  }
+
+  for (const element of document.querySelectorAll("[data-en]")) {
+    element.textContent = element.dataset.en;
+  }
 }
 
 /** Formats seconds in the largest unit that fits: "8 秒", "3 天". */
 export function duration(seconds) {
   const count = (unit) => Math.max(0, Math.floor(seconds / unit));
-  if (seconds < 60) return count(1) + t(" 秒", " s");
-  if (seconds < 3600) return count(60) + t(" 分钟", " min");
-  if (seconds < 2 * 86400) return count(3600) + t(" 小时", " h");
+  if (seconds < 60) {
+    return count(1) + t(" 秒", " s");
+  }
+
+  if (seconds < 3600) {
+    return count(60) + t(" 分钟", " min");
+  }
+
+  if (seconds < 2 * 86400) {
+    return count(3600) + t(" 小时", " h");
+  }
+
   return count(86400) + t(" 天", " days");
 }
 
@@ -61,13 +81,19 @@ export const ago = (seconds) => duration(seconds) + t("前", " ago");
 /** "09:12", or "09:12:07" with seconds. */
 export function clock(time, seconds = false) {
   const d = new Date(time);
-  return [d.getHours(), d.getMinutes(), d.getSeconds()].slice(0, seconds ? 3 : 2).map((n) => String(n).padStart(2, "0")).join(":");
+  return [d.getHours(), d.getMinutes(), d.getSeconds()]
+    .slice(0, seconds ? 3 : 2)
+    .map((n) => String(n).padStart(2, "0"))
+    .join(":");
 }
 
 /** "2026年12月18日". */
 export function date(time) {
   const d = new Date(time);
-  return t(`${d.getFullYear()}年${d.getMonth() + 1}月${d.getDate()}日`, `${d.getDate()} ${d.toDateString().slice(4, 7)} ${d.getFullYear()}`);
+  return t(
+    `${d.getFullYear()}年${d.getMonth() + 1}月${d.getDate()}日`,
+    `${d.getDate()} ${d.toDateString().slice(4, 7)} ${d.getFullYear()}`
+  );
 }
 
 /** "今天 09:12", or the date and time for another day. */

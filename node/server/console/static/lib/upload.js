@@ -1,36 +1,52 @@
-// Sends a file over a line of any speed. fetch reports no progress of an upload, so it could only be given a fixed time.
+// Sends a file over a line of any speed. fetch reports no progress of an upload, so it could only
+// be given a fixed time.
 
-// The browser counts bytes as sent once the operating system has taken them, and reports nothing while those drain.
+// The browser counts bytes as sent once the operating system has taken them, and reports nothing
+// while those drain.
 const maxBuffered = 4 << 20; // bytes
 const slowestDrain = 64; // bytes per millisecond, which is 512 kbit/s
 
 /**
- * Returns a replacement for fetch that gives up only when nothing has moved in either direction for timeout milliseconds, plus the time
- * that buffered bytes may need. It calls onProgress with the share of the body that has been sent, from 0 to 1.
+ * Returns a replacement for fetch that gives up only when nothing has moved in either direction for
+ * timeout milliseconds, plus the time that buffered bytes may need. It calls onProgress with the
+ * share of the body that has been sent, from 0 to 1.
  */
-export const uploader = (timeout, onProgress) => (address, { method, headers, body, signal }) => new Promise((resolve, reject) => {
-  if (signal?.aborted) return reject(new Error("cancelled"));
-  const request = new XMLHttpRequest();
-  const abort = () => request.abort();
-  let timer;
-  const moved = (buffered) => {
-    clearTimeout(timer);
-    timer = setTimeout(abort, timeout + Math.min(buffered, maxBuffered) / slowestDrain);
-  };
-  request.upload.onprogress = ({ loaded }) => {
-    moved(loaded);
-    onProgress?.(loaded / body.size);
-  };
-  request.onprogress = () => moved(0);
-  request.onloadend = () => {
-    clearTimeout(timer);
-    signal?.removeEventListener("abort", abort);
-    if (request.status === 0) reject(new Error("no complete response"));
-    else resolve(new Response(request.responseText || null, { status: request.status }));
-  };
-  signal?.addEventListener("abort", abort);
-  request.open(method, address);
-  for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
-  moved(0);
-  request.send(body);
-});
+export const uploader = (timeout, onProgress) => (address, { method, headers, body, signal }) =>
+  new Promise((resolve, reject) => {
+    if (signal?.aborted) {
+      return reject(new Error("cancelled"));
+    }
+
+    const request = new XMLHttpRequest();
+    const abort = () => request.abort();
+    let timer;
+    const moved = (buffered) => {
+      clearTimeout(timer);
+      timer = setTimeout(abort, timeout + Math.min(buffered, maxBuffered) / slowestDrain);
+    };
+
+    request.upload.onprogress = ({ loaded }) => {
+      moved(loaded);
+      onProgress?.(loaded / body.size);
+    };
+
+    request.onprogress = () => moved(0);
+    request.onloadend = () => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", abort);
+      if (request.status === 0) {
+        reject(new Error("no complete response"));
+      } else {
+        resolve(new Response(request.responseText || null, { status: request.status }));
+      }
+    };
+
+    signal?.addEventListener("abort", abort);
+    request.open(method, address);
+    for (const [name, value] of Object.entries(headers)) {
+      request.setRequestHeader(name, value);
+    }
+
+    moved(0);
+    request.send(body);
+  });

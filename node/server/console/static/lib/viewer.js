@@ -1,4 +1,5 @@
-// Shows what was judged: the licence's page and its signed fields. It makes no requests, so it serves the check page and the offline page.
+// Shows what was judged: the licence's page and its signed fields. It makes no requests, so it
+// serves the check page and the offline page.
 
 import { $, button, download, fill, h, notice } from "./dom.js";
 import { fieldRow, ordered } from "./fields.js";
@@ -6,43 +7,69 @@ import { t } from "./text.js";
 import { isFile, showLabel, textOf } from "./verdict.js";
 
 // Holds the address of one Blob, and gives it up when it leaves the document, whoever removes it.
-customElements.define("hutong-sheet", class extends HTMLElement {
-  // A PDF viewer takes the keyboard when it loads or is clicked, and no event reliably says so. The next scan would be lost in it, and
-  // the last result would stand.
-  connectedCallback() {
-    const frame = $("iframe", this);
-    this.watch = frame && setInterval(() => {
-      if (document.activeElement !== frame) return;
-      frame.blur();
-      window.focus();
-    }, 50);
-  }
+customElements.define(
+  "hutong-sheet",
+  class extends HTMLElement {
+    // A PDF viewer takes the keyboard when it loads or is clicked, and no event reliably says so.
+    // The next scan would be lost in it, and the last result would stand.
+    connectedCallback() {
+      const frame = $("iframe", this);
+      this.watch =
+        frame &&
+        setInterval(() => {
+          if (document.activeElement !== frame) {
+            return;
+          }
 
-  disconnectedCallback() {
-    clearInterval(this.watch);
-    URL.revokeObjectURL(this.address);
+          frame.blur();
+          window.focus();
+        }, 50);
+    }
+
+    disconnectedCallback() {
+      clearInterval(this.watch);
+      URL.revokeObjectURL(this.address);
+    }
   }
-});
+);
 
 function sheet(blob, render) {
   const address = URL.createObjectURL(blob);
   return Object.assign(h("hutong-sheet", render(address)), { address });
 }
 
-// Returns the signed revision. If the file that was judged begins with it, a node sends only its length.
+// Returns the signed revision. If the file that was judged begins with it, a node sends only its
+// length.
 function signedRevision({ pdf, pdfBytes }, file) {
-  if (!pdf) return file.slice(0, pdfBytes, "application/pdf");
+  if (!pdf) {
+    return file.slice(0, pdfBytes, "application/pdf");
+  }
+
   const text = atob(pdf);
   return new Blob([new Uint8Array(text.length).map((_, i) => text.charCodeAt(i))], { type: "application/pdf" });
 }
 
 function pdfPanel(blob) {
-  const frame = (src) => h("iframe", { src: `${src}#navpanes=0&view=FitH`, title: t("签章时的文件", "The file as it was sealed"), tabindex: -1 });
+  const frame = (src) =>
+    h("iframe", {
+      src: `${src}#navpanes=0&view=FitH`,
+      title: t("签章时的文件", "The file as it was sealed"),
+      tabindex: -1,
+    });
   return [
     navigator.mimeTypes?.["application/pdf"]
       ? sheet(blob, frame)
-      : h("p.no-viewer", t("这个浏览器不能显示 PDF。请保存后用阅读器打开，用完删除。", "This browser cannot show a PDF. Save it, open it in a reader, and delete it afterwards.")),
-    h("div.buttons", button(t("保存已签章的内容", "Save what was sealed"), () => download("sealed.pdf", blob.type, blob))),
+      : h(
+          "p.no-viewer",
+          t(
+            "这个浏览器不能显示 PDF。请保存后用阅读器打开，用完删除。",
+            "This browser cannot show a PDF. Save it, open it in a reader, and delete it afterwards."
+          )
+        ),
+    h(
+      "div.buttons",
+      button(t("保存已签章的内容", "Save what was sealed"), () => download("sealed.pdf", blob.type, blob))
+    ),
   ];
 }
 
@@ -55,33 +82,64 @@ function pagePanel(svg, pages, number, turn) {
     page.scrollTo((page.scrollWidth - page.clientWidth) / 2, (page.scrollHeight - page.clientHeight) / 2);
     fill(zoom, zoomed ? t("缩小", "Zoom out") : t("放大", "Zoom in"));
   });
-  const step = (label, key, to) => Object.assign(button(label, () => turn(to), key), { disabled: to < 1 || to > pages });
-  return [page, h("div.buttons",
-    pages > 1 && [step(t("上一页", "Previous"), "PgUp", number - 1), h("span.nowrap", `${number} / ${pages}`), step(t("下一页", "Next"), "PgDn", number + 1)],
-    page && zoom)];
+
+  const step = (label, key, to) =>
+    Object.assign(button(label, () => turn(to), key), { disabled: to < 1 || to > pages });
+  return [
+    page,
+    h(
+      "div.buttons",
+      pages > 1 && [
+        step(t("上一页", "Previous"), "PgUp", number - 1),
+        h("span.nowrap", `${number} / ${pages}`),
+        step(t("下一页", "Next"), "PgDn", number + 1),
+      ],
+      page && zoom
+    ),
+  ];
 }
 
 function fields({ face = [], copy }) {
   const all = [...(copy?.cause ? [{ name: t("加注", "Marked for"), value: copy.cause }] : []), ...ordered(face)];
-  return all.length > 0 && h("div.signed", h("h2", t("签发机关签名的字段", "Fields that the issuer signed")),
-    h("dl", all.map(fieldRow)));
+  return (
+    all.length > 0 &&
+    h("div.signed", h("h2", t("签发机关签名的字段", "Fields that the issuer signed")), h("dl", all.map(fieldRow)))
+  );
 }
 
 const pageOf = (shown, number) => shown.pages?.find((page) => page.number === number);
 
-/** Reports whether a response of POST /v1/verify/pages has all there is to show for the page of this number. */
+/**
+ * Reports whether a response of POST /v1/verify/pages has all there is to show for the page of this
+ * number.
+ */
 export const answers = (shown, number) => !shown.pageCount || Boolean(pageOf(shown, number));
 
 function render(shown, number, turn) {
   const page = pageOf(shown, number) ?? {};
-  const panel = page.pdfBytes ? pdfPanel(signedRevision(page, shown.file)) : shown.pageCount && pagePanel(page.svg, shown.pageCount, number, turn);
+  const panel = page.pdfBytes
+    ? pdfPanel(signedRevision(page, shown.file))
+    : shown.pageCount && pagePanel(page.svg, shown.pageCount, number, turn);
   const signed = fields(shown.verdict.credential);
   return [
-    page.omitted && notice("open", h("strong", t("未能完整显示。", "Not everything is shown. ")), page.omitted.map(textOf).join(t("", " "))),
+    page.omitted &&
+      notice(
+        "open",
+        h("strong", t("未能完整显示。", "Not everything is shown. ")),
+        page.omitted.map(textOf).join(t("", " "))
+      ),
     h("div.both", panel && h("div.paper", panel), signed),
-    !panel && !signed && !page.omitted && h("p", t("证照中没有可显示的字段，请查验实体证照。", "It has no fields to show. Ask for the paper or card.")),
-    h("p.small.muted", t("只显示签发机关签名的内容。本次查看已留记录，内容随结果一起收起。",
-      "Only what the issuer signed is shown. This view is on record, and leaves with the result.")),
+    !panel &&
+      !signed &&
+      !page.omitted &&
+      h("p", t("证照中没有可显示的字段，请查验实体证照。", "It has no fields to show. Ask for the paper or card.")),
+    h(
+      "p.small.muted",
+      t(
+        "只显示签发机关签名的内容。本次查看已留记录，内容随结果一起收起。",
+        "Only what the issuer signed is shown. This view is on record, and leaves with the result."
+      )
+    ),
   ];
 }
 
@@ -98,12 +156,16 @@ export class Viewer {
   #count = 1;
 
   /**
-   * load(number) returns a response of POST /v1/verify/pages/{number}, with the Blob that was sent as file. If that has judged again and
-   * the result differs, nothing is shown, and onChange gets the new verdict. The element sends a "viewed" event for each page.
+   * load(number) returns a response of POST /v1/verify/pages/{number}, with the Blob that was sent
+   * as file. If that has judged again and the result differs, nothing is shown, and onChange gets
+   * the new verdict. The element sends a "viewed" event for each page.
    */
   constructor(verdict, load, onChange) {
     [this.#verdict, this.#load, this.#onChange] = [verdict, load, onChange];
-    if (!verdict.credential?.intact) return;
+    if (!verdict.credential?.intact) {
+      return;
+    }
+
     this.button = button("", () => this.toggle());
     this.#label(showLabel(verdict));
   }
@@ -114,22 +176,38 @@ export class Viewer {
 
   /** Shows the first page, or puts everything away. */
   toggle() {
-    if (!this.button.isConnected) return;
+    if (!this.button.isConnected) {
+      return;
+    }
+
     const section = this.button.closest(".verdict");
     this.#element?.remove();
     this.#pages = [];
-    this.#element = section.classList.toggle("viewing") ? h("div.viewer", { "aria-live": "off" }, h("p.muted", t("正在打开…", "Opening…"))) : null;
-    if (!this.#element) return this.#label(showLabel(this.#verdict));
+    this.#element = section.classList.toggle("viewing")
+      ? h("div.viewer", { "aria-live": "off" }, h("p.muted", t("正在打开…", "Opening…")))
+      : null;
+    if (!this.#element) {
+      return this.#label(showLabel(this.#verdict));
+    }
+
     this.#label(isFile(this.#verdict) ? t("收起文件", "Hide the file") : t("收起证照", "Hide the licence"));
     $(".now", section).after(this.#element);
     this.#show(1);
   }
 
-  /** Moves by a number of pages, if there is such a page. It reports whether there are pages to turn. */
+  /**
+   * Moves by a number of pages, if there is such a page. It reports whether there are pages to turn.
+   */
   turn(by) {
     const to = this.#number + by;
-    if (!this.#element?.isConnected || this.#count === 1) return false;
-    if (to >= 1 && to <= this.#count) this.#show(to);
+    if (!this.#element?.isConnected || this.#count === 1) {
+      return false;
+    }
+
+    if (to >= 1 && to <= this.#count) {
+      this.#show(to);
+    }
+
     return true;
   }
 
@@ -137,28 +215,41 @@ export class Viewer {
     const [element, pages] = [this.#element, this.#pages];
     this.#number = number;
     const shown = await (pages[number] ??= this.#load(number).catch(() => null));
-    if (!element.isConnected || number !== this.#number) return;
+    if (!element.isConnected || number !== this.#number) {
+      return;
+    }
+
     if (!shown?.verdict) {
       delete pages[number];
       return fill(element, notice("open", t("现在不能显示，请再试一次。", "It cannot be shown right now. Try again.")));
     }
+
     const v = shown.verdict;
     if (v.result !== this.#verdict.result || !v.credential?.disclosed) {
       delete v.credential?.face;
       delete v.credential?.copy?.cause;
       return this.#onChange(v);
     }
-    for (const page of shown.pages ?? []) pages[page.number] ??= shown;
+
+    for (const page of shown.pages ?? []) {
+      pages[page.number] ??= shown;
+    }
+
     this.#count = shown.pageCount ?? 1;
     fill(element, render(shown, number, (to) => this.#show(to)));
     element.dispatchEvent(new Event("viewed", { bubbles: true }));
   }
 }
 
-/** Lets Page Up and Page Down turn the pages of the Viewer that current() returns, if any. Otherwise they scroll. */
+/**
+ * Lets Page Up and Page Down turn the pages of the Viewer that current() returns, if any. Otherwise
+ * they scroll.
+ */
 export function listenForPaging(current) {
   document.addEventListener("keydown", (event) => {
     const by = { PageUp: -1, PageDown: 1 }[event.key];
-    if (by && current()?.turn(by)) event.preventDefault();
+    if (by && current()?.turn(by)) {
+      event.preventDefault();
+    }
   });
 }

@@ -1,4 +1,5 @@
-// The CRLs that the province fetches: a task, a sheet of the overview, and a screen with every address.
+// The CRLs that the province fetches: a task, a sheet of the overview, and a screen with every
+// address.
 
 import { columns, headline, redraw, scrolling, sheet } from "../lib/dashboard.js";
 import { h, notice } from "../lib/dom.js";
@@ -7,33 +8,61 @@ import { ask } from "./data.js";
 import { crumb } from "./parts.js";
 
 const title = t("证书吊销列表", "CRLs");
+
 const healthNames = {
-  "not-loaded": t("从未取得", "never fetched"), "past-grace": t("已过宽限期", "past grace"), stale: t("已逾期", "overdue"), failing: t("获取失败", "failing"),
-  partial: t("未读全", "partly read"), waiting: t("等待首次获取", "waiting"), fresh: t("及时", "fresh"), unneeded: t("证书已过期", "not needed"),
+  "not-loaded": t("从未取得", "never fetched"),
+  "past-grace": t("已过宽限期", "past grace"),
+  stale: t("已逾期", "overdue"),
+  failing: t("获取失败", "failing"),
+  partial: t("未读全", "partly read"),
+  waiting: t("等待首次获取", "waiting"),
+  fresh: t("及时", "fresh"),
+  unneeded: t("证书已过期", "not needed"),
 };
+
 const needsAttention = (p) => ["not-loaded", "past-grace", "stale", "partial", "failing"].includes(p.health);
 const moment = (time) => (time ? `${date(time)} ${clock(time)}` : "—");
 
 function summary(all) {
   const bad = all.filter(needsAttention).length;
-  return bad ? t(`${all.length} 份吊销列表中有 ${bad} 份获取不到`, `${bad} of ${all.length} CRLs cannot be fetched`) : t(`本省获取 ${all.length} 份吊销列表`, `CRLs that the province fetches: ${all.length}`);
+  return bad
+    ? t(`${all.length} 份吊销列表中有 ${bad} 份获取不到`, `${bad} of ${all.length} CRLs cannot be fetched`)
+    : t(`本省获取 ${all.length} 份吊销列表`, `CRLs that the province fetches: ${all.length}`);
 }
 
 /** Returns one task if any CRL has a problem. The node lists the worst first. */
 export function crlTasks({ crls: { partitions } }) {
-  if (!partitions.some(needsAttention)) return [];
+  if (!partitions.some(needsAttention)) {
+    return [];
+  }
+
   const urgent = ["not-loaded", "past-grace"].includes(partitions[0].health);
-  const text = urgent ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are indeterminate.")
-    : partitions[0].health === "partial" ? t("增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。", "Revocations in a delta CRL may be missed. hutong status crls has the remedy.")
-    : t("新的吊销不会生效；宽限期过后证照“无法判定”。", "New revocations are missed. After the grace period, credentials are indeterminate.");
+  const text = urgent
+    ? t("依赖它们的证照“无法判定”。", "Credentials that depend on them are indeterminate.")
+    : partitions[0].health === "partial"
+      ? t(
+          "增量吊销列表中的吊销可能遗漏。处理办法见 hutong status crls。",
+          "Revocations in a delta CRL may be missed. hutong status crls has the remedy."
+        )
+      : t(
+          "新的吊销不会生效；宽限期过后证照“无法判定”。",
+          "New revocations are missed. After the grace period, credentials are indeterminate."
+        );
   return [{ title: summary(partitions), text, urgent, href: "#crls" }];
 }
 
 export const crlSheet = ({ crls: { partitions } }) =>
-  partitions.length > 0 && sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summary(partitions)));
+  partitions.length > 0 &&
+  sheet(title, h("a", { href: "#crls" }, t("查看各地址", "See addresses")), h("p", summary(partitions)));
 
-const row = (p, a) => h("tr", h("td", healthNames[p.health]), h("td", a.address, a.error && h("p.muted", a.error)),
-  h("td", a.pending ? t("正在获取", "fetching") : moment(a.lastSuccess)), h("td", moment(p.nextUpdate)));
+const row = (p, a) =>
+  h(
+    "tr",
+    h("td", healthNames[p.health]),
+    h("td", a.address, a.error && h("p.muted", a.error)),
+    h("td", a.pending ? t("正在获取", "fetching") : moment(a.lastSuccess)),
+    h("td", moment(p.nextUpdate))
+  );
 
 export function crlScreen(refresh) {
   const element = h("div.page");
@@ -43,14 +72,38 @@ export function crlScreen(refresh) {
     refusal = await ask("crls/fetch", { method: "POST" }).then(() => null, (error) => notice("no", error.message));
     refresh();
   });
+
   function update({ crls: { leader, partitions } }) {
-    redraw(element, crumb(),
-      headline(partitions.some(needsAttention) ? "open" : "ok", summary(partitions),
-        leader ? t(`由领导节点 ${leader} 获取。`, `The leader, ${leader}, fetches them.`) : t("领导节点没有响应，获取结果不明。", "The leader is silent, so the results are unknown.")),
+    redraw(
+      element,
+      crumb(),
+      headline(
+        partitions.some(needsAttention) ? "open" : "ok",
+        summary(partitions),
+        leader
+          ? t(`由领导节点 ${leader} 获取。`, `The leader, ${leader}, fetches them.`)
+          : t("领导节点没有响应，获取结果不明。", "The leader is silent, so the results are unknown.")
+      ),
       refusal,
-      sheet(title, button, scrolling(title, h("table",
-        columns(t("状态", "Health"), t("地址", "Address"), t("上次成功", "Last success"), t("下次更新", "Next update")),
-        h("tbody", partitions.flatMap((p) => p.addresses.map((a) => row(p, a))))))));
+      sheet(
+        title,
+        button,
+        scrolling(
+          title,
+          h(
+            "table",
+            columns(
+              t("状态", "Health"),
+              t("地址", "Address"),
+              t("上次成功", "Last success"),
+              t("下次更新", "Next update")
+            ),
+            h("tbody", partitions.flatMap((p) => p.addresses.map((a) => row(p, a))))
+          )
+        )
+      )
+    );
   }
+
   return { element, update };
 }

@@ -14,25 +14,47 @@ export async function signedList(path) {
 }
 
 async function failedChecks() {
-  const response = await fetch("../readyz?verbose", { headers: { "Accept-Language": language }, signal: deadline(10_000) });
+  const response = await fetch("../readyz?verbose", {
+    headers: { "Accept-Language": language },
+    signal: deadline(10_000),
+  });
   const text = await response.text();
-  if (!text.endsWith("ready\n")) throw new Error(`HTTP ${response.status}`);
+  if (!text.endsWith("ready\n")) {
+    throw new Error(`HTTP ${response.status}`);
+  }
+
   return [...text.matchAll(/^\[-\] ([\w-]+): (.*)$/gm)].map(([, name, detail]) => ({ name, detail }));
 }
 
-/** Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number of voters that may fail;
- * suspended is the own province unless it is admitted. */
+/**
+ * Returns what the screens show. age(time) counts seconds by the node's clock; spare is the number
+ * of voters that may fail; suspended is the own province unless it is admitted.
+ */
 export async function load() {
-  const [node, failed, federation, { nodes: members }, reports, crls] =
-    await Promise.all([api("../v1/node"), failedChecks(), ask("federation"), ask("cluster/members"), ask("cluster/reports"),
-      api("../v1/crls").catch(() => ({ partitions: [] }))]); // it fails without a log, which the checks report
+  const [node, failed, federation, { nodes: members }, reports, crls] = await Promise.all([
+    api("../v1/node"),
+    failedChecks(),
+    ask("federation"),
+    ask("cluster/members"),
+    ask("cluster/reports"),
+    api("../v1/crls").catch(() => ({ partitions: [] })), // it fails without a log, which the checks report
+  ]);
   const now = Date.parse(reports.now);
   const voters = members.filter((m) => m.voter);
   const healthy = voters.filter((m) => m.reachable && m.health !== "unhealthy").length;
   return {
     suspended: node.provinces.find((p) => p.province === node.province && p.status !== "admitted"),
-    node, failed, members, crls, now, healthy, voters: voters.length, spare: healthy - Math.floor(voters.length / 2) - 1,
-    contested: federation.contested, reports: reports.nodes, missing: reports.missing,
+    node,
+    failed,
+    members,
+    crls,
+    now,
+    healthy,
+    voters: voters.length,
+    spare: healthy - Math.floor(voters.length / 2) - 1,
+    contested: federation.contested,
+    reports: reports.nodes,
+    missing: reports.missing,
     provinces: federation.provinces.map((p) => ({ ...node.provinces.find((q) => q.province === p.province), ...p })),
     backup: reports.nodes.map((r) => r.backup).filter((b) => b.last).sort((a, b) => b.last.localeCompare(a.last))[0],
     age: (time) => (now - Date.parse(time)) / 1000,

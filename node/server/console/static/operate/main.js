@@ -20,32 +20,55 @@ export async function refresh() {
   const turn = ++latest;
   clearTimeout(timer);
   const loaded = await load().catch(() => null);
-  if (turn !== latest) return;
+  if (turn !== latest) {
+    return;
+  }
+
   timer = setTimeout(refresh, loaded?.reports.some((r) => r.backup.sendingBytes) ? 1000 : 10_000);
   if (loaded) {
     data = loaded;
     warning.remove();
     screen.update(data);
   } else {
-    main.prepend(fill(warning, notice("no", t("读不到节点的现状，正在重试。", "Cannot read the node's state. Retrying. "),
-      data && t(`最后一次读到是 ${clock(data.now)}。`, `Last read at ${clock(data.now)}.`))));
+    main.prepend(
+      fill(
+        warning,
+        notice(
+          "no",
+          t("读不到节点的现状，正在重试。", "Cannot read the node's state. Retrying. "),
+          data && t(`最后一次读到是 ${clock(data.now)}。`, `Last read at ${clock(data.now)}.`)
+        )
+      )
+    );
     data = null;
   }
+
   showScreen();
 }
 
 // An old "all is well" must not stay on the screen.
 function showScreen() {
-  if (!data) screen.element.remove();
-  else if (!screen.element.isConnected) fill(main, screen.element);
+  if (!data) {
+    screen.element.remove();
+  } else if (!screen.element.isConnected) {
+    fill(main, screen.element);
+  }
 }
 
 function route() {
   const code = /^#province=(\w+)$/.exec(location.hash)?.[1];
-  if (code) screen = provinceScreen(code);
-  else if (location.hash === "#crls") screen = crlScreen(refresh);
-  else screen = location.hash === "#members" ? membersScreen(refresh) : overviewScreen();
-  if (data) screen.update(data);
+  if (code) {
+    screen = provinceScreen(code);
+  } else if (location.hash === "#crls") {
+    screen = crlScreen(refresh);
+  } else {
+    screen = location.hash === "#members" ? membersScreen(refresh) : overviewScreen();
+  }
+
+  if (data) {
+    screen.update(data);
+  }
+
   showScreen();
   scrollTo(0, 0);
 }

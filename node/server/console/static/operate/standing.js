@@ -3,37 +3,83 @@
 import { provinceName } from "../lib/shell.js";
 import { duration, t, when } from "../lib/text.js";
 
-const indeterminate = t("恢复之前，核验该省证照的结果是“无法判定”；已知吊销的仍为“无效”。", "Its credentials are indeterminate for now; known revocations still count.");
+const indeterminate = t(
+  "恢复之前，核验该省证照的结果是“无法判定”；已知吊销的仍为“无效”。",
+  "Its credentials are indeterminate for now; known revocations still count."
+);
+
 const coordinator = t("请立即联系国家协调方。", "Call the national coordinator now.");
-const decided = t("这是国家协调方的决定。该省证照均不会被判为有效。", "The national coordinator decided this. None of its credentials is valid.");
+
+const decided = t(
+  "这是国家协调方的决定。该省证照均不会被判为有效。",
+  "The national coordinator decided this. None of its credentials is valid."
+);
 
 const standings = {
   fresh: ["ok", t("数据及时", "fresh"), t("该省证照可以正常核验。", "Its credentials can be checked.")],
   stale: ["open", t("数据滞后", "stale"), indeterminate],
-  expired: ["no", t("数据过期", "expired"), t("核验方即使同意接受旧数据也无法判定。", "Its credentials are indeterminate even for those who accept old data.")],
-  unavailable: ["open", t("从未收到", "no data"), t("收到该省数据之前，其证照“无法判定”。", "Its credentials are indeterminate until its data arrives.")],
+  expired: [
+    "no",
+    t("数据过期", "expired"),
+    t("核验方即使同意接受旧数据也无法判定。", "Its credentials are indeterminate even for those who accept old data."),
+  ],
+  unavailable: [
+    "open",
+    t("从未收到", "no data"),
+    t("收到该省数据之前，其证照“无法判定”。", "Its credentials are indeterminate until its data arrives."),
+  ],
   suspended: ["open", t("已暂停", "suspended"), decided],
   withdrawn: ["no", t("已退出", "withdrawn"), decided],
   equivocating: ["no", t("声明矛盾", "conflict"), coordinator],
   diverged: ["no", t("日志分叉", "diverged"), coordinator],
 };
-const unknown = ["open", t("状态不明", "unknown"), t("本页不认识节点报告的状态。请刷新本页。", "This page does not know the standing that the node reports. Reload it.")];
+
+const unknown = [
+  "open",
+  t("状态不明", "unknown"),
+  t("本页不认识节点报告的状态。请刷新本页。", "This page does not know the standing that the node reports. Reload it."),
+];
 
 /** Says that the own province is suspended or withdrawn, since when and why. */
 export function suspension(p) {
   const since = when(p.statusSince);
   let title = t(`本省已被暂停（${since} 起）`, `This province is suspended since ${since}`);
-  if (p.compromised) title = t(`本省因密钥被盗已被暂停（${since} 起）`, `This province is suspended since ${since}: its keys were stolen`);
-  if (p.status === "withdrawn") title = t(`本省已退出（${since} 起）`, `This province is withdrawn since ${since}`);
-  const reason = p.statusReason ? t(`协调方说明的原因：${p.statusReason}。`, `The coordinator's reason: ${p.statusReason}. `) : "";
-  return { title, text: reason + t("本省证照均不会被判为有效。本省收不到外省数据，外省证照在本省将“无法判定”。",
-    "None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.") };
+  if (p.compromised) {
+    title = t(
+      `本省因密钥被盗已被暂停（${since} 起）`,
+      `This province is suspended since ${since}: its keys were stolen`
+    );
+  }
+
+  if (p.status === "withdrawn") {
+    title = t(`本省已退出（${since} 起）`, `This province is withdrawn since ${since}`);
+  }
+
+  const reason = p.statusReason
+    ? t(`协调方说明的原因：${p.statusReason}。`, `The coordinator's reason: ${p.statusReason}. `)
+    : "";
+  return {
+    title,
+    text:
+      reason +
+      t(
+        "本省证照均不会被判为有效。本省收不到外省数据，外省证照在本省将“无法判定”。",
+        "None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here."
+      ),
+  };
 }
 
-/** Describes a province. disputed means that only the coordinator can help, and late that its data does not arrive. */
+/**
+ * Describes a province. disputed means that only the coordinator can help, and late that its data
+ * does not arrive.
+ */
 export function standing(p) {
-  const [kind, word, text] = p.shrunk && p.standing === "fresh" ? ["open", t("数据缩减", "shrank"), coordinator] : standings[p.standing] ?? unknown;
-  const title = provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");
+  const [kind, word, text] =
+    p.shrunk && p.standing === "fresh"
+      ? ["open", t("数据缩减", "shrank"), coordinator]
+      : standings[p.standing] ?? unknown;
+  const title =
+    provinceName(p.province) + t("：", ": ") + word + (p.standing === "stale" ? ` ${duration(p.ageSeconds)}` : "");
   const late = ["stale", "expired", "unavailable"].includes(p.standing);
   const disputed = text !== decided && (Boolean(p.shrunk) || text === coordinator);
   return { kind, word, text, title, late, disputed, href: `#province=${p.province}` };

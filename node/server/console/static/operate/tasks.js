@@ -1,4 +1,5 @@
-// Decides what the operator has to do. A task is { title, text, href, until, urgent }; without until it is due today.
+// Decides what the operator has to do. A task is { title, text, href, until, urgent }; without
+// until it is due today.
 
 import { provinceName } from "../lib/shell.js";
 import { t } from "../lib/text.js";
@@ -27,14 +28,38 @@ export const checkName = (check) => checks[check.name] ?? check.name;
 
 // Days of notice, the task, and the consequence, by kind of deadline.
 const apart = t("到期后节点之间不能连接。", "The nodes cannot connect after it expires.");
+
 const renewals = {
-  "national-list": [2, t("请国家协调方签署新的国家清单", "Ask the coordinator for a new national list"), t("到期不换，所有核验都会“无法判定”。", "After it expires, all checks are indeterminate.")],
-  "trust-list": [2, t("签署新的信任清单", "Sign a new trust list"), t("到期不换，全国核验本省证照都会“无法判定”。需要离线密钥。", "After it expires, your credentials are indeterminate everywhere. You need the offline key.")],
-  anchor: [30, t("更换签发机关的证书", "Renew an authority's certificate"), t("到期后该机关不能签发新证照。", "The authority cannot issue after it expires.")],
+  "national-list": [
+    2,
+    t("请国家协调方签署新的国家清单", "Ask the coordinator for a new national list"),
+    t("到期不换，所有核验都会“无法判定”。", "After it expires, all checks are indeterminate."),
+  ],
+  "trust-list": [
+    2,
+    t("签署新的信任清单", "Sign a new trust list"),
+    t(
+      "到期不换，全国核验本省证照都会“无法判定”。需要离线密钥。",
+      "After it expires, your credentials are indeterminate everywhere. You need the offline key."
+    ),
+  ],
+  anchor: [
+    30,
+    t("更换签发机关的证书", "Renew an authority's certificate"),
+    t("到期后该机关不能签发新证照。", "The authority cannot issue after it expires."),
+  ],
   "cluster-certificate": [30, t("更换节点证书", "Renew the node's certificate"), apart],
   "cluster-ca": [30, t("更换集群根证书", "Renew the cluster's CA"), apart],
-  "tlcp-certificate": [30, t("更换 TLCP 证书", "Renew the TLCP certificates"), t("到期后对端拒绝连接。", "Peers refuse connections after they expire.")],
-  "api-certificate": [30, t("更换 HTTPS 证书", "Renew the HTTPS certificate"), t("到期后浏览器打不开本页。", "Browsers refuse this page after it expires.")],
+  "tlcp-certificate": [
+    30,
+    t("更换 TLCP 证书", "Renew the TLCP certificates"),
+    t("到期后对端拒绝连接。", "Peers refuse connections after they expire."),
+  ],
+  "api-certificate": [
+    30,
+    t("更换 HTTPS 证书", "Renew the HTTPS certificate"),
+    t("到期后浏览器打不开本页。", "Browsers refuse this page after it expires."),
+  ],
 };
 
 /** Returns the renewals that are due, each once although every node reports it. */
@@ -43,22 +68,37 @@ export function renewalTasks(data) {
   for (const report of data.reports) {
     for (const { what, province, until, detail } of report.deadlines ?? []) {
       const [days, task, text] = renewals[what] ?? [];
-      if (!task || -data.age(until) > days * day) continue;
+      if (!task || -data.age(until) > days * day) {
+        continue;
+      }
+
       const owner = what.endsWith("-certificate") ? report.id : province && provinceName(province);
       const title = owner ? task + t(`（${owner}）`, ` (${owner})`) : task;
-      if (!tasks.has(title)) tasks.set(title, { title, text, until, detail, href: `#province=${province ?? data.node.province}` });
+      if (!tasks.has(title)) {
+        tasks.set(title, { title, text, until, detail, href: `#province=${province ?? data.node.province}` });
+      }
     }
   }
+
   return [...tasks.values()].sort((a, b) => a.until.localeCompare(b.until));
 }
 
 function* memberTasks(data) {
   for (const m of data.members) {
-    if (m.health === "healthy" || (m.healthSince ? data.age(m.healthSince) < 60 : m.reachable)) continue;
+    if (m.health === "healthy" || (m.healthSince ? data.age(m.healthSince) < 60 : m.reachable)) {
+      continue;
+    }
+
     yield {
-      title: m.reachable ? t(`节点 ${m.id} 没有跟上`, `Node ${m.id} lags`) : t(`节点 ${m.id} 没有响应`, `Node ${m.id} is silent`),
-      text: data.spare === 0 ? t("再坏一个节点，全省就不能更新状态。", "If one more node fails, no status can change.") : t("请检查这台机器和它的网络。", "Check the machine and its network."),
-      href: "#members", since: m.healthSince,
+      title: m.reachable
+        ? t(`节点 ${m.id} 没有跟上`, `Node ${m.id} lags`)
+        : t(`节点 ${m.id} 没有响应`, `Node ${m.id} is silent`),
+      text:
+        data.spare === 0
+          ? t("再坏一个节点，全省就不能更新状态。", "If one more node fails, no status can change.")
+          : t("请检查这台机器和它的网络。", "Check the machine and its network."),
+      href: "#members",
+      since: m.healthSince,
     };
   }
 }
@@ -68,41 +108,93 @@ export function overdueTask({ province, overdue }) {
   const names = overdue.slice(0, 10).map((a) => a.name).join(t("、", ", ")) + (overdue.length > 10 ? " …" : "");
   return {
     title: t(`${overdue.length} 个签发机关心跳超时`, `Authorities with an overdue heartbeat: ${overdue.length}`),
-    text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are indeterminate. Call ${names}`), href: `#province=${province}`,
+    text: t(`其证照“无法判定”。请联系：${names}`, `Their credentials are indeterminate. Call ${names}`),
+    href: `#province=${province}`,
   };
 }
 
 function* provinceTasks(data) {
-  if (data.contested) yield { title: t("出现两份同号的国家清单", "Two national lists have the same number"), text: t("请立即联系国家协调方。", "Call the coordinator now.") };
-  if (data.suspended) { // it explains the age of all other provinces
-    yield { title: t("联系国家协调方", "Call the national coordinator"), text: suspension(data.suspended).title, urgent: true };
+  if (data.contested) {
+    yield {
+      title: t("出现两份同号的国家清单", "Two national lists have the same number"),
+      text: t("请立即联系国家协调方。", "Call the coordinator now."),
+    };
+  }
+
+  // it explains the age of all other provinces
+  if (data.suspended) {
+    yield {
+      title: t("联系国家协调方", "Call the national coordinator"),
+      text: suspension(data.suspended).title,
+      urgent: true,
+    };
     return;
   }
+
   for (const p of data.provinces.filter((q) => q.status === "admitted")) {
     const s = standing(p);
-    if (s.disputed || (s.late && (p.standing !== "stale" || p.ageSeconds >= 900 || p.oldest !== "head"))) yield s;
-    if (p.overdue) yield overdueTask(p);
+    if (s.disputed || (s.late && (p.standing !== "stale" || p.ageSeconds >= 900 || p.oldest !== "head"))) {
+      yield s;
+    }
+
+    if (p.overdue) {
+      yield overdueTask(p);
+    }
+
     const refused = p.local && p.refusedAnchors?.length;
-    if (refused) yield { title: t(`${refused} 个签发机关未被接受`, `Refused authorities: ${refused}`), text: t("请改正后重新签署信任清单。", "Correct and sign the trust list."), href: s.href };
+    if (refused) {
+      yield {
+        title: t(`${refused} 个签发机关未被接受`, `Refused authorities: ${refused}`),
+        text: t("请改正后重新签署信任清单。", "Correct and sign the trust list."),
+        href: s.href,
+      };
+    }
   }
 }
 
 function* storageTasks(data) {
   for (const r of data.reports) {
     const free = r.samples.slice(-1)[0].diskFreeBytes;
-    if (free >= r.diskBytes / 5) continue;
-    yield { title: t(`节点 ${r.id} 的磁盘快满了`, `The disk of ${r.id} is filling up`), text: t(`只剩 ${size(free)}。`, `${size(free)} are left.`), href: "#members" };
+    if (free >= r.diskBytes / 5) {
+      continue;
+    }
+
+    yield {
+      title: t(`节点 ${r.id} 的磁盘快满了`, `The disk of ${r.id} is filling up`),
+      text: t(`只剩 ${size(free)}。`, `${size(free)} are left.`),
+      href: "#members",
+    };
   }
+
   if (!data.backup || data.age(data.backup.last) > 2 * day) {
-    yield { title: t("做一次备份", "Take a backup"), text: t("应答的节点在两天内都没有备份记录。", "No responding node has sent one in the last two days."), href: "#members" };
+    yield {
+      title: t("做一次备份", "Take a backup"),
+      text: t("应答的节点在两天内都没有备份记录。", "No responding node has sent one in the last two days."),
+      href: "#members",
+    };
   }
 }
 
 /** Returns all tasks, the most urgent first. */
 export const tasks = (data) => [
   ...data.failed.map((check) => ({ title: checkName(check), text: check.detail, urgent: true })),
-  ...(data.node.loss ? [{ title: lossText(data.node.loss), text: t("请用 hutong status loss 查看报告，通知各签发机关后予以确认。", "Read hutong status loss, tell the authorities, and acknowledge it."), urgent: true }] : []),
-  ...memberTasks(data), ...provinceTasks(data), ...crlTasks(data), ...mirrorTasks(data),
+  ...(data.node.loss
+    ? [
+        {
+          title: lossText(data.node.loss),
+          text: t(
+            "请用 hutong status loss 查看报告，通知各签发机关后予以确认。",
+            "Read hutong status loss, tell the authorities, and acknowledge it."
+          ),
+          urgent: true,
+        },
+      ]
+    : []),
+  ...memberTasks(data),
+  ...provinceTasks(data),
+  ...crlTasks(data),
+  ...mirrorTasks(data),
   ...(data.node.warnings ?? []).map((text) => ({ title: t("本节点有警告", "This node has a warning"), text })),
-  ...storageTasks(data), ...renewalTasks(data),
+  ...storageTasks(data),
+  ...renewalTasks(data),
 ];

@@ -1,4 +1,5 @@
-// Says what the pack holds and how old it is. The verdict code decides what is fresh and whether the clock is plausible.
+// Says what the pack holds and how old it is. The verdict code decides what is fresh and whether
+// the clock is plausible.
 
 import { $, fill, h, notice, sign } from "../lib/dom.js";
 import { ago, clock, date, t } from "../lib/text.js";
@@ -15,38 +16,76 @@ const doubts = {
 function headline({ doubt, issued, provinces }) {
   if (doubt) {
     const [made, shown] = [fullTime(issued), fullTime(Date.now())];
-    return notice("no", h("strong", doubts[doubt]), t(`数据生成于 ${made}，本机现在是 ${shown}。请校准时间，再联网更新。`,
-      ` The data is from ${made}; the device says ${shown}. Set the clock, then update online.`));
+    return notice(
+      "no",
+      h("strong", doubts[doubt]),
+      t(
+        `数据生成于 ${made}，本机现在是 ${shown}。请校准时间，再联网更新。`,
+        ` The data is from ${made}; the device says ${shown}. Set the clock, then update online.`
+      )
+    );
   }
-  if (provinces.every((p) => p.freshness === "expired")) return notice("no", t("没有可用的离线数据，请联网更新。", "No data is usable. Update online."));
+
+  if (provinces.every((p) => p.freshness === "expired")) {
+    return notice("no", t("没有可用的离线数据，请联网更新。", "No data is usable. Update online."));
+  }
+
   const age = ageOf(provinces.map((p) => p.issued).sort()[0]);
-  if (provinces.every((p) => p.freshness === "fresh")) return h("p", t(`离线数据：${age}`, `Offline data from ${age}`));
+  if (provinces.every((p) => p.freshness === "fresh")) {
+    return h("p", t(`离线数据：${age}`, `Offline data from ${age}`));
+  }
+
   return notice("open", t(`${age}的数据，不含此后的吊销。`, `The data is from ${age}. Later revocations are missing.`));
 }
 
 function provinceRow(p, doubt) {
-  const state = { stale: [sign("open"), t(" 数据滞后", " stale")], expired: [sign("no"), t(" 不能使用", " unusable")] }[p.freshness];
-  return h("li", h("p", h("b", t(p.nameZh, p.nameEn)), h("span", state)), h("small.muted", [
-    doubt ? fullTime(p.issued) : ageOf(p.issued),
-    p.authorities ? t(`${p.authorities} 个机关`, `authorities: ${p.authorities}`) : t("全部机关", "all authorities"),
-    t(`${p.subjects} 条吊销等记录`, `entries: ${p.subjects}`),
-  ].join(" · ")));
+  const state = {
+    stale: [sign("open"), t(" 数据滞后", " stale")],
+    expired: [sign("no"), t(" 不能使用", " unusable")],
+  }[p.freshness];
+  return h(
+    "li",
+    h("p", h("b", t(p.nameZh, p.nameEn)), h("span", state)),
+    h(
+      "small.muted",
+      [
+        doubt ? fullTime(p.issued) : ageOf(p.issued),
+        p.authorities
+          ? t(`${p.authorities} 个机关`, `authorities: ${p.authorities}`)
+          : t("全部机关", "all authorities"),
+        t(`${p.subjects} 条吊销等记录`, `entries: ${p.subjects}`),
+      ].join(" · ")
+    )
+  );
 }
 
 function contents({ provinces, doubt, falseHitOneIn }, choice) {
   const missing = choice.filter((c) => !provinces.some((p) => p.province === c.province));
   const oneIn = falseHitOneIn.toLocaleString("en");
   return [
-    h("ul", provinces.map((p) => provinceRow(p, doubt)),
-      missing.map((c) => h("li", sign("no"), t(` 节点没有 ${c.province} 的数据`, ` The node had no data of ${c.province}`)))),
-    h("p.small.muted", t(`吊销记录经过压缩，每 ${oneIn} 次比对约有 1 次误中，所以命中后只提示联网核验。`,
-      `Revocations are compressed, and 1 lookup in ${oneIn} is a false hit. So a hit only means “ask online”.`)),
+    h(
+      "ul",
+      provinces.map((p) => provinceRow(p, doubt)),
+      missing.map((c) =>
+        h("li", sign("no"), t(` 节点没有 ${c.province} 的数据`, ` The node had no data of ${c.province}`))
+      )
+    ),
+    h(
+      "p.small.muted",
+      t(
+        `吊销记录经过压缩，每 ${oneIn} 次比对约有 1 次误中，所以命中后只提示联网核验。`,
+        `Revocations are compressed, and 1 lookup in ${oneIn} is a false hit. So a hit only means “ask online”.`
+      )
+    ),
   ];
 }
 
 /** Shows a pack.Summary, or nothing for null. choice lists the provinces that the user asked for. */
 export function showAge(summary, choice) {
   const line = summary && headline(summary);
-  if (line?.textContent !== $("#age").textContent) fill($("#age"), line); // Screen readers announce every new notice.
+  if (line?.textContent !== $("#age").textContent) {
+    fill($("#age"), line); // Screen readers announce every new notice.
+  }
+
   fill($("#stored"), summary && contents(summary, choice));
 }

@@ -11,7 +11,8 @@ function checkbox(id, text, checked, onchange) {
   return h("p.choice", input, h("label", { for: id }, text));
 }
 
-// Returns the names of a province's issuers by authority code. They only label the form, so the signature is not checked here.
+// Returns the names of a province's issuers by authority code. They only label the form, so the
+// signature is not checked here.
 async function authoritiesOf(province) {
   const { payload } = await api(`../v1/trust-lists/${province}`, { timeout });
   const { anchors } = JSON.parse(new TextDecoder().decode(Uint8Array.from(atob(payload), (c) => c.charCodeAt(0))));
@@ -22,13 +23,22 @@ async function authoritiesOf(province) {
 function authorityList(province, picked) {
   const [title, list] = [h("summary"), h("div")];
   const showCount = () => fill(title, t("签发机关：", "Authorities: "), picked.size || t("全部", "all"));
-  const row = ([code, name], i) => checkbox(`authority-${province}-${i}`, name, picked.has(code), (checked) => {
-    if (checked) picked.add(code);
-    else picked.delete(code);
-    showCount();
-  });
+  const row = ([code, name], i) =>
+    checkbox(`authority-${province}-${i}`, name, picked.has(code), (checked) => {
+      if (checked) {
+        picked.add(code);
+      } else {
+        picked.delete(code);
+      }
+
+      showCount();
+    });
+
   async function ontoggle({ target }) {
-    if (!target.open) return;
+    if (!target.open) {
+      return;
+    }
+
     try {
       const hint = h("p.small.muted", t("不勾选即为全部机关。", "Tick none to get all of them."));
       fill(list, hint, [...(await authoritiesOf(province))].map(row));
@@ -36,10 +46,14 @@ function authorityList(province, picked) {
       fill(list, t("连不上节点。", "The node is unreachable."));
     }
   }
+
   return h("details", { ontoggle }, showCount(), list);
 }
 
-/** Returns the form, preset to choice or else to the node's province. It throws an APIError if the node is unreachable. */
+/**
+ * Returns the form, preset to choice or else to the node's province. It throws an APIError if the
+ * node is unreachable.
+ */
 export async function choiceForm(choice, { onChoose, onCancel }) {
   const node = await api("../v1/node", { timeout });
   const rows = node.provinces.map(({ province, nameZh, nameEn }) => {
@@ -49,25 +63,38 @@ export async function choiceForm(choice, { onChoose, onCancel }) {
     const box = checkbox(`province-${province}`, t(nameZh, nameEn), Boolean(before), changed);
     return { province, picked, list, box };
   });
+
   const ticked = (r) => $("input", r.box).checked;
   const all = checkbox("province-all", t("全部省份", "All provinces"), rows.every(ticked), (checked) => {
-    for (const r of rows) $("input", r.box).checked = checked;
+    for (const r of rows) {
+      $("input", r.box).checked = checked;
+    }
+
     changed();
   });
+
   function changed() {
-    for (const r of rows) r.list.hidden = !ticked(r);
+    for (const r of rows) {
+      r.list.hidden = !ticked(r);
+    }
+
     $("input", all).checked = rows.every(ticked);
     submit.disabled = !rows.some(ticked);
   }
+
   const read = () => rows.filter(ticked).map((r) => ({ province: r.province, authorities: [...r.picked] }));
   const submit = h("button.button.first", t("下载到本机", "Download"));
   const onsubmit = (event) => {
     event.preventDefault();
     onChoose(read());
   };
-  return h("form", { onsubmit },
+
+  return h(
+    "form",
+    { onsubmit },
     h("p", t("要核验哪些省份签发的证照？", "Which provinces' credentials will you check?")),
     all,
     h("ul", rows.map((r) => h("li", r.box, r.list))),
-    h("div.buttons", submit, choice && button(t("取消", "Cancel"), onCancel)));
+    h("div.buttons", submit, choice && button(t("取消", "Cancel"), onCancel))
+  );
 }

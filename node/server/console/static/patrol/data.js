@@ -15,15 +15,24 @@ const failures = {
   malformed: t("数据不完整，没有采用。请重新下载。", "The data is incomplete and was not used. Download it again."),
   "too-large": t("数据太多，请少选一些省份或机关。", "That is too much data. Choose fewer provinces or authorities."),
   rollback: t("节点给的数据比本机的旧，没有采用。", "The node's data is older than this device's and was not used."),
-  "not-pinned": t("节点的国家清单与本机的接不上。请先向本省平台值班确认，再删除数据重新下载。",
-    "The node's national list does not continue this device's. Ask the node's operator before you remove the data and start anew."),
-  storage: t("本机不能保存数据。请清理存储空间，或退出无痕模式。", "This device cannot store the data. Free some space, or leave private browsing."),
-  damaged: t("本机的离线数据有缺损。请联网更新，只会补下缺损的部分。", "Some of this device's data is missing or damaged. Update online; that fetches only what is needed."),
+  "not-pinned": t(
+    "节点的国家清单与本机的接不上。请先向本省平台值班确认，再删除数据重新下载。",
+    "The node's national list does not continue this device's. Ask the node's operator before you remove the data and start anew."
+  ),
+  storage: t(
+    "本机不能保存数据。请清理存储空间，或退出无痕模式。",
+    "This device cannot store the data. Free some space, or leave private browsing."
+  ),
+  damaged: t(
+    "本机的离线数据有缺损。请联网更新，只会补下缺损的部分。",
+    "Some of this device's data is missing or damaged. Update online; that fetches only what is needed."
+  ),
   engine: t("核验程序没能运行，请重新打开本页。", "The verifier did not run. Open this page again."),
 };
 
 /** Returns a sentence for a Failure. */
-export const describe = ({ code }) => failures[code] ?? t("数据没有通过验证，没有采用。", "The data failed verification and was not used.");
+export const describe = ({ code }) =>
+  failures[code] ?? t("数据没有通过验证，没有采用。", "The data failed verification and was not used.");
 
 let onChange;
 let queue = Promise.resolve(); // keeps changes of the pack from overlapping
@@ -37,7 +46,14 @@ function enqueue(task) {
 }
 
 function showFailure(error) {
-  fill($("#progress"), notice("open", describe(error), pack.chosen() && error.code !== "damaged" && t("原有数据不变。", " The earlier data stays.")));
+  fill(
+    $("#progress"),
+    notice(
+      "open",
+      describe(error),
+      pack.chosen() && error.code !== "damaged" && t("原有数据不变。", " The earlier data stays.")
+    )
+  );
 }
 
 // Runs a task that the user asked for.
@@ -54,6 +70,7 @@ async function run(task, doneText) {
   } catch (error) {
     showFailure(error);
   }
+
   $("#controls").disabled = false;
 }
 
@@ -64,8 +81,10 @@ function showProgress(text, value, max) {
 const megabytes = (bytes) => (bytes / 1e6).toFixed(1);
 
 function update(choice) {
-  const downloaded = (done, all) => showProgress(`${t("正在下载：", "Downloading: ")}${megabytes(done)} / ${megabytes(all)} MB`, done, all);
-  const verified = (lists) => showProgress(t(`已核对 ${lists} 个省份的清单`, `Trust lists verified: ${lists}`), lists, choice.length);
+  const downloaded = (done, all) =>
+    showProgress(`${t("正在下载：", "Downloading: ")}${megabytes(done)} / ${megabytes(all)} MB`, done, all);
+  const verified = (lists) =>
+    showProgress(t(`已核对 ${lists} 个省份的清单`, `Trust lists verified: ${lists}`), lists, choice.length);
   nextUpdate = performance.now() + updateInterval;
   return run(() => pack.update(choice, { downloaded, verified }), t("已保存到本机。", "Saved on this device."));
 }
@@ -81,21 +100,33 @@ async function choose() {
 
 function confirmRemoval() {
   const keep = button(t("保留", "Keep"), showControls);
-  fill($("#controls"), h("p", t("删除后，要联网重新下载才能核验。", "You will need a network before you can check again.")),
-    h("div.buttons", keep, button(t("确认删除", "Remove now"), () => run(pack.remove))));
+  fill(
+    $("#controls"),
+    h("p", t("删除后，要联网重新下载才能核验。", "You will need a network before you can check again.")),
+    h("div.buttons", keep, button(t("确认删除", "Remove now"), () => run(pack.remove)))
+  );
   keep.focus();
 }
 
 async function showControls() {
   const choice = pack.chosen();
-  fill($("#controls"), h("div.buttons",
-    choice && button(t("立即更新", "Update now"), () => update(choice)),
-    button(t("选择省份", "Choose provinces"), choose),
-    choice && button(t("删除数据", "Remove data"), confirmRemoval)));
-  if (!choice) await choose();
+  fill(
+    $("#controls"),
+    h(
+      "div.buttons",
+      choice && button(t("立即更新", "Update now"), () => update(choice)),
+      button(t("选择省份", "Choose provinces"), choose),
+      choice && button(t("删除数据", "Remove data"), confirmRemoval)
+    )
+  );
+  if (!choice) {
+    await choose();
+  }
 }
 
-/** Shows the pack's age at this moment, and tries to replace data that is not fresh. It never throws. */
+/**
+ * Shows the pack's age at this moment, and tries to replace data that is not fresh. It never throws.
+ */
 export async function refresh() {
   let summary = null;
   try {
@@ -103,19 +134,33 @@ export async function refresh() {
   } catch (error) {
     showFailure(error);
   }
+
   showAge(summary, pack.chosen() ?? []);
   if (pack.damaged() !== saidDamaged && !$("#controls").disabled) {
     saidDamaged = pack.damaged();
-    if (saidDamaged) showFailure({ code: "damaged" });
-    else fill($("#progress"));
+    if (saidDamaged) {
+      showFailure({ code: "damaged" });
+    } else {
+      fill($("#progress"));
+    }
   }
-  const due = pack.damaged() || summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.chosen()?.length;
-  if (!due || document.hidden || performance.now() < nextUpdate) return;
+
+  const due =
+    pack.damaged() || summary?.provinces.filter((p) => p.freshness === "fresh").length < pack.chosen()?.length;
+  if (!due || document.hidden || performance.now() < nextUpdate) {
+    return;
+  }
+
   nextUpdate = performance.now() + updateInterval;
-  enqueue(() => pack.chosen() && pack.update(pack.chosen())).then(refresh, (error) => error.code === "network" || showFailure(error));
+  enqueue(() => pack.chosen() && pack.update(pack.chosen())).then(refresh, (error) =>
+    error.code === "network" || showFailure(error)
+  );
 }
 
-/** Loads the stored pack and shows the panel. It calls changed() then, and after each change by the user. It throws if the engine fails. */
+/**
+ * Loads the stored pack and shows the panel. It calls changed() then, and after each change by the
+ * user. It throws if the engine fails.
+ */
 export async function startData(changed) {
   onChange = changed;
   await pack.restore().catch((error) => (error.code === "engine" ? Promise.reject(error) : showFailure(error)));

@@ -11,13 +11,21 @@ const maxRequests = 100; // of 4 MiB each
 // A node reads a long log in parts, and answers "busy" until the last one.
 async function ask(request, signal = deadline(requestTimeout)) {
   const response = await fetch("../v1/offline-pack", {
-    method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(request), credentials: "omit", signal,
+    method: "POST",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify(request),
+    credentials: "omit",
+    signal,
   }).catch(() => Promise.reject(new Failure("network")));
   if (!response.ok && (await response.json().catch(() => null))?.code === "busy") {
     await new Promise((resolve) => setTimeout(resolve, 1000));
     return ask(request, signal);
   }
-  if (!response.ok) throw new Failure(response.status === 413 ? "too-large" : "busy");
+
+  if (!response.ok) {
+    throw new Failure(response.status === 413 ? "too-large" : "busy");
+  }
+
   const received = Math.floor(Date.now() / 1000); // before the body, which may take minutes
   const body = await response.arrayBuffer().catch(() => Promise.reject(new Failure("network")));
   return { received, bytes: new Uint8Array(body) };
@@ -26,8 +34,9 @@ async function ask(request, signal = deadline(requestTimeout)) {
 const sizeOf = (refs) => refs.reduce((sum, ref) => sum + ref.size, 0);
 
 /**
- * Stores all parts of a new pack. It returns its signed manifest, which is not verified yet, and the time of its arrival.
- * request is that of POST /v1/offline-pack, without have. onProgress gets the bytes that are stored, and those of the whole pack.
+ * Stores all parts of a new pack. It returns its signed manifest, which is not verified yet, and
+ * the time of its arrival. request is that of POST /v1/offline-pack, without have. onProgress gets
+ * the bytes that are stored, and those of the whole pack.
  */
 export async function download(request, onProgress) {
   let have = await parts.names();
@@ -37,9 +46,16 @@ export async function download(request, onProgress) {
     have = await parts.names();
     const stored = new Set(have);
     const done = pinned.filter((ref) => stored.has(ref.digest));
-    if (done.length === pinned.length) return { received, bytes: Uint8Array.from(atob(manifest), (c) => c.charCodeAt(0)) };
-    if (arrived === 0) break;
+    if (done.length === pinned.length) {
+      return { received, bytes: Uint8Array.from(atob(manifest), (c) => c.charCodeAt(0)) };
+    }
+
+    if (arrived === 0) {
+      break;
+    }
+
     onProgress(sizeOf(done), sizeOf(pinned));
   }
+
   throw new Failure("malformed");
 }

@@ -11,21 +11,37 @@ async function onmessage({ data: { method, args }, ports: [port] }) {
   port.postMessage(await parts[method](...args).then((value) => ({ value }), () => ({ failed: true })));
 }
 
-/** Calls a function of cmd/hutong-wasm and returns its value. It throws a Failure. Calls start in order, but may end in another. */
+/**
+ * Calls a function of cmd/hutong-wasm and returns its value. It throws a Failure. Calls start in
+ * order, but may end in another.
+ */
 export function call(name, argument = {}) {
-  worker ??= Object.assign(new Worker(new URL("worker.js", import.meta.url)), { onmessage, onerror: () => (broken = true) });
+  worker ??= Object.assign(new Worker(new URL("worker.js", import.meta.url)), {
+    onmessage,
+    onerror: () => (broken = true),
+  });
   return new Promise((resolve, reject) => {
     const fail = () => reject(new Failure("engine"));
-    if (broken) return fail();
+    if (broken) {
+      return fail();
+    }
+
     worker.addEventListener("error", fail);
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = async ({ data }) => {
       worker.removeEventListener("error", fail);
       port1.close();
-      if (data.part) await parts.drop(data.part).catch(() => {}); // so that the next update fetches it
-      if (data.code) reject(new Failure(data.code, data.detail));
-      else resolve(data.value);
+      if (data.part) {
+        await parts.drop(data.part).catch(() => {}); // so that the next update fetches it
+      }
+
+      if (data.code) {
+        reject(new Failure(data.code, data.detail));
+      } else {
+        resolve(data.value);
+      }
     };
+
     worker.postMessage({ name, argument }, [port2]);
   });
 }

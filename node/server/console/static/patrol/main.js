@@ -12,15 +12,27 @@ import { check, showMessage, showWaiting, toggleViewer } from "./result.js";
 
 const upgradeInterval = 60 * 60_000;
 
-// A page may stay open for weeks, and browsers look for a new version only when it loads. Reloading unasked could lose a photo.
+// A page may stay open for weeks, and browsers look for a new version only when it loads. Reloading
+// unasked could lose a photo.
 function watchForUpgrades(workers) {
-  const offer = h("div", { id: "upgrade" }, notice("open", t("核验程序有新版本。", "There is a new version of the verifier. "),
-    button(t("立即启用", "Use it now"), () => location.reload())));
+  const offer = h(
+    "div",
+    { id: "upgrade" },
+    notice(
+      "open",
+      t("核验程序有新版本。", "There is a new version of the verifier. "),
+      button(t("立即启用", "Use it now"), () => location.reload())
+    )
+  );
   let installed = Boolean(workers.controller);
   workers.addEventListener("controllerchange", () => {
-    if (installed) $("#age").before(offer);
+    if (installed) {
+      $("#age").before(offer);
+    }
+
     installed = true;
   });
+
   const look = async () => (await workers.ready).update().catch(() => {}); // It fails without a network.
   setInterval(look, upgradeInterval);
   addEventListener("online", look);
@@ -28,22 +40,43 @@ function watchForUpgrades(workers) {
 
 // Stores the page itself, and says so only when that has succeeded.
 async function install() {
-  const failed = () => fill($("#installed"), sign("open"),
-    t(" 本页没能存到本机，没有网络时打不开。请联网后重新打开。", " This page could not be stored and will not open without a network. Reload it online."));
+  const failed = () =>
+    fill(
+      $("#installed"),
+      sign("open"),
+      t(
+        " 本页没能存到本机，没有网络时打不开。请联网后重新打开。",
+        " This page could not be stored and will not open without a network. Reload it online."
+      )
+    );
   fill($("#installed"), t("正在把本页存到本机……", "Storing this page…"));
   try {
-    navigator.serviceWorker.ready.then(() => fill($("#installed"),
-      t("本页没有网络也能打开。可在浏览器菜单中把它添加到主屏幕。", "This page opens without a network. The browser's menu can add it to the home screen.")));
+    navigator.serviceWorker.ready.then(() =>
+      fill(
+        $("#installed"),
+        t(
+          "本页没有网络也能打开。可在浏览器菜单中把它添加到主屏幕。",
+          "This page opens without a network. The browser's menu can add it to the home screen."
+        )
+      )
+    );
     const { installing, active } = await navigator.serviceWorker.register("patrol-cache.js", { scope: "patrol" });
-    if (!active) installing?.addEventListener("statechange", () => installing.state === "redundant" && failed(), { once: true });
+    if (!active) {
+      installing?.addEventListener("statechange", () => installing.state === "redundant" && failed(), { once: true });
+    }
   } catch {
-    if (!navigator.serviceWorker?.controller) failed();
+    if (!navigator.serviceWorker?.controller) {
+      failed();
+    }
   }
 }
 
 function checkFiles(files) {
-  if (files.length === 1) check(files[0]);
-  else showMessage(t("一次请只给一个文件", "One file at a time, please"));
+  if (files.length === 1) {
+    check(files[0]);
+  } else {
+    showMessage(t("一次请只给一个文件", "One file at a time, please"));
+  }
 }
 
 function listen() {
@@ -59,14 +92,19 @@ function listen() {
       showWaiting();
       input.click();
     });
+
     input.addEventListener("change", () => {
       checkFiles([...input.files]);
       input.value = "";
     });
   }
+
   const shortcuts = { Escape: showWaiting, F2: toggleViewer, F4: () => $("[data-opens=file]").click() };
   document.addEventListener("keydown", (event) => {
-    if (!shortcuts[event.key]) return;
+    if (!shortcuts[event.key]) {
+      return;
+    }
+
     event.preventDefault();
     shortcuts[event.key]();
   });
@@ -78,32 +116,57 @@ function dataChanged() {
   showWaiting();
 }
 
-// Only the node's own answer counts: without a network, the stored verifier may still run. In the demo, this request starts the build.
+// Only the node's own answer counts: without a network, the stored verifier may still run. In the
+// demo, this request starts the build.
 async function lacksVerifier() {
   const response = await fetch("patrol/wasm_exec.js").catch(() => null);
   return response?.status === 404;
 }
 
 function showNoVerifier() {
-  showMessage(t("本节点不含离线核验程序", "This node has no offline verifier"),
-    t("请使用核验页。需要离线核验时，请运维人员安装正式发布版。", "Use the check page. If you need offline checks, ask the operator to install a release."));
+  showMessage(
+    t("本节点不含离线核验程序", "This node has no offline verifier"),
+    t(
+      "请使用核验页。需要离线核验时，请运维人员安装正式发布版。",
+      "Use the check page. If you need offline checks, ask the operator to install a release."
+    )
+  );
 }
 
 async function start() {
-  showMessage(t("正在准备", "Getting ready"), t("第一次打开要下载核验程序。", "The first visit downloads the verifier."));
+  showMessage(
+    t("正在准备", "Getting ready"),
+    t("第一次打开要下载核验程序。", "The first visit downloads the verifier.")
+  );
   listen();
-  if (await lacksVerifier()) return showNoVerifier();
-  await startData(dataChanged).catch(() => showMessage(t("现在不能核验", "Cannot check now"), describe({ code: "engine" })));
+  if (await lacksVerifier()) {
+    return showNoVerifier();
+  }
+
+  await startData(dataChanged).catch(() =>
+    showMessage(t("现在不能核验", "Cannot check now"), describe({ code: "engine" }))
+  );
   await install();
 }
 
-if (navigator.serviceWorker) watchForUpgrades(navigator.serviceWorker);
+if (navigator.serviceWorker) {
+  watchForUpgrades(navigator.serviceWorker);
+}
+
 startShell({ title: t("离线核验", "Offline"), watch: false });
 if (!window.WebAssembly) {
-  showMessage(t("这个浏览器不能离线核验", "This browser cannot check offline"),
-    t("它没有 WebAssembly，或已将其关闭。请换一个浏览器，或联网使用核验页。", "It lacks WebAssembly, or has it turned off. Use another browser, or the check page with a network."));
+  showMessage(
+    t("这个浏览器不能离线核验", "This browser cannot check offline"),
+    t(
+      "它没有 WebAssembly，或已将其关闭。请换一个浏览器，或联网使用核验页。",
+      "It lacks WebAssembly, or has it turned off. Use another browser, or the check page with a network."
+    )
+  );
 } else if (isSecureContext) {
   start();
 } else {
-  showMessage(t("本页没有加密，不能离线核验", "Offline checks need HTTPS"), t("请向本省平台值班索取 https 开头的地址。", "Ask the node's operator for the https address."));
+  showMessage(
+    t("本页没有加密，不能离线核验", "Offline checks need HTTPS"),
+    t("请向本省平台值班索取 https 开头的地址。", "Ask the node's operator for the https address.")
+  );
 }

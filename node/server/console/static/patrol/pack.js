@@ -1,4 +1,5 @@
-// Downloads, stores and uses the offline pack (docs/formats/offline-pack.md). Credentials are never stored.
+// Downloads, stores and uses the offline pack (docs/formats/offline-pack.md). Credentials are never
+// stored.
 
 import { saveSetting, setting } from "../lib/text.js";
 import { download } from "./download.js";
@@ -12,7 +13,8 @@ let held = null; // { choice, received, latest, damaged } of the pack in use
 
 const now = () => Math.floor(Date.now() / 1000);
 
-// Returns a pack.Clock. It records the highest reading, so that setting the clock back cannot make data younger.
+// Returns a pack.Clock. It records the highest reading, so that setting the clock back cannot make
+// data younger.
 function readClock() {
   held.latest = Math.max(held.latest, now());
   saveSetting("patrol-clock", held.latest);
@@ -37,8 +39,14 @@ async function use(name, blob, options) {
   try {
     return await call(name, { ...options, bytes, clock: readClock() });
   } catch (error) {
-    if (error.code !== "damaged") throw error;
-    if (held && held !== pack) return use(name, blob, options); // An update has deleted the part meanwhile.
+    if (error.code !== "damaged") {
+      throw error;
+    }
+
+    if (held && held !== pack) {
+      return use(name, blob, options); // An update has deleted the part meanwhile.
+    }
+
     pack.damaged = true;
     throw error;
   }
@@ -47,10 +55,16 @@ async function use(name, blob, options) {
 /** Returns the verdict on a Blob. The only option is validAt (seconds since 1970). */
 export const judge = (blob, options) => use("judge", blob, options);
 
-/** Returns what POST /v1/verify/pages/{page} would. It throws unless the record of the disclosure is on disk. */
+/**
+ * Returns what POST /v1/verify/pages/{page} would. It throws unless the record of the disclosure is
+ * on disk.
+ */
 export async function show(blob, page) {
   const { shown, record } = await use("show", blob, { page });
-  if (record) await keep(record);
+  if (record) {
+    await keep(record);
+  }
+
   return shown;
 }
 
@@ -60,13 +74,22 @@ export const sight = async (frame) => call("sight", { bytes: new Uint8Array(awai
 /** Starts the verdict code, and opens the stored pack if there is one. */
 export async function restore() {
   const [stored, names] = await Promise.all([parts.current(), parts.names(), call("forget")]);
-  if (!stored) return;
+  if (!stored) {
+    return;
+  }
+
   await call("reopen", { bytes: stored.bytes });
   const lacks = stored.uses.some((name) => !names.includes(name));
-  held = { choice: stored.choice, received: stored.received, latest: Number(setting("patrol-clock")) || 0, damaged: lacks };
+  held = {
+    choice: stored.choice,
+    received: stored.received,
+    latest: Number(setting("patrol-clock")) || 0,
+    damaged: lacks,
+  };
 }
 
-// Verifies a manifest, and returns the names that its pack uses. The verdict code stores an index of each new trust list.
+// Verifies a manifest, and returns the names that its pack uses. The verdict code stores an index
+// of each new trust list.
 async function stage(bytes, onProgress) {
   let lists = 0;
   const count = () => onProgress(++lists);
@@ -75,7 +98,10 @@ async function stage(bytes, onProgress) {
 }
 
 async function replace(choice, progress) {
-  const { bytes, received } = await download({ provinces: choice, nationalList: (await summary())?.nationalList }, progress.downloaded);
+  const { bytes, received } = await download(
+    { provinces: choice, nationalList: (await summary())?.nationalList },
+    progress.downloaded
+  );
   const uses = await stage(bytes, progress.verified);
   await parts.replace({ bytes, choice, received, uses });
   const committed = call("commit");
@@ -87,17 +113,23 @@ async function replace(choice, progress) {
 const silently = { downloaded() {}, verified() {} };
 
 /**
- * Replaces the pack. The old one stays in use unless the new one is complete, verified and stored. Calls must not overlap.
- * progress.downloaded gets the bytes that are stored and those of the pack; progress.verified gets the number of new trust lists so far.
+ * Replaces the pack. The old one stays in use unless the new one is complete, verified and stored.
+ * Calls must not overlap. progress.downloaded gets the bytes that are stored and those of the pack;
+ * progress.verified gets the number of new trust lists so far.
  */
 export async function update(choice, progress = silently) {
   try {
     await replace(choice, progress);
   } catch (error) {
-    const resumable = ["network", "busy", "malformed", "damaged"].includes(error.code); // The next try needs only the missing parts.
-    if (!resumable) await parts.prune().catch(() => {});
+    // The next try needs only the missing parts.
+    const resumable = ["network", "busy", "malformed", "damaged"].includes(error.code);
+    if (!resumable) {
+      await parts.prune().catch(() => {});
+    }
+
     throw error;
   }
+
   await parts.prune().catch(() => {}); // The next update tries again.
   navigator.storage?.persist?.(); // asks the browser not to evict the data
 }

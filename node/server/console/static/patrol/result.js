@@ -17,15 +17,20 @@ const updateAdvice = { zh: "请联网更新离线数据，或联网核验。", e
 // Texts that replace those of trust/verdict where they speak of a node, or advise waiting.
 const onDevice = {
   "clock-in-doubt": {
-    zh: "本机时间不对，或离线数据已过期", en: "This device's clock is wrong, or its data has expired.",
+    zh: "本机时间不对，或离线数据已过期",
+    en: "This device's clock is wrong, or its data has expired.",
     advice: { zh: "请校准时间，再联网更新离线数据。", en: "Set the clock, then update the offline data." },
   },
   "trust-list-unavailable": {
-    zh: "本机没有该省份的数据", en: "This device has no data of that province.",
+    zh: "本机没有该省份的数据",
+    en: "This device has no data of that province.",
     advice: { zh: "请联网核验，或下载该省份的数据。", en: "Check online, or download that province." },
   },
   "is-a-receipt": {
-    advice: { zh: "回执不能代替证照，请对方出示证照本身。本机不查回执的真伪，请联网后用核验页。", en: "A receipt does not replace the credential, so ask for that. This device does not check receipts; the online check page does." },
+    advice: {
+      zh: "回执不能代替证照，请对方出示证照本身。本机不查回执的真伪，请联网后用核验页。",
+      en: "A receipt does not replace the credential, so ask for that. This device does not check receipts; the online check page does.",
+    },
   },
   "stale-accepted": { zh: "离线数据不是最新的", en: "The offline data is not current." },
   "stale-data": { advice: updateAdvice },
@@ -55,27 +60,48 @@ export function showMessage(title, hint) {
 
 /** Puts the result away. */
 export function showWaiting() {
-  if (pack.chosen()) showMessage(t("请拍对方的亮证码", "Take a photo of the code"), t("在本机核验，不需要网络。", "This device checks it, without a network."));
-  else showMessage(t("请先下载离线数据", "Download the data first"), t("趁有网络时下载，之后没有网络也能核验。", "Then you can check without a network."));
+  if (pack.chosen()) {
+    showMessage(
+      t("请拍对方的亮证码", "Take a photo of the code"),
+      t("在本机核验，不需要网络。", "This device checks it, without a network.")
+    );
+  } else {
+    showMessage(
+      t("请先下载离线数据", "Download the data first"),
+      t("趁有网络时下载，之后没有网络也能核验。", "Then you can check without a network.")
+    );
+  }
 }
 
 function showVerdict(v, actions) {
   fill($("#result"), renderVerdict(v, { actions: actions.filter(Boolean) }));
   if (v.result === "indeterminate" && v.reasons.some((r) => r.code === "status-may-have-changed")) {
     // The usual sentence asks for the card, which would not show a revocation.
-    fill($(".now .say"), t("可以这样说：“这个证照需要联网确认，请稍等。”", "You could say: “I need to confirm this online. One moment, please.”"));
+    fill(
+      $(".now .say"),
+      t(
+        "可以这样说：“这个证照需要联网确认，请稍等。”",
+        "You could say: “I need to confirm this online. One moment, please.”"
+      )
+    );
   }
+
   scrollTo(0, 0);
   keepResult();
 }
 
 function showOffline(blob, v) {
-  for (const reason of v.reasons) Object.assign(reason, onDevice[reason.code]);
+  for (const reason of v.reasons) {
+    Object.assign(reason, onDevice[reason.code]);
+  }
+
   viewer = new Viewer(v, (number) => pack.show(blob, number), (changed) => showOffline(blob, changed));
-  showVerdict(v, [viewer.button, v.result !== "not-read" && !v.candidates && onlineButton(blob)]); // A home answers only offices.
+  // A home answers only offices.
+  showVerdict(v, [viewer.button, v.result !== "not-read" && !v.candidates && onlineButton(blob)]);
 }
 
-const askNode = (path, body) => api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, send: uploader(20_000) });
+const askNode = (path, body) =>
+  api(path, { method: "POST", body, headers: { "Content-Type": "application/octet-stream" }, send: uploader(20_000) });
 
 // The node also shows the page then, and keeps that record.
 function showOnline(blob, v) {
@@ -83,6 +109,7 @@ function showOnline(blob, v) {
     const file = await inMemory(blob);
     return { ...(await askNode(`../v1/verify/pages/${number}`, file)), file };
   };
+
   viewer = new Viewer(v, load, (changed) => showOnline(blob, changed));
   showVerdict(v, [viewer.button, h("span.muted", t("这是节点的联网结果。", "This is the node's answer."))]);
 }
@@ -93,23 +120,40 @@ function onlineButton(blob) {
   const control = button(t("联网核验", "Ask online"), async () => {
     $("#result .buttons .notice")?.remove();
     const v = await askNode("../v1/verify", blob).catch(() => null);
-    if (!control.isConnected) return;
-    if (v) showOnline(blob, v);
-    else if (!$("#result .buttons .notice")) control.after(notice("open", describe({ code: "network" })));
+    if (!control.isConnected) {
+      return;
+    }
+
+    if (v) {
+      showOnline(blob, v);
+    } else if (!$("#result .buttons .notice")) {
+      control.after(notice("open", describe({ code: "network" })));
+    }
   });
+
   return control;
 }
 
 /** Judges a Blob. If something else has replaced its placeholder by then, the verdict is dropped. */
 export async function check(input) {
-  if (!pack.chosen()) return;
+  if (!pack.chosen()) {
+    return;
+  }
+
   const placeholder = showMessage(t("正在核验", "Checking"));
   try {
     const [[v, blob]] = await Promise.all([judgeSmallFirst(input, pack.judge), refresh()]);
-    if (placeholder.isConnected) showOffline(blob, v);
+    if (placeholder.isConnected) {
+      showOffline(blob, v);
+    }
   } catch (error) {
     const why = describe({ code: ["damaged", "storage"].includes(error.code) ? "damaged" : "engine" });
-    if (placeholder.isConnected) showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), why).append(onlineButtons(input));
+    if (placeholder.isConnected) {
+      showMessage(t("没能核验，不要当作有效", "Not checked. Do not treat it as valid"), why).append(
+        onlineButtons(input)
+      );
+    }
+
     refresh();
   }
 }

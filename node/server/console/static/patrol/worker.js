@@ -1,20 +1,24 @@
-// Runs the verdict code (cmd/hutong-wasm) beside the page, which would otherwise freeze while a photo is read.
-// wasm_exec.js and verdict.wasm are built, and not in this folder: see verifier.go.
+// Runs the verdict code (cmd/hutong-wasm) beside the page, which would otherwise freeze while a
+// photo is read. wasm_exec.js and verdict.wasm are built, and not in this folder: see verifier.go.
 
 importScripts("wasm_exec.js");
 
 // The verdict code keeps the parts of its pack in the page's store.
-const askPage = (method) => (...args) => new Promise((resolve, reject) => {
-  const { port1, port2 } = new MessageChannel();
-  port1.onmessage = ({ data }) => {
-    port1.close();
-    (data.failed ? reject : resolve)(data.value);
-  };
-  postMessage({ method, args }, [port2]);
-});
+const askPage = (method) => (...args) =>
+  new Promise((resolve, reject) => {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = ({ data }) => {
+      port1.close();
+      (data.failed ? reject : resolve)(data.value);
+    };
+
+    postMessage({ method, args }, [port2]);
+  });
+
 self.hutongStore = { get: askPage("get"), put: askPage("put") };
 
 const go = new Go();
+
 const started = WebAssembly.instantiateStreaming(fetch("verdict.wasm"), go.importObject).then(({ instance }) => {
   go.run(instance); // defines hutong, and never ends
 });

@@ -6,7 +6,10 @@ import { field } from "../lib/parts.js";
 import { authorized } from "../lib/session.js";
 import { t } from "../lib/text.js";
 
-/** Calls the API below /v1/. It posts json, if given. It never retries, because a query can spend a code or a quota. */
+/**
+ * Calls the API below /v1/. It posts json, if given. It never retries, because a query can spend a
+ * code or a quota.
+ */
 export const ask = (path, json, headers) => api(`../v1/${path}`, { json, headers, send: authorized, timeout: 30_000 });
 
 /** Removes spaces and full-width forms from a typed number. */
@@ -17,25 +20,45 @@ export const textField = (id, label, { hint, ...attributes } = {}) =>
   field(label, h("input", { id, name: id, type: "text", required: true, spellcheck: "false", ...attributes }), hint);
 
 /** Creates the optional fields that some licence stores demand. matterOf reads them. */
-export const matterFields = () => h("details", h("summary", t("事项和办件（部分省份要求填写）", "Matter and case (some provinces demand them)")),
-  textField("matterCode", t("事项编码", "Code of the matter"), { required: false }),
-  textField("matterName", t("事项名称", "Name of the matter"), { required: false }),
-  textField("case", t("办件编号", "Case number"), { required: false }));
+export const matterFields = () =>
+  h(
+    "details",
+    h("summary", t("事项和办件（部分省份要求填写）", "Matter and case (some provinces demand them)")),
+    textField("matterCode", t("事项编码", "Code of the matter"), { required: false }),
+    textField("matterName", t("事项名称", "Name of the matter"), { required: false }),
+    textField("case", t("办件编号", "Case number"), { required: false })
+  );
 
 /** Returns the members of a query that matterFields holds. */
 export const matterOf = (values) => ({
-  matter: values.matterCode || values.matterName ? { code: values.matterCode || undefined, name: values.matterName || undefined } : undefined,
+  matter:
+    values.matterCode || values.matterName
+      ? { code: values.matterCode || undefined, name: values.matterName || undefined }
+      : undefined,
   case: values.case || undefined,
 });
 
 /** Creates a required list of [value, text] pairs. */
 export const listField = (id, label, options) =>
-  field(label, h("select", { id, name: id, required: true }, options.map(([value, text]) => h("option", { value }, text))));
+  field(
+    label,
+    h("select", { id, name: id, required: true }, options.map(([value, text]) => h("option", { value }, text)))
+  );
 
 /** Creates radio buttons from [value, label, hint] triples. */
-export const choiceField = (name, legend, choices, chosen) => h("fieldset.field", h("legend", legend), choices.map(([value, label, hint]) =>
-  h("div.choice", h("input", { type: "radio", name, id: value, value, required: true, checked: value === chosen }),
-    h("label", { for: value }, label), hint && h("span", hint))));
+export const choiceField = (name, legend, choices, chosen) =>
+  h(
+    "fieldset.field",
+    h("legend", legend),
+    choices.map(([value, label, hint]) =>
+      h(
+        "div.choice",
+        h("input", { type: "radio", name, id: value, value, required: true, checked: value === chosen }),
+        h("label", { for: value }, label),
+        hint && h("span", hint)
+      )
+    )
+  );
 
 /** Shows a text field, or hides it and leaves it out of its form. */
 export function showField(input, shown) {
@@ -53,40 +76,66 @@ export const answerSheet = (kind, title, detail, ...children) =>
 export const queryNumber = ({ id }) => pair(t("查询编号", "Query"), id && h("span.mono.small", id));
 
 /** Creates the sheet for an outcome other than answered. */
-export const unanswered = (a) => answerSheet("open", a.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "Not completed"),
-  t(a.zh, a.en), h("dl.pairs", queryNumber(a)));
+export const unanswered = (a) =>
+  answerSheet(
+    "open",
+    a.outcome === "try-later" ? t("请稍后再试", "Try again later") : t("没有办成", "Not completed"),
+    t(a.zh, a.en),
+    h("dl.pairs", queryNumber(a))
+  );
 
 /** Creates the notice for an APIError. It throws any other error. */
 export function failure(error) {
-  if (error.status === undefined) throw error;
-  if (error.status === 0 || error.status >= 500) return notice("open", t("节点没有给出结果，请再试一次。", "The node gave no result. Try again."));
+  if (error.status === undefined) {
+    throw error;
+  }
+
+  if (error.status === 0 || error.status >= 500) {
+    return notice("open", t("节点没有给出结果，请再试一次。", "The node gave no result. Try again."));
+  }
+
   return notice("no", t("节点没有接受：", "The node did not accept it: "), error.message);
 }
 
 /**
- * Creates a form and the region for its answer. On submission it calls send(values, result), which fills the element result.
- * Editing the form detaches that element, so an answer never appears beside other values.
+ * Creates a form and the region for its answer. On submission it calls send(values, result), which
+ * fills the element result. Editing the form detaches that element, so an answer never appears
+ * beside other values.
  */
 export function queryForm(fields, verb, send) {
   const answer = h("div.answer", { "aria-live": "polite" });
   let running;
+
   async function onsubmit(event) {
     event.preventDefault();
-    if (running?.isConnected) return;
+    if (running?.isConnected) {
+      return;
+    }
+
     const result = (running = h("div", h("p.muted", t("正在发送…", "Sending…"))));
     const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, value.trim()]));
     fill(answer, result);
     await send(values, result).catch((error) => fill(result, failure(error)));
-    if (running === result) running = null;
+    if (running === result) {
+      running = null;
+    }
+
     result.scrollIntoView({ block: "nearest" });
   }
+
   const clear = () => fill(answer);
-  const form = h("form", { autocomplete: "off", onsubmit, oninput: clear, onreset: clear }, fields,
-    h("div.buttons", h("button.button.first", verb), h("button.button", { type: "reset" }, t("清空", "Clear"))));
+  const form = h(
+    "form",
+    { autocomplete: "off", onsubmit, oninput: clear, onreset: clear },
+    fields,
+    h("div.buttons", h("button.button.first", verb), h("button.button", { type: "reset" }, t("清空", "Clear")))
+  );
   return [form, answer];
 }
 
-/** Calls update now and after each change of a form. A reset changes the values only after its event. */
+/**
+ * Calls update now and after each change of a form. A reset changes the values only after its event.
+ */
 export function watch(form, update) {
   form.addEventListener("input", update);
   form.addEventListener("reset", () => setTimeout(update));

@@ -3,35 +3,82 @@
 import { fill, h } from "../lib/dom.js";
 import { node, provinceName } from "../lib/shell.js";
 import { workstationPurpose, t } from "../lib/text.js";
-import { answerSheet, ask, listField, matterFields, matterOf, plain, queryForm, queryNumber, textField, unanswered } from "./form.js";
+import {
+  answerSheet,
+  ask,
+  listField,
+  matterFields,
+  matterOf,
+  plain,
+  queryForm,
+  queryNumber,
+  textField,
+  unanswered,
+} from "./form.js";
 
-const noEvidence = t("这不代表身份有问题，请查验实体证件。", "This is no evidence against the person. Ask for the card.");
+const noEvidence = t(
+  "这不代表身份有问题，请查验实体证件。",
+  "This is no evidence against the person. Ask for the card."
+);
 
 const matches = {
-  same: ["ok", t("一致", "Same"), t("姓名与号码相符。仍请核对来人就是本人。", "Name and number match. Still check that this is the person.")],
-  different: ["no", t("不一致", "Different"), t("姓名与号码不符。请核对输入，尝试次数有限。", "Name and number do not match. Check your typing; attempts are limited.")],
+  same: [
+    "ok",
+    t("一致", "Same"),
+    t("姓名与号码相符。仍请核对来人就是本人。", "Name and number match. Still check that this is the person."),
+  ],
+  different: [
+    "no",
+    t("不一致", "Different"),
+    t(
+      "姓名与号码不符。请核对输入，尝试次数有限。",
+      "Name and number do not match. Check your typing; attempts are limited."
+    ),
+  ],
   "not-found": ["open", t("该省没有记录", "Not found in that province"), noEvidence],
   "cannot-tell": ["open", t("无法判定", "Cannot tell"), noEvidence],
 };
 
 /** Returns the content of the screen. */
 export async function identityScreen() {
-  const provinces = (node.state ?? (await ask("node"))).provinces.map(({ province }) => [province, provinceName(province)]);
+  const provinces = (node.state ?? (await ask("node"))).provinces.map(({ province }) => [
+    province,
+    provinceName(province),
+  ]);
   return [
-    h("p.lead.muted", t("只回答是否一致，不返回个人信息。本人能看到这次核验。", "The answer contains no personal data. The person can see this check.")),
-    h("div.two", queryForm([
-      listField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
-      textField("name", t("姓名", "Name")),
-      textField("number", t("公民身份号码", "Citizen's number")),
-      textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),
-      matterFields(),
-    ], t("比对", "Compare"), send)),
+    h(
+      "p.lead.muted",
+      t(
+        "只回答是否一致，不返回个人信息。本人能看到这次核验。",
+        "The answer contains no personal data. The person can see this check."
+      )
+    ),
+    h(
+      "div.two",
+      queryForm(
+        [
+          listField("province", t("证件签发省", "Issuing province"), [["", t("请选择", "Choose")], ...provinces]),
+          textField("name", t("姓名", "Name")),
+          textField("number", t("公民身份号码", "Citizen's number")),
+          textField("purpose", t("用途", "Purpose"), { maxlength: 200, value: workstationPurpose() }),
+          matterFields(),
+        ],
+        t("比对", "Compare"),
+        send
+      )
+    ),
   ];
 }
 
 async function send(values, result) {
   const { province, name, purpose } = values;
-  const a = await ask("identity-checks", { province, name, purpose, number: plain(values.number).toUpperCase(), ...matterOf(values) });
+  const a = await ask("identity-checks", {
+    province,
+    name,
+    purpose,
+    number: plain(values.number).toUpperCase(),
+    ...matterOf(values),
+  });
   const match = a.outcome === "answered" && matches[a.match];
   fill(result, match ? answerSheet(...match, h("dl.pairs", queryNumber(a))) : unanswered(a));
 }

@@ -1,4 +1,5 @@
-// The page for queries to a credential's home province. The address may name an objection, but never a credential or a person.
+// The page for queries to a credential's home province. The address may name an objection, but
+// never a credential or a person.
 
 import { $, button, fill, h } from "../lib/dom.js";
 import { requireSession } from "../lib/session.js";
@@ -22,7 +23,10 @@ async function open() {
   const [, name, id] = /^#(\w+)(?:=([\w-]+))?$/.exec(location.hash) ?? [];
   const screen = screens.find((s) => s.name === name) ?? screens[0];
   const tab = (s) => h("a.button", { href: `#${s.name}`, "aria-current": s === screen && "page" }, s.title);
-  const top = [h("nav.buttons", { "aria-label": t("服务", "Services") }, screens.map(tab)), h("h1", { tabindex: -1 }, screen.title)];
+  const top = [
+    h("nav.buttons", { "aria-label": t("服务", "Services") }, screens.map(tab)),
+    h("h1", { tabindex: -1 }, screen.title),
+  ];
   const page = h("div.page.narrow", top, h("p.muted", { role: "status" }, t("正在读取…", "Loading…")));
   fill($("#main"), page);
   try {
@@ -30,6 +34,7 @@ async function open() {
   } catch (error) {
     fill(page, top, failure(error), button(t("再试一次", "Try again"), open));
   }
+
   $("h1", page).focus();
 }
 

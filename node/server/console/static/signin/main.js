@@ -1,4 +1,5 @@
-// The account page: sign in, see one's role, sign out. OpenID Connect also ends here, with its outcome in the fragment.
+// The account page: sign in, see one's role, sign out. OpenID Connect also ends here, with its
+// outcome in the fragment.
 
 import { $, button, fill, h, notice } from "../lib/dom.js";
 import { requireSession, signOut } from "../lib/session.js";
@@ -7,27 +8,65 @@ import { failures, outcomeChannel } from "../lib/signin.js";
 import { t } from "../lib/text.js";
 
 const roles = {
-  operator: { title: t("平台运维：查看运行情况，管理节点和备份", "Operator: watches the platform, manages nodes and backups"), home: "operate.html" },
-  authority: { title: t("签发机关：查询和改变本机关证照的状态", "Authority: looks up and changes the status of its credentials"), home: "issue.html" },
-  requester: { title: t("办事单位：调取加注件、核验身份、提出异议", "Office: requests copies, checks identities and files objections"), home: "./" },
+  operator: {
+    title: t("平台运维：查看运行情况，管理节点和备份", "Operator: watches the platform, manages nodes and backups"),
+    home: "operate.html",
+  },
+  authority: {
+    title: t("签发机关：查询和改变本机关证照的状态", "Authority: looks up and changes the status of its credentials"),
+    home: "issue.html",
+  },
+  requester: {
+    title: t(
+      "办事单位：调取加注件、核验身份、提出异议",
+      "Office: requests copies, checks identities and files objections"
+    ),
+    home: "./",
+  },
   holders: { title: t("持证人平台：只能通过接口办理", "Holder platform: works only through the API"), home: "./" },
 };
 
 function showAccount(user) {
   const message = h("div");
-  const leave = () => signOut().then(
-    () => location.reload(),
-    () => fill(message, notice("no", t("节点没有应答，还没有退出。请重试，或关闭浏览器。", "The node did not respond; you are still signed in. Try again or close the browser."))));
+  const leave = () =>
+    signOut().then(
+      () => location.reload(),
+      () =>
+        fill(
+          message,
+          notice(
+            "no",
+            t(
+              "节点没有应答，还没有退出。请重试，或关闭浏览器。",
+              "The node did not respond; you are still signed in. Try again or close the browser."
+            )
+          )
+        )
+    );
   const pair = (term, value) => value && [h("dt", term), h("dd", value)];
-  fill($("#main"), h("div.page.narrow", h("h1", t("已登录", "Signed in")), message,
-    h("div.sheet.pad", h("dl.pairs",
-      pair(t("用户", "User"), user.displayName),
-      pair(t("权限", "Role"), roles[user.role].title),
-      pair(t("机关代码", "Authority"), user.authority))),
-    h("div.buttons",
-      h("a.button.first", { href: roles[user.role].home }, t("开始工作", "Start work")),
-      button(t("退出登录", "Sign out"), leave),
-      h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference")))));
+  fill(
+    $("#main"),
+    h(
+      "div.page.narrow",
+      h("h1", t("已登录", "Signed in")),
+      message,
+      h(
+        "div.sheet.pad",
+        h(
+          "dl.pairs",
+          pair(t("用户", "User"), user.displayName),
+          pair(t("权限", "Role"), roles[user.role].title),
+          pair(t("机关代码", "Authority"), user.authority)
+        )
+      ),
+      h(
+        "div.buttons",
+        h("a.button.first", { href: roles[user.role].home }, t("开始工作", "Start work")),
+        button(t("退出登录", "Sign out"), leave),
+        h("a.button.quiet", { href: "api.html" }, t("接口文档", "API reference"))
+      )
+    )
+  );
   $("#main .first").focus();
 }
 
@@ -37,4 +76,5 @@ if (outcome === "done" || Object.keys(failures).includes(outcome)) {
   new BroadcastChannel(outcomeChannel).postMessage(outcome);
   close(); // If the browser refuses, the window goes on as the account page.
 }
+
 startShell({ title: t("登录", "Sign in") }).then(() => requireSession()).then(showAccount);
