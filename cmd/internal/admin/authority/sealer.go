@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/trust/credential/copies"
+	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
