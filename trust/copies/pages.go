@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfdraw"
+	"github.com/hutong-project/hutong/trust/draw"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 

@@ -57,7 +57,7 @@ var importers = map[string][]string{
 	"github.com/transparency-dev/merkle":  {"trust/status/statuslog"},
 	"github.com/veraison/go-cose":         {"trust"},
 	"github.com/makiuchi-d/gozxing":       {"trust/credential/photo"},
-	"golang.org/x/image":                  {"trust/credential/ofd/draw", "trust/credential/pdf/fonts", "trust/credential/photo"},
+	"golang.org/x/image":                  {"trust/draw", "trust/credential/pdf/fonts", "trust/credential/photo"},
 	"github.com/prometheus/client_golang": {"consensus", "federation", "node"},
 	"github.com/chromedp":                 {"node/server/console", "node/testbed/browsertest", "cmd/internal/demo"},
 	"github.com/coreos/go-oidc":           {"node/security/access/openid", "node/testbed/openidtest"},

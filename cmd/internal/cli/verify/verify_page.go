@@ -12,7 +12,7 @@ import (
 
 	"github.com/hutong-project/hutong/cmd/internal/cli"
 	"github.com/hutong-project/hutong/node/base/i18n"
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/draw"
 	"github.com/hutong-project/hutong/trust/verdict"
 	"github.com/hutong-project/hutong/trust/verdict/disclosure"
 )

@@ -14,9 +14,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/draw"
 )
 
 // The numbers of the objects that every document has.

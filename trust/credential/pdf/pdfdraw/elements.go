@@ -6,8 +6,8 @@ import (
 	"unicode"
 
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
+	"github.com/hutong-project/hutong/trust/draw"
 )
 
 // Draw adds elements to the page and charges b for their pictures. It reports false if it left out a picture that it could not decode or pay for.

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/draw"
 	"github.com/hutong-project/hutong/trust/trusttest/tier"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/draw"
 )
 
 func square(x, y, side float64) draw.Path {

@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/pdf/pdfbuild"
+	"github.com/hutong-project/hutong/trust/draw"
 )
 
 // picture draws m, and reports whether its image is readable.

@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/trust/credential/ofd"
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild/specimen"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
 	"github.com/hutong-project/hutong/trust/credential/sealcheck"
+	"github.com/hutong-project/hutong/trust/draw"
 )
 
 const markup = `<b a="1">&`

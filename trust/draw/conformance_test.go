@@ -11,7 +11,7 @@ import (
 
 	"github.com/hutong-project/hutong/trust/budget"
 	"github.com/hutong-project/hutong/trust/credential/ofd"
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/draw"
 	"github.com/hutong-project/hutong/trust/trusttest/conformance"
 	"github.com/hutong-project/hutong/trust/verdict"
 )

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/image/bmp"
 	"golang.org/x/image/tiff"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
+	"github.com/hutong-project/hutong/trust/draw"
 )
 
 func describe(p draw.Path) (s string) {
@@ -163,7 +163,7 @@ func TestOmissions(t *testing.T) {
 }
 
 func TestOmissionsAreDocumented(t *testing.T) {
-	text := string(must(os.ReadFile("../../../../docs/formats/ofd.md")))
+	text := string(must(os.ReadFile("../../docs/formats/ofd.md")))
 	for _, o := range draw.Omissions() {
 		if !strings.Contains(text, "| `"+o.Code+"` |") {
 			t.Errorf("docs/formats/ofd.md has no row for %s", o.Code)

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/image/font/gofont/goregular"
 	"golang.org/x/image/font/sfnt"
 
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
+	"github.com/hutong-project/hutong/trust/draw"
 )
 
 var (

@@ -16,9 +16,9 @@ import (
 
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/budget"
-	"github.com/hutong-project/hutong/trust/credential/ofd/draw"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdbuild"
 	"github.com/hutong-project/hutong/trust/credential/ofd/ofdtest"
+	"github.com/hutong-project/hutong/trust/draw"
 	"github.com/hutong-project/hutong/trust/trusttest"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
