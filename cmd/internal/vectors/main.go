@@ -1,6 +1,6 @@
-// Generate writes the test vectors of the specification that docs/vectors lacks. Run it in the repository's root:
+// Command vectors writes the test vectors of the specification that docs/vectors lacks. Run it in the repository's root:
 //
-//	go run ./trust/trusttest/vector/generate [PATTERN]
+//	go run ./cmd/internal/vectors [PATTERN]
 //
 // PATTERN is a regular expression that selects vectors by their name, such as N7-rollback. A file that exists is never written again,
 // because a released vector never changes, and because keys and signatures differ in each run.
