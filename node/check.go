@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
 	"github.com/hutong-project/hutong/node/server/feature"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 )
 
 // Check opens the files that a configuration names and starts nothing. The error lists each file that is unreadable or exposed to other
@@ -25,7 +25,7 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 	if err := cfg.CheckSignature(); err != nil {
 		return false, err
 	}
-	if cfg, err = inforce.Configure(cfg); err != nil {
+	if cfg, err = livesettings.Configure(cfg); err != nil {
 		return false, err
 	}
 	if err := errors.Join(checkDataDir(cfg), server.CheckNational(cfg)); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/login"
 	"github.com/hutong-project/hutong/node/security/settings"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
@@ -236,7 +236,7 @@ func (m *managed) restoreAfterRemoval(surviving int) {
 	for i, n := range m.nodes {
 		cfg := trusttest.Must(config.Load(n.ConfigFile))
 		if m.must(os.RemoveAll(cfg.DataDir)); i >= surviving {
-			m.must(os.Remove(inforce.Path(cfg)))
+			m.must(os.Remove(livesettings.Path(cfg)))
 		}
 		trusttest.Must(node.Restore(cfg, bytes.NewReader(backup.Bytes()), repair.RestoreOptions{NoOtherProvince: true}, n.Logger))
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -67,7 +67,7 @@ func TestStartRefused(t *testing.T) {
 		{"a head key that the group can read", mode(head, 0o640), keyfile.ErrExposed, head},
 		{"a passphrase that others can read", mode(cfg.Keys.PassphraseFile, 0o604), keyfile.ErrExposed, cfg.Keys.PassphraseFile},
 		{"province settings that are none", content(cfg.Path(config.SettingsFile), "{}"), nil, "hutong province pack"},
-		{"a damaged copy of the province settings", content(inforce.Path(cfg), "{"), nil, "delete it"},
+		{"a damaged copy of the province settings", content(livesettings.Path(cfg), "{"), nil, "delete it"},
 		{"a wrong passphrase", content(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
 		{"a head key that is none", content(head, "not a key\n"), nil, head},
 		{"no head key", content(head, ""), nil, head},

@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/federation/files"
 	"github.com/hutong-project/hutong/node/publish/mirrorfiles"
 	"github.com/hutong-project/hutong/node/security/access"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/testbed/apitest"
 	"github.com/hutong-project/hutong/node/testbed/sample"
 	"github.com/hutong-project/hutong/trust/offline/delta"
@@ -21,7 +21,7 @@ import (
 func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.Front {
 	service, host := mirrorfiles.Feature(), w.Host()
 	host.Config.API.Followers = followers
-	host.Settings = apitest.Must[*inforce.Store](t)(inforce.Open(host.Config, nil, nil))
+	host.Settings = apitest.Must[*livesettings.Store](t)(livesettings.Open(host.Config, nil, nil))
 	f := w.FrontWith(t, apitest.With(t, service, host))
 	var group sync.WaitGroup
 	group.Go(func() { _ = service.Run(t.Context()) })

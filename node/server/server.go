@@ -25,8 +25,8 @@ import (
 	"github.com/hutong-project/hutong/node/security/apitls"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
-	"github.com/hutong-project/hutong/node/server/inforce"
 	"github.com/hutong-project/hutong/node/server/knownkeys"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 )
 
 // An Environment replaces parts of the machine, for tests and measurements. The zero value replaces nothing.
@@ -108,7 +108,7 @@ func (s *Server) OpenSettings() (err error) {
 	if err := s.Config.CheckSignature(); err != nil {
 		return fmt.Errorf("checking the signed files: %w", err)
 	}
-	if s.Settings, err = inforce.Open(s.Config, s.Clock, s.Log.With("part", "settings")); err != nil {
+	if s.Settings, err = livesettings.Open(s.Config, s.Clock, s.Log.With("part", "settings")); err != nil {
 		return fmt.Errorf("reading the province settings: %w", err)
 	}
 	s.own, s.Config, s.Tokens = s.Config, s.Settings.Config(), s.Settings.Tokens

@@ -22,7 +22,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/auditlog"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
@@ -41,7 +41,7 @@ type Options struct {
 type collector struct {
 	report    *Report
 	cfg       *config.Config
-	settings  *inforce.Store
+	settings  *livesettings.Store
 	protector keyfile.Protector
 	scratch   string // directory for copies
 }
@@ -49,7 +49,7 @@ type collector struct {
 // Collect examines the node of cfg, which comes from config.LoadChecked. It needs the node's machine and user. Whatever it finds there is
 // a result. It fails if the capture is unreadable, TMPDIR is unusable or ctx ends.
 func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error) {
-	settings, err := inforce.Open(cfg, nil, nil)
+	settings, err := livesettings.Open(cfg, nil, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ import (
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/feature"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/verify/subjectkeys"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
@@ -50,7 +50,7 @@ type Config struct {
 	Records   *records.Manager // with an empty Own; nil if the mirror keeps none
 	Registry  subjectkeys.Registry
 	Store     Store
-	Settings  *inforce.Store
+	Settings  *livesettings.Store
 	Every     time.Duration // interval between reports
 	Logger    *slog.Logger
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/publish/settingsync"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust/encoding/strictjson"
 )
 
@@ -23,7 +23,7 @@ func (l *Link) followSettings(ctx context.Context, atNode api.SettingsStamp) (ch
 		err = strictjson.UnmarshalResponse(raw, &in)
 	}
 	if err == nil {
-		err = own.Merge(in.Envelope, inforce.Stored(in.Removals))
+		err = own.Merge(in.Envelope, livesettings.Stored(in.Removals))
 	}
 	if err != nil && ctx.Err() == nil {
 		l.cfg.Logger.Warn("taking the province settings of a home node", "error", err)

@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/access/limit"
 	"github.com/hutong-project/hutong/node/server/feature"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/trust/offline/delta"
 )
@@ -32,7 +32,7 @@ const maxSending = 16
 // A Service is the publisher of one node or mirror with its routes. The zero value is ready for Feature.
 type Service struct {
 	publisher *files.Publisher
-	settings  *inforce.Store
+	settings  *livesettings.Store
 }
 
 // Feature serves the files.

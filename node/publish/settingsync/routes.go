@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/settings"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
@@ -48,7 +48,7 @@ type handler struct {
 
 func (h handler) show(c *route.Call) error {
 	own := h.own.Current()
-	return c.WritePrivateJSON(api.Settings{State: h.State(), Envelope: own.Document.Raw, Removals: inforce.APIRemovals(own.Removals)})
+	return c.WritePrivateJSON(api.Settings{State: h.State(), Envelope: own.Document.Raw, Removals: livesettings.APIRemovals(own.Removals)})
 }
 
 func (h handler) publish(c *route.Call) error {
@@ -76,7 +76,7 @@ func (h handler) remove(c *route.Call) error {
 		return err
 	}
 	removals, err := h.own.Remove(in.NameOrDigest, c.Principal.Name)
-	if errors.Is(err, inforce.ErrNoEntry) {
+	if errors.Is(err, livesettings.ErrNoEntry) {
 		return errNoEntry
 	}
 	for _, r := range removals {
@@ -85,13 +85,13 @@ func (h handler) remove(c *route.Call) error {
 	if err := h.spread(c.R.Context(), err); err != nil {
 		return err
 	}
-	return c.WritePrivateJSON(api.Removed{Removals: inforce.APIRemovals(removals), State: h.State()})
+	return c.WritePrivateJSON(api.Removed{Removals: livesettings.APIRemovals(removals), State: h.State()})
 }
 
 // spread replicates a change and passes it to the other members, unless changeErr has refused it. It succeeds if the change is durable
 // here or in the cluster.
 func (s *Service) spread(ctx context.Context, changeErr error) error {
-	if changeErr != nil && !errors.Is(changeErr, inforce.ErrNotSaved) {
+	if changeErr != nil && !errors.Is(changeErr, livesettings.ErrNotSaved) {
 		return changeErr
 	}
 	var group sync.WaitGroup

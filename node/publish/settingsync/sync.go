@@ -1,5 +1,5 @@
 // Package settingsync distributes the province's signed settings, and removals of access tokens, among the nodes of a cluster
-// (docs/formats/settings.md). Package inforce holds and applies them.
+// (docs/formats/settings.md). Package livesettings holds and applies them.
 //
 // An operator must be able to remove a stolen token even while the cluster has no quorum. A change therefore takes effect at the
 // receiving node at once, before Raft has seen it. The node then proposes whatever the replicated state lacks, and takes over
@@ -21,7 +21,7 @@ import (
 	"github.com/hutong-project/hutong/federation/delay"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/server/feature"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -41,7 +41,7 @@ const (
 // A Service replicates the settings of one node. The zero value is ready for Feature.
 type Service struct {
 	host    *feature.Host
-	own     *inforce.Store
+	own     *livesettings.Store
 	mirrors func() []api.SettingsPeer
 	log     *slog.Logger
 
@@ -53,7 +53,7 @@ type Service struct {
 
 // A comparison relates the own copy to the replicated state.
 type comparison struct {
-	own        *inforce.Snapshot
+	own        *livesettings.Snapshot
 	writes     uint64
 	held       state.Settings
 	lacking    state.PutSettings // what the state lacks

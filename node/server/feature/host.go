@@ -17,7 +17,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/tlcp"
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
@@ -36,7 +36,7 @@ type Host struct {
 
 	Protector keyfile.Protector
 	Keys      Keys
-	Settings  *inforce.Store
+	Settings  *livesettings.Store
 	Tokens    *access.Tokens
 	Pairs     map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
 	Audit     *auditlog.Log              // nil without an audit key

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/server/feature"
 	"github.com/hutong-project/hutong/node/server/httpapi"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/server/operate"
 	"github.com/hutong-project/hutong/node/server/route"
 	"github.com/hutong-project/hutong/node/testbed/sample"
@@ -108,7 +108,7 @@ func (w *World) Host() *feature.Host {
 		Config: &config.Config{Province: string(sample.Code)}, Keys: feature.Keys{Head: []*sm2sig.PrivateKey{w.HeadKey()}}, Tokens: w.Tokens,
 		Clock: time.Now, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
 	}
-	h.Settings = trusttest.Must(inforce.Open(h.Config, nil, nil))
+	h.Settings = trusttest.Must(livesettings.Open(h.Config, nil, nil))
 	h.SetRegistry(w.Registry)
 	return h
 }

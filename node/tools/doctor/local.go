@@ -19,7 +19,7 @@ import (
 	"github.com/hutong-project/hutong/node/mirror"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/server"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -65,7 +65,7 @@ func (r *Report) configuration(o Options) *config.Config {
 	} else if errors.Is(err, datadir.ErrWrong) {
 		r.add(Problem, "data", err.Error(), advice{operator, "Do as the symptom says. Do not restart a running node before that."})
 	}
-	if held, err := inforce.Open(cfg, nil, nil); err == nil { // checkFiles has reported an error
+	if held, err := livesettings.Open(cfg, nil, nil); err == nil { // checkFiles has reported an error
 		cfg = held.Config()
 		r.access(cfg, held.Current().Access)
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/base/i18n"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/crypto/sm4/atrest"
 	"github.com/hutong-project/hutong/trust/registry"
@@ -194,7 +194,7 @@ and signs nothing until it has fetched its published data from the other provinc
 		if out.Label, err = node.Restore(cfg, file, how, log); err != nil {
 			return fmt.Errorf("restoring %s: %w", args[0], err)
 		}
-		held, err := inforce.Open(cfg, nil, nil)
+		held, err := livesettings.Open(cfg, nil, nil)
 		out.OldAccess = err != nil || !held.Predates(out.Made)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n", out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))

@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/cli/clitest"
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/server/inforce"
+	"github.com/hutong-project/hutong/node/server/livesettings"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
@@ -37,7 +37,7 @@ func TestRestoreWarnsOfOldAccess(t *testing.T) {
 		}
 	})
 	cfg := trusttest.Must(config.Load(configFile))
-	for _, lost := range []string{cfg.DataDir, inforce.Path(cfg)} {
+	for _, lost := range []string{cfg.DataDir, livesettings.Path(cfg)} {
 		if err := errors.Join(os.RemoveAll(cfg.DataDir), os.RemoveAll(lost)); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-// Package inforce holds the province's signed settings as they currently apply at one node or mirror, and applies them to its
+// Package livesettings holds the province's signed settings as they currently apply at one node or mirror, and applies them to its
 // access tokens, its address filter and rate limit, and its configuration. docs/formats/settings.md has the rules.
 //
 // Settings arrive by several paths and in any order, so the rule for merging them does not depend on order. In force are the
@@ -7,7 +7,7 @@
 // back.
 //
 // The package uses no network: packages settingsync and home bring the changes.
-package inforce
+package livesettings
 
 import (
 	"bytes"
