@@ -12,7 +12,7 @@ import (
 	"github.com/hutong-project/hutong/node/coordinator/overview"
 	"github.com/hutong-project/hutong/node/issuing"
 	"github.com/hutong-project/hutong/node/issuing/crls"
-	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/mirror/tracker"
 	"github.com/hutong-project/hutong/node/publish/addresses"
 	"github.com/hutong-project/hutong/node/publish/feed"
 	"github.com/hutong-project/hutong/node/publish/lists"
@@ -46,7 +46,7 @@ func (n *Node) features() []feature.Feature {
 		uses        = new(records.Manager)
 		reporter    = new(operate.Reporter)
 		objected    = new(objections.Service)
-		mirrored    = new(mirrors.Tracker)
+		mirrored    = new(tracker.Tracker)
 		published   = new(settingsync.Service)
 		stores      = new(upstream.Stores)
 		asked       = new(queries.Service)
@@ -80,7 +80,7 @@ func (n *Node) features() []feature.Feature {
 		uses.Feature(records.FeatureConfig{Federation: peers}),
 		reporter.Feature(operate.ReporterConfig{Federation: peers, Records: recorder, Deadlines: n.deadlines}),
 		objected.Feature(objections.FeatureConfig{Queries: asked, SubjectKeys: subjectKeys}),
-		mirrored.Feature(mirrors.FeatureConfig{
+		mirrored.Feature(tracker.FeatureConfig{
 			Records: recorder, SubjectKey: subjectKeys.Listed, Settings: func() api.SettingsStamp { return s.Settings.Current().Stamp },
 		}),
 		n.federationFeature(subjectKeys, recorder, mirrored.FormatVersion),
@@ -119,7 +119,7 @@ type recorder interface {
 	verify.Records
 	queries.Records
 	federation.Records
-	mirrors.Records
+	tracker.Records
 	operate.Records
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/mirror/tracker"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -61,7 +61,7 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		mirror := trusttest.Must(p.here.AddToken(access.Principal{Role: access.RoleMirror, Name: "pudong", Region: "310115"}))
 		report := func(release string, version uint64) int {
 			body := trusttest.Must(json.Marshal(api.MirrorReport{Release: release, FormatVersion: version, Heads: []api.MirrorHead{}}))
-			r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, p.here.URL()+mirrors.ReportPath, bytes.NewReader(body)))
+			r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, p.here.URL()+tracker.ReportPath, bytes.NewReader(body)))
 			r.Header = http.Header{"Authorization": {"Bearer " + mirror}, "Content-Type": {"application/json"}}
 			response := trusttest.Must((&http.Transport{DialContext: p.Network.DialContext, DisableKeepAlives: true}).RoundTrip(r))
 			defer response.Body.Close()

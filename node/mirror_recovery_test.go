@@ -15,7 +15,7 @@ import (
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/api/client"
 	"github.com/hutong-project/hutong/node/config"
-	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/mirror/tracker"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
 	"github.com/hutong-project/hutong/trust/registry/national"
@@ -83,12 +83,12 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		}
 
 		// Outside a recovery, a mirror can hand in nothing.
-		req := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, w.node.URL()+mirrors.CopyPath, bytes.NewReader([]byte(`{"level":0,"index":0}`))))
+		req := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, w.node.URL()+tracker.CopyPath, bytes.NewReader([]byte(`{"level":0,"index":0}`))))
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Authorization", "Bearer "+string(trusttest.Must(os.ReadFile(w.city.Config.Mirror.TokenFile))))
 		resp := trusttest.Must(w.node.HTTP.Do(req))
 		if resp.Body.Close(); resp.StatusCode != http.StatusConflict {
-			t.Errorf("POST %s after the recovery = %d, want 409", mirrors.CopyPath, resp.StatusCode)
+			t.Errorf("POST %s after the recovery = %d, want 409", tracker.CopyPath, resp.StatusCode)
 		}
 	})
 }

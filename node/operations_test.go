@@ -59,7 +59,7 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			if name == "hutong_change_warnings" { // absent without a warning; package changes checks it
 				continue
 			}
-			if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package mirrors checks them
+			if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package tracker checks them
 				continue
 			}
 			if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them

@@ -1,4 +1,4 @@
-// Package home connects a mirror to its home nodes, the nodes of the province that has admitted it. Package mirrors is the node's
+// Package home connects a mirror to its home nodes, the nodes of the province that has admitted it. Package tracker is the node's
 // side.
 //
 // Some requests need a node: queries to the province that issued a credential, and the short-lived codes that only that province
@@ -29,7 +29,7 @@ import (
 	"github.com/hutong-project/hutong/federation/wire"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/base/release"
-	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/mirror/tracker"
 	"github.com/hutong-project/hutong/node/records"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/feature"
@@ -127,7 +127,7 @@ func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	v := l.cfg.Registry.View()
 	r := api.MirrorReport{
 		Release: release.Version, FormatVersion: uint64(cmp.Or(v.Reads, national.NewestFormat)),
-		Heads: mirrors.Heads(v), Settings: l.cfg.Settings.Current().Stamp,
+		Heads: tracker.Heads(v), Settings: l.cfg.Settings.Current().Stamp,
 	}
 	if v.National != nil {
 		r.NationalList = v.National.Sequence
@@ -135,7 +135,7 @@ func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	if l.cfg.Records != nil {
 		r.WaitingSeconds, r.RecordsLost = l.cfg.Records.Backlog()
 	}
-	switch err = l.callJSON(ctx, mirrors.ReportPath, r, &grant); {
+	switch err = l.callJSON(ctx, tracker.ReportPath, r, &grant); {
 	case ctx.Err() != nil:
 	case err == nil && l.problem.Swap(nil) != nil:
 		l.cfg.Logger.Info("a home node answers again")
@@ -169,7 +169,7 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 	if err := wire.Write(&frame, &wire.UseRequest{Uses: uses}); err != nil {
 		return 0, err
 	}
-	answer, err := c.link.call(ctx, mirrors.UsesPath, mirrors.BytesType, frame.Bytes())
+	answer, err := c.link.call(ctx, tracker.UsesPath, tracker.BytesType, frame.Bytes())
 	if err != nil {
 		return 0, err
 	}
@@ -182,7 +182,7 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 
 // SubjectKey implements subjectkeys.Source. The cache checks the key against the digest from the trust list.
 func (c homeSource) SubjectKey(ctx context.Context, _ trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
-	raw, err := c.link.call(ctx, mirrors.KeyPath+digest.String(), "", nil)
+	raw, err := c.link.call(ctx, tracker.KeyPath+digest.String(), "", nil)
 	if err != nil {
 		return nil, err
 	}

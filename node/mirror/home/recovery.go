@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/hutong-project/hutong/node/api"
-	"github.com/hutong-project/hutong/node/mirror/mirrors"
+	"github.com/hutong-project/hutong/node/mirror/tracker"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/registry"
 	"github.com/hutong-project/hutong/trust/status/statuslog"
@@ -32,7 +32,7 @@ func (l *Link) sendCopies(ctx context.Context, has *api.Recovered) error {
 			return err
 		}
 		var grant api.MirrorGrant
-		if err := l.callJSON(ctx, mirrors.CopyPath, next, &grant); err != nil {
+		if err := l.callJSON(ctx, tracker.CopyPath, next, &grant); err != nil {
 			return err
 		}
 		if grant.Recovered != nil && *grant.Recovered == *has {
@@ -58,7 +58,7 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 	switch {
 	case p == nil:
 		return nil, nil
-	case p.Head != nil && p.Equivocation == nil && has.Lacks(mirrors.HeadOf(p.Head)):
+	case p.Head != nil && p.Equivocation == nil && has.Lacks(tracker.HeadOf(p.Head)):
 		if next.Head, size = p.Head.Raw, p.Head.Log.Size; p.Head.TrustList.Digest != has.TrustList {
 			next.TrustList, err = s.ListRaw(p.Code, p.Head.TrustList.Digest)
 		}

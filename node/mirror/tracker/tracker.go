@@ -1,4 +1,4 @@
-// Package mirrors is a node's side of the link to the mirrors of its province. Package home is the mirror's side.
+// Package tracker is a node's side of the link to the mirrors of its province. Package home is the mirror's side.
 //
 // The province's signed settings say which mirrors exist. Each periodically reports its version and its heads to one node, which
 // computes its lag. The nodes copy these reports from each other, so an operator sees all mirrors at any node. Reports are not
@@ -7,7 +7,7 @@
 // The package also accepts the mirrors' records of use, and gives subject keys to those mirrors that the operator has chosen.
 // While the cluster recovers from a backup, it takes back newer data that a mirror still has. That data is signed or proven, so
 // the mirror need not be trusted.
-package mirrors
+package tracker
 
 import (
 	"context"

@@ -1,6 +1,6 @@
 //go:build integration
 
-package mirrors
+package tracker
 
 import (
 	"context"

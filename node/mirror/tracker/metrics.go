@@ -1,4 +1,4 @@
-package mirrors
+package tracker
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
