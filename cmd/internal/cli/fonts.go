@@ -3,7 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/hutong-project/hutong/node/tools/licences/fontfiles"
+	"github.com/hutong-project/hutong/node/tools/licencestore/fontfiles"
 	"github.com/hutong-project/hutong/trust/credential/pdf/fonts"
 )
 

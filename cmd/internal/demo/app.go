@@ -8,7 +8,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/demo/phone"
 	"github.com/hutong-project/hutong/node/api"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
@@ -57,10 +57,10 @@ func (a app) Decide(ctx context.Context, id string, granted bool) error {
 
 // liveCode asks the store for a code of the shape p.
 func (v *visit) liveCode(ctx context.Context, p pattern.Pattern, identifier string) (string, error) {
-	token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licences.AdminTokenFile), v.home.users.protector)
+	token, err := keyfile.LoadSecret(filepath.Join(v.storeDir, licencestore.AdminTokenFile), v.home.users.protector)
 	if err != nil {
 		return "", err
 	}
-	code, err := licences.RequestCode(ctx, "http://"+v.storeAddress, string(token), licences.CodeRequest{Start: p.Start, Identifiers: []string{identifier}})
+	code, err := licencestore.RequestCode(ctx, "http://"+v.storeAddress, string(token), licencestore.CodeRequest{Start: p.Start, Identifiers: []string{identifier}})
 	return code.Code, err
 }

@@ -26,7 +26,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keyclient"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/testbed/nodetest/search"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 	"github.com/hutong-project/hutong/trust/crypto/sm3"
 	"github.com/hutong-project/hutong/trust/crypto/sm4"
@@ -71,8 +71,8 @@ func TestNothingInClear(t *testing.T) {
 			t.Error("the search misses the keys outside a key server")
 		}
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
-		wantFound(t, "files", onDisk, licences.NodeTokenFile)
-		wantFound(t, "traffic", r.inStreams(), holder, holderNumber, purpose, r.visit.revoked, "credential", "handle", "machine token", licences.NodeTokenFile)
+		wantFound(t, "files", onDisk, licencestore.NodeTokenFile)
+		wantFound(t, "traffic", r.inStreams(), holder, holderNumber, purpose, r.visit.revoked, "credential", "handle", "machine token", licencestore.NodeTokenFile)
 	})
 }
 

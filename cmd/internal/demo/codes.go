@@ -3,7 +3,7 @@ package demo
 import (
 	"context"
 
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/phrase"
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 	"github.com/hutong-project/hutong/trust/verdict"
@@ -13,7 +13,7 @@ import (
 var appCode, bareCode = liveCode("app", "演示码", "https://app.gd.example/"), liveCode("bare", "演示证照码", "")
 
 func liveCode(id, name, start string) pattern.Pattern {
-	n := len(start) + licences.CodeDigits
+	n := len(start) + licencestore.CodeDigits
 	return pattern.Pattern{ID: id, Name: name, Start: start, MinLength: n, MaxLength: n, Alphabet: pattern.Hex, Kind: pattern.Live}
 }
 

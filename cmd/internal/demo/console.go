@@ -10,7 +10,7 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/profile"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/server/console"
-	"github.com/hutong-project/hutong/node/tools/licences/fontfiles"
+	"github.com/hutong-project/hutong/node/tools/licencestore/fontfiles"
 	"github.com/hutong-project/hutong/trust/phrase"
 )
 

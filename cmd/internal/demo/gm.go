@@ -26,7 +26,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/tlcpcert"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
 	"github.com/hutong-project/hutong/node/tools/keyserver"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
@@ -173,8 +173,8 @@ func (g *gm) protectNode(ctx context.Context, m *member, id string) (founding.Se
 func (g *gm) protectStore(ctx context.Context, v *visit) error {
 	m := v.home
 	tokens := []keydir.Move{
-		{File: filepath.Join(v.storeDir, licences.NodeTokenFile), Role: keyclient.RoleSecret},
-		{File: filepath.Join(v.storeDir, licences.AdminTokenFile), Role: keyclient.RoleSecret},
+		{File: filepath.Join(v.storeDir, licencestore.NodeTokenFile), Role: keyclient.RoleSecret},
+		{File: filepath.Join(v.storeDir, licencestore.AdminTokenFile), Role: keyclient.RoleSecret},
 	}
 	if err := errors.Join(keydir.Import(tokens, m.users.protector), m.issuePair(storePair, "store", "127.0.0.1")); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/testbed/localnet"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
 	"github.com/hutong-project/hutong/trust/verdict"
 )
@@ -80,7 +80,7 @@ func (w *world) createVisit() (err error) {
 	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: v.home.users.env, Args: append([]string{
 		"store", "run", "--dir", v.storeDir, "--listen", v.storeAddress,
 	}, sealers...)}
-	return licences.Create(v.storeDir, v.home.users.protector)
+	return licencestore.Create(v.storeDir, v.home.users.protector)
 }
 
 // configure turns on the sharing interface. The home province also gets its store, and gives the police of 上海 a right by law.
@@ -92,7 +92,7 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 	if m != v.home {
 		return nil
 	}
-	cfg.Stores = licences.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
+	cfg.Stores = licencestore.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
 	cfg.Stores[0].Patterns = []string{appCode.ID, bareCode.ID}
 	cfg.Services = config.Services{IdentityType: typeIdentity, Rights: []config.Right{{
 		Province: string(v.away.Code), Authority: v.away.authority.Request.Authority, Operations: []string{"search", "info", "copy"}, Law: "演示 demo",
@@ -105,7 +105,7 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 // fillStore adds the citizen's identity card, driving licence and two titles to the stopped store, and waits until every node can judge them.
 func (s *story) fillStore(ctx context.Context) (err error) {
 	v := &s.visit
-	store, err := licences.Open(v.storeDir, v.home.users.protector)
+	store, err := licencestore.Open(v.storeDir, v.home.users.protector)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ var importers = map[string][]string{
 	"github.com/emmansun/gmsm":            {"trust/crypto/sm3", "trust/crypto/sm4", "trust/crypto/sm2sig", "trust/crypto/certs", "node/security/keys/keyfile", "node/security/tlcp"},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
-	"github.com/cockroachdb/pebble":       {"consensus", "node/records", "node/tools/licences", "node/tools/connector", "node/testbed/nodetest"},
+	"github.com/cockroachdb/pebble":       {"consensus", "node/records", "node/tools/licencestore", "node/tools/connector", "node/testbed/nodetest"},
 	"github.com/jackc/pgx":                {"node/records/postgres", "node/tools/connector/source", "node/testbed/servers"},
 	"github.com/go-sql-driver/mysql":      {"node/tools/connector/source", "node/testbed/servers"},
 	"go.etcd.io/bbolt":                    {"consensus"},

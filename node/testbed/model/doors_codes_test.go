@@ -7,7 +7,7 @@ import (
 
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 )
 
 // showCode returns a fresh code from the holder's app: the form of a licence that only its home can read.
@@ -16,9 +16,9 @@ func (v *visit) showCode() string {
 	p := v.licence.home()
 	start := nodetest.Patterns(p.Code)[0].Start
 	if p.store == nil {
-		return start + strings.Repeat("0", licences.CodeDigits)
+		return start + strings.Repeat("0", licencestore.CodeDigits)
 	}
-	return must(p.store.NewCode(licences.CodeRequest{Start: start, Identifiers: []string{v.licence.identifier}})).Code
+	return must(p.store.NewCode(licencestore.CodeRequest{Start: start, Identifiers: []string{v.licence.identifier}})).Code
 }
 
 // askCode presents a live code in the name of an office. Of a receipt it reads the result that is signed.

@@ -20,7 +20,7 @@ import (
 	"github.com/hutong-project/hutong/node/testbed/memnet"
 	"github.com/hutong-project/hutong/node/testbed/model"
 	"github.com/hutong-project/hutong/node/testbed/nodetest"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/crypto/certs"
@@ -82,7 +82,7 @@ type province struct {
 	signer                                      *localnet.Node // signs the province settings; it never runs
 	removed                                     []*removedToken
 
-	store     *licences.Store
+	store     *licencestore.Store
 	stopStore func()
 
 	crl         certs.CRLTemplate // the latest of its CA
@@ -194,7 +194,7 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 		p.NewAnchors = append(p.NewAnchors, w.entryOf(a.spare, a.spare.certificate.NotBefore))
 	}
 
-	check(licences.Create(p.storeDir(), nodetest.Protector))
+	check(licencestore.Create(p.storeDir(), nodetest.Protector))
 	for _, n := range c.Nodes {
 		configureShared(&n.Config, p)
 		check(n.Configure())
@@ -221,7 +221,7 @@ func configure(cfg *config.Config) {
 }
 
 func configureShared(cfg *config.Config, p *province) {
-	cfg.Stores = licences.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
+	cfg.Stores = licencestore.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerRequester: 1_000_000}
 	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))
 	cfg.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"certificateHolderName", "certificateHolderCode"}}}
@@ -272,7 +272,7 @@ func (w *world) openStore(p *province) {
 	for _, a := range p.authorities {
 		sealers = append(sealers, copies.Sealer{Key: a.Key})
 	}
-	store, l := must(licences.Open(p.storeDir(), nodetest.Protector, sealers...)), must(w.network.Listen(p.storeAddress()))
+	store, l := must(licencestore.Open(p.storeDir(), nodetest.Protector, sealers...)), must(w.network.Listen(p.storeAddress()))
 	stop := background(func(ctx context.Context) error { return store.Serve(ctx, l, w.log) })
 	p.store, p.stopStore = store, func() {
 		check(stop())

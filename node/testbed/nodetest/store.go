@@ -14,7 +14,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/access"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust"
 	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/credential/identifier"
@@ -36,7 +36,7 @@ type Store struct {
 	HoldersToken string
 	URL          string
 
-	licences   *licences.Store
+	licences   *licencestore.Store
 	maker      *trusttest.Authority
 	subjectKey trust.Digest
 	serial     atomic.Int64
@@ -69,10 +69,10 @@ func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg
 		return err
 	}
 	dir := filepath.Join(clusterDir, "licences")
-	if err := licences.Create(dir, Protector); err != nil {
+	if err := licencestore.Create(dir, Protector); err != nil {
 		return err
 	}
-	if s.licences, err = licences.Open(dir, Protector, copies.Sealer{Key: s.Authority.Key}); err != nil {
+	if s.licences, err = licencestore.Open(dir, Protector, copies.Sealer{Key: s.Authority.Key}); err != nil {
 		return err
 	}
 	l, err := transport.OrTCP(network).Listen("127.0.0.1:0")
@@ -88,7 +88,7 @@ func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg
 		return errors.Join(err, s.licences.Close())
 	})
 	s.URL = "http://" + l.Addr().String()
-	cfg.Stores, cfg.Services.IdentityType = licences.NodeConfig(dir, s.URL, dialect), LicenceType
+	cfg.Stores, cfg.Services.IdentityType = licencestore.NodeConfig(dir, s.URL, dialect), LicenceType
 	cfg.Services.OpenTypes = []string{LicenceType}
 	cfg.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"identity"}, Law: "test"}}
 	return nil

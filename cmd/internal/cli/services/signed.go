@@ -16,7 +16,7 @@ import (
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
 	"github.com/hutong-project/hutong/node/security/signedfile"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust"
 )
 
@@ -40,7 +40,7 @@ func signedService(c *cobra.Command) *cobra.Command {
 	serve := c.RunE
 	return cli.Does(c, func(args []string) error {
 		stem := filepath.Join(c.Flag("dir").Value.String(), signedSubject)
-		s := serviceSettings{covered: []string{licences.NodeTokenFile, licences.AdminTokenFile}, Config: signedfile.Config{
+		s := serviceSettings{covered: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile}, Config: signedfile.Config{
 			Path: stem + ".signed", Serials: stem + ".serials", Subject: signedSubject, Pin: os.Getenv(signedfile.PinVariable),
 		}}
 		for _, name := range signedFlags {

@@ -18,7 +18,7 @@ import (
 	"github.com/hutong-project/hutong/node/config"
 	"github.com/hutong-project/hutong/node/security/keys/keydir"
 	"github.com/hutong-project/hutong/node/security/keys/keyfile"
-	"github.com/hutong-project/hutong/node/tools/licences"
+	"github.com/hutong-project/hutong/node/tools/licencestore"
 	"github.com/hutong-project/hutong/trust/copies"
 	"github.com/hutong-project/hutong/trust/query"
 )
@@ -43,7 +43,7 @@ add, list and remove need a stopped store. A running store accepts new files at 
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
-	withStore(c, issuers, func(s *licences.Store, protector keyfile.Protector, _ []string) error {
+	withStore(c, issuers, func(s *licencestore.Store, protector keyfile.Protector, _ []string) error {
 		if len(*issuers) > 0 {
 			set, err := cli.LoadFonts(c, *fontPaths)
 			if err != nil {
@@ -94,7 +94,7 @@ func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 }
 
 // withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.
-func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Store, protector keyfile.Protector, args []string) error) *cobra.Command {
+func withStore(c *cobra.Command, issuers *[]string, action func(s *licencestore.Store, protector keyfile.Protector, args []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	return cli.Does(c, func(args []string) error {
 		protector, err := cli.ReadProtector(c)
@@ -114,7 +114,7 @@ func withStore(c *cobra.Command, issuers *[]string, action func(s *licences.Stor
 		if err := keydir.CheckUser(*dir); err != nil {
 			return err
 		}
-		s, err := licences.Open(*dir, protector, sealers...)
+		s, err := licencestore.Open(*dir, protector, sealers...)
 		if err != nil {
 			return err
 		}
@@ -130,21 +130,21 @@ func storeInit() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := licences.Create(*dir, protector); err != nil {
+		if err := licencestore.Create(*dir, protector); err != nil {
 			return err
 		}
-		token := filepath.Join(*dir, licences.NodeTokenFile)
+		token := filepath.Join(*dir, licencestore.NodeTokenFile)
 		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": token}, "created a store in %s; copy %s into the province's key directory as store-NAME.token, with the store's name in settings.yaml\n", *dir, token)
 	})
 }
 
 func storeAdd() *cobra.Command {
 	c := cli.Command("add FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
-	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Protector, files []string) error {
+	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, files []string) error {
 		cli.SayDir(c, c.Flag("dir").Value.String())
 		var added []query.Found
 		for _, name := range files {
-			var l *licences.Licence
+			var l *licencestore.Licence
 			file, err := keydir.Read(name)
 			if err == nil {
 				l, err = s.Add(file)
@@ -160,9 +160,9 @@ func storeAdd() *cobra.Command {
 
 func storeList() *cobra.Command {
 	c := cli.Command("list", cobra.NoArgs, "Print the identifier and title of every licence")
-	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Protector, _ []string) error {
+	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, _ []string) error {
 		all := []query.Found{}
-		if err := s.Each(func(l *licences.Licence) { all = append(all, l.Summary()) }); err != nil {
+		if err := s.Each(func(l *licencestore.Licence) { all = append(all, l.Summary()) }); err != nil {
 			return err
 		}
 		slices.SortFunc(all, func(a, b query.Found) int { return strings.Compare(a.Identifier, b.Identifier) })
@@ -172,7 +172,7 @@ func storeList() *cobra.Command {
 
 func storeRemove() *cobra.Command {
 	c := cli.Command("remove IDENTIFIER", cobra.ExactArgs(1), "Delete a licence from the store, without revoking it")
-	return withStore(c, new([]string), func(s *licences.Store, _ keyfile.Protector, args []string) error {
+	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, args []string) error {
 		cli.SayDir(c, c.Flag("dir").Value.String())
 		if err := s.Remove(args[0]); err != nil {
 			return err
@@ -191,11 +191,11 @@ func storeCode() *cobra.Command {
 		if config.BaseURL(*url) == nil || config.InClear(*url) {
 			return errors.New("--url: want an https address, or an http address on this machine")
 		}
-		token, err := keyfile.LoadSecret(filepath.Join(*dir, licences.AdminTokenFile), cli.KeyServerProtector())
+		token, err := keyfile.LoadSecret(filepath.Join(*dir, licencestore.AdminTokenFile), cli.KeyServerProtector())
 		if err != nil {
 			return keydir.Remedy(err, "hutong store init")
 		}
-		code, err := licences.RequestCode(c.Context(), *url, string(token), licences.CodeRequest{Start: *start, Identifiers: identifiers})
+		code, err := licencestore.RequestCode(c.Context(), *url, string(token), licencestore.CodeRequest{Start: *start, Identifiers: identifiers})
 		if err != nil {
 			return err
 		}

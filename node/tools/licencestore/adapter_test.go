@@ -1,6 +1,6 @@
 //go:build integration
 
-package licences
+package licencestore
 
 import (
 	"context"

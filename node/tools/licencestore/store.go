@@ -1,4 +1,4 @@
-// Package licences is a small licence store (证照库): the system that holds a province's issued licences and that a node consults to answer
+// Package licencestore is a small licence store (证照库): the system that holds a province's issued licences and that a node consults to answer
 // queries about them. It is meant for trials and for provinces that have none, and runs outside the node.
 //
 // It keeps sealed OFD files in Pebble, answers queries from their metadata, makes annotated copies (加注件), and issues and resolves
@@ -7,7 +7,7 @@
 //
 // It knows nothing of trust lists, revocations or who may ask what. The node in front of it enforces those, so no other client should be
 // able to query it.
-package licences
+package licencestore
 
 import (
 	"encoding/json"
