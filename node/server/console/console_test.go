@@ -58,12 +58,19 @@ func TestScriptsParseNoMarkup(t *testing.T) {
 	}
 }
 
-// TestNotesAreNoWarnings checks the text by which the page recognizes a reason that needs no action.
+// TestNotesAreNoWarnings checks the codes by which the page recognizes a reason that needs no action.
 func TestNotesAreNoWarnings(t *testing.T) {
-	table := verdict.Table()
-	note := table[slices.IndexFunc(table, func(r verdict.Reason) bool { return r.Finding() == verdict.TimeStamped })]
-	if !strings.Contains(string(trusttest.Must(os.ReadFile("static/lib/verdict.js"))), strconv.Quote(note.Advice.EN)) {
-		t.Errorf("findings in lib/verdict.js does not know the advice %q", note.Advice.EN)
+	doNothing := verdict.TimeStamped.Reason().Advice
+	var codes []string
+	for _, r := range verdict.Table() {
+		if r.Advice == doNothing {
+			codes = append(codes, strconv.Quote(string(r.Code)))
+		}
+	}
+
+	want := "const needsNoAction = [" + strings.Join(slices.Compact(codes), ", ") + "];"
+	if !strings.Contains(string(trusttest.Must(os.ReadFile("static/lib/verdict.js"))), want) {
+		t.Errorf("lib/verdict.js lacks the line %s", want)
 	}
 }
 

@@ -117,9 +117,9 @@ let timer;
 export async function watchNode() {
   const timeout = 5000;
   try {
-    const readiness = fetch("../readyz", { signal: deadline(timeout) }).then((response) => response.text());
-    const [state, text] = await Promise.all([api("../v1/node", { timeout }), readiness]);
-    Object.assign(node, { state, ready: !text.startsWith("not ready"), lostAt: null });
+    const readiness = fetch("../readyz", { signal: deadline(timeout) }).then((response) => response.status);
+    const [state, status] = await Promise.all([api("../v1/node", { timeout }), readiness]);
+    Object.assign(node, { state, ready: status !== 503, lostAt: null });
   } catch (error) {
     if (error.status !== 429) {
       Object.assign(node, { ready: false, lostAt: node.lostAt ?? new Date() });

@@ -22,8 +22,11 @@ export const textOf = (message) => t(message.zh, message.en);
 /** Returns the message of a reason with a full stop. */
 export const sentenceOf = (reason) => t(`${reason.zh}。`, reason.en);
 
+/** The codes whose advice is to do nothing. */
+const needsNoAction = ["home-confirmed", "note", "signer-ended-later"];
+
 /** Returns the reasons that ask for an action. Those of a valid verdict are its warnings. */
-export const findings = (v) => v.reasons.filter((r) => r.advice.en !== "Nothing needs to be done.");
+export const findings = (v) => v.reasons.filter((r) => !needsNoAction.includes(r.code));
 
 /**
  * Returns the name of the type of a verdict's credential, a home's licence or a record, or else its
