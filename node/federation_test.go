@@ -384,7 +384,7 @@ func explain(v *verdict.Verdict) string {
 	var text strings.Builder
 	text.WriteString(string(v.Result))
 	for _, r := range v.Reasons {
-		text.WriteString("; " + string(r.Finding()) + " " + r.Detail)
+		text.WriteString("; " + string(r.Finding) + " " + r.Detail)
 	}
 	return text.String()
 }

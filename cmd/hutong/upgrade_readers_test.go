@@ -175,7 +175,7 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 		}
 		same := findings == c.first
 		if c.revoked && offline { // a pack never makes a credential invalid
-			want, same = verdict.Indeterminate, len(v.Reasons) == 1 && v.Has(verdict.StatusMayHaveChanged)
+			want, same = verdict.Indeterminate, len(v.Reasons) == 1 && v.Reasons[0].Code == verdict.StatusMayHaveChanged.Reason().Code
 		} else if c.revoked {
 			want = verdict.Invalid
 		}

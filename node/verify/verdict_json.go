@@ -145,6 +145,7 @@ func (w *writer) verdict(v *verdict.Verdict) {
 
 func (w *writer) reason(r *verdict.Reason) {
 	w.text(`{"code":`, string(r.Code))
+	w.textUnlessEmpty(`,"finding":`, string(r.Finding))
 	w.raw(`,"step":`)
 	w.b = strconv.AppendInt(w.b, int64(r.Step), 10)
 	w.text(`,"outcome":`, string(r.Outcome))

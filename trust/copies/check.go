@@ -43,7 +43,7 @@ func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byt
 	}
 	found := verdict.Judge(v, s, c, in)
 	if found.Result == verdict.Invalid {
-		return fmt.Errorf("%w: %s", ErrInvalid, found.Reasons[0].Finding())
+		return fmt.Errorf("%w: %s", ErrInvalid, found.Reasons[0].Finding)
 	}
 	for _, step := range found.Checks[:verdict.StepDates] {
 		if step.Outcome != verdict.Passed {

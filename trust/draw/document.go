@@ -77,7 +77,7 @@ func passed(v *verdict.Verdict, step verdict.Step) bool {
 // which of the others is at fault, so they pass or fail together.
 func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
 	issuers = passed(v, verdict.StepChain) && passed(v, verdict.StepStanding) && !slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {
-		return r.Outcome != verdict.Passed && (strings.HasPrefix(string(r.Finding()), "seal-") || r.Finding() == verdict.TimeStampInvalid)
+		return r.Outcome != verdict.Passed && (strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimeStampInvalid)
 	})
 	return issuers, issuers && passed(v, verdict.StepFormat)
 }

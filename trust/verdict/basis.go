@@ -112,7 +112,7 @@ func (v *Verdict) judgeShown() {
 	case active+barred == 0:
 		for _, l := range all {
 			if r := reasons[Finding(l.Reason)]; r.Outcome == Unknown && (r.Step == StepDates || r.Step == StepStatus) {
-				v.once(r.Finding(), "")
+				v.once(r.Finding, "")
 			} else {
 				v.once(CredentialStatusOther, "")
 			}

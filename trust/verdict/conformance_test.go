@@ -259,7 +259,7 @@ func TestConformanceSealedPDF(t *testing.T) {
 	check := func(name string, result verdict.Result, code verdict.Finding) {
 		t.Helper()
 		v := w.shown().verdictOn(must(os.ReadFile(filepath.Join(cases, "sealed-pdf", name+".pdf"))))
-		if v.Result != result || v.Reasons[0].Finding() != code {
+		if v.Result != result || v.Reasons[0].Finding != code {
 			t.Errorf("%s: %s %v, want %s %s", name, v.Result, findingsOf(v), result, code)
 		}
 	}

@@ -30,7 +30,7 @@ var signerInDoubt = []Finding{
 // matter: a clerk may need to see which one was revoked. Nor do bytes after the signed revision of a PDF, which are never shown.
 func (v *Verdict) intact() bool {
 	return v.Issuer != nil && v.Outcome(StepSignature) == Passed && !slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		return slices.Contains(signerInDoubt, r.Finding()) || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding())
+		return slices.Contains(signerInDoubt, r.Finding) || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding)
 	})
 }
 

@@ -47,7 +47,7 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 		another := stated != nil && !(sameIssuer(stated, v) && !stated.Has(SeveralIssuers) && !v.Has(SeveralIssuers))
 		stated = cmp.Or(stated, ifStated(next, v))
 		if added := v.findingsBeyond(forRange(next.File, *last, found)); len(added) > 0 {
-			faults = append(faults, string(added[0].Finding()))
+			faults = append(faults, string(added[0].Finding))
 			return false
 		}
 		if !another {
@@ -92,14 +92,14 @@ func shareAuthority(a, b []signer) bool {
 
 // findingsBeyond returns the findings of v that did not pass, and whose codes other lacks.
 func (v *Verdict) findingsBeyond(other *Verdict) []Reason {
-	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return r.Outcome == Passed || other.Has(r.Finding()) })
+	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return r.Outcome == Passed || other.Has(r.Finding) })
 }
 
 // addFindings reports the findings that did not pass and that v lacks, except the given ones. format has one %s, for the detail.
 func (v *Verdict) addFindings(reasons []Reason, format string, except ...Finding) {
 	for _, r := range reasons {
-		if r.Outcome != Passed && !v.Has(r.Finding()) && !slices.Contains(except, r.Finding()) {
-			v.reportIn(r.Step, r.Finding(), fmt.Sprintf(format, r.Detail))
+		if r.Outcome != Passed && !v.Has(r.Finding) && !slices.Contains(except, r.Finding) {
+			v.reportIn(r.Step, r.Finding, fmt.Sprintf(format, r.Detail))
 		}
 	}
 }

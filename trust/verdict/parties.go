@@ -76,9 +76,9 @@ func (j *judgement) statusUnder(s, issuer *signer, role list.Role, use signing, 
 	for _, r := range found.Reasons {
 		status := credential.Good
 		switch {
-		case r.Finding() == CertificateUsageUnusual:
+		case r.Finding == CertificateUsageUnusual:
 			status = credential.Unusual
-		case r.Finding() == CertificateMayNotSign || r.Finding() == CertificateNotInForce:
+		case r.Finding == CertificateMayNotSign || r.Finding == CertificateNotInForce:
 			status = credential.Lapsed
 		case r.Outcome == Unknown:
 			status = credential.Undecided
@@ -86,7 +86,7 @@ func (j *judgement) statusUnder(s, issuer *signer, role list.Role, use signing, 
 			status = credential.Barred
 		}
 		if status > worst {
-			worst, detail = status, strings.TrimSuffix(string(r.Finding())+": "+r.Detail, ": ")
+			worst, detail = status, strings.TrimSuffix(string(r.Finding)+": "+r.Detail, ": ")
 		}
 	}
 	return worst, detail

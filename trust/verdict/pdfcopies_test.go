@@ -37,7 +37,7 @@ func TestCopyDamagedInTransport(t *testing.T) {
 func TestCopyWithLaterBytes(t *testing.T) {
 	c := newCopying(t, copies.PDF)
 	v := c.verify(append(bytes.Clone(c.copy), "9 0 obj\n<<>>\nendobj\n%%EOF\n"...))
-	if v.Result != verdict.Indeterminate || v.Reasons[0].Finding() != verdict.ChangedAfterSealing {
+	if v.Result != verdict.Indeterminate || v.Reasons[0].Finding != verdict.ChangedAfterSealing {
 		t.Errorf("an update: verdict = %s %v, want changed-after-sealing", v.Result, findingsOf(v))
 	}
 	w := newWorld(t)

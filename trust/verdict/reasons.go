@@ -12,14 +12,13 @@ type Code string
 
 // A Finding is the exact cause of a reason, such as a revoked certificate or a lost seal. Findings that lead the same person to the same
 // action share a Code, and differ in their step and messages. The rules of this package decide by findings, so regrouping the codes
-// cannot change a result. Findings may change between releases.
+// cannot change a result. Findings may change between releases, and a node of 1.0.0-rc.1 sends none, so a client compares the Code.
 type Finding string
 
 // The tables that codes.go fills. They are read-only after package initialization.
 var (
-	codes     = map[Code]*definition{}
-	reasons   = map[Finding]Reason{} // without a detail
-	byMessage = map[string]Finding{} // by Reason.EN
+	codes   = map[Code]*definition{}
+	reasons = map[Finding]Reason{} // without a detail
 )
 
 // A definition is a code with its outcome, its advice, and messages that are true of all its findings.
@@ -35,10 +34,10 @@ func define(code Code, outcome Outcome, zh, en string, advice Advice) *definitio
 
 // finding declares one of the findings of d.
 func (d *definition) finding(f Finding, step Step, zh, en string) Finding {
-	if _, exists := reasons[f]; exists || byMessage[en] != "" {
-		panic("verdict: finding " + f + " or its message is defined twice")
+	if _, exists := reasons[f]; exists {
+		panic("verdict: finding " + f + " is defined twice")
 	}
-	reasons[f], byMessage[en] = Reason{Code: d.Code, Step: step, Outcome: d.Outcome, ZH: zh, EN: en, Advice: d.Advice}, f
+	reasons[f] = Reason{Code: d.Code, Finding: f, Step: step, Outcome: d.Outcome, ZH: zh, EN: en, Advice: d.Advice}
 	return f
 }
 
@@ -47,10 +46,6 @@ func (d *definition) only(step Step) Finding { return d.finding(Finding(d.Code),
 
 // Reason returns the reason that reports f, without a detail.
 func (f Finding) Reason() Reason { return reasons[f] }
-
-// Finding returns the finding that r reports. The English message identifies it, so it is empty for a reason from a release that words
-// it differently. A client of a node therefore compares Code.
-func (r Reason) Finding() Finding { return byMessage[r.EN] }
 
 // Message returns the Chinese and English messages of a code, and whether the code exists. They serve receipts and records, which keep
 // only codes; a Reason has the more exact messages of its finding.
@@ -65,7 +60,7 @@ func Message(code Code) (zh, en string, ok bool) {
 // Table returns the reasons of all findings, sorted by outcome (worst first), then by code, then by finding.
 func Table() []Reason {
 	return slices.SortedFunc(maps.Values(reasons), func(a, b Reason) int {
-		return cmp.Or(b.Outcome.rank()-a.Outcome.rank(), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Finding(), b.Finding()))
+		return cmp.Or(b.Outcome.rank()-a.Outcome.rank(), cmp.Compare(a.Code, b.Code), cmp.Compare(a.Finding, b.Finding))
 	})
 }
 

@@ -71,9 +71,9 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 	}
 	gravity := []string{"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked}
 	for _, reason := range v.Reasons {
-		word := map[Outcome]string{Unknown: query.Unknown, Failed: cmp.Or(statusOfFinding[reason.Finding()], query.Revoked)}[reason.Outcome]
+		word := map[Outcome]string{Unknown: query.Unknown, Failed: cmp.Or(statusOfFinding[reason.Finding], query.Revoked)}[reason.Outcome]
 		if slices.Index(gravity, word) > slices.Index(gravity, found.Status) {
-			found = RecordStatus{word, reason.Finding()}
+			found = RecordStatus{word, reason.Finding}
 		}
 	}
 	return found, nil

@@ -71,7 +71,7 @@ func TestJudge(t *testing.T) {
 
 func findingsOf(v *verdict.Verdict) (found codes) {
 	for _, reason := range v.Reasons {
-		found = append(found, reason.Finding())
+		found = append(found, reason.Finding)
 	}
 	return found
 }
@@ -108,7 +108,7 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 	}
 	for _, reason := range v.Reasons {
 		if reason.ZH == "" || reason.EN == "" || reason.Advice.ZH == "" || reason.Advice.EN == "" {
-			t.Errorf("reason %s has no message, or no advice", reason.Finding())
+			t.Errorf("reason %s has no message, or no advice", reason.Finding)
 		}
 	}
 }
@@ -135,7 +135,7 @@ func TestEveryFindingHasARow(t *testing.T) {
 		seen[r.code] = true
 	}
 	for _, reason := range verdict.Table() {
-		code := reason.Finding()
+		code := reason.Finding
 		if !seen[code] {
 			t.Errorf("no row brings about %s", code)
 		}
@@ -217,7 +217,7 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 		if i := slices.Index(findingsOf(v), r.want); i >= 0 {
 			want = v.Reasons[i]
 		}
-		if got := v.Checks[r.step-1]; want.Finding() != r.want || got.Code != want.Code || got.Detail != want.Detail {
+		if got := v.Checks[r.step-1]; want.Finding != r.want || got.Code != want.Code || got.Detail != want.Detail {
 			t.Errorf("%s: check = %+v among %v, want the code and detail of %q", r.name, got, findingsOf(v), r.want)
 		}
 	}

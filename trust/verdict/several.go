@@ -91,11 +91,11 @@ func withoutSilent(verdicts []*Verdict) []*Verdict {
 		return verdicts
 	}
 	first := stated[0]
-	if slices.ContainsFunc(first.Reasons, func(r Reason) bool { return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding()) }) {
+	if slices.ContainsFunc(first.Reasons, func(r Reason) bool { return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding) }) {
 		return stated
 	}
 	return append(stated, slices.DeleteFunc(verdicts, func(v *Verdict) bool {
-		objects := slices.ContainsFunc(v.findingsBeyond(first), func(r Reason) bool { return r.Finding() != FileStatusNotStated })
+		objects := slices.ContainsFunc(v.findingsBeyond(first), func(r Reason) bool { return r.Finding != FileStatusNotStated })
 		return !statesNothing(v) || !objects || v.Issuer.Province == first.Issuer.Province
 	})...)
 }

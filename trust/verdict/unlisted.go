@@ -75,8 +75,8 @@ func (o *unlistedCredential) judgeContent() {
 	}
 	for _, f := range o.cred.Sealed.CheckSeals(credential.SealTrust{Now: o.in.Now, Skew: o.skew}) {
 		r := reasons[Finding(f.Code)]
-		if r.Code == signatureInvalid.Code || r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding()) {
-			o.v.report(r.Finding(), f.Detail)
+		if r.Code == signatureInvalid.Code || r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding) {
+			o.v.report(r.Finding, f.Detail)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (o *unlistedCredential) judgeListedKey() {
 func (o *unlistedCredential) keep(found *Verdict, wanted func(Reason) bool) {
 	for _, r := range found.Reasons {
 		if wanted(r) {
-			o.v.once(r.Finding(), r.Detail)
+			o.v.once(r.Finding, r.Detail)
 		}
 	}
 	o.v.StatusSince = max(o.v.StatusSince, found.StatusSince)
@@ -152,7 +152,7 @@ func (o *unlistedCredential) judgeRevocations() {
 			found.report(statusErrorFinding(err), "")
 		}
 		o.judgeSealStatuses(found, s, use)
-		o.keep(found, func(r Reason) bool { return r.Outcome != Passed && r.Finding() != NotKnownOffline })
+		o.keep(found, func(r Reason) bool { return r.Outcome != Passed && r.Finding != NotKnownOffline })
 	}
 }
 
@@ -205,12 +205,12 @@ func (o *unlistedCredential) judgeKey(use *keyUse, authoritative bool) {
 	found := newVerdict(o.in)
 	o.couldSign(found, use)
 	for _, r := range found.Reasons {
-		switch against := slices.Contains(againstKey, r.Finding()); {
-		case o.v.Has(r.Finding()):
+		switch against := slices.Contains(againstKey, r.Finding); {
+		case o.v.Has(r.Finding):
 		case against && authoritative:
-			o.v.report(r.Finding(), r.Detail)
-		case against || slices.Contains(doubtsKey, r.Finding()):
-			o.doubt("%s says of its signer: %s, %s", use.province.Code, r.Finding(), r.Detail)
+			o.v.report(r.Finding, r.Detail)
+		case against || slices.Contains(doubtsKey, r.Finding):
+			o.doubt("%s says of its signer: %s, %s", use.province.Code, r.Finding, r.Detail)
 		}
 	}
 }

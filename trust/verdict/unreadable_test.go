@@ -58,8 +58,8 @@ var unreadableRows = []struct {
 func TestOnlyDamagedScansAreRepeated(t *testing.T) {
 	for _, r := range verdict.Table() {
 		again := strings.Contains(r.Advice.EN, "Scan the code again") || strings.Contains(r.Advice.ZH, "重新扫描")
-		if r.Step == verdict.StepStructure && again != (r.Finding() == verdict.BadBase45 || r.Finding() == verdict.BadCompression) {
-			t.Errorf("the advice of %s is %q", r.Finding(), r.Advice.EN)
+		if r.Step == verdict.StepStructure && again != (r.Finding == verdict.BadBase45 || r.Finding == verdict.BadCompression) {
+			t.Errorf("the advice of %s is %q", r.Finding, r.Advice.EN)
 		}
 	}
 }

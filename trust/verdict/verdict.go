@@ -154,6 +154,7 @@ type Verdict struct {
 // A Reason reports one finding: why a step failed, was undecided, or passed with a note.
 type Reason struct {
 	Code    Code    `json:"code"`
+	Finding Finding `json:"finding,omitzero"` // the exact cause; provisional, so a client compares the code
 	Step    Step    `json:"step"`
 	Outcome Outcome `json:"outcome"`
 	ZH      string  `json:"zh"`
@@ -329,7 +330,7 @@ func (v *Verdict) HasCode(code Code) bool {
 
 // Has reports whether a reason reports f. Use HasCode for a verdict that may come from another release.
 func (v *Verdict) Has(f Finding) bool {
-	return slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Finding() == f })
+	return slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Finding == f })
 }
 
 // Outcome returns how a step ended.

@@ -28,9 +28,9 @@ func TestJSON(t *testing.T) {
 	}
 	want := `{"result":"invalid",` +
 		`"reasons":[` +
-		`{"code":"credential-revoked","step":8,"outcome":"failed","zh":"证照已被吊销","en":"The credential has been revoked.","detail":"revoked since 2026-05-31T00:00:00Z",` +
+		`{"code":"credential-revoked","finding":"credential-revoked","step":8,"outcome":"failed","zh":"证照已被吊销","en":"The credential has been revoked.","detail":"revoked since 2026-05-31T00:00:00Z",` +
 		`"advice":{"zh":"不予接受。持证人有异议时，请其联系签发机关。","en":"Do not accept it. If the holder objects, refer them to the issuing authority."}},` +
-		`{"code":"stale-accepted","step":9,"outcome":"passed","zh":"数据不够新，按查询要求予以接受","en":"The data is stale and was accepted as requested.","detail":"head, since 2026-05-31T23:59:59Z",` +
+		`{"code":"stale-accepted","finding":"stale-accepted","step":9,"outcome":"passed","zh":"数据不够新，按查询要求予以接受","en":"The data is stale and was accepted as requested.","detail":"head, since 2026-05-31T23:59:59Z",` +
 		`"advice":{"zh":"重要事项请在数据更新后再次核验。","en":"For important matters, check again when the data is fresh."}}],` +
 		`"checks":[` +
 		`{"step":1,"name":"structure","outcome":"passed"},` +
@@ -201,7 +201,7 @@ func TestCodes(t *testing.T) {
 		case !ok || zh == "" || en == "":
 			t.Errorf("Message(%s) = %q, %q, %v, want both", code, zh, en, ok)
 		case reason.ZH == "" || reason.EN == "" || zhSeen[reason.ZH] || enSeen[reason.EN]:
-			t.Errorf("%s has no message, or that of another finding", reason.Finding())
+			t.Errorf("%s has no message, or that of another finding", reason.Finding)
 		case strings.Trim(string(code), "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
 			t.Errorf("code %q is not kebab-case", code)
 		}

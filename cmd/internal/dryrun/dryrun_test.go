@@ -95,7 +95,7 @@ func (w *world) want(r *dryrun.Report, groups ...string) {
 	for _, g := range r.Groups {
 		var findings []verdict.Finding
 		for _, reason := range g.Reasons {
-			findings = append(findings, reason.Finding())
+			findings = append(findings, reason.Finding)
 		}
 		got = append(got, fmt.Sprintf("%s %s %v %s %d %s", g.Change, g.After, findings, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])))
 	}

@@ -79,7 +79,7 @@ type finding struct {
 var withoutList = finding{outcome: Indeterminate, reasons: []verdict.Reason{verdict.TrustListUnavailable.Reason()}}
 
 func unread(err error) finding {
-	return finding{outcome: Unread, reasons: []verdict.Reason{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Finding().Reason()}}
+	return finding{outcome: Unread, reasons: []verdict.Reason{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Finding.Reason()}}
 }
 
 // judge parses the sample anew for each list, so that it spends one budget, as on a node.
@@ -105,11 +105,11 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	}
 	unknowable := false
 	for _, r := range v.Reasons {
-		switch r = r.Finding().Reason(); {
-		case r.Finding() == verdict.LaterSignature && v.Has(verdict.ChangedAfterSealing):
+		switch r = r.Finding.Reason(); {
+		case r.Finding == verdict.LaterSignature && v.Has(verdict.ChangedAfterSealing):
 			f.reasons = append(f.reasons, r)
 		case r.Outcome == verdict.Passed || slices.Contains(f.reasons, r):
-		case s.lacksData(r.Finding()):
+		case s.lacksData(r.Finding):
 			unknowable = true
 		default:
 			f.reasons = append(f.reasons, r)

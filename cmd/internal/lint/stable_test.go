@@ -28,9 +28,9 @@ var stableRoutes = []string{
 var stableGo = strings.Fields(`New NewKey ErrResponse ProblemError
 	Client.Close Client.Verify Client.Status Client.LookupStatus Client.PushBatch Client.PushEventsOnce`)
 
-// provisional lists the members of stable types that are not promised, in lower case: those of queries, and a client's further settings.
+// provisional lists the members of stable types that are not promised, in lower case: those of queries, a reason's finding, and a client's further settings.
 // A member of Request is also a parameter of the routes.
-var provisional = strings.Fields(`verdict.home verdict.candidates credential.copy
+var provisional = strings.Fields(`verdict.home verdict.candidates credential.copy reason.finding
 	request.purpose request.clerk request.matter request.mattername request.case request.pattern
 	config.signer config.region config.discover config.probetimeout`)
 

@@ -64,7 +64,7 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 		return v, nil, refuse(query.NotProvided, "不是已登记的省级证照码 the text fits no province's code")
 	}
 	r := v.Reasons[0]
-	known := cmp.Or(codeRefusals[r.Finding()], &refusal{codes: dialect.Outcomes[query.NotProvided]})
+	known := cmp.Or(codeRefusals[r.Finding], &refusal{codes: dialect.Outcomes[query.NotProvided]})
 	return v, nil, &refusal{known.codes, fmt.Sprintf("%s %s [%s]", cmp.Or(known.detail, r.ZH), cmp.Or(r.Detail, r.EN), r.Code)}
 }
 

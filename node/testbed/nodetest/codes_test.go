@@ -42,7 +42,7 @@ func (s *scanning) want(token string, q verdict.Request, want string) *verdict.V
 	if p, ok := errors.AsType[*client.ProblemError](err); ok {
 		got = fmt.Sprint(p.Status)
 	} else if err == nil {
-		got = fmt.Sprint(v.Result, " ", v.Basis, " ", v.Reasons[0].Finding())
+		got = fmt.Sprint(v.Result, " ", v.Basis, " ", v.Reasons[0].Finding)
 	}
 	if text := string(must(json.Marshal(v))) + fmt.Sprint(err); got != want || strings.Contains(text, s.secrets[len(s.secrets)-1]) {
 		s.Fatalf("Verify = %s in %s, want %s without the code", got, text, want)

@@ -42,7 +42,7 @@ func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
 				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
 			}))
 			if got = string(v.Result); v.Result != verdict.Valid {
-				got = string(v.Reasons[0].Finding())
+				got = string(v.Reasons[0].Finding)
 			}
 			return got != string(verdict.AuthorityNotLoaded), nil
 		}))

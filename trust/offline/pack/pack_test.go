@@ -124,7 +124,7 @@ func TestSealedPDF(t *testing.T) {
 	for want, file := range map[verdict.Finding][]byte{
 		verdict.FormatNotGranted: file, verdict.ContentAltered: pdftest.Alter(file), verdict.FileRewritten: pdftest.Rewrite(file),
 	} {
-		if v := judge(f.verified(), string(file), rightClock); v.Reasons[0].Finding() != want {
+		if v := judge(f.verified(), string(file), rightClock); v.Reasons[0].Finding != want {
 			t.Errorf("Judge() = %s %v, want %s", v.Result, v.Reasons, want)
 		}
 	}

@@ -186,7 +186,7 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 		return err
 	}
 	receipt := time.Now()
-	revoked := func(r verdict.Reason) bool { return r.Finding() == verdict.CredentialRevoked }
+	revoked := func(r verdict.Reason) bool { return r.Finding == verdict.CredentialRevoked }
 	var group errgroup.Group
 	for _, n := range f.Nodes() {
 		group.Go(func() error {

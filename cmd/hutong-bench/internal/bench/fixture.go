@@ -105,7 +105,7 @@ func (s *fixture) verifyDocument(d *document) error {
 
 // expectValid checks that v is valid and has no reason except the allowed one.
 func expectValid(v *verdict.Verdict, allowed verdict.Finding) error {
-	if v.Result != verdict.Valid || slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool { return r.Finding() != allowed }) {
+	if v.Result != verdict.Valid || slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool { return r.Finding != allowed }) {
 		return fmt.Errorf("%w: %s %v, want valid", errWrongResult, v.Result, v.Reasons)
 	}
 	return nil

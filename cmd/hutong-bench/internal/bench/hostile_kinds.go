@@ -82,7 +82,7 @@ func presenting(build func() []byte) func(*hostileRun) attack {
 			}
 			summary := string(v.Result)
 			if len(v.Reasons) > 0 {
-				summary += ", " + string(v.Reasons[0].Finding())
+				summary += ", " + string(v.Reasons[0].Finding)
 			}
 			return summary, nil
 		}}
