@@ -28,9 +28,12 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		p := startPair(t, ctx, 3)
-		nodes := p.Clusters[0].Nodes
-		check(p.there.Stop()) // no other province can relay the key
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: "310000", Nodes: 3},
+			{Province: "330000"},
+		}})
+		nodes := f.Clusters[0].Nodes
+		check(f.Clusters[1].Nodes[0].Stop()) // no other province can relay the key
 		check(nodes[2].Stop())
 		cfg, err := config.Load(nodes[2].ConfigFile)
 		check(err)
@@ -52,9 +55,9 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		if got, err := request(member.Node); err != nil || len(got) != 0 {
 			t.Errorf("request for an unlisted key = %d bytes, %v, want none", len(got), err)
 		}
-		next := p.lists.DraftList()
+		next := f.Provinces["310000"].DraftList()
 		next.SubjectKeyDigest = key.Digest()
-		check(p.Publish(ctx, next))
+		check(f.Publish(ctx, next))
 		check(nodetest.Until(ctx, "a member has stored the key", func() (bool, error) {
 			_, err := os.Stat(filepath.Join(member.DataDir, "subject-keys", key.Digest().String()+".pem"))
 			return err == nil, nil

@@ -18,7 +18,7 @@ import (
 // stop ends within ten seconds of fake time.
 func TestStopWhileAFeatureHangs(t *testing.T) {
 	t.Parallel()
-	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3}}}
+	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 3}}}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {
 		token := trusttest.Must(f.Nodes()[0].AddOperator("operator"))
 		check := func(err error) {
