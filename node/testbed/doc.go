@@ -8,5 +8,6 @@
 //	pkitest, servers  certificates made by OpenSSL; real LDAP, SQL and web servers
 //	browsertest       the console in a real browser
 //
+// Package scenarios has the tests of whole nodes.
 // Package model is the reference model, with which its test compares real nodes after random histories.
 package testbed

@@ -1,0 +1,96 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror/folder"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A revocation is in no backup, and the only other province never answers. A memory stick gives it back to the restored cluster, also
+// after the coordinator has ended the epoch of the stick's head.
+func TestRecoveryTakesOwnDataFromADirectory(t *testing.T) {
+	t.Run("the same epoch", func(t *testing.T) { recoverFromADirectory(t, false) })
+	t.Run("a new epoch", func(t *testing.T) { recoverFromADirectory(t, true) })
+}
+
+func recoverFromADirectory(t *testing.T, newEpoch bool) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(errs ...error) {
+			t.Helper()
+			if err := errors.Join(errs...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		written, stick := t.TempDir(), filepath.Join(t.TempDir(), "stick")
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}, Configure: func(c *config.Config) {
+				c.Federation.Directory = stick
+			}},
+			{Province: elsewhere},
+		}})
+		here, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]
+		token := trusttest.Must(here.AddOperator("operator"))
+		check(f.PublishAll(ctx), f.WaitLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
+		var backup bytes.Buffer
+		trusttest.Must(here.Client.Snapshot(ctx, token, &backup))
+		code, handle := police.Issue()
+		trusttest.Must(here.Client.PushBatch(ctx, police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+		mirror := t.TempDir()
+		check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
+			if errors.Join(files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), f.HTTP, "")}).Once(ctx),
+				f.FillFolder(ctx, written, here.Config.Pin(), mirror)) != nil {
+				return false, nil
+			}
+			held := trusttest.Must(folder.Open(mirror, folder.Config{}))
+			return held.Judge(code, verdict.Input{}).Has(verdict.CredentialRevoked), held.Close()
+		}))
+
+		whole, _, err := here.ProvinceState(ctx, home)
+		check(err, here.Stop(), os.RemoveAll(here.DataDir()))
+		trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, here.Logger))
+		check(here.Start())
+		here.Client.Close()
+		if newEpoch {
+			n := f.NextNational(func(l *national.List) {
+				l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
+			})
+			check(f.Clusters[0].PublishNational(ctx, n.Raw))
+		}
+		check(os.Rename(written, stick))
+		check(nodetest.Until(ctx, "the cluster has its batch back", func() (bool, error) {
+			p, _, err := here.ProvinceState(ctx, home)
+			return err == nil && p.Log.Size == 1, nil
+		}))
+		check(here.Client.ChangeMember(ctx, token, "give-up", api.GiveUp{Province: elsewhere}))
+		check(nodetest.Until(ctx, "the recovery has ended", func() (bool, error) {
+			state, err := here.Client.Node(ctx)
+			return state.Recovering == "", err
+		}))
+		if newEpoch {
+			first := f.Provinces[home].DraftList()
+			first.Epoch, first.Number, first.Previous = 2, 1, trust.Digest{}
+			check(f.Publish(ctx, first))
+		}
+		check(nodetest.WaitReady(ctx, here))
+		becomes(t, ctx, here, code, verdict.Invalid, verdict.CredentialRevoked)
+	})
+}

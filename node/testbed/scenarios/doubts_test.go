@@ -1,0 +1,118 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/files/filestest"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror/folder"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A published revocation that a trust list or a new epoch takes back is in doubt at every status endpoint of another province, and alarms it.
+func TestRevocationThatStopsCounting(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		inbox := t.TempDir()
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
+			{Province: elsewhere, Configure: func(c *config.Config) {
+				c.Federation.Directory = inbox
+			}},
+		}})
+		here, there, p := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[home]
+		police, token := p.Authorities[0], trusttest.Must(there.AddOperator("operator"))
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		check(f.PublishAll(ctx))
+		check(f.WaitLists(ctx, there))
+		text, handle := police.Issue()
+		state := func(number uint64, s statuslog.Status, result verdict.Result) {
+			t.Helper()
+			_, err := here.Client.PushBatch(ctx, police.Token, police.Batch(number, trusttest.Event(handle, s)))
+			check(err)
+			becomes(t, ctx, there, text, result, "")
+		}
+		alarm := func(want bool) {
+			t.Helper()
+			check(nodetest.Until(ctx, "the warning and the metric follow", func() (bool, error) {
+				node, err := there.Client.Node(ctx)
+				metrics, _ := there.Client.Raw(ctx, "/metrics")
+				warns := slices.ContainsFunc(node.Warnings, func(w string) bool { return strings.Contains(w, "in doubt") })
+				return warns == want && bytes.Contains(metrics, []byte(`hutong_statuses_in_doubt{province="`+home+`"} 1`)) == want, err
+			}))
+		}
+		inDoubt := func() {
+			t.Helper()
+			becomes(t, ctx, there, text, verdict.Indeterminate, verdict.StatusInDoubt)
+			now := trust.TimeOf(time.Now())
+			if got := trusttest.Must(there.Client.Status(ctx, home, hex.EncodeToString(handle[:]))).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
+				t.Errorf("Status() = %+v, want in doubt", got)
+			}
+			rows := trusttest.Must(client.Feed{Client: there.Client, Token: token, Province: home}.Page(ctx, "", 0)).Changes
+			if len(rows) == 0 || rows[len(rows)-1].Status != statuslog.StatusInDoubt {
+				t.Errorf("the feed has %+v, want it to end in doubt", rows)
+			}
+			dir := t.TempDir()
+			check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) { return doubtsByFolder(ctx, f, there, dir, text) }))
+			response := trusttest.Must(there.HTTP.Post(there.Client.Base()+"/v1/offline-pack", "application/json", strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`)))
+			packed := trusttest.Must(packtest.Of(response.Body).Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
+			wants(t, "pack", packed, verdict.Indeterminate, verdict.StatusMayHaveChanged)
+			alarm(true)
+		}
+
+		state(1, statuslog.StatusRevoked, verdict.Invalid)
+		l := p.DraftList()
+		l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
+		check(f.Publish(ctx, l))
+		inDoubt()
+		state(1, statuslog.StatusValid, verdict.Valid)
+		alarm(false)
+
+		// The province loses its log, and its next epoch starts with an empty one.
+		state(2, statuslog.StatusRevoked, verdict.Invalid)
+		check(here.Stop())
+		f.NextNational(func(l *national.List) {
+			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Root: p.Tree.Root()}
+		})
+		check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
+		wants(t, "under the old head", judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate, verdict.EvidenceUnavailable)
+		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		check(filestest.NewBase(filestest.Province{National: f.National(), Head: p.NextHead(trust.TimeOf(time.Now()), nil), List: next.Raw}).Write(inbox))
+		inDoubt()
+	})
+}
+
+// doubtsByFolder brings a mirror's folder up to date from n, and reports whether it leaves the status of a credential in doubt.
+func doubtsByFolder(ctx context.Context, f *nodetest.Federation, n *nodetest.Node, dir, credential string) (bool, error) {
+	if err := f.FillFolder(ctx, n.URL(), n.Config.Pin(), dir); err != nil {
+		return false, err
+	}
+	held, err := folder.Open(dir, folder.Config{})
+	if err != nil {
+		return false, err
+	}
+	v := held.Judge(credential, verdict.Input{})
+	return v.Result == verdict.Indeterminate && v.Has(verdict.StatusInDoubt), held.Close()
+}

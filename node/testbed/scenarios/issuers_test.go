@@ -1,0 +1,123 @@
+package scenarios_test
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"math/big"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// twoIssuers is one node whose province has a store and two more authorities of the store's type.
+type twoIssuers struct {
+	*testing.T
+	ctx  context.Context
+	f    *nodetest.Federation
+	n    *nodetest.Node
+	a, b *trusttest.Authority
+}
+
+func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
+	types := []string{nodetest.LicenceType}
+	f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{
+		Province: home, Store: "gbt36906", Authorities: []trusttest.Grant{{ID: "a", Types: types, Operated: true}, {ID: "b", Types: types, Operated: true}},
+	}}})
+	w := twoIssuers{t, ctx, f, f.Nodes()[0], f.Provinces[home].Authorities[0], f.Provinces[home].Authorities[1]}
+	w.publish(func(*list.List) {})
+	return w
+}
+
+func (w twoIssuers) publish(change func(*list.List)) {
+	w.Helper()
+	l := w.f.Provinces[home].DraftList()
+	change(l)
+	if err := errors.Join(w.f.Publish(w.ctx, l), w.f.WaitLists(w.ctx, w.n)); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w twoIssuers) push(by *trusttest.Authority, key string, e api.Event) (api.Receipt, error) {
+	return w.n.Client.PushEventsOnce(w.ctx, by.Token, key, api.Events{Authority: by.Code, Events: []api.Event{e}})
+}
+
+func (w twoIssuers) want(when, text string, reason verdict.Finding) {
+	w.Helper()
+	if v := judge(w.T, w.ctx, w.n, verdict.Request{Credential: text}); !v.Has(reason) {
+		w.Errorf("%s: the verdict is %s, want %s", when, explain(v), reason)
+	}
+}
+
+func (w twoIssuers) refused(what string, err error, code string) {
+	w.Helper()
+	if p, ok := errors.AsType[*client.ProblemError](err); !ok || p.Code != code {
+		w.Errorf("%s = %v, want %s", what, err, code)
+	}
+}
+
+func TestADoubtIsNotClearedCheaply(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := startTwoIssuers(t, ctx)
+		p, now := w.f.Provinces[home], trust.TimeOf(time.Now())
+		stolen, _ := w.a.Issue()
+		older := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(1), ThisUpdate: now - 600, NextUpdate: now + trusttest.Day})
+		newer := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(2), ThisUpdate: now - 60, NextUpdate: now + trusttest.Day, Entries: []certs.RevokedEntry{
+			{SerialDER: w.a.Certificate.SerialDER, Revoked: now - 60, Invalid: now - trusttest.Day, Reason: certs.KeyCompromise},
+		}})
+		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
+		revoked, handle := w.b.Issue()
+		event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
+		last := trusttest.Must(w.push(w.b, "revocation", event))
+		w.publish(func(l *list.List) {
+			l.OperatorStatusKeys, l.ApprovalAbove = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}, 100
+		})
+
+		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.b.Token, older))
+		w.want("after an older CRL", stolen, verdict.StatusInDoubt)
+		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
+		w.want("after the same CRL again", stolen, verdict.CertificateRevoked)
+
+		event.Status = "valid"
+		_, err := w.push(w.b, "lift", event)
+		w.refused("a lift by one officer", err, "approval-required")
+		w.want("after that", revoked, verdict.StatusInDoubt)
+	})
+}
+
+func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := startTwoIssuers(t, ctx)
+		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, w.a.Code, "X1", 1)).Text()
+		_, err := w.push(w.b, "foreign", api.Event{Identifier: id, Status: "revoked"})
+		w.refused("an event about another's identifier", err, "malformed")
+		lookUp := api.StatusRequest{Province: home, Identifier: id}
+		_, err = w.n.Client.LookupStatus(w.ctx, w.b.Token, lookUp)
+		w.refused("a look-up of it", err, "unknown-authority")
+
+		claims := w.b.Claims()
+		copy(claims.Handle[:], trusttest.Must(hex.DecodeString(trusttest.Must(w.n.Client.LookupStatus(w.ctx, w.a.Token, lookUp)).Handle)))
+		claims.Face = []credential.Claim{{Name: "证照标识", Value: id}}
+		w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
+
+		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1", 1)).Text()
+		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
+		query := api.Query{Operation: query.Status, Identifier: id, Province: home}
+		if a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query)); a.Status == "revoked" || a.Status == "active" {
+			t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)
+		}
+	})
+}

@@ -1,0 +1,130 @@
+package scenarios_test
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+func (w *world) awaitAddresses(n *nodetest.Node, self api.Responder, want ...api.Address) {
+	w.t.Helper()
+	w.must(localnet.Retry(w.ctx, "the address list of "+n.Name, localnet.Timeout, func(ctx context.Context) error {
+		list, err := n.Client.Addresses(ctx)
+		if err == nil && (list.Self != self || !slices.Equal(list.Addresses, want)) {
+			err = fmt.Errorf("got %+v, want %+v and %+v", list, self, want)
+		}
+		return err
+	}, n))
+}
+
+func TestAddressList(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newWorld(t, ctx)
+		var ahead atomic.Int64
+		want := []api.Address{{Name: w.node.Config.Node, URL: w.node.Client.Base(), Region: "310000"}}
+		m := w.mirror("pudong", func(m *nodetest.Node) {
+			m.Config.API.Region = "310115"
+			m.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			want = append(want, api.Address{Name: "pudong", URL: "http://" + m.Config.API.Listen, Mirror: true, Region: "310115"})
+			trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "pudong", Region: "310115", Address: want[1].URL}))
+			trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "unlisted", Region: "310101"}))
+			w.awaitAddresses(w.node, api.Responder{Region: "310000", Fresh: true}, want...)
+		}, w.node.Client.Base())
+		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)
+
+		c := trusttest.Must(client.New(w.node.Client.Base(), client.Config{HTTP: w.HTTP, Discover: []string{"127.0.0.1"}}))
+		defer c.Close()
+		code, _ := w.police.Issue()
+		for _, after := range []func() error{w.node.Stop, m.Stop} {
+			if v, err := c.Verify(w.ctx, verdict.Request{Credential: code}); err != nil || v.Result != verdict.Valid {
+				t.Fatalf("Verify() = %+v, %v, want valid from the node and then from the mirror that it named", v, err)
+			}
+			w.must(after())
+		}
+
+		w.must(m.Start())
+		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115"}, want...)
+		ahead.Store(int64(day + time.Minute))
+		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115"})
+	})
+}
+
+// The link from the near mirror to the node hangs without an error. The far mirror follows the near one.
+func TestMirrorWhoseUpstreamHangs(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Policy: national.DefaultPolicy(), Clusters: []nodetest.ClusterPlan{ // a head only every 30 s
+			{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
+		}})
+		w := &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
+		var hung atomic.Bool
+		proxy := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(w.node.URL())))
+		proxy.Transport, proxy.ErrorLog = w.HTTP.Transport, log.New(io.Discard, "", 0)
+		proxy.ModifyResponse = func(r *http.Response) error {
+			if hung.Load() {
+				<-r.Request.Context().Done()
+			}
+			return nil
+		}
+		link := w.Network.Server(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			r.Header["X-Forwarded-For"] = nil // the node would demand a token
+			proxy.ServeHTTP(out, r)
+		}))
+		link.Start()
+		t.Cleanup(link.Close)
+		near := w.mirror("near", nil, link.URL)
+		far := w.mirror("far", nil, near.URL())
+		valid, handle := w.police.Issue()
+		fresh := func(m *nodetest.Node) bool {
+			v, status := w.judge(m, valid), trusttest.Must(m.Client.Status(w.ctx, "310000", hex.EncodeToString(handle[:])))
+			if self := trusttest.Must(m.Client.Addresses(w.ctx)).Self; v.Result != verdict.Valid || v.NotFresh == self.Fresh || status.NotFresh == self.Fresh {
+				t.Fatalf("%s says %+v, %+v and %+v, want valid and the same freshness in all", m.Name, v, status, self)
+			}
+			return !v.NotFresh
+		}
+		w.await(far, w.revoked(), verdict.CredentialRevoked)
+		w.must(nodetest.Until(w.ctx, "the far mirror is fresh", func() (bool, error) { return fresh(far), nil }))
+		for range 20 {
+			if time.Sleep(time.Second); !fresh(near) || !fresh(far) {
+				t.Fatal("a mirror is not fresh, although its upstream responds")
+			}
+		}
+
+		hung.Store(true)
+		revoked := w.revoked()
+		time.Sleep(files.MaxSilence + time.Second)
+		c := trusttest.Must(client.New(client.MirrorPrefix+near.URL()+","+w.node.URL(), client.Config{HTTP: w.HTTP}))
+		defer c.Close()
+		if v, err := c.Verify(w.ctx, verdict.Request{Credential: revoked}); err != nil || v.Result != verdict.Invalid || fresh(near) {
+			t.Errorf("Verify() = %+v, %v, want invalid from the node, because the mirror is not fresh", v, err)
+		}
+		if time.Sleep(files.MaxSilence); fresh(far) {
+			t.Error("a mirror is fresh, although its upstream is not")
+		}
+		hung.Store(false)
+		w.must(near.Stop())
+		w.must(near.Start())
+		w.await(far, revoked, verdict.CredentialRevoked)
+		w.must(nodetest.Until(w.ctx, "the far mirror is fresh again", func() (bool, error) { return fresh(far), nil }))
+	})
+}

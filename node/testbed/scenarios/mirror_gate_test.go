@@ -1,0 +1,76 @@
+package scenarios_test
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/hutong-project/hutong/federation/files"
+	"github.com/hutong-project/hutong/federation/files/filestest"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/mirror/folder"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A revocation passes a gate, and a web server. It reaches the verdicts, the feed and the folder of a running mirror.
+func TestRevocationPassesADirectory(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+			Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+		}}})
+		home, police, out, in := f.Nodes()[0], f.Provinces["310000"].Authorities[0], t.TempDir(), t.TempDir()
+		gate := filestest.NewGate(filestest.GateConfig{From: out, To: in})
+		web := f.Network.Server(http.StripPrefix(files.Path, http.FileServer(http.Dir(out))))
+		web.Start()
+		t.Cleanup(web.Close)
+		start := func(name, publish, upstream string) *nodetest.Node {
+			m := trusttest.Must(f.StartMirror(name, func(m *nodetest.Node) { m.Config.Mirror.Publish = publish }, upstream))
+			t.Cleanup(func() { _ = m.Stop() })
+			return m
+		}
+		start("outer", out, home.URL())
+		inner, served := start("inner", "", in), start("served", "", web.URL)
+		code, handle := police.Issue()
+		becomes := func(want verdict.Result) {
+			t.Helper()
+			for _, m := range []*nodetest.Node{inner, served} {
+				check(nodetest.Until(ctx, m.Name+" says "+string(want), func() (bool, error) {
+					v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})
+					return err == nil && v.Result == want, gate.Step()
+				}))
+			}
+			held, err := folder.Open(inner.DataDir(), folder.Config{Pin: f.Chain[0].Digest})
+			check(err)
+			defer held.Close()
+			if got := held.Judge(code, verdict.Input{}); got.Result != want {
+				t.Errorf("the folder says %+v, want %s", got, want)
+			}
+		}
+		becomes(verdict.Valid)
+		feed := client.Feed{Client: inner.Client, Province: "310000"}
+		next, event := trusttest.Must(feed.Page(ctx, "", 0)).Next, trusttest.Event(handle, statuslog.StatusRevoked)
+		trusttest.Must(home.Client.PushBatch(ctx, police.Token, police.NextBatch(event)))
+		becomes(verdict.Invalid)
+		if page, err := feed.Page(ctx, next, 0); err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject || page.Reset != "" {
+			t.Errorf("Page() = %+v, %v, want the revocation", page, err)
+		}
+		if page, err := feed.Page(ctx, "1.0.99.1.0000000000000001", 0); err != nil || page.Reset == "" || page.Reset == api.ResetStart {
+			t.Errorf("Page(a cursor beyond the log) = %+v, %v, want a reset", page, err)
+		}
+		if _, err := folder.Open(inner.DataDir(), folder.Config{Pin: trust.Digest{1}}); err == nil {
+			t.Error("Open(another pin) succeeded")
+		}
+	})
+}

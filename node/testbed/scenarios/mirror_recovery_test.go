@@ -1,0 +1,144 @@
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus/repair"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/mirror/tracker"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/registry/national"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// A loneWorld is a world without other provinces, with a backup and an admitted mirror.
+type loneWorld struct {
+	*world
+	token  string // an operator's
+	backup bytes.Buffer
+	city   *nodetest.Node
+}
+
+func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
+	w := &loneWorld{world: newWorld(t, ctx)}
+	w.token = trusttest.Must(w.node.AddOperator("operator"))
+	file := filepath.Join(t.TempDir(), "city.token")
+	w.must(os.WriteFile(file, []byte(trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "city", Region: "310100"}))), 0o600))
+	w.city = w.mirror("city", func(m *nodetest.Node) { m.Config.Mirror.Home, m.Config.Mirror.TokenFile = []string{w.node.URL()}, file }, w.node.URL())
+	trusttest.Must(w.node.Client.Snapshot(ctx, w.token, &w.backup))
+	return w
+}
+
+// restore restores the node, and returns the mirrors that the report of its recovery names.
+func (w *loneWorld) restore(afterStart ...func() error) []string {
+	w.must(errors.Join(w.node.Stop(), os.RemoveAll(w.node.DataDir())))
+	trusttest.Must(node.Restore(trusttest.Must(config.Load(w.node.ConfigFile)), bytes.NewReader(w.backup.Bytes()), repair.RestoreOptions{NoOtherProvince: true}, w.node.Logger))
+	w.must(w.node.Start())
+	for _, step := range afterStart {
+		w.must(step())
+	}
+	w.awaitState(w.node, "the recovery has ended", func(s api.NodeState) bool { return s.Loss != nil })
+	return trusttest.Must(w.node.Client.Loss(w.ctx, w.token)).Mirrors
+}
+
+// Only a mirror has the last national list, trust list and revocations. The restored cluster gets them back, and the mirror works on.
+func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newLoneWorld(t, ctx)
+		good, _ := w.police.Issue()
+		next := w.NextNational(nil)
+		w.must(errors.Join(w.PublishNational(ctx), w.PublishAll(ctx)))
+		lost := []string{w.revoked(), w.revoked(), w.revoked()} // two subtrees
+		w.await(w.city, lost[2], verdict.CredentialRevoked)
+
+		if missed := w.restore(); len(missed) > 0 {
+			t.Errorf("the report names the mirrors %v, want none", missed)
+		}
+		w.must(nodetest.WaitReady(ctx, w.node))
+		w.must(w.WaitLists(ctx, w.node))
+		if got := trusttest.Must(w.node.Client.Node(ctx)).National; got.Digest != next.Digest {
+			t.Errorf("the restored node has national list %d, want %d", got.Sequence, next.Sequence)
+		}
+		for _, code := range lost {
+			if v := w.judge(w.node, code); !v.Has(verdict.CredentialRevoked) {
+				t.Errorf("the restored node says %s %v, want revoked", v.Result, v.Reasons)
+			}
+		}
+		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
+		if v := w.judge(w.city, good); v.Result != verdict.Valid {
+			t.Errorf("the mirror says %s %v about a good credential, want valid", v.Result, v.Reasons)
+		}
+
+		// Outside a recovery, a mirror can hand in nothing.
+		req := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, w.node.URL()+tracker.CopyPath, bytes.NewReader([]byte(`{"level":0,"index":0}`))))
+		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Authorization", "Bearer "+string(trusttest.Must(os.ReadFile(w.city.Config.Mirror.TokenFile))))
+		resp := trusttest.Must(w.node.HTTP.Do(req))
+		if resp.Body.Close(); resp.StatusCode != http.StatusConflict {
+			t.Errorf("POST %s after the recovery = %d, want 409", tracker.CopyPath, resp.StatusCode)
+		}
+	})
+}
+
+// A mirror that is down does not hold up the recovery for long. The report names it, and once it has seen the contradiction, it no longer
+// calls itself fresh.
+func TestRecoveryNamesAMirrorThatItMissed(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newLoneWorld(t, ctx)
+		good, _ := w.police.Issue()
+		lost := w.revoked()
+		w.await(w.city, lost, verdict.CredentialRevoked)
+		w.must(w.city.Stop())
+		if missed := w.restore(); !slices.Equal(missed, []string{"city"}) {
+			t.Errorf("the report names the mirrors %v, want city", missed)
+		}
+		w.must(w.city.Start())
+		w.await(w.city, good, verdict.ProvinceEquivocating)
+		state := trusttest.Must(w.city.Client.Node(ctx))
+		if trusttest.Must(w.city.Client.Addresses(ctx)).Self.Fresh {
+			t.Errorf("the mirror calls itself fresh in the state %+v", state.Mirror)
+		}
+		for code, want := range map[string]verdict.Result{good: verdict.Valid, lost: verdict.Invalid} {
+			both := trusttest.Must(client.New(w.city.URL()+","+w.node.URL(), client.Config{HTTP: w.node.HTTP}))
+			if v, err := both.Verify(ctx, verdict.Request{Credential: code}); err != nil || v.Result != want {
+				t.Errorf("a client of the mirror and the node gets %s, %v, want %s", v.Result, err, want)
+			}
+			both.Close()
+		}
+	})
+}
+
+// The coordinator starts an epoch from the log that it knows, and a mirror has one more revocation. The report must name that mirror.
+func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		w := newLoneWorld(t, ctx)
+		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
+		pinned := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log
+		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
+		w.must(w.city.Stop()) // until the cluster has the national list
+		w.NextNational(func(l *national.List) {
+			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Size: pinned.Size, Root: pinned.Root}
+		})
+		if missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start); !slices.Equal(missed, []string{"city"}) {
+			t.Errorf("the report names the mirrors %v, want city", missed)
+		}
+		if got := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log.Root; got != pinned.Root {
+			t.Errorf("the log has the root %s, want the pinned %s", got, pinned.Root)
+		}
+	})
+}

@@ -1,0 +1,44 @@
+package scenarios_test
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A node and a mirror accept the pinned list from their directories, without any other source. A check refuses another list.
+func TestPinnedListIsAccepted(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}}}))
+		defer f.Close()
+		put := func(n *nodetest.Node, list []byte) {
+			dir := filepath.Dir(n.ConfigFile)
+			trusttest.Must(0, os.MkdirAll(dir, 0o700))
+			trusttest.Must(0, os.WriteFile(filepath.Join(dir, config.NationalFile), list, 0o600))
+		}
+		n, pinned := f.Nodes()[0], f.National().Raw
+		put(n, f.NextNational(nil).Raw)
+		if _, err := node.Check(trusttest.Must(config.Load(n.ConfigFile))); err == nil || !strings.Contains(err.Error(), "nationalPin") {
+			t.Errorf("Check() with another list = %v, want an error about nationalPin", err)
+		}
+		put(n, pinned)
+		trusttest.Must(0, n.Start())
+		m := trusttest.Must(f.StartMirror("mirror", func(m *nodetest.Node) { put(m, pinned) }, t.TempDir()))
+		defer m.Stop()
+		for _, server := range []*nodetest.Node{n, m} {
+			trusttest.Must(0, localnet.Retry(ctx, "the national list at "+server.Name, localnet.Timeout, func(ctx context.Context) error {
+				_, _, err := server.ProvinceState(ctx, home)
+				return err
+			}, server))
+		}
+	})
+}

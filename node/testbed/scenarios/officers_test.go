@@ -1,0 +1,251 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/issuing"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/encoding/strictjson"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// An officer calls one node with one token or certificate.
+type officer struct {
+	t     *testing.T
+	node  *nodetest.Node
+	token any // a string or a *api.Signer
+}
+
+// call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request while the cluster is unavailable.
+func (o officer) call(path string, in, out any) string {
+	method, body := http.MethodGet, []byte(nil)
+	if in != nil {
+		method, body = http.MethodPost, trusttest.Must(strictjson.Marshal(in))
+	}
+	problem := api.Problem{}
+	o.until(path+" is available", func() bool {
+		r := trusttest.Must(http.NewRequest(method, "http://"+o.node.API()+"/v1/"+path, bytes.NewReader(body)))
+		r.Header = http.Header{"Content-Type": {"application/json"}}
+		if signer, ok := o.token.(*api.Signer); ok {
+			var c api.Challenge
+			_ = json.Unmarshal(trusttest.Must(o.node.Client.Raw(o.t.Context(), "/v1/session/challenge")), &c)
+			trusttest.Must(r, signer.Sign(r, body, c.Challenge, time.Now()))
+		} else {
+			r.Header.Set("Authorization", fmt.Sprint("Bearer ", o.token))
+		}
+		r.Close = true
+		resp := trusttest.Must(o.node.HTTP.Do(r))
+		defer resp.Body.Close()
+		into := any(&problem)
+		if resp.StatusCode == http.StatusOK {
+			problem.Code, into = "ok", &out
+		}
+		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
+			o.t.Errorf("%s: %v", path, err)
+		}
+		return resp.StatusCode != http.StatusServiceUnavailable
+	})
+	return problem.Code
+}
+
+func (o officer) until(what string, done func() bool) {
+	ctx, cancel := context.WithTimeout(o.t.Context(), time.Minute)
+	defer cancel()
+	if err := nodetest.Until(ctx, what, func() (bool, error) { return done(), nil }); err != nil {
+		o.t.Error(err)
+	}
+}
+
+func (o officer) want(code, path string, in, out any) {
+	o.t.Helper()
+	if got := o.call(path, in, out); got != code {
+		o.t.Fatalf("%s at %s = %s, want %s", path, o.node.Name, got, code)
+	}
+}
+
+// atOnce runs the calls concurrently and returns their results in order.
+func atOnce(calls ...func() string) []string {
+	var group sync.WaitGroup
+	results := make([]string, len(calls))
+	for i, call := range calls {
+		group.Go(func() { results[i] = call() })
+	}
+	group.Wait()
+	return results
+}
+
+// officers are three officers of one authority, each at another node of a province that requires approval.
+type officers struct {
+	*testing.T
+	authority               *trusttest.Authority
+	li, wang, zhao, foreign officer
+}
+
+func TestOfficers(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Nodes: 3, Authorities: []trusttest.Grant{
+				{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
+			}},
+			{Province: elsewhere},
+		}})
+		nodes, authorities := f.Clusters[0].Nodes, f.Provinces[home].Authorities
+		add := func(name string, n *nodetest.Node) officer {
+			return officer{t, n, trusttest.Must(n.AddToken(access.Principal{Name: name, Authority: authorities[0].Code}))}
+		}
+		o := officers{t, authorities[0], add("li", nodes[0]), add("wang", nodes[1]), add("zhao", nodes[2]), officer{t, nodes[0], authorities[1].Token}}
+		rule := f.Provinces[home].DraftList()
+		rule.ApprovalAbove = 100
+		if err := cmp.Or(f.Publish(ctx, rule), f.PublishAll(ctx)); err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range nodes {
+			o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
+		}
+		file := filepath.Join(t.TempDir(), "wang.pem")
+		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Protector))
+		if err := nodes[0].Enrol(access.Principal{Name: "wang", Authority: o.authority.Code}, certificate); err != nil {
+			t.Fatal(err)
+		}
+		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Protector))
+		machine := officer{t, nodes[0], trusttest.Must(nodes[0].AddToken(access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
+		machine.want("machine", "session", struct{}{}, nil)
+		machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
+		alias := officer{t, nodes[2], trusttest.Must(nodes[0].AddToken(access.Principal{Name: "night shift", Person: "LI", Authority: o.authority.Code}))}
+		alias.want("same-officer", o.propose(o.change(o.credential(), "revoked"))+"/approve", "", nil)
+		position := o.approval()
+		for range 5 {
+			o.decisionsAtOnce()
+			o.changesAtOnce()
+		}
+		o.outdatedRevision()
+
+		var progress issuing.Progress
+		confirmed := func(at officer, position uint64) bool {
+			return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" && progress.Provinces[0].Confirmed
+		}
+		for _, at := range []officer{o.li, o.wang, o.zhao} {
+			at.until("the other province confirms", func() bool { return confirmed(at, position) })
+		}
+		there := f.Clusters[1].Nodes[0]
+		if held, _, err := there.ProvinceState(ctx, home); err != nil || held.Log.Size <= position {
+			t.Errorf("the province that confirmed has %d leaves, %v, want more than %d", held.Log.Size, err, position)
+		}
+		if err := there.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		var receipt api.Receipt
+		o.li.want("ok", "status-batches", o.change(o.credential(), "suspended"), &receipt)
+		if confirmed(o.li, receipt.Position) || progress.Position != receipt.Position || len(progress.Provinces) != 1 {
+			t.Errorf("progress with a stopped province = %+v, want one that has not confirmed", progress)
+		}
+		o.li.want("not-found", fmt.Sprint("status-progress/", receipt.Position+1), nil, nil)
+	})
+}
+
+func (o officers) credential() (h api.History) {
+	_, handle := o.authority.Issue()
+	o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+	return h
+}
+
+func (o officers) change(h api.History, status string) api.Events {
+	return api.Events{Authority: o.authority.Code, Revision: h.Revision, Events: []api.Event{{Subject: &h.Subject, Status: status}}}
+}
+
+func (o officers) wantEvents(h api.History, want int) (now api.History) {
+	o.Helper()
+	o.zhao.want("ok", "credentials/history", api.HistoryRequest{Subject: &h.Subject}, &now)
+	if len(now.Events) != want {
+		o.Fatalf("history = %+v, want %d events", now.Events, want)
+	}
+	return now
+}
+
+func (o officers) propose(in api.Events) (path string) {
+	var p api.Proposal
+	o.li.want("ok", "status-proposals", in, &p)
+	return "status-proposals/" + p.ID.String()
+}
+
+// approval tries every way around the second officer, and returns the position of the approved revocation.
+func (o officers) approval() uint64 {
+	h := o.credential()
+	for _, e := range []api.Event{
+		{Status: "吊销"}, {Status: "04"}, {Status: "rescinded"}, {Status: "lapsed"}, {Status: "superseded"}, {Kind: "certificate", Status: "suspended"},
+		{Status: "valid", Corrects: &api.Position{}}, {Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
+	} {
+		e.Subject = &h.Subject
+		in := api.Events{Authority: o.authority.Code, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, e}}
+		o.li.want("approval-required", "status-batches", in, nil)
+	}
+	path := o.propose(o.change(h, "revoked"))
+	o.wang.want("ok", "status-proposals", o.change(h, "revoked"), nil) // a repetition leaves li the proposer
+	o.wang.want("conflict", "status-proposals", o.change(h, "cancelled"), nil)
+	officer{o.T, o.wang.node, o.li.token}.want("same-officer", path+"/approve", "", nil)
+	o.foreign.want("not-found", path+"/approve", "", nil)
+	o.foreign.want("not-found", path, nil, nil)
+	o.wantEvents(h, 0)
+
+	var p api.Proposal
+	got := atOnce(func() string { return o.wang.call(path+"/approve", "", &p) }, func() string { return o.zhao.call(path+"/approve", "", nil) })
+	if !slices.Equal(got, []string{"ok", "ok"}) || p.Stage != "recorded" || p.Proposer != "li" {
+		o.Fatalf("two approvals = %v, %+v, want both to see li's proposal recorded", got, p)
+	}
+	o.li.want("conflict", path+"/reject", "", nil)
+	var previews []api.EventPreview
+	in := o.change(o.wantEvents(h, 1), "valid")
+	in.Events = append(in.Events, api.Event{Handle: "1", Status: "valid"})
+	if o.li.want("ok", "status-previews", in, &previews); previews[0].Status != statuslog.StatusRevoked || previews[1].Fault == "" {
+		o.Errorf("previews = %+v, want still revoked, and a fault", previews)
+	}
+	return *p.Position
+}
+
+func (o officers) decisionsAtOnce() {
+	h := o.credential()
+	path := o.propose(o.change(h, "revoked"))
+	got := atOnce(func() string { return o.zhao.call(path+"/reject", "", nil) }, func() string { return o.wang.call(path+"/approve", "", nil) })
+	if !slices.Contains(got, "ok") || !slices.Contains(got, "conflict") {
+		o.Fatalf("rejection and approval at once = %v, want one conflict", got)
+	}
+	o.wantEvents(h, slices.Index(got, "ok"))
+}
+
+func (o officers) changesAtOnce() {
+	h := o.credential()
+	in := []api.Events{o.change(h, "suspended"), o.change(h, "not-active")}
+	got := atOnce(func() string { return o.li.call("status-batches", in[0], nil) }, func() string { return o.wang.call("status-batches", in[1], nil) })
+	if !slices.Contains(got, "ok") || !slices.Contains(got, "key-reused") {
+		o.Fatalf("two changes at once = %v, want one rejected", got)
+	}
+	o.zhao.want("ok", "status-batches", in[slices.Index(got, "ok")], nil)
+	o.wantEvents(h, 1)
+}
+
+func (o officers) outdatedRevision() {
+	h := o.credential()
+	o.wang.want("ok", "status-batches", o.change(api.History{Subject: h.Subject}, "suspended"), nil)
+	o.li.want("conflict", "status-batches", o.change(h, "valid"), nil)
+	o.li.want("conflict", "status-proposals", o.change(h, "revoked"), nil)
+	o.wantEvents(h, 1)
+}

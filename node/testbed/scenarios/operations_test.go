@@ -1,0 +1,75 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/status/statuslog"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestAlertsUseRealMetrics checks that a node times a change, and exports the metrics that the rules and the dashboard name.
+func TestAlertsUseRealMetrics(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: 1, Configure: func(c *config.Config) {
+			reader := trusttest.Must(sm2sig.Generate(nil)).Public()
+			c.Keys.Audit = c.Keys.Operator
+			c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
+		}})
+		n := p.Clusters[0].Nodes[0]
+		if _, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))); err != nil {
+			t.Fatal(err)
+		}
+		read := func(response *http.Response, err error) string {
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer response.Body.Close()
+			body, _ := io.ReadAll(response.Body)
+			return string(body)
+		}
+		read(n.HTTP.Post("http://"+n.API()+"/v1/verify", "text/plain", strings.NewReader("HT1:X")))
+		read(n.HTTP.Post("http://"+n.API()+"/v1/snapshot-links", "", nil))
+		want := []string{"hutong_publication_seconds_count 1", `hutong_http_errors_total{status="401"}`}
+		for _, path := range []string{"../../../deploy/prometheus/rules.yml", "../../../deploy/grafana/hutong.json"} {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
+		}
+		for _, name := range want {
+			if name == "hutong_services_answers_total" || name == "hutong_authority_heartbeat_overdue" { // absent until a query or an issuer heartbeat
+				continue
+			}
+			if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it
+				continue
+			}
+			if name == "hutong_change_warnings" { // absent without a warning; package changes checks it
+				continue
+			}
+			if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package tracker checks them
+				continue
+			}
+			if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them
+				continue
+			}
+			if err := nodetest.Until(ctx, name, func() (bool, error) {
+				return strings.Contains(read(n.HTTP.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
+			}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}

@@ -1,0 +1,87 @@
+package scenarios_test
+
+import (
+	"context"
+	"fmt"
+	"math/big"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/crypto/certs"
+	"github.com/hutong-project/hutong/trust/offline/pack"
+	"github.com/hutong-project/hutong/trust/offline/pack/packtest"
+	"github.com/hutong-project/hutong/trust/registry/list"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// judgeOffline downloads a pack of the home province from n, and judges a credential as a phone would some time later.
+func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.Duration) *verdict.Verdict {
+	t.Helper()
+	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
+	response := trusttest.Must(n.HTTP.Post("http://"+n.API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
+	p := packtest.Of(response.Body)
+	now := trust.TimeOf(time.Now())
+	return trusttest.Must(p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{Now: now.Add(later), Received: now}))
+}
+
+// One platform may sign for several provinces, and only one of them may have noticed the theft of its key (rule V8).
+func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}, {ID: "harbour", Types: []string{"licence"}}}
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Authorities: grants}, {Province: elsewhere, Authorities: grants[:1]},
+		}})
+		n, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]
+		text, _ := police.Issue()
+		other, _ := f.Provinces[home].Authorities[1].Issue()
+		if v := judgeOffline(t, n, text, 0); v.Result != verdict.Valid {
+			t.Fatalf("before the theft: %s %v, want valid", v.Result, v.Reasons)
+		}
+		own, l := f.Provinces[home].DraftList(), f.Provinces[elsewhere].DraftList()
+		stolen := own.Anchors[slices.IndexFunc(own.Anchors, func(a list.Anchor) bool { return a.ID == "police" })]
+		stolen.ID, stolen.StatusKeys, stolen.CompromisedSince, stolen.LastTrustedIndex = "shared", nil, f.Now()-1000, new(uint64)
+		l.Anchors = append(l.Anchors, stolen)
+		if err := f.Publish(ctx, l); err != nil {
+			t.Fatal(err)
+		}
+		becomes(t, ctx, n, text, verdict.Indeterminate, verdict.KeyInDoubt)
+		wants(t, "the stolen key", judgeOffline(t, n, text, 0), verdict.Indeterminate, verdict.StatusMayHaveChanged)
+		if v := judgeOffline(t, n, other, 0); v.Result != verdict.Valid {
+			t.Errorf("another key: %s %v, want valid", v.Result, v.Reasons)
+		}
+	})
+}
+
+func TestImportedCRLReachesThePack(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
+		n, police := f.Nodes()[0], f.Provinces[home].Authorities[0]
+		text, _ := police.Issue()
+		hold := []certs.RevokedEntry{{SerialDER: police.Certificate.SerialDER, Revoked: f.Now() - 100, Reason: certs.CertificateHold}}
+		for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {
+			crl := certs.CRLTemplate{Number: big.NewInt(int64(i + 1)), ThisUpdate: f.Now() + trust.Time(i-10), NextUpdate: f.Now().Add(time.Hour), Entries: entries}
+			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl)))
+			check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
+				v := judgeOffline(t, n, text, 0)
+				return v.Has(verdict.StatusMayHaveChanged) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil
+			}))
+		}
+		if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {
+			t.Errorf("after the CRL's next update: %s %v, want %s", v.Result, v.Reasons, verdict.CRLStale)
+		}
+	})
+}

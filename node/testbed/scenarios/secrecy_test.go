@@ -1,0 +1,174 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/security/auditlog"
+	"github.com/hutong-project/hutong/node/server"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest/search"
+	"github.com/hutong-project/hutong/trust"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/registry/pattern"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// TestStrayCodes scans one province's live code where it does not belong, while another claims all that a list can. It reads the audit
+// logs with their reader's key.
+func TestStrayCodes(t *testing.T) {
+	t.Parallel()
+	// The site has a real socket, because a request for it would not use the nodes' network.
+	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the code's address was opened") }))
+	defer site.Close()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		const counter, secret, number = trust.Province("440000"), "5EC7E7A0B1C2D3E4", "904417260538"
+		network := memnet.New()
+		var mu sync.Mutex
+		received := map[trust.Province][]string{}
+		resolver := func(code trust.Province, p pattern.Pattern) *nodetest.Resolver {
+			r := &nodetest.Resolver{Province: code, Pattern: p, Called: func(in adapter.ResolveRequest) string {
+				mu.Lock()
+				defer mu.Unlock()
+				received[code] = append(received[code], string(in.Code))
+				return "1"
+			}}
+			if err := r.Start(network, t.TempDir()); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(r.Close)
+			return r
+		}
+		code := site.URL + "/" + secret
+		owner := resolver(home, pattern.Pattern{
+			ID: "app", Name: "应用码", Start: site.URL + "/", MinLength: 30, MaxLength: len(code), Alphabet: pattern.Hex, Kind: pattern.Live,
+		})
+		rival := resolver(elsewhere, pattern.Pattern{ID: "any", Name: "号码", MinLength: 12, MaxLength: pattern.MaxBare, Alphabet: pattern.Text, Kind: pattern.Live})
+
+		logs, reader := trusttest.Must(os.Create(filepath.Join(t.TempDir(), "log"))), trusttest.NewKey()
+		defer logs.Close()
+		plan := nodetest.Plan{Network: network, Queries: true, Logger: slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+		for _, r := range []*nodetest.Resolver{{Province: counter}, owner, rival} {
+			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: r.Province, SubjectKey: true, Configure: func(c *config.Config) {
+				c.Keys.Audit, c.Audit = c.Keys.Operator, config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
+				if r.Called != nil {
+					r.Configure(c)
+				}
+			}})
+		}
+		f := nodetest.Started(t, ctx, plan)
+		if err := f.PublishAll(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if err := f.ListResolvers(ctx, owner, rival); err != nil {
+			t.Fatal(err)
+		}
+		secrets := search.For(secret, code, number)
+		call := func(n *nodetest.Node, method, path string, body any) string {
+			text, ok := body.(string)
+			if !ok {
+				text = string(trusttest.Must(json.Marshal(body)))
+			}
+			r := trusttest.Must(http.NewRequestWithContext(ctx, method, n.Client.Base()+path, strings.NewReader(text)))
+			r.Header.Set("Content-Type", map[bool]string{true: "application/x-ndjson", false: "application/json"}[ok])
+			r.Header.Set("Authorization", "Bearer "+f.Requesters[counter].Token)
+			response := trusttest.Must(n.HTTP.Do(r))
+			defer response.Body.Close()
+			answer := trusttest.Must(io.ReadAll(response.Body))
+			if found := secrets.In(answer); found != nil {
+				t.Errorf("the response to %s %s repeats %q: %s", path, text, found, answer)
+			}
+			return string(answer)
+		}
+		type object = map[string]any
+		post := func(path string, body any, want string) {
+			t.Helper()
+			if got := call(f.Nodes()[0], http.MethodPost, path, body); !strings.Contains(got, want) {
+				t.Errorf("POST %s %v = %s, want %s", path, body, got, want)
+			}
+		}
+
+		post("/v1/verify", object{"credential": code, "purpose": "办事"}, `"result":"valid"`)
+		post("/v1/verify/receipt", object{"credential": number, "purpose": "办事", "province": elsewhere}, `"result":"valid"`)
+		post("/v1/verify/batch", fmt.Sprintf("{\"credential\":%q}\n", code), "code-needs-home")
+		for _, field := range []string{"purpose", "clerk", "matter", "matterName", "case", "holderName", "holderNumber"} {
+			post("/v1/verify", object{"credential": number, "purpose": "办事", "province": elsewhere, field: "甲" + strings.ToUpper(code)}, "live code")
+		}
+		for _, field := range []string{"type", "numberType", "province", "pattern", "as", "consistency", "validAt", code} {
+			post("/v1/verify", object{"credential": "111122223333", "purpose": "办事", "province": counter, field: code}, "")
+		}
+		for text, want := range map[string]string{
+			code + "0": "code-not-served", code + code: "several-credentials", number + code: "several-credentials", number + number: "several-credentials",
+			strings.ToUpper(code): "not-a-credential", "HT1:" + secret: "not-read",
+		} {
+			post("/v1/verify", object{"credential": text, "purpose": "办事"}, want)
+			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
+		}
+		signed, _ := f.Provinces[home].AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
+		post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": signed, "useCause": "办事"}}, "fits no province's code")
+		for field, value := range map[string]any{
+			"purpose": code, "clerk": code, "case": code, "matter": object{"name": code}, "identifier": code, "localNumber": code, "holderCode": code,
+			"holder": object{"name": code, "number": code},
+		} {
+			q := object{"operation": "compare", "province": elsewhere, "purpose": "办事", "identifier": strayLicence, field: value}
+			if field == "localNumber" {
+				q["identifier"] = identifier.LocalName(nodetest.LicenceType, trusttest.AuthorityCode(elsewhere, 1), code)
+				delete(q, field)
+			}
+			post("/v1/queries", q, "stray-code")
+		}
+		post("/v1/queries", object{"operation": "info", "province": home, "purpose": number, "identifier": strayLicence}, "stray-code")
+		post("/v1/objections", object{"identifier": strayLicence, "item": "certificateHolderName", "ground": code}, "live code")
+		call(f.Nodes()[0], http.MethodGet, "/v1/objections/"+url.PathEscape(code), "")
+
+		mu.Lock()
+		if len(received) != 2 || !slices.Equal(received[home], []string{code}) || !slices.Equal(received[elsewhere], []string{number}) {
+			t.Errorf("the stores received %q, want each its own code once", received)
+		}
+		mu.Unlock()
+		audit := ""
+		for _, n := range f.Nodes() {
+			call(n, http.MethodGet, "/metrics", "")
+			if err := n.Stop(); err != nil {
+				t.Fatal(err)
+			}
+			key := f.Provinces[trust.Province(n.Config.Province)].OperatorKey().Public()
+			check := trusttest.Must(server.AuditCheck(trusttest.Must(config.Load(n.ConfigFile)), []*sm2sig.PublicKey{key}))
+			if _, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.Record) error {
+				audit += fmt.Sprintln(r.Entry)
+				return nil
+			}); err != nil {
+				t.Fatal(err)
+			}
+			for path, found := range secrets.InDir(t, n.DataDir()) {
+				t.Errorf("%s contains %q", path, found)
+			}
+		}
+		if found := secrets.In([]byte(audit)); found != nil || !strings.Contains(audit, "purpose:(withheld)") || !strings.Contains(audit, "purpose:办事") {
+			t.Errorf("the audit logs contain %q, want the purposes without any code:\n%s", found, audit)
+		}
+		if found := secrets.In(trusttest.Must(os.ReadFile(logs.Name()))); found != nil {
+			t.Errorf("the log contains %q", found)
+		}
+	})
+}
+
+const strayLicence = "1.2.156.3005.2.11100000MB03271699001.114400000000000194.20260003.001.B"

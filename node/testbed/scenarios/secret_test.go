@@ -1,0 +1,36 @@
+package scenarios_test
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/session"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A head key must not give access to the console.
+func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		nodes, token := startWithOperator(t, nodetest.ClusterPlan{Province: home})
+		cfg := &nodes[0].Config
+		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.Draft))
+		for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {
+			key := trusttest.Must(trusttest.Must(keyfile.LoadSM2(file, nodetest.Protector)).DeriveKey("hutong/v1/session/" + string(home)))
+			s := trusttest.Must(session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token))
+			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, nodes[0].Client.Base()+"/v1/cluster/members", nil)
+			req.Header.Set("Authorization", "Bearer "+s.Ticket)
+			resp := trusttest.Must(nodes[0].HTTP.Do(req))
+			resp.Body.Close()
+			if refused := resp.StatusCode == http.StatusUnauthorized; refused == (file == cfg.Keys.Secret) {
+				t.Errorf("a ticket made with %s: status %d", file, resp.StatusCode)
+			}
+		}
+	})
+}

@@ -1,0 +1,110 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// All nodes of the home province agree on consents, spent codes and misses, also after a restart.
+func TestServicesInACluster(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}}})
+		check(f.PublishAll(ctx))
+		nodes, abroad, s, hall := f.Clusters[0].Nodes, f.Clusters[1].Nodes[0], f.Stores[home], f.Requesters[home].Token
+		for _, n := range append([]*nodetest.Node{abroad}, nodes...) {
+			check(f.WaitLists(ctx, n))
+		}
+		person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
+		id, _, err := s.Issue(person.Name, person.Number)
+		check(err)
+		summary := func(a api.Answer, err error) string {
+			if err != nil {
+				return err.Error()
+			}
+			return cmp.Or(a.Reason, string(a.Match), string(a.Outcome))
+		}
+		want := func(got, want string) {
+			t.Helper()
+			if got != want {
+				t.Fatalf("answer = %s, want %s", got, want)
+			}
+		}
+
+		q := api.Query{Operation: query.Consent, Identifier: id, Purpose: person.Purpose}
+		want(summary(nodes[0].Client.Query(ctx, hall, q)), "answered")
+		q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, s.HoldersToken, "")).Consents[0].ID
+		check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
+		q.HolderCode = trusttest.Must(nodes[0].Client.Query(ctx, hall, q)).Consent.Grants[0].HolderCode
+		q.Operation, q.Consent = query.Copy, query.ConsentRequest{}
+		results := make([]string, len(nodes))
+		var group sync.WaitGroup
+		for i, n := range nodes {
+			group.Go(func() { results[i] = summary(n.Client.Query(ctx, hall, q)) })
+		}
+		group.Wait()
+		slices.Sort(results)
+		want(strings.Join(results, " "), "answered code-used code-used")
+
+		for i := range 10 {
+			guess := person
+			guess.Number = fmt.Sprintf("E%08d", i)
+			want(summary(nodes[i%3].Client.CheckIdentity(ctx, hall, guess)), "not-found")
+		}
+		a, err := abroad.Client.CheckIdentity(ctx, f.Requesters[elsewhere].Token, person)
+		want(summary(a, err), "same")
+
+		for _, n := range nodes {
+			check(n.Stop())
+			check(n.Start())
+			check(nodetest.Until(ctx, "the node is ready", func() (bool, error) { return n.Ready(ctx) == nil, nil }))
+			want(summary(n.Client.Query(ctx, hall, q)), "code-used")
+			want(summary(n.Client.CheckIdentity(ctx, hall, person)), "too-many-guesses")
+		}
+		check(nodetest.Until(ctx, "the holder sees the identity check", func() (bool, error) {
+			page, err := nodes[0].Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: id})
+			return slices.ContainsFunc(page.Uses, func(u api.Use) bool {
+				return u.Query == a.ID && u.Province == elsewhere && u.Operation == "identity" && u.Outcome == "same"
+			}), err
+		}))
+	})
+}
+
+func TestChangedRightAppliesWithoutARestart(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}}})
+		n, person := f.Clusters[0].Nodes[0], api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
+		if _, _, err := f.Stores[home].Issue(person.Name, person.Number); err != nil {
+			t.Fatal(err)
+		}
+		for _, test := range [][2]string{{"info", "right-needed"}, {"identity", "same"}} {
+			n.Config.Services.Rights[0].Operations = test[:1]
+			if err := n.PublishSettings(); err != nil {
+				t.Fatal(err)
+			}
+			a := trusttest.Must(n.Client.CheckIdentity(ctx, f.Requesters[home].Token, person))
+			if got := cmp.Or(a.Reason, string(a.Match)); got != test[1] {
+				t.Errorf("with a right to %s: CheckIdentity() = %s, want %s", test[0], got, test[1])
+			}
+		}
+	})
+}

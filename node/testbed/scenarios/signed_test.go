@@ -1,0 +1,81 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/api/client"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/access/login"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
+	"github.com/hutong-project/hutong/node/testbed/localnet"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// The officer's key is in a key server, which has a real socket. So the test runs on the real clock.
+func TestSignedRequestsInACluster(t *testing.T) {
+	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
+	file, protector := filepath.Join(t.TempDir(), "li.pem"), keyfile.Protector{KeyServer: keyservertest.Start(t).Client}
+	certificate := trusttest.Must(login.Create(file, "li", 1, protector))
+	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
+		t.Fatal(err)
+	}
+	signer := trusttest.Must(login.Load(file, home, protector))
+	var first api.Challenge
+	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
+	const write, body = "/v1/cluster/join-tokens", `{"seconds":60}`
+	sign := func(path string) http.Header {
+		r := trusttest.Must(http.NewRequest(http.MethodPost, path, nil))
+		return trusttest.Must(r.Header, signer.Sign(r, []byte(body), first.Challenge, time.Now()))
+	}
+	post := func(n *nodetest.Node, path string, header http.Header, body, want string) error {
+		r := trusttest.Must(http.NewRequest(http.MethodPost, n.Client.Base()+path, strings.NewReader(body)))
+		r.Header, r.Close = header, true
+		resp := trusttest.Must(n.HTTP.Do(r))
+		defer resp.Body.Close()
+		if got, _ := io.ReadAll(resp.Body); !bytes.Contains(got, []byte(want)) {
+			return errors.New(path + " at " + n.Name + " = " + string(got) + ", want " + want)
+		}
+		return nil
+	}
+	check := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var used http.Header
+	for _, n := range nodes { // one forwards to the leader, and one uses the other's challenge
+		check(localnet.Retry(t.Context(), write, time.Minute, func(context.Context) error {
+			used = sign(write)
+			return post(n, write, used, body, access.TokenPrefix)
+		}))
+		check(post(nodes[0], write, used, body, "replayed"), post(nodes[1], write, used, body, "replayed"))
+	}
+	for _, path := range []string{write, "/v1/verify", "/v1/verify/batch", "/v1/trust-lists"} {
+		check(post(nodes[0], path, sign(path), `{"seconds":99}`, "wrong-signature"))
+	}
+	check(post(nodes[1], "/v1/session", sign("/v1/session"), body, `"name":"li"`),
+		post(nodes[1], "/v1/verify/batch", sign("/v1/verify/batch"), body, `"line":1`),
+		post(nodes[0], write, http.Header{api.LoginHeader: {"tlcp"}}, body, "no-certificate"))
+
+	read := func(n *nodetest.Node) error {
+		_, err := n.Client.Federation(client.WithSigner(t.Context(), signer), client.ByCertificate)
+		return err
+	}
+	check(read(nodes[0]), nodes[0].Stop(), post(nodes[1], write, used, body, "stale-challenge"), read(nodes[1])) // without a majority
+	check(nodes[0].Start(), post(nodes[0], write, used, body, "stale-challenge"), read(nodes[0]))
+}

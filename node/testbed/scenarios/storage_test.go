@@ -1,0 +1,154 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hutong-project/hutong/consensus"
+	"github.com/hutong-project/hutong/consensus/backup"
+	"github.com/hutong-project/hutong/consensus/storage/store"
+	"github.com/hutong-project/hutong/node"
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/records/row"
+	"github.com/hutong-project/hutong/node/security/access"
+	"github.com/hutong-project/hutong/node/security/keys/keyclient"
+	"github.com/hutong-project/hutong/node/security/keys/keydir"
+	"github.com/hutong-project/hutong/node/security/keys/keyfile"
+	"github.com/hutong-project/hutong/node/testbed/keyservertest"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
+	"github.com/hutong-project/hutong/trust/trusttest"
+	"github.com/hutong-project/hutong/trust/verdict"
+)
+
+// filesWith returns the contents of the files below dir that contain text, by path.
+func filesWith(dir, text string) map[string][]byte {
+	found := map[string][]byte{}
+	return trusttest.Must(found, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			if data := trusttest.Must(os.ReadFile(path)); bytes.Contains(data, []byte(text)) {
+				found[path] = data
+			}
+		}
+		return err
+	}))
+}
+
+// A cluster switches encryption on, one node at a time. An officer's name and a subject are on its disks before, and gone afterwards.
+func TestEncryptingACluster(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		const name = "欧阳示例"
+		must := func(err error) {
+			if t.Helper(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
+			{Province: home, Nodes: 3, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}}},
+		}})
+		nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
+		first := nodes[0]
+		trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, nodetest.Protector))
+		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code}))}}
+		must(f.PublishAll(ctx))
+		o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
+		code, handle := police.Issue()
+		var h api.History
+		o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
+		subject, records := string(h.Subject[:row.SubjectSize]), filepath.Join(first.DataDir(), "records")
+		work := func() string {
+			o.li.until("a verdict", func() bool {
+				v, err := first.Client.Verify(ctx, verdict.Request{Credential: code})
+				return err == nil && v.Result == verdict.Valid
+			})
+			return o.propose(o.change(o.credential(), "revoked"))
+		}
+		proposal := work()
+		must(first.Stop())
+		plain := filesWith(records, subject)
+		if len(plain) == 0 || len(filesWith(first.DataDir(), name)) < 2 {
+			t.Fatal("the search misses the subject in the plain records, or the name in the plain state and Raft log")
+		}
+		for _, n := range nodes {
+			must(n.Stop())
+			n.Config.Keys.Storage = []string{key}
+			must(n.Configure())
+			trusttest.Must(node.EncryptStorage(trusttest.Must(config.Load(n.ConfigFile)), true))
+			must(n.Start())
+			work()
+		}
+		var p api.Proposal
+		if o.li.want("ok", proposal, nil, &p); p.Proposer != name {
+			t.Errorf("proposer = %q, want %q", p.Proposer, name)
+		}
+		for _, n := range nodes {
+			must(n.Stop())
+			for _, secret := range []string{name, subject, police.Code} {
+				for path := range filesWith(n.DataDir(), secret) {
+					// The history of trust lists names authorities, but no person or credential.
+					if dir := filepath.Base(filepath.Dir(path)); secret != police.Code || dir != "changes" {
+						t.Errorf("%s contains %q", path, secret)
+					}
+				}
+			}
+		}
+
+		// A plain file among the records is refused, and the node discards nothing.
+		for path, data := range plain {
+			must(os.WriteFile(path, data, 0o600))
+			must(first.Start())
+			must(first.Stop())
+			if _, err := node.Check(trusttest.Must(config.Load(first.ConfigFile))); err == nil || !strings.Contains(err.Error(), path) {
+				t.Errorf("Check() = %v, want a refusal of %s", err, path)
+			}
+			must(os.Remove(path))
+		}
+
+		// A changed byte in the state keeps the node from starting.
+		logs := trusttest.Must(filepath.Glob(filepath.Join(first.DataDir(), "state", "*", "*.log")))
+		path := logs[len(logs)-1]
+		data := trusttest.Must(os.ReadFile(path))
+		data[len(data)/2] ^= 1
+		must(os.WriteFile(path, data, 0o600))
+		err := first.Start()
+		if stop, ok := errors.AsType[*consensus.StopError](err); !ok || stop.Code != consensus.ExitState || !strings.Contains(err.Error(), path) {
+			t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
+		}
+	})
+}
+
+// Without its key server a node writes backups but does not start, and it keeps its data. The key server has a real socket, so the test
+// runs on the real clock.
+func TestStorageOutlivesTheKeyServer(t *testing.T) {
+	h, key := keyservertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
+	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
+	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
+		c.Keys.Server, c.Keys.Storage = h.Socket, []string{key}
+	}}}}).Nodes()[0]
+	token := trusttest.Must(n.AddOperator("backup"))
+	h.Stop()
+	var saved bytes.Buffer
+	trusttest.Must(n.Client.Snapshot(t.Context(), token, &saved))
+	trusttest.Must(0, n.Stop())
+	before := filesWith(n.DataDir(), "")
+	if err := n.Start(); !errors.Is(err, sm2sig.ErrUnavailable) || !maps.EqualFunc(before, filesWith(n.DataDir(), ""), bytes.Equal) {
+		t.Fatalf("Start() = %v, want ErrUnavailable and unchanged files", err)
+	}
+	h.Restart()
+	_, _, err := backup.Inspect(&saved, store.Disk, t.TempDir(), trusttest.Must(node.StorageKeys(&n.Config)))
+	if err := errors.Join(err, n.Start()); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,163 @@
+//go:build integration
+
+package scenarios_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/api"
+	"github.com/hutong-project/hutong/node/config"
+	"github.com/hutong-project/hutong/node/query/adapter"
+	"github.com/hutong-project/hutong/node/query/upstream"
+	"github.com/hutong-project/hutong/node/testbed/memnet"
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/credential/identifier"
+	"github.com/hutong-project/hutong/trust/query"
+	"github.com/hutong-project/hutong/trust/trusttest"
+)
+
+// A numbering adapter gives the one licence of a store a local number.
+type numbering struct {
+	adapter.Adapter
+	id, number string
+}
+
+func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+	if r.Matter.Code == "" {
+		return adapter.Found{}, adapter.ErrRefused
+	}
+	if r.LocalNumber == n.number {
+		r.Identifier, r.LocalNumber = n.id, ""
+	}
+	found, err := n.Adapter.Find(ctx, r)
+	for i := range found.Licences {
+		found.Licences[i].LocalNumber = n.number
+	}
+	return found, err
+}
+
+func TestALocalNumberFromAnotherProvince(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		front := &numbering{number: "440300202000000001"}
+		network := memnet.New()
+		server := network.Server(adapter.Handler(front, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+		server.Start()
+		defer server.Close()
+		var behind config.Store
+		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+			behind = c.Stores[0]
+			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
+			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
+		}}, {Province: elsewhere}}})
+		check(f.PublishAll(ctx))
+		own, abroad, s := f.Nodes()[0], f.Nodes()[1], f.Stores[home]
+		check(f.WaitLists(ctx, own))
+		check(f.WaitLists(ctx, abroad))
+		id, _, err := s.Issue("示例甲", "990000199001010017")
+		check(err)
+		store := trusttest.Must(upstream.Open(behind, nodetest.Protector))
+		store.DialWith(network.Dial)
+		front.id, front.Adapter = id, store
+
+		q := api.Query{Operation: query.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
+		until := func(what string, holds func(api.Answer) bool) {
+			t.Helper()
+			var a api.Answer
+			if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+				a, err = abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, q)
+				return holds(a), err
+			}); err != nil {
+				t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
+			}
+		}
+		until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
+		q.Matter, q.Case = query.Matter{Code: "M1"}, "办件 42"
+		until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
+
+		local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
+		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{Authority: s.Authority.Code, Events: []api.Event{{Identifier: local, Status: "revoked"}}})
+		check(err)
+		q.Operation, q.Identifier, q.LocalNumber = query.Status, id, ""
+		until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
+		for _, name := range []string{id, local} {
+			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})
+			if !slices.ContainsFunc(page.Uses, func(u api.Use) bool {
+				return u.Operation == "copy" && u.Purpose == q.Purpose && u.Matter == "M1" && u.Case == q.Case
+			}) {
+				t.Errorf("the records of use are %+v, %v, want the copy with its purpose, matter and case", page.Uses, err)
+			}
+		}
+	})
+}
+
+// A crowded adapter answers nobody until a number of calls are open at once.
+type crowded struct {
+	adapter.Adapter
+	missing atomic.Int32
+	full    chan struct{}
+}
+
+func (c *crowded) Find(ctx context.Context, r adapter.FindRequest) (adapter.Found, error) {
+	if r.Purpose == "crowd" {
+		if c.missing.Add(-1) == 0 {
+			close(c.full)
+		}
+		select {
+		case <-c.full:
+		case <-ctx.Done():
+			return adapter.Found{}, ctx.Err()
+		}
+	}
+	return adapter.Found{Licences: []adapter.Licence{}}, nil
+}
+
+// No bound between a client in one province and the store of another is lower than the relay's.
+func Test512QueriesReachAStoreAtOnce(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		const open = 512
+		store := &crowded{full: make(chan struct{})}
+		store.missing.Store(open)
+		network := memnet.New()
+		server := network.Server(adapter.Handler(store, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+		server.Start()
+		defer server.Close()
+		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
+			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
+			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+		}}, {Province: elsewhere}}})
+		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
+		answered := func(purpose string) (bool, error) {
+			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{Operation: query.Info, Identifier: id, Purpose: purpose})
+			return a.Outcome == query.NotFound, err
+		}
+		if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("alone") })); err != nil {
+			t.Fatal(err)
+		}
+		var group sync.WaitGroup
+		var got atomic.Int32
+		for range open {
+			group.Go(func() {
+				if ok, _ := answered("crowd"); ok {
+					got.Add(1)
+				}
+			})
+		}
+		if group.Wait(); got.Load() != open {
+			t.Errorf("%d queries reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
+		}
+	})
+}

@@ -1,0 +1,40 @@
+package scenarios_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/hutong-project/hutong/node/testbed/nodetest"
+	"github.com/hutong-project/hutong/trust/registry/national"
+)
+
+// The list is published in another province only. Every node of the suspended cluster learns it, and both sides export it.
+func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
+	t.Parallel()
+	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
+		p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: 3})
+		list := p.NextNational(func(l *national.List) {
+			e := &l.Provinces[0]
+			e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
+			e.Status, e.Since, e.Reason = national.Suspended, l.Issued, "audit"
+		})
+		if err := p.Clusters[1].PublishNational(ctx, list.Raw); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.AwaitNational(ctx, list.Sequence); err != nil {
+			t.Fatal(err)
+		}
+		for _, c := range p.Clusters {
+			for _, n := range c.Nodes {
+				metrics, err := n.Client.Raw(ctx, "/metrics")
+				excluded := bytes.Contains(metrics, fmt.Appendf(nil, `hutong_province_admitted{province="%s"} 0`, home))
+				own := bytes.Contains(metrics, []byte(`hutong_suspended_timestamp_seconds{reason="audit",status="suspended"}`))
+				if err != nil || !excluded || own != (c.Province == home) {
+					t.Errorf("metrics of %s: %s is not admitted: %v; the own province is suspended: %v; error %v", n.Name, home, excluded, own, err)
+				}
+			}
+		}
+	})
+}
