@@ -125,7 +125,10 @@ func TestDamagedFiles(t *testing.T) {
 	for _, crashed := range []bool{false, true} {
 		t.Run(fmt.Sprintf("crashed=%v", crashed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, func(cfg *Config) { cfg.TrailingLogs = 1; cfg.AuditEvery = time.Second })
+				c := startCluster(t, 1, func(cfg *Config) {
+					cfg.TrailingLogs = 1
+					cfg.AuditEvery = time.Second
+				})
 				c.begin()
 				left := leaveBehind(t, c, crashed)
 				outcomes := map[string]int{}

@@ -51,7 +51,10 @@ func TestKeepLogs(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		d := newDriver(t, map[string]int{})
-		defer func() { d.a.shut(); d.b.shut() }()
+		defer func() {
+			d.a.shut()
+			d.b.shut()
+		}()
 		d.start(t)
 		t.Repeat(d.actions())
 		all = append(all, consensustest.KeptLog{Name: "random", Entries: decided(t, d.log)})

@@ -132,7 +132,10 @@ func (w *tcpCluster) begin() {
 func (w *tcpCluster) append(number uint64, event statuslog.Event) {
 	w.t.Helper()
 	batch := w.world.Provinces[own].Batch(number, event)
-	if err := insist(w.ctx, func() error { _, err := w.leader().AppendBatch(w.ctx, batch); return err }); err != nil {
+	if err := insist(w.ctx, func() error {
+		_, err := w.leader().AppendBatch(w.ctx, batch)
+		return err
+	}); err != nil {
 		w.t.Errorf("AppendBatch(%d) = %v", number, err)
 	}
 }
@@ -280,7 +283,10 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.start("n4") // it continues with its own data
-	w.until("n4 has a leader", func() bool { id, _, _ := w.nodes["n4"].Leader(); return id != "" })
+	w.until("n4 has a leader", func() bool {
+		id, _, _ := w.nodes["n4"].Leader()
+		return id != ""
+	})
 
 	w.until("n4 is removed", func() bool {
 		err := w.leader().Cluster().Remove(ctx, "n4", true)
@@ -319,7 +325,10 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	if !errors.As(err, &stop) || stop.Code != ExitDuplicate {
 		t.Errorf("the copy ended with %v, want exit code %d", err, ExitDuplicate)
 	}
-	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
+	w.until("n3 has a leader", func() bool {
+		id, _, _ := w.nodes["n3"].Leader()
+		return id != ""
+	})
 }
 
 // If a copy claims the original's address, as with one name for two machines, both stop.
@@ -353,7 +362,10 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 	_ = r.Close() // like the end of its process; until then its Raft may still dial the others
 	w.append(1, consensustest.Revoked("a"))
 	w.start("n3") // a single new process is accepted
-	w.until("n3 has a leader", func() bool { id, _, _ := w.nodes["n3"].Leader(); return id != "" })
+	w.until("n3 has a leader", func() bool {
+		id, _, _ := w.nodes["n3"].Leader()
+		return id != ""
+	})
 }
 
 // The port opens before Raft starts. Calls must be rejected until then, because their handlers use Raft.

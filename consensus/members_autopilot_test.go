@@ -61,7 +61,10 @@ func TestAutopilotPromotes(t *testing.T) {
 // A node that has caught up by a snapshot alone is healthy, although its log has no entry of the current term.
 func TestHealthyAfterASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { founded(cfg); cfg.TrailingLogs = 1 })
+		c := startCluster(t, 3, func(cfg *Config) {
+			founded(cfg)
+			cfg.TrailingLogs = 1
+		})
 		behind := c.follower()
 		c.settle()
 		c.disconnect(behind)
@@ -127,7 +130,10 @@ func TestAutopilotWatches(t *testing.T) {
 // No node is promoted while autopilot is off.
 func TestAutopilotOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, func(cfg *Config) { founded(cfg); cfg.Autopilot.Off = true })
+		c := startCluster(t, 1, func(cfg *Config) {
+			founded(cfg)
+			cfg.Autopilot.Off = true
+		})
 		c.begin()
 		c.joinNode("n2", 1, false)
 		time.Sleep(2 * time.Minute)

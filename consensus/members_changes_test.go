@@ -235,7 +235,10 @@ func TestChangesKeepAMajority(t *testing.T) {
 		if err := others[1].Cluster().TransferLeader(ctx, others[1].id); err != nil {
 			t.Fatal(err)
 		}
-		c.eventually("the new leader", func() bool { _, _, self := others[1].Leader(); return self })
+		c.eventually("the new leader", func() bool {
+			_, _, self := others[1].Leader()
+			return self
+		})
 	})
 }
 
@@ -266,7 +269,10 @@ func TestJoiningNodeMakesNoCluster(t *testing.T) {
 // The members and tokens survive a restart and a snapshot.
 func TestDirectorySurvives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 1, func(cfg *Config) { founded(cfg); cfg.TrailingLogs = 1 })
+		c := startCluster(t, 1, func(cfg *Config) {
+			founded(cfg)
+			cfg.TrailingLogs = 1
+		})
 		c.begin()
 		m := c.leader()
 		_, n4 := c.newcomer("n4")

@@ -62,7 +62,10 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 			days.Add(1)
 			time.Sleep(20 * time.Second)
 			m := c.nodes[day%3]
-			c.eventually("the leader of the day", func() bool { _ = m.Cluster().TransferLeader(ctx, m.id); return c.leader() == m })
+			c.eventually("the leader of the day", func() bool {
+				_ = m.Cluster().TransferLeader(ctx, m.id)
+				return c.leader() == m
+			})
 			if _, err := m.AppendBatch(ctx, c.world.Provinces[own].Batch(day+1, consensustest.Revoked(fmt.Sprint(day)))); err != nil {
 				t.Fatalf("day %d: %v", day, err)
 			}

@@ -284,7 +284,10 @@ func TestRandomCommands(t *testing.T) {
 	total := 0
 	rapid.Check(t, func(t *rapid.T) {
 		d := newDriver(t, seen)
-		defer func() { d.a.shut(); d.b.shut() }()
+		defer func() {
+			d.a.shut()
+			d.b.shut()
+		}()
 		if rapid.IntRange(0, 9).Draw(t, "empty") > 0 {
 			d.start(t)
 		}

@@ -386,7 +386,10 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		d := c.restored(1, later, repair.RestoreOptions{}, func(cfg *Config) { cfg.Federation = world })
 		world.serve(d)
 		m := d.leader()
-		d.eventually("that it is stuck", func() bool { u := m.View().Recovering; return u != nil && u.Stuck })
+		d.eventually("that it is stuck", func() bool {
+			u := m.View().Recovering
+			return u != nil && u.Stuck
+		})
 		if u := m.View().Recovering; !strings.Contains(u.Problem, "new epoch") {
 			t.Errorf("problem = %q, want it to say that a new epoch helps", u.Problem)
 		}

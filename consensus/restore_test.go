@@ -26,7 +26,10 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		c.stop(m)
 		file, feed := io.Pipe()
 		first := make(chan error)
-		go func() { _, err := repair.Restore(c.config(m), file, repair.RestoreOptions{Force: true}); first <- err }()
+		go func() {
+			_, err := repair.Restore(c.config(m), file, repair.RestoreOptions{Force: true})
+			first <- err
+		}()
 		_, _ = feed.Write(saved[:len(saved)/2])
 		synctest.Wait()
 		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true}); !errors.Is(err, repair.ErrRestore) {

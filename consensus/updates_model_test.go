@@ -90,12 +90,21 @@ func newModel(t *testing.T) *model {
 
 	// Attacks by a thief of the head key and by any peer.
 	update("another head 2", sign(second.Head, func(h *head.Head) { h.Issued++ }), two, 2, false)
-	update("head 3 with the list before", sign(second.Head, func(h *head.Head) { h.Sequence, h.TrustList = 3, first.TrustList; h.Issued++ }), one, 2, false)
-	update("head 3 with the log before", sign(second.Head, func(h *head.Head) { h.Sequence, h.Log = 3, first.Log; h.Issued++ }), two, 1, false)
+	update("head 3 with the list before", sign(second.Head, func(h *head.Head) {
+		h.Sequence, h.TrustList = 3, first.TrustList
+		h.Issued++
+	}), one, 2, false)
+	update("head 3 with the log before", sign(second.Head, func(h *head.Head) {
+		h.Sequence, h.Log = 3, first.Log
+		h.Issued++
+	}), two, 1, false)
 	update("a head far ahead", sign(second.Head, func(h *head.Head) { h.Sequence = 1 << 40 }), two, 2, false)
 	update("a head of the next year", sign(second.Head, func(h *head.Head) { h.Sequence, h.Issued = 3, h.Issued+31_536_000 }), two, 2, false)
 	update("a head of an epoch to come", sign(second.Head, func(h *head.Head) { h.Epoch = 3 }), two, 2, false)
-	update("head 3 with a list of its own", sign(second.Head, func(h *head.Head) { h.Sequence = 3; h.TrustList = forged(p, two) }), two, 2, false)
+	update("head 3 with a list of its own", sign(second.Head, func(h *head.Head) {
+		h.Sequence = 3
+		h.TrustList = forged(p, two)
+	}), two, 2, false)
 	update("head 2 with another list", second.Raw, one, 2, false)
 	update("head 2 without its last leaf", second.Raw, two, 1, false)
 	stranger := second.Head

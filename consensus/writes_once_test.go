@@ -324,7 +324,10 @@ func (m *node) rows(t *testing.T, table byte) int {
 	}
 	defer v.Close()
 	n := 0
-	if err := v.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error { n++; return nil }); err != nil {
+	if err := v.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
+		n++
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	return n

@@ -24,7 +24,10 @@ func TestQueries(t *testing.T) {
 		w := newWorld(t, sh, zj, gd)
 		w.startAll()
 		var calls atomic.Int32
-		w.at[sh].node.ServeQueries(func(_ context.Context, m *query.Message) (*query.Message, error) { calls.Add(1); return m, nil })
+		w.at[sh].node.ServeQueries(func(_ context.Context, m *query.Message) (*query.Message, error) {
+			calls.Add(1)
+			return m, nil
+		})
 		w.at[gd].node.ServeQueries(func(context.Context, *query.Message) (*query.Message, error) {
 			return nil, trust.Refuse(trust.Expired, "old")
 		})

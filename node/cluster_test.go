@@ -45,7 +45,10 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		running, stop := context.WithCancel(ctx) // it may win an election, and must then do a leader's work
 		ended := make(chan error, 1)
 		go func() { ended <- holder.Run(running) }()
-		defer func() { stop(); <-ended }()
+		defer func() {
+			stop()
+			<-ended
+		}()
 
 		member, err := config.Load(nodes[0].ConfigFile)
 		check(err)

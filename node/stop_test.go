@@ -35,8 +35,15 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		closing, thawed := make(chan struct{}), make(chan struct{})
 		defer close(thawed)
 		check(n.AddFeature(feature.Feature{
-			Run:   func(context.Context) error { <-thawed; return nil },
-			Close: func() error { close(closing); <-thawed; return nil },
+			Run: func(context.Context) error {
+				<-thawed
+				return nil
+			},
+			Close: func() error {
+				close(closing)
+				<-thawed
+				return nil
+			},
 		}))
 		running, stop := context.WithCancel(ctx)
 		defer stop()

@@ -30,8 +30,16 @@ func (store) Put(name trust.Digest, content []byte) error {
 
 func askStore(method string, args ...any) (value js.Value, err error) {
 	settled := make(chan struct{})
-	resolved := js.FuncOf(func(_ js.Value, args []js.Value) any { value = args[0]; close(settled); return nil })
-	rejected := js.FuncOf(func(js.Value, []js.Value) any { err = errStorage; close(settled); return nil })
+	resolved := js.FuncOf(func(_ js.Value, args []js.Value) any {
+		value = args[0]
+		close(settled)
+		return nil
+	})
+	rejected := js.FuncOf(func(js.Value, []js.Value) any {
+		err = errStorage
+		close(settled)
+		return nil
+	})
 	defer resolved.Release()
 	defer rejected.Release()
 	js.Global().Get("hutongStore").Call(method, args...).Call("then", resolved, rejected)

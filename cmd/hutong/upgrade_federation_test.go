@@ -53,7 +53,10 @@ func foundUpgrade(t *testing.T) *upgrade {
 			t.Error(err)
 		}
 	})
-	old := func(line string) string { t.Helper(); return u.run(u.old, strings.Fields(line)...) }
+	old := func(line string) string {
+		t.Helper()
+		return u.run(u.old, strings.Fields(line)...)
+	}
 
 	old("national init 国家政务服务平台 --dir national --keys 1 --threshold 1")
 	old("province init 310000 --dir shanghai --plain-http --nodes 3 --base-port " + strconv.Itoa(freeBase(t.Fatalf, 3)))

@@ -66,7 +66,10 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 	}
 	running, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
-	l.began, l.stop = time.Now(), func() { cancel(); group.Wait() }
+	l.began, l.stop = time.Now(), func() {
+		cancel()
+		group.Wait()
+	}
 	for _, n := range u.shanghai.Nodes {
 		b := &backend{Client: trusttest.Must(client.New(n.URL(), client.Config{}))}
 		l.backends = append(l.backends, b)

@@ -22,7 +22,11 @@ import (
 // it is in the summary or has a documented exemption.
 func TestSummaryHasEveryField(t *testing.T) {
 	digest := trust.Digest{7}
-	longer := func() *statuslog.Tree { tree := statuslog.NewTree(); tree.Append([]byte{1}); return tree }
+	longer := func() *statuslog.Tree {
+		tree := statuslog.NewTree()
+		tree.Append([]byte{1})
+		return tree
+	}
 	changes := map[string]func(p *province){
 		"code":         func(p *province) { p.code = "330000" },
 		"entry":        func(p *province) { p.entry = &national.Province{} },
@@ -57,7 +61,11 @@ func TestSummaryHasEveryField(t *testing.T) {
 		"dirty":      "when to make the summary", "unseen": "when to make a view",
 		"sum": "the summary", "anchors": "remembers the sum of what was found out about the list", "read": "goes into the digest of one entry",
 	}
-	before := func() *province { p := newProvince("310000"); p.log.staged = longer(); return p }
+	before := func() *province {
+		p := newProvince("310000")
+		p.log.staged = longer()
+		return p
+	}
 	plain := before().summary(nil).sum()
 	var fields []reflect.StructField
 	for _, part := range []any{province{}, statusLog{}, leafCount{}} {

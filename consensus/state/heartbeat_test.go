@@ -107,7 +107,10 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 			if table == 'a' { // the ring of digests, which every entry writes to
 				continue
 			}
-			if err := v.Scan([]byte{table}, []byte{table + 1}, func(key, value []byte) error { bytes += len(key) + len(value); return nil }); err != nil {
+			if err := v.Scan([]byte{table}, []byte{table + 1}, func(key, value []byte) error {
+				bytes += len(key) + len(value)
+				return nil
+			}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -143,7 +146,11 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 		"another list":                   {func(r *replicas) { r.setInterval(90) }, false, false},
 		"a key closed after its batches": {closeKey(2), false, false},
 		"a key closed between them":      {closeKey(1), true, false},
-		"an interval made again":         {func(r *replicas) { r.setInterval(0); r.issueHead(later + 1); r.setInterval(60) }, true, true},
+		"an interval made again": {func(r *replicas) {
+			r.setInterval(0)
+			r.issueHead(later + 1)
+			r.setInterval(60)
+		}, true, true},
 		"a restore": {func(r *replicas) {
 			for _, m := range r.all {
 				b := m.store.NewBatch()

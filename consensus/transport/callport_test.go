@@ -234,7 +234,10 @@ func codeOf(err error) trust.RefusalCode {
 func TestRemovedNodeIsNotServed(t *testing.T) {
 	var table Table
 	served, removed := 0, ""
-	Handle(&table, "count", func(context.Context, string, Nothing) (int, error) { served++; return served, nil })
+	Handle(&table, "count", func(context.Context, string, Nothing) (int, error) {
+		served++
+		return served, nil
+	})
 	table.Exclude(func(id string) bool { return id == removed })
 	for _, removed = range []string{"b", "a"} {
 		if _, err := table.Serve(t.Context(), "a", "count", []byte{0x80}); served != 1 || (err != nil) != (removed == "a") {

@@ -39,7 +39,10 @@ func newNode(t *testing.T) *node {
 func (n *node) open() {
 	n.Manager = new(drafts.Manager)
 	err := n.Open(drafts.Config{
-		Dir: n.dir, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document { n.asked(); return n.inForce },
+		Dir: n.dir, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document {
+			n.asked()
+			return n.inForce
+		},
 		Accept: func(_ context.Context, chain [][]byte) error {
 			d := trusttest.Must(national.Read(chain[0]))
 			if err := errors.Join(n.failure, d.CheckFollows(n.inForce)); err != nil {

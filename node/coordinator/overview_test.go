@@ -92,8 +92,11 @@ func TestWhatIsDue(t *testing.T) {
 			s.view.Provinces[own].Entry.Status = national.Suspended
 			s.later(301, second, third)
 		}, api.LevelUnknown, "not-admitted, suspended 310000"},
-		"itself cut off":  {func(s *scene) { s.later(301, second, third) }, api.LevelUnknown, "disconnected"},
-		"itself in doubt": {func(s *scene) { s.doubt = "no leader"; s.later(301, second) }, api.LevelUnknown, "node"},
+		"itself cut off": {func(s *scene) { s.later(301, second, third) }, api.LevelUnknown, "disconnected"},
+		"itself in doubt": {func(s *scene) {
+			s.doubt = "no leader"
+			s.later(301, second)
+		}, api.LevelUnknown, "node"},
 		"old build": {func(s *scene) {
 			s.view.Reads, s.view.National.Policy.FormatVersion = 2, 2
 			s.formats = map[trust.Province]uint64{second: 1}

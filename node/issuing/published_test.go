@@ -25,7 +25,10 @@ func TestWaitPublished(t *testing.T) {
 	w := apitest.Open(t)
 	var asked consensus.Receipt
 	confirmed := w.FrontWith(t, func(c *apitest.Config) {
-		c.Issuing.Publication = confirmations(func(_ context.Context, r consensus.Receipt) error { asked = r; return nil })
+		c.Issuing.Publication = confirmations(func(_ context.Context, r consensus.Receipt) error {
+			asked = r
+			return nil
+		})
 	})
 	_, handle := apitest.Issue(t, w.Own)
 	var number *consensus.NumberError // tests share the authority
@@ -42,7 +45,10 @@ func TestWaitPublished(t *testing.T) {
 	}
 
 	nobody := w.FrontWith(t, func(c *apitest.Config) {
-		c.Issuing.Publication = confirmations(func(ctx context.Context, _ consensus.Receipt) error { <-ctx.Done(); return ctx.Err() })
+		c.Issuing.Publication = confirmations(func(ctx context.Context, _ consensus.Receipt) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
 	})
 	nobody.Issuing.SetPublishTimeout(10 * time.Millisecond)
 	alone := w.Front(t)

@@ -71,7 +71,10 @@ func (b *border) start(run func(context.Context) error) (stop func()) {
 			b.t.Error(err)
 		}
 	})
-	stop = func() { cancel(); loop.Wait() }
+	stop = func() {
+		cancel()
+		loop.Wait()
+	}
 	b.t.Cleanup(stop)
 	return stop
 }

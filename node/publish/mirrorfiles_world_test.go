@@ -79,7 +79,10 @@ func (w *world) run(f func(context.Context) error) (stop func()) {
 			w.t.Error(err)
 		}
 	})
-	stop = func() { cancel(); group.Wait() }
+	stop = func() {
+		cancel()
+		group.Wait()
+	}
 	w.t.Cleanup(stop)
 	return stop
 }

@@ -65,7 +65,10 @@ func (c *testCluster) join(id string) {
 
 func (c *testCluster) start(id string) {
 	c.disks[id] = cmp.Or(c.disks[id], vfs.NewCrashableMem())
-	d := open(c.t, c.own, func(cfg *Config) { cfg.Node, cfg.FS, cfg.Members = id, c.disks[id], member{c, id}; c.change(cfg) })
+	d := open(c.t, c.own, func(cfg *Config) {
+		cfg.Node, cfg.FS, cfg.Members = id, c.disks[id], member{c, id}
+		c.change(cfg)
+	})
 	c.locked(func() { c.running[id] = d })
 	d.run(c.to)
 }
@@ -245,8 +248,14 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 func TestCutOffAfterTheHandover(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c, refusal := startCluster(t, sh, nil, asIs), errors.New("no quorum")
-		err := c.at("a").HandOver(t.Context(), "c", false, func() error { c.isolate("c", true); return refusal })
-		ask := func() error { _, err := c.at("c").StoreQuery([]wire.Use{told(zj, one, 1, present())}); return err }
+		err := c.at("a").HandOver(t.Context(), "c", false, func() error {
+			c.isolate("c", true)
+			return refusal
+		})
+		ask := func() error {
+			_, err := c.at("c").StoreQuery([]wire.Use{told(zj, one, 1, present())})
+			return err
+		}
 		if !errors.Is(err, refusal) || !c.at("c").Leaving() || !errors.Is(ask(), wire.ErrBusy) {
 			t.Errorf("HandOver = %v, want the refusal, and a node that takes no records", err)
 		}
@@ -279,7 +288,10 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		for range 2 {
 			trusttest.Must(0, Restore(cfg, bytes.NewReader(file.Bytes())))
 		}
-		restored, rows := open(t, sh, func(c *Config) { listed(c); c.FS = cfg.FS }), int64(0)
+		restored, rows := open(t, sh, func(c *Config) {
+			listed(c)
+			c.FS = cfg.FS
+		}), int64(0)
 		for _, usage := range restored.store.Usage() {
 			rows += usage.Rows
 		}

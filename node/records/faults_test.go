@@ -243,7 +243,11 @@ func TestFlood(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		bytes := func() int64 { d.cleanup(); d.flush(true); return d.State().Bytes }
+		bytes := func() int64 {
+			d.cleanup()
+			d.flush(true)
+			return d.State().Bytes
+		}
 		d.cfg.MaxBytes = bytes() * 11 / 20
 		if after := bytes(); after > d.cfg.MaxBytes || after == 0 {
 			t.Errorf("%d bytes are left, want some and at most %d", after, d.cfg.MaxBytes)

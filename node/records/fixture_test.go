@@ -191,7 +191,10 @@ func (d *testManager) cleanup() {
 // outgoing returns the records that wait for delivery.
 func (d *testManager) outgoing() (uses []wire.Use) {
 	for q := range trusttest.Must(d.store.Queues()) {
-		trusttest.Must(0, d.store.Batches(q, func(b local.Batch) bool { uses = append(uses, b.Uses...); return true }))
+		trusttest.Must(0, d.store.Batches(q, func(b local.Batch) bool {
+			uses = append(uses, b.Uses...)
+			return true
+		}))
 	}
 	return uses
 }

@@ -86,7 +86,10 @@ func TestDamagedBlock(t *testing.T) {
 			f.Close()
 		}
 	}
-	open(t, sh, func(c *Config) { listed(c); c.FS, c.Logger = fs, discard }).find(one)
+	open(t, sh, func(c *Config) {
+		listed(c)
+		c.FS, c.Logger = fs, discard
+	}).find(one)
 	again := open(t, sh, func(c *Config) {
 		listed(c)
 		c.FS = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})

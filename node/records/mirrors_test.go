@@ -107,7 +107,10 @@ func TestMirrorForgesNothing(t *testing.T) {
 
 func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	now, subject := trust.TimeOf(time.Now()), trust.Subject{1}
-	node := open(t, sh, func(c *Config) { listed(c); c.MaxBytes = 64 << 10 })
+	node := open(t, sh, func(c *Config) {
+		listed(c)
+		c.MaxBytes = 64 << 10
+	})
 	flood := make([]wire.Use, wire.MaxUses*4)
 	for i := range flood {
 		flood[i] = told(sh, trust.Subject{}, 0, now)

@@ -209,7 +209,11 @@ func (m *Manager) begin(ctx context.Context) (_ context.Context, done func(), _ 
 	m.running.Add(1)
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(m.closing, cancel)
-	return ctx, func() { stop(); cancel(); m.running.Done() }, nil
+	return ctx, func() {
+		stop()
+		cancel()
+		m.running.Done()
+	}, nil
 }
 
 // Run writes queued records, delivers those of other provinces, moves the rest to the database and enforces the limits, until ctx ends or
@@ -221,7 +225,12 @@ func (m *Manager) Run(ctx context.Context, to Provinces) error {
 		var group sync.WaitGroup
 		group.Go(func() { m.sendAll(ctx, to) })
 		group.Go(func() { m.maintain(ctx) })
-		group.Go(func() { every(ctx, flushInterval, nil, func() { m.noteRemovals(); m.flush(false) }) })
+		group.Go(func() {
+			every(ctx, flushInterval, nil, func() {
+				m.noteRemovals()
+				m.flush(false)
+			})
+		})
 		_ = feature.Poll(ctx, exchangeInterval, func(ctx context.Context) bool { // it returns nil
 			responses, missing := m.exchange(ctx, nil)
 			return len(responses) > 0 && len(missing) == 0
@@ -267,7 +276,10 @@ func (m *Manager) Close() error {
 		defer m.cfg.Database.Close()
 	}
 	idle := make(chan bool, 1)
-	go func() { m.running.Wait(); idle <- m.flush(true) }()
+	go func() {
+		m.running.Wait()
+		idle <- m.flush(true)
+	}()
 	late := time.NewTimer(closeWithin)
 	defer late.Stop()
 	select {

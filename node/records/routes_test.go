@@ -93,7 +93,10 @@ func TestUsesAccess(t *testing.T) {
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))
 	platform := apitest.Must[string](t)(access.AddHoldersToken(path, "platform"))
 	tokens := apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-	f := w.FrontWith(t, func(cfg *apitest.Config) { with(notes)(cfg); cfg.Tokens = tokens })
+	f := w.FrontWith(t, func(cfg *apitest.Config) {
+		with(notes)(cfg)
+		cfg.Tokens = tokens
+	})
 	handle := trusttest.Handle{1, 2, 3}
 	byHandle := `{"handle":"` + hex.EncodeToString(handle[:]) + `"}`
 	bySubject := `{"subject":"` + statuslog.HandleSubject(handle[:]).String() + `"}`

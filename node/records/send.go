@@ -88,8 +88,14 @@ func (m *Manager) limitOutgoing() error {
 		return err
 	}
 	left := 0
-	err = errors.Join(err, m.store.Batches(largest, func(local.Batch) bool { left++; return true }))
-	return errors.Join(err, m.giveUp(largest, lostSize, func([]wire.Use) bool { left -= 2; return left >= -1 }))
+	err = errors.Join(err, m.store.Batches(largest, func(local.Batch) bool {
+		left++
+		return true
+	}))
+	return errors.Join(err, m.giveUp(largest, lostSize, func([]wire.Use) bool {
+		left -= 2
+		return left >= -1
+	}))
 }
 
 // hasExpired reports whether a batch is too old to wait. Gaps wait longer, because the home may keep records for longer than this node.

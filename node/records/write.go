@@ -88,7 +88,10 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	group, losses, next := m.pending, maps.Clone(m.losses), saved{Own: m.nextSummary(), Others: maps.Clone(m.others)}
 	m.pending, m.changed = m.spare, false
 	m.mu.Unlock()
-	defer func() { clear(group); m.spare = group[:0] }()
+	defer func() {
+		clear(group)
+		m.spare = group[:0]
+	}()
 	for i := range group {
 		_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 	}

@@ -38,7 +38,10 @@ func (s *Server) Run(ctx context.Context) error {
 	watch, unwatch := context.WithCancel(ctx)
 	defer unwatch()
 	watching := make(chan struct{})
-	go func() { s.service.Serving(watch, s.alive); close(watching) }()
+	go func() {
+		s.service.Serving(watch, s.alive)
+		close(watching)
+	}()
 	s.Log.Info("serving", append([]any{"http", s.Addr()}, s.owner.Details()...)...)
 
 	var failure error
@@ -62,7 +65,10 @@ func (s *Server) Run(ctx context.Context) error {
 	noticed := time.After(notice)
 	s.stop.begin(notice)
 	if s.owner.StepDown != nil {
-		if err := s.stop.await("transferring leadership", stepDownBy, func() error { s.owner.StepDown(); return nil }); err != nil {
+		if err := s.stop.await("transferring leadership", stepDownBy, func() error {
+			s.owner.StepDown()
+			return nil
+		}); err != nil {
 			s.Log.Warn("stopping as the leader", "error", err)
 		}
 	}

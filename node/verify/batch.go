@@ -85,7 +85,10 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 				return Verifier{}, func() { <-h.cores }, err
 			}
 			tx := h.Source.ReadTx()
-			return h.verifier(tx, authority, c.Audit), func() { _ = tx.Close(); <-h.cores }, nil
+			return h.verifier(tx, authority, c.Audit), func() {
+				_ = tx.Close()
+				<-h.cores
+			}, nil
 		},
 	}
 }

@@ -64,7 +64,10 @@ func TestRoundTrip(t *testing.T) {
 
 func TestForgeries(t *testing.T) {
 	m := encrypted(sample())
-	open := func(by party, m *Message, from *list.List) error { _, err := by.OpenQuery(m, from); return err }
+	open := func(by party, m *Message, from *list.List) error {
+		_, err := by.OpenQuery(m, from)
+		return err
+	}
 	answer := func(by party, to *Message) error {
 		_, err := requester.OpenAnswer(trusttest.Must(by.EncryptAnswer(&Answer{Outcome: NotFound}, to, requester.list)), m, home.list)
 		return err

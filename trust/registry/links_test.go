@@ -33,8 +33,14 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	affirm := func(link *trust.Subject) E { return event(statuslog.KindAffirmation, file, valid, link) }
 	pin := func(link *trust.Subject) E { return event(statuslog.KindCredential, licence, valid, link) }
 	revoke := func(s trust.Subject) E { return event(statuslog.KindCredential, s, statuslog.StatusRevoked, nil) }
-	void := func(e E) E { e.Void = true; return e }
-	ended := func(e E) E { e.Expires = now - 1; return e }
+	void := func(e E) E {
+		e.Void = true
+		return e
+	}
+	ended := func(e E) E {
+		e.Expires = now - 1
+		return e
+	}
 	for name, test := range map[string]struct {
 		entries []E
 		want    statuslog.Status

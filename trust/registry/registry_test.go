@@ -81,7 +81,10 @@ func TestAge(t *testing.T) {
 		{"fewer leaves than the head pins", func(_ *registry.View, p *registry.Province) { p.Head.Log.Size, p.Log.Size = 2, 1 }, registry.Unavailable, registry.PartHead},
 		{"head older", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 }, registry.Stale, registry.PartHead},
 		{"head of a clock ahead", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now + 30 }, registry.Fresh, registry.PartNone},
-		{"own head too", func(_ *registry.View, p *registry.Province) { p.Local = true; p.Head.Issued = now - 301 }, registry.Stale, registry.PartHead},
+		{"own head too", func(_ *registry.View, p *registry.Province) {
+			p.Local = true
+			p.Head.Issued = now - 301
+		}, registry.Stale, registry.PartHead},
 		{"end of grace", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 - day }, registry.Stale, registry.PartHead},
 		{"past grace", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 - day }, registry.Expired, registry.PartHead},
 		{"clocks of its own", func(_ *registry.View, p *registry.Province) {

@@ -46,7 +46,12 @@ func rsaSignedWith(digest asn1.ObjectIdentifier, bits int, granted bool, after f
 	}
 }
 
-func andThen(first, second func(*world)) func(*world) { return func(w *world) { first(w); second(w) } }
+func andThen(first, second func(*world)) func(*world) {
+	return func(w *world) {
+		first(w)
+		second(w)
+	}
+}
 
 func otherSignatureXML(f ofdtest.Files) ofdtest.Files {
 	const name = "Doc_0/Signs/Sign_0/Signature.xml"
@@ -83,9 +88,12 @@ var algorithmRows = []row{
 // Nobody signs the name of the algorithm, so a holder can change it.
 func TestAnotherAlgorithmHidesNothing(t *testing.T) {
 	for want, change := range map[verdict.Finding]func(*world){
-		verdict.CredentialRevoked: func(w *world) { w.c.Handle = handle[:]; w.state(statuslog.StatusRevoked, issued) },
-		verdict.KeyCompromised:    func(w *world) { stolen(w.police()) },
-		verdict.AnchorWithdrawn:   func(w *world) { withdraw(w.police(), issued-day) },
+		verdict.CredentialRevoked: func(w *world) {
+			w.c.Handle = handle[:]
+			w.state(statuslog.StatusRevoked, issued)
+		},
+		verdict.KeyCompromised:  func(w *world) { stolen(w.police()) },
+		verdict.AnchorWithdrawn: func(w *world) { withdraw(w.police(), issued-day) },
 	} {
 		w := newWorld(t)
 		w.sealed(plain)

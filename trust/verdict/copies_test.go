@@ -148,14 +148,20 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		change func(*world)
 		want   verdict.Result
 	}{
-		"good":               {func(*world) {}, verdict.Valid},
-		"good, under a CA":   {func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) }, verdict.Valid},
-		"suspended at issue": {func(w *world) { suspend(w.police(), issued-1); reinstate(w.police(), issued+1) }, verdict.Indeterminate},
-		"withdrawn before":   {func(w *world) { withdraw(w.police(), issued) }, verdict.Invalid},
-		"withdrawn later":    {func(w *world) { withdraw(w.police(), issued+1) }, verdict.Valid},
-		"stolen key":         {func(w *world) { compromise(w, issued) }, verdict.Invalid},
-		"perhaps backdated":  {func(w *world) { compromise(w, issued+1) }, verdict.Indeterminate},
-		"registered before":  {func(w *world) { compromise(w, issued+1); proveAt(w, police, 1) }, verdict.Valid},
+		"good":             {func(*world) {}, verdict.Valid},
+		"good, under a CA": {func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) }, verdict.Valid},
+		"suspended at issue": {func(w *world) {
+			suspend(w.police(), issued-1)
+			reinstate(w.police(), issued+1)
+		}, verdict.Indeterminate},
+		"withdrawn before":  {func(w *world) { withdraw(w.police(), issued) }, verdict.Invalid},
+		"withdrawn later":   {func(w *world) { withdraw(w.police(), issued+1) }, verdict.Valid},
+		"stolen key":        {func(w *world) { compromise(w, issued) }, verdict.Invalid},
+		"perhaps backdated": {func(w *world) { compromise(w, issued+1) }, verdict.Indeterminate},
+		"registered before": {func(w *world) {
+			compromise(w, issued+1)
+			proveAt(w, police, 1)
+		}, verdict.Valid},
 		"another was registered": {func(w *world) {
 			compromise(w, issued+1)
 			proveAt(w, police, 1)

@@ -42,14 +42,23 @@ type party struct {
 }
 
 var allParties = map[string]party{
-	"issuer": {func(w *world) *list.Anchor { w.sealed(plain); return w.police() }, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
+	"issuer": {func(w *world) *list.Anchor {
+		w.sealed(plain)
+		return w.police()
+	}, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
 	"maker": {func(w *world) *list.Anchor {
 		w.sealed(func(x *sealing) { x.seal.Created = issued })
 		return w.anchor(shanghai, "second")
 	}, func() *sm2sig.PrivateKey { return keys().secondKey }, verdict.SealMakerRevoked},
-	"co-signer": {func(w *world) *list.Anchor { withLibrarySeal(true, 0)(w); return w.anchor(shanghai, "the-library") },
+	"co-signer": {func(w *world) *list.Anchor {
+		withLibrarySeal(true, 0)(w)
+		return w.anchor(shanghai, "the-library")
+	},
 		func() *sm2sig.PrivateKey { return keys().harbourKey }, verdict.OtherSignatureRevoked},
-	"time stamper": {func(w *world) *list.Anchor { stampedAt(issued, plainStamp)(w); return w.anchor(shanghai, "stamper") },
+	"time stamper": {func(w *world) *list.Anchor {
+		stampedAt(issued, plainStamp)(w)
+		return w.anchor(shanghai, "stamper")
+	},
 		func() *sm2sig.PrivateKey { return keys().harbourKey }, verdict.TimeStampIgnored},
 	"original's signer": {func(w *world) *list.Anchor {
 		w.sealed(plain)
@@ -182,7 +191,10 @@ var keyRows = func() []row {
 			e.Status = statuslog.StatusCancelled
 			w.say(shanghai, library, 0, e)
 		}),
-		{"a CA's key that is stolen in another authority's entry", func(w *world) { w.carry(keys().leaf); stolen(w.listAlso(keys().ca.Raw)) },
+		{"a CA's key that is stolen in another authority's entry", func(w *world) {
+			w.carry(keys().leaf)
+			stolen(w.listAlso(keys().ca.Raw))
+		},
 			verdict.Invalid, codes{verdict.KeyCompromised}},
 		{"the same above a certificate that is listed itself", func(w *world) {
 			w.police().Certificate = certify("police", keys().policeKey, keys().ca, keys().caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
@@ -192,7 +204,11 @@ var keyRows = func() []row {
 			w.police().Certificate = certify("police", keys().policeKey, keys().ca, keys().caKey, func(*certs.Template) {}).Raw
 			stolen(w.anchor(shanghai, "ca"))
 		}, verdict.Invalid, codes{verdict.KeyCompromised}},
-		{"stolen in one province, granted in another", func(w *world) { twin(w); stolen(w.police()); w.c.Province, w.c.Authority = "", "" }, verdict.Indeterminate, disagree},
+		{"stolen in one province, granted in another", func(w *world) {
+			twin(w)
+			stolen(w.police())
+			w.c.Province, w.c.Authority = "", ""
+		}, verdict.Indeterminate, disagree},
 		{"a PDF after its stolen anchor was dropped", steps(shownPDF(0, asIssued), func(w *world) {
 			drop(w, "police")
 			w.adjust = func(v *registry.View) { v.Provinces[shanghai].Shrunk = "anchor police" }
@@ -201,9 +217,15 @@ var keyRows = func() []row {
 		{"an authority changes its CA", func(w *world) { w.paper(police, underAnotherCA()) }, verdict.Indeterminate, inDoubt},
 		{"a platform seals for an authority that is not listed", func(w *world) { w.paper(unenrolled, ofdtest.Holder{}) }, verdict.Indeterminate, notEnrolled},
 		{"a platform seals for one that has listed other keys", func(w *world) { w.paper(harbour, ofdtest.Holder{}) }, verdict.Indeterminate, inDoubt},
-		{"a stolen platform key seals for one that is not listed", func(w *world) { w.paper(unenrolled, ofdtest.Holder{}); stolen(w.police()) },
+		{"a stolen platform key seals for one that is not listed", func(w *world) {
+			w.paper(unenrolled, ofdtest.Holder{})
+			stolen(w.police())
+		},
 			verdict.Invalid, codes{verdict.KeyCompromised}},
-		{"the listed authority has left the platform", func(w *world) { w.paper(unenrolled, ofdtest.Holder{}); withdraw(w.police(), issued-day) },
+		{"the listed authority has left the platform", func(w *world) {
+			w.paper(unenrolled, ofdtest.Holder{})
+			withdraw(w.police(), issued-day)
+		},
 			verdict.Indeterminate, notEnrolled},
 		{"another province reports the key as stolen", func(w *world) { stolen(w.inZhejiang(keys().police)) }, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 
@@ -225,7 +247,10 @@ var keyRows = func() []row {
 		}), verdict.Indeterminate, disagree},
 
 		{"a CRL that nobody fetches", func(w *world) { w.carry(namingCRL()) }, verdict.Valid, codes{verdict.CRLNotChecked}},
-		{"the same, and the CA's complete CRL has arrived", func(w *world) { w.carry(namingCRL()); w.crl(keys().ca, now) }, verdict.Valid, nil},
+		{"the same, and the CA's complete CRL has arrived", func(w *world) {
+			w.carry(namingCRL())
+			w.crl(keys().ca, now)
+		}, verdict.Valid, nil},
 		{"an intermediate CA's CRL that nobody fetches", func(w *world) {
 			k := keys()
 			w.carry(k.deepLeaf, certify("test sub CA", k.subCAKey, k.ca, k.caKey, func(t *certs.Template) {

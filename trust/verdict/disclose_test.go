@@ -49,7 +49,10 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 		{"only the cause of a copy is asked for", plain, func(w *world) { w.q.CauseOnly = true }, false},
 	} {
 		w := newWorld(t)
-		w.sealed(func(x *sealing) { x.metadata = append(x.metadata, "持证主体", name); r.seal(x) })
+		w.sealed(func(x *sealing) {
+			x.metadata = append(x.metadata, "持证主体", name)
+			r.seal(x)
+		})
 		if w.q.Disclose = true; r.after != nil {
 			r.after(w)
 		}
@@ -70,7 +73,10 @@ func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
 		verdict.KeyCompromised:         func(w *world) { compromise(w, issued) },
 		verdict.KeyCompromisedUnproven: func(w *world) { compromise(w, issued+1) }, // a thief backdates
 		verdict.AuthorityMismatch:      func(w *world) { w.c.Authority = cityHall },
-		verdict.KeyCompromisedLater:    func(w *world) { compromise(w, issued+1); proveAt(w, police, 4) },
+		verdict.KeyCompromisedLater: func(w *world) {
+			compromise(w, issued+1)
+			proveAt(w, police, 4)
+		},
 	} {
 		w := newWorld(t)
 		w.c.Face = append(w.c.Face, credential.Claim{Name: "准驾车型", Value: "A2"})
@@ -178,7 +184,10 @@ func TestCounterFields(t *testing.T) {
 		{"chosen for another type", func(w *world) {
 			w.lists[shanghai].Counter = []list.CounterFields{{Type: health, Fields: chosen[0].Fields}}
 		}, "[]"},
-		{"sensitive", func(w *world) { w.lists[shanghai].Counter = chosen; sensitive(w) }, "[]"},
+		{"sensitive", func(w *world) {
+			w.lists[shanghai].Counter = chosen
+			sensitive(w)
+		}, "[]"},
 		{"sensitive, opened by another province", func(w *world) {
 			sensitive(w)
 			w.lists[shanghai].Counter, w.lists[zhejiang].OpenedTypes = chosen, []string{residence}
@@ -188,9 +197,18 @@ func TestCounterFields(t *testing.T) {
 			w.lists[shanghai].Counter, w.lists[shanghai].OpenedTypes = chosen, []string{residence}
 		}, "[{ZJCX A2} {准驾车型 " + class + "}]"},
 		{"in the catalogue, and not chosen", func(w *world) { catalogued(w, residenceEntry) }, "[]"},
-		{"undecided", func(w *world) { w.lists[shanghai].Counter = chosen; is(statuslog.StatusOther)(w) }, "[{ZJCX A2} {准驾车型 " + class + "}]"},
-		{"revoked", func(w *world) { w.lists[shanghai].Counter = chosen; is(statuslog.StatusRevoked)(w) }, "[]"},
-		{"forged", func(w *world) { w.lists[shanghai].Counter = chosen; w.c.Signature[0] ^= 1 }, "[]"},
+		{"undecided", func(w *world) {
+			w.lists[shanghai].Counter = chosen
+			is(statuslog.StatusOther)(w)
+		}, "[{ZJCX A2} {准驾车型 " + class + "}]"},
+		{"revoked", func(w *world) {
+			w.lists[shanghai].Counter = chosen
+			is(statuslog.StatusRevoked)(w)
+		}, "[]"},
+		{"forged", func(w *world) {
+			w.lists[shanghai].Counter = chosen
+			w.c.Signature[0] ^= 1
+		}, "[]"},
 	} {
 		w := newWorld(t)
 		w.c.Face = append(w.c.Face, credential.Claim{Name: "准驾车型", Value: class}, credential.Claim{Name: "ZJCX", Value: "A2"})

@@ -32,30 +32,73 @@ var (
 var heartbeatRows = []row{
 	{"at the end of the interval", func(w *world) { w.heartbeatAgo(60) }, verdict.Valid, nil},
 	{"a second past the interval", func(w *world) { w.heartbeatAgo(61) }, verdict.Indeterminate, overdue},
-	{"the shortest interval counts", func(w *world) { w.heartbeatAgo(31); w.police().StatusCoverage.Interval = 30 }, verdict.Indeterminate, overdue},
+	{"the shortest interval counts", func(w *world) {
+		w.heartbeatAgo(31)
+		w.police().StatusCoverage.Interval = 30
+	}, verdict.Indeterminate, overdue},
 	{"another authority is overdue", func(w *world) { w.anchor(shanghai, "second").StatusCoverage.Interval = 60 }, verdict.Valid, nil},
 	{"no heartbeat yet", func(w *world) { w.setInterval(head.HeartbeatTimes{}) }, verdict.Indeterminate, notLoaded},
 	{"the head lacks heartbeats", func(w *world) { w.setInterval() }, verdict.Indeterminate, notLoaded},
-	{"the head has too many heartbeats", func(w *world) { s := head.HeartbeatTimes{First: 1, Latest: now}; w.setInterval(s, s) }, verdict.Indeterminate, notLoaded},
+	{"the head has too many heartbeats", func(w *world) {
+		s := head.HeartbeatTimes{First: 1, Latest: now}
+		w.setInterval(s, s)
+	}, verdict.Indeterminate, notLoaded},
 
-	{"punctual, under an old head", func(w *world) { w.age(300); w.heartbeatAgo(60) }, verdict.Valid, nil},
-	{"punctual, under a stale head", func(w *world) { w.age(301); w.heartbeatAgo(60) }, verdict.Indeterminate, codes{verdict.StaleHead}},
-	{"punctual, stale data accepted", func(w *world) { w.age(301); w.heartbeatAgo(60); w.q.AcceptStale = true }, verdict.Valid, codes{verdict.StaleAccepted}},
-	{"overdue, stale data accepted", func(w *world) { w.heartbeatAgo(61); w.q.AcceptStale = true }, verdict.Indeterminate, overdue},
+	{"punctual, under an old head", func(w *world) {
+		w.age(300)
+		w.heartbeatAgo(60)
+	}, verdict.Valid, nil},
+	{"punctual, under a stale head", func(w *world) {
+		w.age(301)
+		w.heartbeatAgo(60)
+	}, verdict.Indeterminate, codes{verdict.StaleHead}},
+	{"punctual, stale data accepted", func(w *world) {
+		w.age(301)
+		w.heartbeatAgo(60)
+		w.q.AcceptStale = true
+	}, verdict.Valid, codes{verdict.StaleAccepted}},
+	{"overdue, stale data accepted", func(w *world) {
+		w.heartbeatAgo(61)
+		w.q.AcceptStale = true
+	}, verdict.Indeterminate, overdue},
 
-	{"overdue, logged as valid", func(w *world) { w.heartbeatAgo(61); w.state(statuslog.StatusValid, now-day) }, verdict.Indeterminate, overdue},
-	{"overdue, revoked", func(w *world) { w.heartbeatAgo(2 * day); w.state(statuslog.StatusRevoked, now-3*day) },
+	{"overdue, logged as valid", func(w *world) {
+		w.heartbeatAgo(61)
+		w.state(statuslog.StatusValid, now-day)
+	}, verdict.Indeterminate, overdue},
+	{"overdue, revoked", func(w *world) {
+		w.heartbeatAgo(2 * day)
+		w.state(statuslog.StatusRevoked, now-3*day)
+	},
 		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.HeartbeatOverdue}},
-	{"overdue, suspended", func(w *world) { w.heartbeatAgo(day + 50); w.state(statuslog.StatusSuspended, now-3*day) },
+	{"overdue, suspended", func(w *world) {
+		w.heartbeatAgo(day + 50)
+		w.state(statuslog.StatusSuspended, now-3*day)
+	},
 		verdict.Invalid, codes{verdict.CredentialSuspended, verdict.HeartbeatOverdue}},
-	{"overdue past grace, suspended", func(w *world) { w.heartbeatAgo(day + 51); w.state(statuslog.StatusSuspended, now-3*day) },
+	{"overdue past grace, suspended", func(w *world) {
+		w.heartbeatAgo(day + 51)
+		w.state(statuslog.StatusSuspended, now-3*day)
+	},
 		verdict.Indeterminate, codes{verdict.HeartbeatOverdue, verdict.CredentialSuspendedPastGrace}},
-	{"revoked during the first load", func(w *world) { w.setInterval(head.HeartbeatTimes{}); w.state(statuslog.StatusRevoked, now-day) },
+	{"revoked during the first load", func(w *world) {
+		w.setInterval(head.HeartbeatTimes{})
+		w.state(statuslog.StatusRevoked, now-day)
+	},
 		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.AuthorityNotLoaded}},
 
-	{"asked about the second of the first heartbeat", func(w *world) { w.heartbeatAgo(0); w.q.ValidAt = now - 10*day }, verdict.Valid, nil},
-	{"asked about the second before", func(w *world) { w.heartbeatAgo(0); w.q.ValidAt = now - 10*day - 1 }, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
-	{"the first heartbeat is ahead of this clock", func(w *world) { w.age(-5); w.setInterval(head.HeartbeatTimes{First: now + 5, Latest: now}) }, verdict.Valid, nil},
+	{"asked about the second of the first heartbeat", func(w *world) {
+		w.heartbeatAgo(0)
+		w.q.ValidAt = now - 10*day
+	}, verdict.Valid, nil},
+	{"asked about the second before", func(w *world) {
+		w.heartbeatAgo(0)
+		w.q.ValidAt = now - 10*day - 1
+	}, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
+	{"the first heartbeat is ahead of this clock", func(w *world) {
+		w.age(-5)
+		w.setInterval(head.HeartbeatTimes{First: now + 5, Latest: now})
+	}, verdict.Valid, nil},
 }
 
 func TestVerdictHasTheAgeOfTheAuthority(t *testing.T) {

@@ -89,7 +89,10 @@ var identifierRows = []row{
 	{"revoked under the local number that it carries", numbered(residence), verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"another type is revoked under that number", numbered("11990000000000001G002"), verdict.Valid, nil},
 	{"key not held", saying(onlyOne, nil, under(one, police, 3, statuslog.StatusRevoked)), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
-	{"offline", func(w *world) { identified(onlyOne, nil)(w); w.q.Offline = true }, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
+	{"offline", func(w *world) {
+		identified(onlyOne, nil)(w)
+		w.q.Offline = true
+	}, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 	{"another key held", identified(onlyOne, onlyTwo), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"no key named", identified(nil, onlyOne), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
 	{"no key held and no coverage", func(w *world) {

@@ -77,7 +77,10 @@ var nameRows = func() []row {
 		{"the same, and it is suspended under the number", inOrder(file, copied(statuslog.StatusRevoked), suspended), verdict.Invalid, codes{verdict.CredentialSuspended}},
 		{"a code with only the number of a revoked licence", inOrder(codeShowing("证照编号", "L0001"), copied(statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
 		{"suspended under its number, and reinstated under both", inOrder(file, suspended, copied(statuslog.StatusValid)), verdict.Valid, nil},
-		{"the link to its file does not replace coverage", inOrder(file, pinned, func(w *world) { w.police().StatusCoverage.Since = now - day; w.q.ValidAt = now - 2*day }),
+		{"the link to its file does not replace coverage", inOrder(file, pinned, func(w *world) {
+			w.police().StatusCoverage.Since = now - day
+			w.q.ValidAt = now - 2*day
+		}),
 			verdict.Indeterminate, codes{verdict.StatusNotCovered}},
 		{"another number is revoked", inOrder(ofdShowing("ZZBS", licenceID, "证照编号", "L0002"), revoked), verdict.Valid, nil},
 	}

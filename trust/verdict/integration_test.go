@@ -71,7 +71,10 @@ func TestNeverValidOFD(t *testing.T) {
 		var files ofdtest.Files
 		w.sealed(func(x *sealing) {
 			x.form, x.seal.Version = form, version
-			x.after = func(f ofdtest.Files) ofdtest.Files { files = f; return f }
+			x.after = func(f ofdtest.Files) ofdtest.Files {
+				files = f
+				return f
+			}
 		})
 		s := w.shown()
 		for _, file := range files {

@@ -25,7 +25,10 @@ var signatureRows = []row{
 	{"good", nil, verdict.Valid, nil},
 	{"message altered", func(w *world) { w.c.Message[40] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid}},
 	{"signature altered", func(w *world) { w.c.Signature[63] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid}},
-	{"signature altered, list stale: the anchor's key is known all the same", func(w *world) { stale(w); w.c.Signature[3] ^= 1 },
+	{"signature altered, list stale: the anchor's key is known all the same", func(w *world) {
+		stale(w)
+		w.c.Signature[3] ^= 1
+	},
 		verdict.Invalid, codes{verdict.SignatureInvalid, verdict.StaleHead}},
 	{"signature altered, no hint but an anchor, list stale", func(w *world) {
 		stale(w)
@@ -43,7 +46,10 @@ var signatureRows = []row{
 		w.c = other
 	}, verdict.Invalid, codes{verdict.SignatureInvalid}},
 	{"token claims another algorithm", func(w *world) { w.c.Algorithm = "RS256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
-	{"token claims another algorithm, list stale", func(w *world) { stale(w); w.c.Algorithm = "RS256" },
+	{"token claims another algorithm, list stale", func(w *world) {
+		stale(w)
+		w.c.Algorithm = "RS256"
+	},
 		verdict.Invalid, codes{verdict.AlgorithmMismatch, verdict.StaleHead}},
 	{"a hint but no anchor", func(w *world) { w.c.Anchor = "" }, verdict.Valid, nil},
 	{"no anchor, another kid", func(w *world) { w.c.Anchor, w.c.KID = "", []byte("12345678") }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
@@ -55,22 +61,41 @@ var signatureRows = []row{
 	{"kid shorter than any hint", func(w *world) { w.c.KID = w.c.KID[:7] }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 
 	{"unlisted anchor", func(w *world) { w.c.Anchor = "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"unlisted anchor, head at its greatest age", func(w *world) { w.age(300); w.c.Anchor = "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"unlisted anchor, head a second older", func(w *world) { stale(w); w.c.Anchor = "nobody" },
+	{"unlisted anchor, head at its greatest age", func(w *world) {
+		w.age(300)
+		w.c.Anchor = "nobody"
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"unlisted anchor, head a second older", func(w *world) {
+		stale(w)
+		w.c.Anchor = "nobody"
+	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"unlisted anchor, stale list accepted: absence still proves nothing", func(w *world) { stale(w); w.q.AcceptStale = true; w.c.Anchor = "nobody" },
+	{"unlisted anchor, stale list accepted: absence still proves nothing", func(w *world) {
+		stale(w)
+		w.q.AcceptStale = true
+		w.c.Anchor = "nobody"
+	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleAccepted}},
-	{"unlisted anchor, clock in doubt", func(w *world) { w.q.ClockInDoubt = true; w.c.Anchor = "nobody" },
+	{"unlisted anchor, clock in doubt", func(w *world) {
+		w.q.ClockInDoubt = true
+		w.c.Anchor = "nobody"
+	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.ClockInDoubt}},
 	{"refused anchor", func(w *world) { w.province(shanghai).Types = []string{"other*"} }, verdict.Indeterminate, codes{verdict.AnchorRefused}},
-	{"refused anchor of a credential that names its key alone", func(w *world) { w.c.Anchor = ""; w.province(shanghai).Types = []string{"other*"} },
+	{"refused anchor of a credential that names its key alone", func(w *world) {
+		w.c.Anchor = ""
+		w.province(shanghai).Types = []string{"other*"}
+	},
 		verdict.Indeterminate, codes{verdict.AnchorRefused}},
 	{"refused anchor of such a credential, signed by somebody else", func(w *world) {
 		w.c.Anchor = ""
 		w.province(shanghai).Types = []string{"other*"}
 		w.c.Message[40] ^= 1
 	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
-	{"refused anchor, list stale", func(w *world) { stale(w); w.province(shanghai).Types = []string{"other*"} },
+	{"refused anchor, list stale", func(w *world) {
+		stale(w)
+		w.province(shanghai).Types = []string{"other*"}
+	},
 		verdict.Indeterminate, codes{verdict.AnchorRefused, verdict.StaleHead}},
 	{"issuer of another province", func(w *world) {
 		c := claims()
@@ -99,19 +124,45 @@ var signatureRows = []row{
 		verdict.Indeterminate, codes{verdict.TrustListUnavailable}},
 
 	{"no hint: all anchors are tried", unhinted, verdict.Valid, nil},
-	{"no hint, none fits, list current", func(w *world) { unhinted(w); w.c.Message[40] ^= 1 }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no hint, none fits, list stale: a newer one may have the key", func(w *world) { unhinted(w); stale(w); w.c.Message[40] ^= 1 },
+	{"no hint, none fits, list current", func(w *world) {
+		unhinted(w)
+		w.c.Message[40] ^= 1
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"no hint, none fits, list stale: a newer one may have the key", func(w *world) {
+		unhinted(w)
+		stale(w)
+		w.c.Message[40] ^= 1
+	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"no hint, no anchor with the algorithm", func(w *world) { unhinted(w); w.c.Algorithm = "EdDSA" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no hint, no anchor with the algorithm, list stale", func(w *world) { unhinted(w); stale(w); w.c.Algorithm = "EdDSA" },
+	{"no hint, no anchor with the algorithm", func(w *world) {
+		unhinted(w)
+		w.c.Algorithm = "EdDSA"
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"no hint, no anchor with the algorithm, list stale", func(w *world) {
+		unhinted(w)
+		stale(w)
+		w.c.Algorithm = "EdDSA"
+	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"no hint, as many anchors as are tried", func(w *world) { unhinted(w); crowd(w, 126) }, verdict.Valid, nil},
-	{"no hint, one anchor more", func(w *world) { unhinted(w); crowd(w, 127) }, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
+	{"no hint, as many anchors as are tried", func(w *world) {
+		unhinted(w)
+		crowd(w, 126)
+	}, verdict.Valid, nil},
+	{"no hint, one anchor more", func(w *world) {
+		unhinted(w)
+		crowd(w, 127)
+	}, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 
 	{"no province, unlisted", func(w *world) { w.c.Province, w.c.Anchor = "", "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no province, unlisted, one province's list stale", func(w *world) { w.heads[hainan].Issued = now - 301; w.c.Province, w.c.Anchor = "", "nobody" },
+	{"no province, unlisted, one province's list stale", func(w *world) {
+		w.heads[hainan].Issued = now - 301
+		w.c.Province, w.c.Anchor = "", "nobody"
+	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no province, unlisted, one province's list never had", func(w *world) { delete(w.lists, hainan); w.c.Province, w.c.Anchor = "", "nobody" },
+	{"no province, unlisted, one province's list never had", func(w *world) {
+		delete(w.lists, hainan)
+		w.c.Province, w.c.Anchor = "", "nobody"
+	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 }
 
@@ -149,14 +200,38 @@ func double(w *world, id, authority string) *list.Anchor {
 }
 
 var severalIssuersRows = []row{
-	{"no province, two agree", func(w *world) { twin(w); w.c.Province, w.c.Authority = "", "" }, verdict.Valid, codes{verdict.SeveralIssuers}},
-	{"no province, the same authority in both: that of its own province decides", func(w *world) { twin(w).Authority = police; w.c.Province = "" }, verdict.Valid, nil},
-	{"no province, another one withdraws the authority", func(w *world) { a := twin(w); a.Authority = police; withdraw(a, issued); w.c.Province = "" }, verdict.Valid, nil},
-	{"no province, its own one withdraws the authority", func(w *world) { twin(w).Authority = police; withdraw(w.police(), issued); w.c.Province = "" },
+	{"no province, two agree", func(w *world) {
+		twin(w)
+		w.c.Province, w.c.Authority = "", ""
+	}, verdict.Valid, codes{verdict.SeveralIssuers}},
+	{"no province, the same authority in both: that of its own province decides", func(w *world) {
+		twin(w).Authority = police
+		w.c.Province = ""
+	}, verdict.Valid, nil},
+	{"no province, another one withdraws the authority", func(w *world) {
+		a := twin(w)
+		a.Authority = police
+		withdraw(a, issued)
+		w.c.Province = ""
+	}, verdict.Valid, nil},
+	{"no province, its own one withdraws the authority", func(w *world) {
+		twin(w).Authority = police
+		withdraw(w.police(), issued)
+		w.c.Province = ""
+	},
 		verdict.Invalid, codes{verdict.AnchorWithdrawn}},
-	{"one list, two authorities agree", func(w *world) { double(w, "twice", cityHall); w.c.Anchor, w.c.Authority = "", "" }, verdict.Valid, codes{verdict.SeveralIssuers}},
-	{"no province, another one lists the certificate as withdrawn", func(w *world) { withdraw(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
-	{"no province, another one lists the certificate as suspended", func(w *world) { suspend(twin(w), issued); w.c.Province, w.c.Authority = "", "" }, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	{"one list, two authorities agree", func(w *world) {
+		double(w, "twice", cityHall)
+		w.c.Anchor, w.c.Authority = "", ""
+	}, verdict.Valid, codes{verdict.SeveralIssuers}},
+	{"no province, another one lists the certificate as withdrawn", func(w *world) {
+		withdraw(twin(w), issued)
+		w.c.Province, w.c.Authority = "", ""
+	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
+	{"no province, another one lists the certificate as suspended", func(w *world) {
+		suspend(twin(w), issued)
+		w.c.Province, w.c.Authority = "", ""
+	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"no province and two homes, offline", func(w *world) {
 		w.police().Authority = ministry
 		w.province(shanghai).Authorities, w.province(zhejiang).Authorities = []string{ministry}, []string{ministry}
@@ -209,7 +284,10 @@ var severalIssuersRows = []row{
 		w.c.Province, w.c.Anchor = "", ""
 	}, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 	{"the signed province decides", func(w *world) { withdraw(twin(w), issued) }, verdict.Valid, nil},
-	{"the signed authority decides", func(w *world) { withdraw(twin(w), issued); w.c.Province = "" }, verdict.Valid, nil},
+	{"the signed authority decides", func(w *world) {
+		withdraw(twin(w), issued)
+		w.c.Province = ""
+	}, verdict.Valid, nil},
 	{"no province, both say no", func(w *world) {
 		twin(w)
 		w.c.Province, w.c.Authority = "", ""
@@ -218,13 +296,32 @@ var severalIssuersRows = []row{
 		everFresh(w)
 	},
 		verdict.Invalid, codes{verdict.Expired, verdict.SeveralIssuers}},
-	{"one list, the second entry grants another type", func(w *world) { double(w, "twice", police).CredentialTypes = []string{health}; w.c.Anchor = "" }, verdict.Valid, nil},
-	{"one list, the second entry has another role", func(w *world) { double(w, "twice", police).Roles = []list.Role{list.RoleTimeStamp}; w.c.Anchor = "" }, verdict.Valid, nil},
-	{"one list, the second entry has another format", func(w *world) { double(w, "twice", police).Formats = []string{"OFD"}; w.c.Anchor = "" }, verdict.Valid, nil},
-	{"one list, one authority, two entries agree", func(w *world) { double(w, "twice", police); w.c.Anchor = "" }, verdict.Valid, nil},
-	{"one list, a withdrawn and a granted entry", func(w *world) { withdraw(double(w, "twice", police), issued); w.c.Anchor = "" },
+	{"one list, the second entry grants another type", func(w *world) {
+		double(w, "twice", police).CredentialTypes = []string{health}
+		w.c.Anchor = ""
+	}, verdict.Valid, nil},
+	{"one list, the second entry has another role", func(w *world) {
+		double(w, "twice", police).Roles = []list.Role{list.RoleTimeStamp}
+		w.c.Anchor = ""
+	}, verdict.Valid, nil},
+	{"one list, the second entry has another format", func(w *world) {
+		double(w, "twice", police).Formats = []string{"OFD"}
+		w.c.Anchor = ""
+	}, verdict.Valid, nil},
+	{"one list, one authority, two entries agree", func(w *world) {
+		double(w, "twice", police)
+		w.c.Anchor = ""
+	}, verdict.Valid, nil},
+	{"one list, a withdrawn and a granted entry", func(w *world) {
+		withdraw(double(w, "twice", police), issued)
+		w.c.Anchor = ""
+	},
 		verdict.Indeterminate, codes{verdict.IssuersDisagree}},
-	{"one list, the withdrawn entry first", func(w *world) { withdraw(double(w, "a", police), issued); sortAnchors(w); w.c.Anchor = "" },
+	{"one list, the withdrawn entry first", func(w *world) {
+		withdraw(double(w, "a", police), issued)
+		sortAnchors(w)
+		w.c.Anchor = ""
+	},
 		verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"one list, neither entry grants", func(w *world) {
 		double(w, "twice", police).CredentialTypes = []string{health}
@@ -260,9 +357,20 @@ var chainRows = []row{
 		w.anchor(shanghai, "ca").Subjects = []string{must(certs.Parse(keys().unlisted)).SubjectDigest().String()}
 		w.carry(keys().unlisted)
 	}, verdict.Valid, nil},
-	{"no anchor named", func(w *world) { w.carry(keys().leaf); w.c.Anchor = "" }, verdict.Valid, nil},
-	{"no province named, hundreds of other CAs in another", func(w *world) { cas(w, keys().subCA.Raw); w.carry(keys().leaf); w.c.Province, w.c.Anchor = "", "" }, verdict.Valid, nil},
-	{"no province named, the same CA hundreds of times in another", func(w *world) { cas(w, keys().ca.Raw); w.carry(keys().leaf); w.c.Province, w.c.Anchor = "", "" }, verdict.Valid, nil},
+	{"no anchor named", func(w *world) {
+		w.carry(keys().leaf)
+		w.c.Anchor = ""
+	}, verdict.Valid, nil},
+	{"no province named, hundreds of other CAs in another", func(w *world) {
+		cas(w, keys().subCA.Raw)
+		w.carry(keys().leaf)
+		w.c.Province, w.c.Anchor = "", ""
+	}, verdict.Valid, nil},
+	{"no province named, the same CA hundreds of times in another", func(w *world) {
+		cas(w, keys().ca.Raw)
+		w.carry(keys().leaf)
+		w.c.Province, w.c.Anchor = "", ""
+	}, verdict.Valid, nil},
 	{"the same CA hundreds of times in the province itself", func(w *world) {
 		cas(w, keys().ca.Raw)
 		w.lists[shanghai].Anchors = w.lists[zhejiang].Anchors
@@ -272,12 +380,21 @@ var chainRows = []row{
 	},
 		verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 	{"subject not listed", func(w *world) { w.carry(keys().unlisted) }, verdict.Indeterminate, inDoubt},
-	{"subject not listed, list stale", func(w *world) { stale(w); w.carry(keys().unlisted) }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"no subject listed: the CA speaks for nobody", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{}; w.carry(keys().leaf) },
+	{"subject not listed, list stale", func(w *world) {
+		stale(w)
+		w.carry(keys().unlisted)
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+	{"no subject listed: the CA speaks for nobody", func(w *world) {
+		w.anchor(shanghai, "ca").Subjects = []string{}
+		w.carry(keys().leaf)
+	},
 		verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
 	{"under another CA of the same subject", func(w *world) { w.carry(keys().foreignLeaf) }, verdict.Indeterminate, inDoubt},
 	{"under another CA, which is carried too", func(w *world) { w.carry(keys().foreignLeaf, keys().foreignCA.Raw) }, verdict.Indeterminate, inDoubt},
-	{"under another CA, list stale", func(w *world) { stale(w); w.carry(keys().foreignLeaf) }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+	{"under another CA, list stale", func(w *world) {
+		stale(w)
+		w.carry(keys().foreignLeaf)
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"carried CA missing", func(w *world) { w.carry(keys().deepLeaf) }, verdict.Indeterminate, inDoubt},
 	{"the CA signs itself", func(w *world) {
 		c := claims()
@@ -289,23 +406,58 @@ var chainRows = []row{
 		c.Anchor = "ca"
 		w.c = w.issue(c, keys().caKey, keys().ca.Raw)
 	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"signature of another key than the carried one", func(w *world) { w.carry(keys().leaf); w.c.Signature[5] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid}},
-	{"signature of another key than the carried one, list stale", func(w *world) { stale(w); w.carry(keys().leaf); w.c.Signature[5] ^= 1 },
+	{"signature of another key than the carried one", func(w *world) {
+		w.carry(keys().leaf)
+		w.c.Signature[5] ^= 1
+	}, verdict.Invalid, codes{verdict.SignatureInvalid}},
+	{"signature of another key than the carried one, list stale", func(w *world) {
+		stale(w)
+		w.carry(keys().leaf)
+		w.c.Signature[5] ^= 1
+	},
 		verdict.Invalid, codes{verdict.SignatureInvalid, verdict.StaleHead}},
-	{"carried key of another algorithm", func(w *world) { w.carry(keys().leaf); w.c.Algorithm = "RS256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
-	{"hint of another key than the carried one", func(w *world) { w.carry(keys().leaf); w.c.KID = []byte("12345678") }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"carried certificate unreadable", func(w *world) { w.carry(keys().leaf); w.c.Chain[0] = w.c.Chain[0][1:] }, verdict.Indeterminate, codes{verdict.ChainUnreadable, verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"carried key of another algorithm", func(w *world) {
+		w.carry(keys().leaf)
+		w.c.Algorithm = "RS256"
+	}, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
+	{"hint of another key than the carried one", func(w *world) {
+		w.carry(keys().leaf)
+		w.c.KID = []byte("12345678")
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"carried certificate unreadable", func(w *world) {
+		w.carry(keys().leaf)
+		w.c.Chain[0] = w.c.Chain[0][1:]
+	}, verdict.Indeterminate, codes{verdict.ChainUnreadable, verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"four certificates carried", func(w *world) {
 		w.carry(keys().leaf)
 		w.c.Chain = append(w.c.Chain, keys().ca.Raw, keys().ca.Raw, keys().ca.Raw)
 	}, verdict.Indeterminate, codes{verdict.ChainUnreadable, verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 
-	{"issued in the first second of the certificates", func(w *world) { w.c.Issued = begin; since(w.police(), begin) }, verdict.Valid, nil},
-	{"issued a second before", func(w *world) { w.c.Issued = begin - 1; since(w.police(), begin-1) }, verdict.Invalid, codes{verdict.CertificateNotInForce}},
-	{"carried certificate, issued in its last second", func(w *world) { w.carry(keys().shortLeaf); w.c.Issued = issued + day }, verdict.Valid, nil},
-	{"carried certificate, issued a second after its end", func(w *world) { w.carry(keys().shortLeaf); w.c.Issued = issued + day + 1 }, verdict.Invalid, codes{verdict.CertificateNotInForce}},
-	{"carried certificate, issued a second before its begin", func(w *world) { w.carry(keys().shortLeaf); w.c.Issued = issued - day - 1 }, verdict.Invalid, codes{verdict.CertificateNotInForce}},
-	{"certificates have ended since: no fault", func(w *world) { w.q.Now = end + 1; w.c.Expires = end + day; everFresh(w) }, verdict.Valid, nil},
+	{"issued in the first second of the certificates", func(w *world) {
+		w.c.Issued = begin
+		since(w.police(), begin)
+	}, verdict.Valid, nil},
+	{"issued a second before", func(w *world) {
+		w.c.Issued = begin - 1
+		since(w.police(), begin-1)
+	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
+	{"carried certificate, issued in its last second", func(w *world) {
+		w.carry(keys().shortLeaf)
+		w.c.Issued = issued + day
+	}, verdict.Valid, nil},
+	{"carried certificate, issued a second after its end", func(w *world) {
+		w.carry(keys().shortLeaf)
+		w.c.Issued = issued + day + 1
+	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
+	{"carried certificate, issued a second before its begin", func(w *world) {
+		w.carry(keys().shortLeaf)
+		w.c.Issued = issued - day - 1
+	}, verdict.Invalid, codes{verdict.CertificateNotInForce}},
+	{"certificates have ended since: no fault", func(w *world) {
+		w.q.Now = end + 1
+		w.c.Expires = end + day
+		everFresh(w)
+	}, verdict.Valid, nil},
 
 	{"no time of issue: the begin of validity decides", func(w *world) { w.c.Issued, w.c.NotBefore = 0, begin-1 },
 		verdict.Invalid, codes{verdict.CertificateNotInForce, verdict.AnchorNotYetGranted}},
@@ -340,9 +492,15 @@ func withdraw(a *list.Anchor, t trust.Time) {
 	a.Status, a.Since = list.Withdrawn, t
 }
 
-func suspend(a *list.Anchor, t trust.Time) { withdraw(a, t); a.Status = list.Suspended }
+func suspend(a *list.Anchor, t trust.Time) {
+	withdraw(a, t)
+	a.Status = list.Suspended
+}
 
-func reinstate(a *list.Anchor, t trust.Time) { withdraw(a, t); a.Status = list.Granted }
+func reinstate(a *list.Anchor, t trust.Time) {
+	withdraw(a, t)
+	a.Status = list.Granted
+}
 
 func preferGoodStanding(p *national.Province, s national.Status, t trust.Time) {
 	p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since})
@@ -358,19 +516,34 @@ var standingRows = []row{
 	{"withdrawn a second after issue", func(w *world) { withdraw(w.police(), issued+1) }, verdict.Valid, codes{verdict.AnchorWithdrawnLater}},
 	{"withdrawn in the second of issue", func(w *world) { withdraw(w.police(), issued) }, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"withdrawn a second before issue", func(w *world) { withdraw(w.police(), issued-1) }, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
-	{"withdrawn before issue, asked about a day before the withdrawal", func(w *world) { withdraw(w.police(), issued-day); w.q.ValidAt = issued - 2*day },
+	{"withdrawn before issue, asked about a day before the withdrawal", func(w *world) {
+		withdraw(w.police(), issued-day)
+		w.q.ValidAt = issued - 2*day
+	},
 		verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.NotYetValid}},
-	{"withdrawn before issue, past grace: it stays failed", func(w *world) { withdraw(w.police(), issued); w.age(300 + 86400 + 1) },
+	{"withdrawn before issue, past grace: it stays failed", func(w *world) {
+		withdraw(w.police(), issued)
+		w.age(300 + 86400 + 1)
+	},
 		verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.PastGrace}},
 	{"withdrawal that lies ahead", func(w *world) { withdraw(w.police(), now+1) }, verdict.Valid, nil},
 	{"withdrawn this second", func(w *world) { withdraw(w.police(), now) }, verdict.Valid, codes{verdict.AnchorWithdrawnLater}},
 	{"suspended a second after issue", func(w *world) { suspend(w.police(), issued+1) }, verdict.Valid, codes{verdict.AnchorSuspendedLater}},
 	{"suspended in the second of issue", func(w *world) { suspend(w.police(), issued) }, verdict.Indeterminate, codes{verdict.AnchorSuspended}},
-	{"suspended before issue, past grace", func(w *world) { suspend(w.police(), issued); w.age(300 + 86400 + 1) },
+	{"suspended before issue, past grace", func(w *world) {
+		suspend(w.police(), issued)
+		w.age(300 + 86400 + 1)
+	},
 		verdict.Indeterminate, codes{verdict.AnchorSuspended, verdict.PastGrace}},
-	{"suspended at issue, reinstated since", func(w *world) { suspend(w.police(), issued-1); reinstate(w.police(), issued+1) },
+	{"suspended at issue, reinstated since", func(w *world) {
+		suspend(w.police(), issued-1)
+		reinstate(w.police(), issued+1)
+	},
 		verdict.Indeterminate, codes{verdict.AnchorSuspended}},
-	{"reinstated in the second of issue", func(w *world) { suspend(w.police(), issued-1); reinstate(w.police(), issued) }, verdict.Valid, nil},
+	{"reinstated in the second of issue", func(w *world) {
+		suspend(w.police(), issued-1)
+		reinstate(w.police(), issued)
+	}, verdict.Valid, nil},
 
 	{"province withdrawn a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1) }, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater}},
 	{"province withdrawn in the second of issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued) }, verdict.Invalid, codes{verdict.ProvinceWithdrawn}},
@@ -421,15 +594,31 @@ func proveAt(w *world, authority string, position uint64) {
 }
 
 var compromiseRows = []row{
-	{"issued at the compromise", func(w *world) { compromise(w, issued); proveAt(w, police, 4) }, verdict.Invalid, codes{verdict.KeyCompromised}},
-	{"issued a second before, leaf at the last trusted position", func(w *world) { compromise(w, issued+1); proveAt(w, police, 4) },
+	{"issued at the compromise", func(w *world) {
+		compromise(w, issued)
+		proveAt(w, police, 4)
+	}, verdict.Invalid, codes{verdict.KeyCompromised}},
+	{"issued a second before, leaf at the last trusted position", func(w *world) {
+		compromise(w, issued+1)
+		proveAt(w, police, 4)
+	},
 		verdict.Valid, codes{verdict.KeyCompromisedLater}},
-	{"issued a second before, leaf one position later", func(w *world) { compromise(w, issued+1); proveAt(w, police, 5) },
+	{"issued a second before, leaf one position later", func(w *world) {
+		compromise(w, issued+1)
+		proveAt(w, police, 5)
+	},
 		verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
 	{"issued before, no leaf", func(w *world) { compromise(w, issued+1) }, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
-	{"issued before, another authority's leaf", func(w *world) { compromise(w, issued+1); proveAt(w, cityHall, 1) },
+	{"issued before, another authority's leaf", func(w *world) {
+		compromise(w, issued+1)
+		proveAt(w, cityHall, 1)
+	},
 		verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
-	{"issued before, credential without a handle", func(w *world) { compromise(w, issued+1); proveAt(w, police, 1); w.c.Handle = nil },
+	{"issued before, credential without a handle", func(w *world) {
+		compromise(w, issued+1)
+		proveAt(w, police, 1)
+		w.c.Handle = nil
+	},
 		verdict.Indeterminate, codes{verdict.StatusSubjectMissing, verdict.KeyCompromisedLater}},
 	{"registered too often, after the theft", func(w *world) {
 		compromise(w, issued+1)
@@ -444,9 +633,17 @@ var compromiseRows = []row{
 		forged.Expires = 0
 		w.c = w.issue(forged, keys().policeKey)
 	}, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
-	{"compromised and withdrawn, issued between", func(w *world) { compromise(w, issued); withdraw(w.police(), issued+day); proveAt(w, police, 1) },
+	{"compromised and withdrawn, issued between", func(w *world) {
+		compromise(w, issued)
+		withdraw(w.police(), issued+day)
+		proveAt(w, police, 1)
+	},
 		verdict.Invalid, codes{verdict.KeyCompromised, verdict.AnchorWithdrawnLater}},
-	{"compromised and withdrawn, proven older than both", func(w *world) { compromise(w, issued+1); withdraw(w.police(), issued+day); proveAt(w, police, 1) },
+	{"compromised and withdrawn, proven older than both", func(w *world) {
+		compromise(w, issued+1)
+		withdraw(w.police(), issued+day)
+		proveAt(w, police, 1)
+	},
 		verdict.Valid, codes{verdict.AnchorWithdrawnLater, verdict.KeyCompromisedLater}},
 	{"log unreadable", func(w *world) {
 		compromise(w, issued+1)
@@ -460,7 +657,10 @@ var grantRows = []row{
 	{"another type", func(w *world) { w.c.Type = residence + "9" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
 	{"no type", func(w *world) { w.c.Type = "" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
 	{"another format", func(w *world) { w.police().Formats = []string{"OFD"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted}},
-	{"type and format", func(w *world) { w.police().Formats = []string{"OFD"}; w.c.Type = "x" }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.FormatNotGranted}},
+	{"type and format", func(w *world) {
+		w.police().Formats = []string{"OFD"}
+		w.c.Type = "x"
+	}, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.FormatNotGranted}},
 	{"algorithm that the province may not use", func(w *world) {
 		w.adjust = func(v *registry.View) {
 			entry := *v.Provinces[shanghai].Entry
@@ -471,7 +671,10 @@ var grantRows = []row{
 	{"no authority named", func(w *world) { w.c.Authority = "" }, verdict.Valid, nil},
 	{"another authority of the list", func(w *world) { w.c.Authority = cityHall }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
 	{"an authority of nowhere, sound code", func(w *world) { w.c.Authority = stranger }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
-	{"named as another type", func(w *world) { catalogued(w, healthEntry); titled(w, "健康证") }, verdict.Valid, codes{verdict.TypeNameMismatch}},
+	{"named as another type", func(w *world) {
+		catalogued(w, healthEntry)
+		titled(w, "健康证")
+	}, verdict.Valid, codes{verdict.TypeNameMismatch}},
 	{"region as the authority", func(w *world) { w.c.Authority = "310100" }, verdict.Valid, codes{verdict.AuthorityNonStandard}},
 	{"mistyped check character", func(w *world) {
 		last := "0"
@@ -480,6 +683,9 @@ var grantRows = []row{
 		}
 		w.c.Authority = police[:17] + last
 	}, verdict.Valid, codes{verdict.AuthorityNonStandard}},
-	{"another authority's code of no standard form", func(w *world) { w.anchor(shanghai, "second").Authority = "310100"; w.c.Authority = "310100" },
+	{"another authority's code of no standard form", func(w *world) {
+		w.anchor(shanghai, "second").Authority = "310100"
+		w.c.Authority = "310100"
+	},
 		verdict.Invalid, codes{verdict.AuthorityMismatch}},
 }

@@ -32,9 +32,15 @@ var lapseRows = []row{
 	{"listed maker, other usage", madeBy(true, forStamps), verdict.Valid, codes{verdict.SealMakerUnusual, verdict.StatusNotPublished}},
 	{"maker under a CA, expired", madeBy(false, expiredEarly), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.StatusNotPublished}},
 	{"maker under a CA, other usage", madeBy(false, forStamps), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.StatusNotPublished}},
-	{"maker withdrawn", func(w *world) { w.sealed(func(*sealing) {}); withdraw(w.anchor(shanghai, "second"), issued-day) },
+	{"maker withdrawn", func(w *world) {
+		w.sealed(func(*sealing) {})
+		withdraw(w.anchor(shanghai, "second"), issued-day)
+	},
 		verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
-	{"maker compromised between the seal and the sealing", func(w *world) { w.sealed(func(*sealing) {}); stolen(w.anchor(shanghai, "second")) },
+	{"maker compromised between the seal and the sealing", func(w *world) {
+		w.sealed(func(*sealing) {})
+		stolen(w.anchor(shanghai, "second"))
+	},
 		verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"listed time stamper without the usage", func(w *world) {
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = holderOf(keys().harbour) })(w)

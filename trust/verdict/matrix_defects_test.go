@@ -90,7 +90,12 @@ func older(seconds trust.Time) func(w *world, f *column) {
 }
 
 func sealedWith(change func(x *sealing)) func(w *world, f *column, at trust.Time) {
-	return func(w *world, _ *column, at trust.Time) { w.sealed(func(x *sealing) { x.at = at; change(x) }) }
+	return func(w *world, _ *column, at trust.Time) {
+		w.sealed(func(x *sealing) {
+			x.at = at
+			change(x)
+		})
+	}
 }
 
 func flip(b []byte, at int) []byte {
@@ -131,13 +136,23 @@ func defects() []defect {
 		{name: "a signed byte is altered", after: func(w *world, _ *column) { w.c.Message = flip(w.c.Message, 40) }},
 		{name: "a byte of the signature is altered", after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},
 		{name: "another algorithm is claimed", after: func(w *world, _ *column) { w.c.Algorithm = "EdDSA" }},
-		{name: "the issuer is not listed", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, "police") }},
-		{name: "the issuer is not listed, in a list that is stale", make: func(w *world, f *column, t at) { f.make(w, t); drop(w, "police"); older(301)(w, f) }},
+		{name: "the issuer is not listed", make: func(w *world, f *column, t at) {
+			f.make(w, t)
+			drop(w, "police")
+		}},
+		{name: "the issuer is not listed, in a list that is stale", make: func(w *world, f *column, t at) {
+			f.make(w, t)
+			drop(w, "police")
+			older(301)(w, f)
+		}},
 		{name: "the issuer's entry asks for more than its province may grant", make: func(w *world, f *column, t at) {
 			f.make(w, t)
 			w.province(shanghai).Types = []string{"other"}
 		}},
-		{name: "no list of the province was ever received", make: func(w *world, f *column, t at) { f.make(w, t); delete(w.lists, shanghai) }},
+		{name: "no list of the province was ever received", make: func(w *world, f *column, t at) {
+			f.make(w, t)
+			delete(w.lists, shanghai)
+		}},
 		{name: "no national list was ever received", before: func(w *world, _ *column) { w.noNational = true }},
 
 		{name: "#Chain"},
@@ -153,7 +168,10 @@ func defects() []defect {
 		{name: "issuer granted", timed: true, before: anchorIs(func(a *list.Anchor, t at) { a.Since = t })},
 		{name: "issuer withdrawn", timed: true, before: anchorIs(withdraw)},
 		{name: "issuer suspended", timed: true, before: anchorIs(suspend)},
-		{name: "issuer suspended five days before, then reinstated", timed: true, before: anchorIs(func(a *list.Anchor, t at) { suspend(a, t-5*day); reinstate(a, t) })},
+		{name: "issuer suspended five days before, then reinstated", timed: true, before: anchorIs(func(a *list.Anchor, t at) {
+			suspend(a, t-5*day)
+			reinstate(a, t)
+		})},
 		{name: "province withdrawn", timed: true, before: provinceIs(national.Withdrawn)},
 		{name: "province suspended", timed: true, before: provinceIs(national.Suspended)},
 		{name: "issuer's key stolen, nothing shows that the credential is older", timed: true, before: anchorIs(func(a *list.Anchor, t at) {
@@ -166,14 +184,26 @@ func defects() []defect {
 		}},
 
 		{name: "#What the issuer may issue"},
-		{name: "type not granted", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Type = "another" }},
-		{name: "format not granted", make: func(w *world, f *column, t at) { f.make(w, t); w.police().Formats = []string{"another"} }},
+		{name: "type not granted", make: func(w *world, f *column, t at) {
+			f.make(w, t)
+			w.c.Type = "another"
+		}},
+		{name: "format not granted", make: func(w *world, f *column, t at) {
+			f.make(w, t)
+			w.police().Formats = []string{"another"}
+		}},
 		{name: "no role as an issuer", make: func(w *world, f *column, t at) {
 			f.make(w, t)
 			w.police().Roles = []list.Role{list.RoleTimeStamp}
 		}},
-		{name: "another authority named", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Authority = stranger }},
-		{name: "an authority named with a malformed code", make: func(w *world, f *column, t at) { f.make(w, t); w.c.Authority = "old-code" }},
+		{name: "another authority named", make: func(w *world, f *column, t at) {
+			f.make(w, t)
+			w.c.Authority = stranger
+		}},
+		{name: "an authority named with a malformed code", make: func(w *world, f *column, t at) {
+			f.make(w, t)
+			w.c.Authority = "old-code"
+		}},
 
 		{name: "#Rules of the format"},
 		{name: "presentation code without expiry", not: onlyHT1, after: func(w *world, _ *column) { w.c.Presentation, w.c.Expires = true, 0 }},

@@ -137,7 +137,10 @@ var pdfRows = func() []row {
 	revokedAndChanged := codes{verdict.CredentialRevoked, verdict.ChangedAfterSealing}
 	patent := func(w *world, _ pdfbuild.File) []byte { return pdftest.Seal(w.t, pdftest.Document(), asPatent(w)).Data }
 	with := func(change func(*world)) pdfChange {
-		return func(w *world, f pdfbuild.File) []byte { change(w); return f.Data }
+		return func(w *world, f pdfbuild.File) []byte {
+			change(w)
+			return f.Data
+		}
 	}
 	return []row{
 		{"no statement of its authority", shownPDF(0, asIssued), open, genuine},

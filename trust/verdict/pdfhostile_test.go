@@ -53,7 +53,10 @@ func TestHostilePDFs(t *testing.T) {
 			return pdftest.Seal(t, f, policeSigning(place)).Data
 		}
 		withRange := func(change func(r *[4]int)) []byte {
-			return seal(blank, pdfbuild.Signature{Range: func(r [4]int) [4]int { change(&r); return r }})
+			return seal(blank, pdfbuild.Signature{Range: func(r [4]int) [4]int {
+				change(&r)
+				return r
+			}})
 		}
 		withPages := func(pages string) []byte {
 			return seal(blank, pdfbuild.Signature{Annotation: true, With: pdfbuild.Objects{pdfbuild.PagesObject: pages}})
@@ -79,12 +82,18 @@ func TestHostilePDFs(t *testing.T) {
 			"two /Contents entries":         {seal(blank, pdfbuild.Signature{Entries: "/Contents<00>"}), verdict.Malformed},
 			"ranges that overlap":           {withRange(func(r *[4]int) { r[1] = r[2] + 1 }), verdict.FileRewritten},
 			"a gap that starts early":       {withRange(func(r *[4]int) { r[1]-- }), verdict.FileRewritten},
-			"a gap that ends late":          {withRange(func(r *[4]int) { r[2]++; r[3]-- }), verdict.FileRewritten},
-			"a range without the header":    {withRange(func(r *[4]int) { r[0]++; r[1]-- }), verdict.FileRewritten},
-			"a range without the trailer":   {withRange(func(r *[4]int) { r[3] -= 20 }), verdict.FileRewritten},
-			"only text like a signature":    {blank.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Stream("", "/ByteRange[0 9 11 5]/Contents<>")}).Data, verdict.Unsigned},
-			"another file is appended":      {slices.Concat(good.Data, blank.Data), verdict.ChangedAfterSealing},
-			"a broken update":               {slices.Concat(good.Data, []byte("startxref\n1\n%%EOF\n")), verdict.ChangedAfterSealing},
+			"a gap that ends late": {withRange(func(r *[4]int) {
+				r[2]++
+				r[3]--
+			}), verdict.FileRewritten},
+			"a range without the header": {withRange(func(r *[4]int) {
+				r[0]++
+				r[1]--
+			}), verdict.FileRewritten},
+			"a range without the trailer": {withRange(func(r *[4]int) { r[3] -= 20 }), verdict.FileRewritten},
+			"only text like a signature":  {blank.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Stream("", "/ByteRange[0 9 11 5]/Contents<>")}).Data, verdict.Unsigned},
+			"another file is appended":    {slices.Concat(good.Data, blank.Data), verdict.ChangedAfterSealing},
+			"a broken update":             {slices.Concat(good.Data, []byte("startxref\n1\n%%EOF\n")), verdict.ChangedAfterSealing},
 		}
 		if layout != pdfbuild.Table {
 			all["a damaged object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}

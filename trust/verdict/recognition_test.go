@@ -132,14 +132,23 @@ var scanRows = map[string]struct {
 		w.serve(zhejiang, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
 	}, verdict.CodeNeedsHome, zhejiang, 1},
 
-	"two owners":             {number, shareNumbers, verdict.CodeAmbiguous, "", 2},
-	"the clerk chooses":      {number, func(w *world) { shareNumbers(w); w.q.Province = "310000" }, verdict.CodeNeedsHome, shanghai, 1},
-	"the clerk is wrong":     {appCode, func(w *world) { w.q.Province = "330000" }, verdict.CodeAmbiguous, "", 1},
-	"a shared start":         {appCode, shareStart, verdict.CodeAmbiguous, "", 2},
-	"a rival without a list": {appCode, func(w *world) { shareStart(w); w.lists[shanghai] = nil }, verdict.CodeAmbiguous, "", 2},
-	"a suspended rival":      {appCode, func(w *world) { shareStart(w); endShanghai(w, national.Suspended) }, verdict.CodeAmbiguous, "", 2},
-	"a silent rival":         {number, func(w *world) { w.grantStart(shanghai, "", pattern.Live) }, verdict.CodeAmbiguous, "", 2},
-	"two numbers in a row":   {number + "111111222222", shareNumbers, verdict.CodeAmbiguous, "", 2},
+	"two owners": {number, shareNumbers, verdict.CodeAmbiguous, "", 2},
+	"the clerk chooses": {number, func(w *world) {
+		shareNumbers(w)
+		w.q.Province = "310000"
+	}, verdict.CodeNeedsHome, shanghai, 1},
+	"the clerk is wrong": {appCode, func(w *world) { w.q.Province = "330000" }, verdict.CodeAmbiguous, "", 1},
+	"a shared start":     {appCode, shareStart, verdict.CodeAmbiguous, "", 2},
+	"a rival without a list": {appCode, func(w *world) {
+		shareStart(w)
+		w.lists[shanghai] = nil
+	}, verdict.CodeAmbiguous, "", 2},
+	"a suspended rival": {appCode, func(w *world) {
+		shareStart(w)
+		endShanghai(w, national.Suspended)
+	}, verdict.CodeAmbiguous, "", 2},
+	"a silent rival":       {number, func(w *world) { w.grantStart(shanghai, "", pattern.Live) }, verdict.CodeAmbiguous, "", 2},
+	"two numbers in a row": {number + "111111222222", shareNumbers, verdict.CodeAmbiguous, "", 2},
 	"a ministry's shape too": {number, func(w *world) {
 		w.national.OutsideCodes = []pattern.Outside{{Pattern: shape("m", "", 12, 12, pattern.Digits, pattern.Live), App: "官方应用"}}
 	}, verdict.CodeAmbiguous, "", 2},

@@ -85,7 +85,10 @@ var revokedCARows = []row{
 	{"two CRLs of one name, of which the worse counts", underRevokedCA(certs.Unspecified, issued+day, func(w *world) {
 		w.rootRevokes(keys().ca, certs.Superseded, issued+1)
 	}), verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},
-	{"above a carried certificate", func(w *world) { w.carry(keys().leaf); w.rootRevokes(keys().ca, certs.CACompromise, issued) },
+	{"above a carried certificate", func(w *world) {
+		w.carry(keys().leaf)
+		w.rootRevokes(keys().ca, certs.CACompromise, issued)
+	},
 		verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"superseded by a certificate for the same key", replacedCA(certs.Superseded), verdict.Valid, nil},
 	{"stolen, with another certificate for the same key", replacedCA(certs.CACompromise), verdict.Invalid, codes{verdict.CertificateRevoked}},
@@ -117,7 +120,10 @@ var revokedCARows = []row{
 		w.police().Certificate = certify("police", k.policeKey, k.ca, k.caKey, func(*certs.Template) {}).Raw
 		withdraw(asCA(w.anchor(shanghai, "ca")), issued-day)
 	}, verdict.Valid, nil},
-	{"the role ca vouches for nobody", func(w *world) { asCA(w.anchor(shanghai, "ca")); w.carry(keys().leaf) }, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
+	{"the role ca vouches for nobody", func(w *world) {
+		asCA(w.anchor(shanghai, "ca"))
+		w.carry(keys().leaf)
+	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
 }
 
 func asCA(a *list.Anchor) *list.Anchor {

@@ -171,7 +171,10 @@ func TestStepOutcomes(t *testing.T) {
 		{"carried certificate not listed", func(w *world) { w.carry(keys().unlisted) }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
 		{"presentation", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now, now+60 }, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
 		{"no national list", func(w *world) { w.noNational = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
-		{"issuers disagree", func(w *world) { withdraw(double(w, "twice", police), issued); w.c.Anchor = "" }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
+		{"issuers disagree", func(w *world) {
+			withdraw(double(w, "twice", police), issued)
+			w.c.Anchor = ""
+		}, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 	} {
 		w := newWorld(t)
 		r.change(w)
@@ -196,7 +199,10 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 	}{
 		{"none", func(*world) {}, verdict.StepGrant, ""},
 		{"a note", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.StepStatus, verdict.StatusNotPublished},
-		{"two failures", func(w *world) { w.police().Formats = []string{"OFD"}; w.c.Type = "x" }, verdict.StepGrant, verdict.TypeNotGranted},
+		{"two failures", func(w *world) {
+			w.police().Formats = []string{"OFD"}
+			w.c.Type = "x"
+		}, verdict.StepGrant, verdict.TypeNotGranted},
 		{"two notes", func(w *world) {
 			withdraw(w.police(), issued+1)
 			preferGoodStanding(w.province(shanghai), national.Suspended, issued+1)

@@ -277,7 +277,10 @@ var sealRows = []row{
 			}
 		})
 	}, verdict.Indeterminate, codes{verdict.ContentAppended, verdict.LaterSignature, verdict.StatusNotPublished}},
-	{"maker revoked before the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{"maker revoked before the seal", func(w *world) {
+		w.sealed(plain)
+		w.aboutMaker(statuslog.StatusRevoked, grant-day)
+	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked before two seals", func(w *world) {
 		w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
@@ -286,9 +289,18 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) { x.seal.Forge = true })
 		w.aboutMaker(statuslog.StatusRevoked, grant-day)
 	}, verdict.Invalid, codes{verdict.SealInvalid, verdict.SealMakerRevoked, verdict.StatusNotPublished}},
-	{"maker revoked after the sealing", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued+1) }, verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"maker cancelled after the seal", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusCancelled, grant+1) }, verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"maker revoked after the seal, which a thief may have backdated", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusRevoked, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"maker revoked after the sealing", func(w *world) {
+		w.sealed(plain)
+		w.aboutMaker(statuslog.StatusRevoked, issued+1)
+	}, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"maker cancelled after the seal", func(w *world) {
+		w.sealed(plain)
+		w.aboutMaker(statuslog.StatusCancelled, grant+1)
+	}, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"maker revoked after the seal, which a thief may have backdated", func(w *world) {
+		w.sealed(plain)
+		w.aboutMaker(statuslog.StatusRevoked, issued)
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
@@ -311,8 +323,14 @@ var sealRows = []row{
 		stampedAt(issued+3600, plainStamp)(w)
 		w.say(shanghai, statuslog.CRLAuthority, 0, certificateEvent(keys().stamper))
 	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
-	{"maker suspended", func(w *world) { w.sealed(plain); w.aboutMaker(statuslog.StatusSuspended, issued) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
-	{"CRL of the maker's CA, past its next update", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-1) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{"maker suspended", func(w *world) {
+		w.sealed(plain)
+		w.aboutMaker(statuslog.StatusSuspended, issued)
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"CRL of the maker's CA, past its next update", func(w *world) {
+		makerUnderCA(w)
+		w.crl(keys().ca, now-1)
+	}, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"CRL of the maker never fetched", func(w *world) {
 		makerUnderCA(w)
 		for i, a := range w.lists[shanghai].Anchors {
@@ -321,7 +339,10 @@ var sealRows = []row{
 			}
 		}
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
-	{"CRL of the maker's CA, past grace", func(w *world) { makerUnderCA(w); w.crl(keys().ca, now-86401) }, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{"CRL of the maker's CA, past grace", func(w *world) {
+		makerUnderCA(w)
+		w.crl(keys().ca, now-86401)
+	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
 	{"partition of the maker, past grace", func(w *world) {
 		makerUnderCA(w)
 		w.partition(w.anchor(shanghai, "second"), keys().ca, now-86401)
@@ -379,7 +400,10 @@ var sealRows = []row{
 		suspend(w.police(), issued-100)
 		reinstate(w.police(), issued+1800)
 	}, verdict.Indeterminate, codes{verdict.AnchorSuspended, verdict.TimeStamped, verdict.StatusNotPublished}},
-	{"format not granted", func(w *world) { w.sealed(plain); w.police().Formats = []string{"HT1"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted, verdict.StatusNotPublished}},
+	{"format not granted", func(w *world) {
+		w.sealed(plain)
+		w.police().Formats = []string{"HT1"}
+	}, verdict.Indeterminate, codes{verdict.FormatNotGranted, verdict.StatusNotPublished}},
 	{"of an unlisted signer", func(w *world) {
 		w.sealed(func(x *sealing) { x.carried = true })
 		w.anchor(shanghai, "ca").Subjects = []string{stranger}

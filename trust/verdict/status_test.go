@@ -32,7 +32,10 @@ var statusRows = []row{
 	{"revoked", is(statuslog.StatusRevoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"superseded", is(statuslog.StatusSuperseded), verdict.Invalid, codes{verdict.CredentialSuperseded}},
 	{"not active", is(statuslog.StatusNotActive), verdict.Invalid, codes{verdict.CredentialNotActive}},
-	{"a revocation that no longer counts", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.void() }, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
+	{"a revocation that no longer counts", func(w *world) {
+		w.state(statuslog.StatusRevoked, now-day)
+		w.void()
+	}, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
 	{"other", is(statuslog.StatusOther), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
 	{"in a set of an offline pack", func(w *world) {
 		w.q.Offline = true
@@ -40,15 +43,27 @@ var statusRows = []row{
 	}, verdict.Indeterminate, codes{verdict.StatusMayHaveChanged}},
 
 	{"revoked a second after the requested time", func(w *world) { w.state(statuslog.StatusRevoked, now+1) }, verdict.Valid, nil},
-	{"asked about the second before the revocation", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.q.ValidAt = now - day - 1 }, verdict.Valid, nil},
-	{"asked about the second of the revocation", func(w *world) { w.state(statuslog.StatusRevoked, now-day); w.q.ValidAt = now - day }, verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"suspension lifted", func(w *world) { w.state(statuslog.StatusSuspended, now-2); w.state(statuslog.StatusValid, now-1) }, verdict.Valid, nil},
+	{"asked about the second before the revocation", func(w *world) {
+		w.state(statuslog.StatusRevoked, now-day)
+		w.q.ValidAt = now - day - 1
+	}, verdict.Valid, nil},
+	{"asked about the second of the revocation", func(w *world) {
+		w.state(statuslog.StatusRevoked, now-day)
+		w.q.ValidAt = now - day
+	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
+	{"suspension lifted", func(w *world) {
+		w.state(statuslog.StatusSuspended, now-2)
+		w.state(statuslog.StatusValid, now-1)
+	}, verdict.Valid, nil},
 	{"suspension lifted, asked about a moment in it", func(w *world) {
 		w.state(statuslog.StatusSuspended, now-2*day)
 		w.state(statuslog.StatusValid, now-day)
 		w.q.ValidAt = now - day - 1
 	}, verdict.Invalid, codes{verdict.CredentialSuspended}},
-	{"revocation lifted by a mere word: it stands", func(w *world) { w.state(statuslog.StatusRevoked, now-2); w.state(statuslog.StatusValid, now-1) },
+	{"revocation lifted by a mere word: it stands", func(w *world) {
+		w.state(statuslog.StatusRevoked, now-2)
+		w.state(statuslog.StatusValid, now-1)
+	},
 		verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"revocation corrected", func(w *world) {
 		w.state(statuslog.StatusRevoked, now-2)
@@ -69,18 +84,36 @@ var statusRows = []row{
 		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindSeal, Status: statuslog.StatusRevoked, Effective: now})
 	}, verdict.Valid, nil},
 
-	{"suspended, at the end of grace", func(w *world) { is(statuslog.StatusSuspended)(w); w.age(300 + 86400) },
+	{"suspended, at the end of grace", func(w *world) {
+		is(statuslog.StatusSuspended)(w)
+		w.age(300 + 86400)
+	},
 		verdict.Invalid, codes{verdict.CredentialSuspended, verdict.StaleHead}},
-	{"suspended, past grace: it may have been lifted", func(w *world) { is(statuslog.StatusSuspended)(w); graceEnds(w) },
+	{"suspended, past grace: it may have been lifted", func(w *world) {
+		is(statuslog.StatusSuspended)(w)
+		graceEnds(w)
+	},
 		verdict.Indeterminate, codes{verdict.CredentialSuspendedPastGrace, verdict.PastGrace}},
-	{"revoked, past grace: it stays", func(w *world) { is(statuslog.StatusRevoked)(w); graceEnds(w) }, verdict.Invalid, codes{verdict.CredentialRevoked, verdict.PastGrace}},
-	{"revoked, equivocating province", func(w *world) { is(statuslog.StatusRevoked)(w); w.equivocating[shanghai] = true },
+	{"revoked, past grace: it stays", func(w *world) {
+		is(statuslog.StatusRevoked)(w)
+		graceEnds(w)
+	}, verdict.Invalid, codes{verdict.CredentialRevoked, verdict.PastGrace}},
+	{"revoked, equivocating province", func(w *world) {
+		is(statuslog.StatusRevoked)(w)
+		w.equivocating[shanghai] = true
+	},
 		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.ProvinceEquivocating}},
-	{"expired, past grace: it stays", func(w *world) { w.c.Expires = now - 1; graceEnds(w) }, verdict.Invalid, codes{verdict.Expired, verdict.PastGrace}},
+	{"expired, past grace: it stays", func(w *world) {
+		w.c.Expires = now - 1
+		graceEnds(w)
+	}, verdict.Invalid, codes{verdict.Expired, verdict.PastGrace}},
 
 	{"no status log", func(w *world) { w.noReader = true }, verdict.Indeterminate, codes{verdict.StatusNotConfigured}},
 	{"status log unreadable", func(w *world) { w.breakLog(shanghai, statuslog.KindCredential, credentialSubject()) }, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
-	{"no status log, no coverage stated", func(w *world) { w.noReader = true; w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} },
+	{"no status log, no coverage stated", func(w *world) {
+		w.noReader = true
+		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+	},
 		verdict.Indeterminate, codes{verdict.StatusNotConfigured}},
 	{"status log unreadable, no coverage stated", func(w *world) {
 		w.breakLog(shanghai, statuslog.KindCredential, credentialSubject())
@@ -88,7 +121,10 @@ var statusRows = []row{
 	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
 	{"asked about the first second that is held", func(w *world) { w.historyFrom = now }, verdict.Valid, nil},
 	{"asked about a second before", func(w *world) { w.historyFrom = now + 1 }, verdict.Indeterminate, codes{verdict.HistoryNotHeld}},
-	{"asked about a second before, a final status is known", func(w *world) { w.historyFrom = now + 1; is(statuslog.StatusRevoked)(w) },
+	{"asked about a second before, a final status is known", func(w *world) {
+		w.historyFrom = now + 1
+		is(statuslog.StatusRevoked)(w)
+	},
 		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.HistoryNotHeld}},
 	{"asked about now and skew", func(w *world) { w.q.ValidAt = now + 60 }, verdict.Valid, nil},
 	{"asked about a second beyond skew", func(w *world) { w.q.ValidAt = now + 61 }, verdict.Indeterminate, codes{verdict.ValidAtInFuture}},
@@ -97,7 +133,10 @@ var statusRows = []row{
 var coverageRows = []row{
 	{"absent, covered since the requested time", func(w *world) { w.police().StatusCoverage.Since = now }, verdict.Valid, nil},
 	{"absent, covered a second later", func(w *world) { w.police().StatusCoverage.Since = now + 1 }, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
-	{"revoked before the coverage: known events count", func(w *world) { w.police().StatusCoverage.Since = now + 1; is(statuslog.StatusRevoked)(w) },
+	{"revoked before the coverage: known events count", func(w *world) {
+		w.police().StatusCoverage.Since = now + 1
+		is(statuslog.StatusRevoked)(w)
+	},
 		verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"absent, no coverage", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"revoked, no coverage: known events count", func(w *world) {
@@ -204,10 +243,16 @@ var certificateStatusRows = []row{
 		return certificateIs(k.deepLeaf, police, statuslog.StatusSuspended, issued)
 	}), verdict.Invalid, codes{verdict.CertificateSuspended}},
 	{"suspended, past grace", late(func(k *keyring) func(*world) {
-		return func(w *world) { certificateIs(k.deepLeaf, police, statuslog.StatusSuspended, now)(w); graceEnds(w) }
+		return func(w *world) {
+			certificateIs(k.deepLeaf, police, statuslog.StatusSuspended, now)(w)
+			graceEnds(w)
+		}
 	}), verdict.Indeterminate, codes{verdict.CertificateSuspendedPastGrace, verdict.PastGrace}},
 	{"revoked, past grace", late(func(k *keyring) func(*world) {
-		return func(w *world) { certificateIs(k.deepLeaf, police, statuslog.StatusRevoked, issued)(w); graceEnds(w) }
+		return func(w *world) {
+			certificateIs(k.deepLeaf, police, statuslog.StatusRevoked, issued)(w)
+			graceEnds(w)
+		}
 	}), verdict.Invalid, codes{verdict.CertificateRevoked, verdict.PastGrace}},
 	{"revoked a second after the signing, by its own word", late(func(k *keyring) func(*world) {
 		return certificateIs(k.deepLeaf, police, statuslog.StatusRevoked, issued+1)
@@ -281,7 +326,10 @@ var certificateStatusRows = []row{
 		w.carry(keys().shortLeaf)
 		w.crl(keys().ca, now-10*day)
 	}, verdict.Valid, nil},
-	{"partition current, the complete CRL past grace", func(w *world) { w.partition(w.police(), keys().root, now); w.crl(keys().root, now-2*day) }, verdict.Valid, nil},
+	{"partition current, the complete CRL past grace", func(w *world) {
+		w.partition(w.police(), keys().root, now)
+		w.crl(keys().root, now-2*day)
+	}, verdict.Valid, nil},
 	{"partition past its next update", func(w *world) { w.partition(w.police(), keys().root, now-1) }, verdict.Valid, codes{verdict.CRLStale}},
 	{"partition past grace, a CRL without a name current", func(w *world) {
 		w.partition(w.police(), keys().root, now-86401)
@@ -294,7 +342,10 @@ var certificateStatusRows = []row{
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
 	}, verdict.Valid, nil},
 	{"partition never fetched", func(w *world) { w.police().CRLs = []string{crlAddress} }, verdict.Indeterminate, codes{verdict.CRLNotLoaded}},
-	{"partition never fetched, the complete CRL current", func(w *world) { w.police().CRLs = []string{crlAddress}; w.crl(keys().root, now) }, verdict.Valid, nil},
+	{"partition never fetched, the complete CRL current", func(w *world) {
+		w.police().CRLs = []string{crlAddress}
+		w.crl(keys().root, now)
+	}, verdict.Valid, nil},
 	{"delta CRL current", deltaUntil(now), verdict.Valid, nil},
 	{"delta CRL overdue", deltaUntil(now - 1), verdict.Valid, codes{verdict.CRLNotChecked}},
 	{"delta CRLs ended before the complete CRL", deltaUntil(now - 3601), verdict.Valid, nil},
@@ -326,8 +377,14 @@ func itself() statuslog.Link { return statuslog.Link{Province: shanghai, Subject
 
 var transferRows = []row{
 	{"only one side", transferOut, verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"both sides", func(w *world) { transferOut(w); transferIn(w, itself(), now) }, verdict.Invalid, codes{verdict.CredentialTransferred}},
-	{"the other side a second later", func(w *world) { transferOut(w); transferIn(w, itself(), now+1) }, verdict.Indeterminate, codes{verdict.TransferPending}},
+	{"both sides", func(w *world) {
+		transferOut(w)
+		transferIn(w, itself(), now)
+	}, verdict.Invalid, codes{verdict.CredentialTransferred}},
+	{"the other side a second later", func(w *world) {
+		transferOut(w)
+		transferIn(w, itself(), now+1)
+	}, verdict.Indeterminate, codes{verdict.TransferPending}},
 	{"the other side names another subject", func(w *world) {
 		transferOut(w)
 		transferIn(w, statuslog.Link{Province: shanghai, Subject: successorSubject}, now)
@@ -360,29 +417,48 @@ var transferRows = []row{
 		w.say(zhejiang, harbour, 1, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusRevoked, Effective: now - 1})
 	}, verdict.Invalid, codes{verdict.CredentialTransferred}},
 	{"only the other side: the old one stands", func(w *world) { transferIn(w, itself(), now) }, verdict.Valid, nil},
-	{"without a successor", func(w *world) { w.state(statuslog.StatusTransferred, now); transferIn(w, itself(), now) }, verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"called off", func(w *world) { transferOut(w); w.state(statuslog.StatusValid, now) }, verdict.Valid, nil},
+	{"without a successor", func(w *world) {
+		w.state(statuslog.StatusTransferred, now)
+		transferIn(w, itself(), now)
+	}, verdict.Indeterminate, codes{verdict.TransferPending}},
+	{"called off", func(w *world) {
+		transferOut(w)
+		w.state(statuslog.StatusValid, now)
+	}, verdict.Valid, nil},
 	{"the other side's log unreadable", func(w *world) {
 		transferOut(w)
 		transferIn(w, itself(), now)
 		w.breakLog(zhejiang, statuslog.KindCredential, successorSubject)
 	}, verdict.Indeterminate, codes{verdict.TransferPending}},
-	{"asked about a moment before", func(w *world) { transferOut(w); transferIn(w, itself(), now); w.q.ValidAt = now - day - 1 }, verdict.Valid, nil},
+	{"asked about a moment before", func(w *world) {
+		transferOut(w)
+		transferIn(w, itself(), now)
+		w.q.ValidAt = now - day - 1
+	}, verdict.Valid, nil},
 }
 
 var dateRows = []row{
 	{"last second", func(w *world) { w.c.Expires = now }, verdict.Valid, nil},
 	{"a second after", func(w *world) { w.c.Expires = now - 1 }, verdict.Invalid, codes{verdict.Expired}},
 	{"no expiry: for ever", func(w *world) { w.c.Expires = 0 }, verdict.Valid, nil},
-	{"expired, asked about its last second", func(w *world) { w.c.Expires = now - day; w.q.ValidAt = now - day }, verdict.Valid, nil},
-	{"expired, asked about a second after", func(w *world) { w.c.Expires = now - day; w.q.ValidAt = now - day + 1 }, verdict.Invalid, codes{verdict.Expired}},
+	{"expired, asked about its last second", func(w *world) {
+		w.c.Expires = now - day
+		w.q.ValidAt = now - day
+	}, verdict.Valid, nil},
+	{"expired, asked about a second after", func(w *world) {
+		w.c.Expires = now - day
+		w.q.ValidAt = now - day + 1
+	}, verdict.Invalid, codes{verdict.Expired}},
 	{"issued this second", func(w *world) { w.c.Issued = now }, verdict.Valid, nil},
 	{"issued by a clock that is as far ahead as clocks may be", func(w *world) { w.c.Issued = now + skew }, verdict.Valid, nil},
 	{"issued a second further ahead", func(w *world) { w.c.Issued = now + skew + 1 }, verdict.Invalid, codes{verdict.NotYetValid}},
 	{"valid from this second", func(w *world) { w.c.NotBefore = now }, verdict.Valid, nil},
 	{"valid from as far ahead as clocks may be", func(w *world) { w.c.NotBefore = now + skew }, verdict.Valid, nil},
 	{"valid from a second later", func(w *world) { w.c.NotBefore = now + skew + 1 }, verdict.Invalid, codes{verdict.NotYetValid}},
-	{"valid from before its issue, asked about the day between", func(w *world) { w.c.NotBefore = issued - day; w.q.ValidAt = issued - skew - 1 }, verdict.Invalid, codes{verdict.NotYetValid}},
+	{"valid from before its issue, asked about the day between", func(w *world) {
+		w.c.NotBefore = issued - day
+		w.q.ValidAt = issued - skew - 1
+	}, verdict.Invalid, codes{verdict.NotYetValid}},
 
 	{"presentation of 24 hours", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now-1, now-1+day }, verdict.Valid, nil},
 	{"presentation of a second more", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now-1, now+day }, verdict.Invalid, codes{verdict.PresentationUnbounded}},
@@ -396,9 +472,18 @@ var dateRows = []row{
 var freshnessRows = []row{
 	{"head at its greatest age", func(w *world) { w.age(300) }, verdict.Valid, nil},
 	{"head a second older", func(w *world) { w.age(301) }, verdict.Indeterminate, codes{verdict.StaleHead}},
-	{"head a second older, accepted", func(w *world) { w.age(301); w.q.AcceptStale = true }, verdict.Valid, codes{verdict.StaleAccepted}},
-	{"head at the end of grace, accepted", func(w *world) { w.age(300 + 86400); w.q.AcceptStale = true }, verdict.Valid, codes{verdict.StaleAccepted}},
-	{"head past grace, accepted", func(w *world) { graceEnds(w); w.q.AcceptStale = true }, verdict.Indeterminate, codes{verdict.PastGrace}},
+	{"head a second older, accepted", func(w *world) {
+		w.age(301)
+		w.q.AcceptStale = true
+	}, verdict.Valid, codes{verdict.StaleAccepted}},
+	{"head at the end of grace, accepted", func(w *world) {
+		w.age(300 + 86400)
+		w.q.AcceptStale = true
+	}, verdict.Valid, codes{verdict.StaleAccepted}},
+	{"head past grace, accepted", func(w *world) {
+		graceEnds(w)
+		w.q.AcceptStale = true
+	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"trust list at its next update", func(w *world) { w.lists[shanghai].NextUpdate = now }, verdict.Valid, nil},
 	{"trust list a second later", func(w *world) { w.lists[shanghai].NextUpdate = now - 1 }, verdict.Indeterminate, codes{verdict.StaleTrustList}},
 	{"trust list at the end of grace", func(w *world) { w.lists[shanghai].NextUpdate, w.lists[shanghai].Issued = now-day, now-2*day }, verdict.Indeterminate, codes{verdict.StaleTrustList}},
@@ -413,15 +498,28 @@ var freshnessRows = []row{
 		w.q.AcceptStale = true
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"contested national list", func(w *world) { w.contested = true }, verdict.Indeterminate, codes{verdict.NationalListContested}},
-	{"contested national list, accepted", func(w *world) { w.contested = true; w.q.AcceptStale = true }, verdict.Valid, codes{verdict.StaleAccepted}},
+	{"contested national list, accepted", func(w *world) {
+		w.contested = true
+		w.q.AcceptStale = true
+	}, verdict.Valid, codes{verdict.StaleAccepted}},
 	{"the province's head names a newer national list", func(w *world) { w.heads[shanghai].NationalList.Sequence = 2 }, verdict.Indeterminate, codes{verdict.NationalListBehind}},
 	{"another province's head names a newer national list", func(w *world) { w.heads[zhejiang].NationalList.Sequence = 2 }, verdict.Valid, nil},
 	{"equivocating province", func(w *world) { w.equivocating[shanghai] = true }, verdict.Indeterminate, codes{verdict.ProvinceEquivocating}},
-	{"equivocating province, accepted", func(w *world) { w.equivocating[shanghai] = true; w.q.AcceptStale = true }, verdict.Valid, codes{verdict.StaleAccepted}},
-	{"equivocating province, past grace", func(w *world) { w.equivocating[shanghai] = true; w.q.AcceptStale = true; graceEnds(w) }, verdict.Indeterminate, codes{verdict.PastGrace}},
+	{"equivocating province, accepted", func(w *world) {
+		w.equivocating[shanghai] = true
+		w.q.AcceptStale = true
+	}, verdict.Valid, codes{verdict.StaleAccepted}},
+	{"equivocating province, past grace", func(w *world) {
+		w.equivocating[shanghai] = true
+		w.q.AcceptStale = true
+		graceEnds(w)
+	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"another province equivocates", func(w *world) { w.equivocating[zhejiang] = true }, verdict.Valid, nil},
 	{"another province is stale", func(w *world) { w.heads[zhejiang].Issued = now - 2*day }, verdict.Valid, nil},
-	{"freshness is asked at now, whatever moment is asked about", func(w *world) { stale(w); w.q.ValidAt = now - 400 }, verdict.Indeterminate, codes{verdict.StaleHead}},
+	{"freshness is asked at now, whatever moment is asked about", func(w *world) {
+		stale(w)
+		w.q.ValidAt = now - 400
+	}, verdict.Indeterminate, codes{verdict.StaleHead}},
 }
 
 var clockRows = []row{
@@ -432,11 +530,24 @@ var clockRows = []row{
 		w.state(statuslog.StatusRevoked, now+30)
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"in doubt", func(w *world) { w.q.ClockInDoubt = true }, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
-	{"in doubt, expired: unknown", func(w *world) { w.q.ClockInDoubt = true; w.c.Expires = now - 1 }, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
-	{"in doubt, stale accepted: unknown", func(w *world) { w.q.ClockInDoubt = true; w.q.AcceptStale = true; stale(w) }, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
-	{"in doubt, revoked: it stays", func(w *world) { w.q.ClockInDoubt = true; is(statuslog.StatusRevoked)(w) }, verdict.Invalid,
+	{"in doubt, expired: unknown", func(w *world) {
+		w.q.ClockInDoubt = true
+		w.c.Expires = now - 1
+	}, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
+	{"in doubt, stale accepted: unknown", func(w *world) {
+		w.q.ClockInDoubt = true
+		w.q.AcceptStale = true
+		stale(w)
+	}, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
+	{"in doubt, revoked: it stays", func(w *world) {
+		w.q.ClockInDoubt = true
+		is(statuslog.StatusRevoked)(w)
+	}, verdict.Invalid,
 		codes{verdict.CredentialRevoked, verdict.ClockInDoubt, verdict.ClockInDoubt}},
-	{"in doubt, forged: it stays", func(w *world) { w.q.ClockInDoubt = true; w.c.Message[40] ^= 1 }, verdict.Invalid, codes{verdict.SignatureInvalid, verdict.ClockInDoubt}},
+	{"in doubt, forged: it stays", func(w *world) {
+		w.q.ClockInDoubt = true
+		w.c.Message[40] ^= 1
+	}, verdict.Invalid, codes{verdict.SignatureInvalid, verdict.ClockInDoubt}},
 }
 
 // countedLogs counts the lookups of events.

@@ -90,9 +90,15 @@ var (
 var unlistedRows = []row{
 	{"file of a province that has not joined", func(w *world) { strangersPaper(w) }, verdict.Indeterminate, notEnrolled},
 	{"the same under a CA that nobody knows", func(w *world) { w.paper(stranger, selfMade("局", stranger, keys().leafKey)) }, verdict.Indeterminate, notEnrolled},
-	{"the same while a list of another province is stale", func(w *world) { strangersPaper(w); stale(w) }, verdict.Indeterminate, notEnrolled},
+	{"the same while a list of another province is stale", func(w *world) {
+		strangersPaper(w)
+		stale(w)
+	}, verdict.Indeterminate, notEnrolled},
 	{"file of an unlisted authority of a member", func(w *world) { w.paper(unenrolled, certified("局", unenrolled)) }, verdict.Indeterminate, notEnrolled},
-	{"the same, the member's list stale", func(w *world) { w.paper(unenrolled, certified("局", unenrolled)); stale(w) },
+	{"the same, the member's list stale", func(w *world) {
+		w.paper(unenrolled, certified("局", unenrolled))
+		stale(w)
+	},
 		verdict.Indeterminate, codes{verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList}},
 	{"code of a province that has not joined", func(w *world) { w.codeOfNewKey("440000", stranger) }, verdict.Indeterminate, notEnrolled},
 	{"the same with a certificate", func(w *world) { w.codeOfNewKey("440000", stranger, keys().unlisted) }, verdict.Indeterminate, notEnrolled},
@@ -100,7 +106,10 @@ var unlistedRows = []row{
 	{"code of an unknown key that names a listed authority", func(w *world) { w.codeOfNewKey(shanghai, police) }, verdict.Indeterminate, inDoubt},
 
 	// What is broken stays invalid.
-	{"unlisted, signature broken", func(w *world) { strangersPaper(w); w.c.Signature = flip(w.c.Signature, 9) }, verdict.Invalid, codes{verdict.SignatureInvalid}},
+	{"unlisted, signature broken", func(w *world) {
+		strangersPaper(w)
+		w.c.Signature = flip(w.c.Signature, 9)
+	}, verdict.Invalid, codes{verdict.SignatureInvalid}},
 	{"unlisted code with a certificate, signature broken", func(w *world) {
 		w.codeOfNewKey("440000", stranger, keys().unlisted)
 		w.c.Signature = flip(w.c.Signature, 9)
@@ -125,7 +134,10 @@ var unlistedRows = []row{
 	{"listed authority, a certificate without a code", func(w *world) { w.paper(police, certified("somebody", "")) }, verdict.Indeterminate, inDoubt},
 	{"listed authority, its renewed certificate", func(w *world) { w.paper(harbour, certified("港务局", harbour)) }, verdict.Indeterminate, notEnrolled},
 	{"the same, known by its subject", func(w *world) { w.paper(harbour, certified("harbour", "")) }, verdict.Indeterminate, notEnrolled},
-	{"the same, all issuers listed", func(w *world) { w.paper(harbour, certified("港务局", harbour)); complete(w, zhejiang) }, verdict.Indeterminate, notEnrolled},
+	{"the same, all issuers listed", func(w *world) {
+		w.paper(harbour, certified("港务局", harbour))
+		complete(w, zhejiang)
+	}, verdict.Indeterminate, notEnrolled},
 	{"the same, the old key stolen", func(w *world) {
 		w.paper(harbour, certified("港务局", harbour))
 		stolen(w.anchor(zhejiang, "harbour"))
@@ -140,7 +152,10 @@ var unlistedRows = []row{
 		w.paper(stranger, selfMade("某局", stranger, keys().leafKey))
 		w.anchor(zhejiang, "harbour").Name = stranger
 	}, verdict.Indeterminate, inDoubt},
-	{"another province has an anchor with the id that a code names", func(w *world) { w.codeOfNewKey("440000", harbour); w.c.Anchor = "harbour" }, verdict.Indeterminate, inDoubt},
+	{"another province has an anchor with the id that a code names", func(w *world) {
+		w.codeOfNewKey("440000", harbour)
+		w.c.Anchor = "harbour"
+	}, verdict.Indeterminate, inDoubt},
 	{"another province lists the certificate as its own", func(w *world) { w.inZhejiang(strangersPaperUnder(w).Raw) }, verdict.Indeterminate, inDoubt},
 	{"another province lists the certificate as stolen", func(w *world) { stolen(w.inZhejiang(strangersPaperUnder(w).Raw)) }, verdict.Indeterminate, inDoubt},
 	{"another province withdraws the CA for that subject", func(w *world) {
@@ -152,10 +167,17 @@ var unlistedRows = []row{
 	{"another province says that the certificate is revoked", func(w *world) {
 		w.revokeCertificate(shanghai, statuslog.CRLAuthority, strangersPaper(w).Certificate)
 	}, verdict.Indeterminate, inDoubt},
-	{"other provinces have listed all issuers", func(w *world) { strangersPaper(w); complete(w, shanghai); complete(w, zhejiang) }, verdict.Indeterminate, notEnrolled},
+	{"other provinces have listed all issuers", func(w *world) {
+		strangersPaper(w)
+		complete(w, shanghai)
+		complete(w, zhejiang)
+	}, verdict.Indeterminate, notEnrolled},
 
 	// Withdrawals and revocations are not escaped.
-	{"withdrawn CA, certificate retouched", func(w *world) { w.paper(police, retouched()); withdraw(w.anchor(shanghai, "ca"), issued-day) }, verdict.Indeterminate, inDoubt},
+	{"withdrawn CA, certificate retouched", func(w *world) {
+		w.paper(police, retouched())
+		withdraw(w.anchor(shanghai, "ca"), issued-day)
+	}, verdict.Indeterminate, inDoubt},
 	{"compromised CA, self-made certificate of the same key", func(w *world) {
 		w.paper(police, selfMade("x", "", keys().leafKey))
 		stolen(w.anchor(shanghai, "ca"))
@@ -174,17 +196,29 @@ var unlistedRows = []row{
 		w.codeOfNewKey(shanghai, police, keys().leaf)
 		withdraw(w.anchor(shanghai, "ca"), issued-day)
 	}, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
-	{"stolen key under a self-made certificate", func(w *world) { w.paper(police, selfMade("x", "", keys().policeKey)); stolen(w.police()) },
+	{"stolen key under a self-made certificate", func(w *world) {
+		w.paper(police, selfMade("x", "", keys().policeKey))
+		stolen(w.police())
+	},
 		verdict.Invalid, codes{verdict.KeyCompromised, verdict.StatusNotPublished}},
-	{"stolen key, the code names another anchor", func(w *world) { stolen(w.police()); w.c.Anchor = "new" }, verdict.Invalid, codes{verdict.KeyCompromised}},
-	{"withdrawn, no anchor named, another key hint", func(w *world) { w.c.Anchor, w.c.KID = "", []byte("12345678"); withdraw(w.police(), issued-day) },
+	{"stolen key, the code names another anchor", func(w *world) {
+		stolen(w.police())
+		w.c.Anchor = "new"
+	}, verdict.Invalid, codes{verdict.KeyCompromised}},
+	{"withdrawn, no anchor named, another key hint", func(w *world) {
+		w.c.Anchor, w.c.KID = "", []byte("12345678")
+		withdraw(w.police(), issued-day)
+	},
 		verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"unlisted certificate, revoked at home", func(w *world) {
 		by := certified("局", unenrolled)
 		w.paper(unenrolled, by)
 		w.revokeCertificate(shanghai, statuslog.CRLAuthority, by.Certificate)
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"revoked licence under an unknown key", func(w *world) { w.codeOfNewKey(shanghai, police); w.state(statuslog.StatusRevoked, issued) },
+	{"revoked licence under an unknown key", func(w *world) {
+		w.codeOfNewKey(shanghai, police)
+		w.state(statuslog.StatusRevoked, issued)
+	},
 		verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"revoked licence under a renewed certificate", func(w *world) {
 		w.paper(harbour, certified("港务局", harbour))
@@ -201,17 +235,33 @@ var unlistedRows = []row{
 	}, verdict.Indeterminate, inDoubt},
 
 	// A province has listed all issuers of a type.
-	{"all issuers listed", func(w *world) { w.paper(unenrolled, certified("局", unenrolled)); complete(w, shanghai) }, verdict.Invalid, ruledOut},
-	{"all issuers listed, code of an unknown key", func(w *world) { w.codeOfNewKey(shanghai, police); complete(w, shanghai) }, verdict.Invalid, ruledOut},
-	{"all issuers listed, code that names the province and a foreign authority", func(w *world) { w.codeOfNewKey(shanghai, stranger); complete(w, shanghai) },
+	{"all issuers listed", func(w *world) {
+		w.paper(unenrolled, certified("局", unenrolled))
+		complete(w, shanghai)
+	}, verdict.Invalid, ruledOut},
+	{"all issuers listed, code of an unknown key", func(w *world) {
+		w.codeOfNewKey(shanghai, police)
+		complete(w, shanghai)
+	}, verdict.Invalid, ruledOut},
+	{"all issuers listed, code that names the province and a foreign authority", func(w *world) {
+		w.codeOfNewKey(shanghai, stranger)
+		complete(w, shanghai)
+	},
 		verdict.Indeterminate, notEnrolled},
 	{"all issuers of another type listed", func(w *world) {
 		w.paper(unenrolled, certified("局", unenrolled))
 		w.lists[shanghai].CompleteTypes = []string{health}
 	}, verdict.Indeterminate, notEnrolled},
-	{"all issuers listed, list stale", func(w *world) { w.paper(unenrolled, certified("局", unenrolled)); complete(w, shanghai); stale(w) },
+	{"all issuers listed, list stale", func(w *world) {
+		w.paper(unenrolled, certified("局", unenrolled))
+		complete(w, shanghai)
+		stale(w)
+	},
 		verdict.Indeterminate, codes{verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList}},
-	{"all issuers listed, this one for another type", func(w *world) { w.police().CredentialTypes = []string{health}; complete(w, shanghai) },
+	{"all issuers listed, this one for another type", func(w *world) {
+		w.police().CredentialTypes = []string{health}
+		complete(w, shanghai)
+	},
 		verdict.Invalid, codes{verdict.IssuerRuledOut, verdict.TypeNotGranted}},
 }
 

@@ -94,7 +94,10 @@ func TestEvidenceAndTimes(t *testing.T) {
 func TestSuccessorIsTold(t *testing.T) {
 	link := statuslog.Link{Province: zhejiang, Subject: successorSubject}
 	for name, change := range map[string]func(w *world){
-		"transferred": func(w *world) { transferOut(w); transferIn(w, itself(), now) },
+		"transferred": func(w *world) {
+			transferOut(w)
+			transferIn(w, itself(), now)
+		},
 		"superseded": func(w *world) {
 			w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusSuperseded, Effective: now, Successor: &link})
 		},

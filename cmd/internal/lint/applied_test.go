@@ -84,7 +84,10 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 		case *ast.CallExpr:
 			if f, ok := n.Fun.(*ast.SelectorExpr); ok && r.info.Uses[f.Sel] != nil && short(r.info.Uses[f.Sel]) == "slices.Sorted" {
 				if inner, ok := n.Args[0].(*ast.CallExpr); ok {
-					ast.Inspect(inner.Fun, func(n ast.Node) bool { sorted[n] = true; return true })
+					ast.Inspect(inner.Fun, func(n ast.Node) bool {
+						sorted[n] = true
+						return true
+					})
 				}
 			}
 		case *ast.RangeStmt:

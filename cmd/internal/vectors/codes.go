@@ -69,9 +69,15 @@ func codeLayers() []definition {
 			})),
 		refused("V1-ht1-base45-group", "A group of base45 is above 65,535.",
 			notRead("scan-incomplete", func(cose []byte) []byte { return slices.Replace(codeText(storedBlock(cose)), 40, 43, []byte("GGW")...) })),
-		refused("V1-ht1-checksum", "The Adler-32 is wrong.", inStream(func(b []byte) []byte { b[len(b)-1] ^= 1; return b })),
+		refused("V1-ht1-checksum", "The Adler-32 is wrong.", inStream(func(b []byte) []byte {
+			b[len(b)-1] ^= 1
+			return b
+		})),
 		refused("V1-ht1-after-stream", "A byte follows the zlib stream.", inStream(func(b []byte) []byte { return append(b, 0) })),
-		refused("V1-ht1-padding-bits", "A padding bit of the stored block is set.", inStream(func(b []byte) []byte { b[2] |= 0x80; return b })),
+		refused("V1-ht1-padding-bits", "A padding bit of the stored block is set.", inStream(func(b []byte) []byte {
+			b[2] |= 0x80
+			return b
+		})),
 		refused("V1-ht1-no-tag", "The COSE_Sign1 lacks its tag.", notRead("unreadable", func(cose []byte) []byte { return codeText(storedBlock(cose[1:])) })),
 		refused("V1-ht1-long-head", "The array's length is not in its shortest form.",
 			notRead("unreadable", func(cose []byte) []byte { return codeText(storedBlock(slices.Replace(cose, 1, 2, 0x98, 4))) })),

@@ -34,7 +34,10 @@ func Open(dir string, o *pebble.Options, delay time.Duration) (*pebble.DB, error
 	o.EventListener = new(*cmp.Or(o.EventListener, &pebble.EventListener{}))
 	o.EventListener.EnsureDefaults(cmp.Or[pebble.Logger](o.Logger, pebble.DefaultLogger))
 	report := o.EventListener.BackgroundError
-	o.EventListener.BackgroundError = func(err error) { s.failed(); report(err) }
+	o.EventListener.BackgroundError = func(err error) {
+		s.failed()
+		report(err)
+	}
 	db, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, err

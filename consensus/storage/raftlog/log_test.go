@@ -79,15 +79,24 @@ func TestLogSurvivesReopening(t *testing.T) {
 		do        func(*Log) error
 		low, high uint64
 	}{
-		{"thirty entries", func(l *Log) error { fill(t, l, 1, 30, 1); return nil }, 1, 30},
+		{"thirty entries", func(l *Log) error {
+			fill(t, l, 1, 30, 1)
+			return nil
+		}, 1, 30},
 		{"cut at the beginning", func(l *Log) error { return l.DeleteRange(1, 9) }, 10, 30},
 		{"cut at the end", func(l *Log) error { return l.DeleteRange(21, 30) }, 10, 20},
-		{"others in their place", func(l *Log) error { fill(t, l, 21, 25, 2); return nil }, 10, 25},
+		{"others in their place", func(l *Log) error {
+			fill(t, l, 21, 25, 2)
+			return nil
+		}, 10, 25},
 		{"term and vote", func(l *Log) error {
 			return errors.Join(l.SetUint64([]byte("CurrentTerm"), 7), l.Set([]byte("LastVoteCand"), []byte("n2")))
 		}, 10, 25},
 		{"emptied", func(l *Log) error { return l.DeleteRange(1, 25) }, 0, 0},
-		{"after a hole", func(l *Log) error { fill(t, l, 1000, 1010, 3); return nil }, 1000, 1010},
+		{"after a hole", func(l *Log) error {
+			fill(t, l, 1000, 1010, 3)
+			return nil
+		}, 1000, 1010},
 	}
 	for _, step := range steps {
 		if err := step.do(l); err != nil {

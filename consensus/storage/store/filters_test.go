@@ -43,7 +43,10 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 		t.Helper()
 		before := db.Metrics().Filter
 		for i := range asked {
-			if err := v.ScanPrefix(EventPrefix("310000", 1, subject(kind, i)), func(_, _ []byte) error { found++; return nil }); err != nil {
+			if err := v.ScanPrefix(EventPrefix("310000", 1, subject(kind, i)), func(_, _ []byte) error {
+				found++
+				return nil
+			}); err != nil {
 				t.Fatal(err)
 			}
 		}

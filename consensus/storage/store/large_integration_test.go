@@ -63,7 +63,10 @@ func TestFiltersStayInTheCache(t *testing.T) {
 	ask := func() {
 		for i := range uint64(asked) {
 			n, found := i*(2*events/asked)+i%2, uint64(0)
-			if err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error { found++; return nil }); err != nil || found != 1-n%2 {
+			if err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error {
+				found++
+				return nil
+			}); err != nil || found != 1-n%2 {
 				t.Fatalf("subject %d: %d events, %v, want %d", n, found, err, 1-n%2)
 			}
 		}

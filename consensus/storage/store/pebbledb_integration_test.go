@@ -23,7 +23,10 @@ func TestWritesResumeAfterAFailedCompaction(t *testing.T) {
 	check(t, db.Compact(t.Context(), []byte("a"), []byte("z"), false))
 	fs.fail.Store(true)
 	done := make(chan struct{})
-	go func() { defer close(done); overwrite(t, db, 6) }()
+	go func() {
+		defer close(done)
+		overwrite(t, db, 6)
+	}()
 	select {
 	case <-done:
 	case <-time.After(2 * time.Minute):

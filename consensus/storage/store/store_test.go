@@ -154,7 +154,10 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 				t.Fatal(err)
 			}
 			n := uint64(0)
-			err = v.Scan(NationalKey(0), NationalKey(1<<40), func(_, _ []byte) error { n++; return nil })
+			err = v.Scan(NationalKey(0), NationalKey(1<<40), func(_, _ []byte) error {
+				n++
+				return nil
+			})
 			v.Close()
 			if err != nil || n != index {
 				t.Fatalf("%d values after a crash at %d%%, want %d as the applied index says (%v)", n, percent, index, err)

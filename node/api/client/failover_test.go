@@ -238,7 +238,10 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 			"unknown outcome": {func(s *site) { s.does(refuses(503, "unknown-outcome")) }, 0},
 			"reset":           {func(s *site) { s.does(resets) }, 0},
 			"silent after it": {func(s *site) {
-				s.does(func(w http.ResponseWriter, r *http.Request) { s.with(func() { s.hung = true }); hangs(w, r) })
+				s.does(func(w http.ResponseWriter, r *http.Request) {
+					s.with(func() { s.hung = true })
+					hangs(w, r)
+				})
 			}, 0},
 		} {
 			first, second := newNode(t), newNode(t)

@@ -35,7 +35,10 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
 				first, second := newNode(t), newNode(t)
-				first.does(func(w http.ResponseWriter, r *http.Request) { time.Sleep(c.answer); judges(verdict.Valid)(w, r) })
+				first.does(func(w http.ResponseWriter, r *http.Request) {
+					time.Sleep(c.answer)
+					judges(verdict.Valid)(w, r)
+				})
 				client := openWith(t, memnet.Slow(network.DialContext, c.kbits), first.URL+","+second.URL)
 				settle(t, client)
 				first.with(func() { first.delay = 3 * time.Second })

@@ -89,7 +89,10 @@ func (s *Service) starting(step, extra, most time.Duration) (opened func()) {
 			}
 		}
 	})
-	return func() { cancel(); done.Wait() }
+	return func() {
+		cancel()
+		done.Wait()
+	}
 }
 
 // Serving calls alive until it succeeds and sends READY=1. Without a watchdog it then returns. Otherwise it checks three times per

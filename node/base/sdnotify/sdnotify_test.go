@@ -85,7 +85,10 @@ func (m *manager) want(text string) {
 func serve(t *testing.T, s *Service, alive func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { s.Serving(ctx, alive); close(done) }()
+	go func() {
+		s.Serving(ctx, alive)
+		close(done)
+	}()
 	stop = func() {
 		cancel()
 		select {
@@ -147,7 +150,11 @@ func TestReadyAfterCheck(t *testing.T) {
 		}
 	})
 	sick := errors.New("no answer")
-	answer := func(err error) { t.Helper(); <-asked; answers <- err }
+	answer := func(err error) {
+		t.Helper()
+		<-asked
+		answers <- err
+	}
 	silent := func(when string) {
 		t.Helper()
 		<-asked // the previous check's datagram has been sent
@@ -229,7 +236,10 @@ func TestNobodyListens(t *testing.T) {
 		t.Fatalf("Connect(no NOTIFY_SOCKET) = %v, %v, want nil, nil", s, err)
 	}
 	s.Starting()()
-	s.Serving(t.Context(), func(context.Context) error { t.Error("a check nobody asked for"); return nil })
+	s.Serving(t.Context(), func(context.Context) error {
+		t.Error("a check nobody asked for")
+		return nil
+	})
 	s.Stopping(time.Second)
 	if err := s.Close(); err != nil {
 		t.Errorf("Close() = %v, want nil", err)

@@ -145,7 +145,10 @@ func TestSlapd(t *testing.T) {
 	w := start(t, 3, time.Hour)
 	var downloads atomic.Int32
 	webCRL := w.ca.crl("", 1, nil)
-	web := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) { downloads.Add(1); _, _ = out.Write(webCRL) }))
+	web := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, _ *http.Request) {
+		downloads.Add(1)
+		_, _ = out.Write(webCRL)
+	}))
 	defer web.Close()
 	server, query := w.slapd.Address, "?certificateRevocationList,*?base?cn=crl1603"
 	tax := w.enrol("tax", "ldap://"+server+"/"+taxDN+query)

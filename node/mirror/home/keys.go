@@ -29,7 +29,10 @@ func (g *keyGrant) set(ctx context.Context, granted bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan error)
 	go func() { ended <- g.cache.Run(ctx, homeSource{g.link}) }()
-	g.cancel = func() { cancel(); <-ended }
+	g.cancel = func() {
+		cancel()
+		<-ended
+	}
 }
 
 func (g *keyGrant) stop() {

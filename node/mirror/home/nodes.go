@@ -51,7 +51,10 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	late := time.AfterFunc(connectWithin, cancel)
 	defer late.Stop()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true); late.Stop() }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+		connected.Store(true)
+		late.Stop()
+	}})
 	req, err := http.NewRequestWithContext(ctx, r.method, n.Address+r.target, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, errUnsent

@@ -211,7 +211,10 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 			m.all, m.truncated[0].Void = m.all[:4], true
 		}, api.ResetRewritten, 5},
 		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
-		{"and its position is reused", func(m *memory) { m.all = m.all[:2]; m.add(statuslog.StatusValid, 9) }, api.ResetRewritten, 3},
+		{"and its position is reused", func(m *memory) {
+			m.all = m.all[:2]
+			m.add(statuslog.StatusValid, 9)
+		}, api.ResetRewritten, 3},
 	} {
 		m := newMemory(5)
 		after := m.page("", 3).Next

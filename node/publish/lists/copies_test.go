@@ -12,7 +12,10 @@ func TestRequestsShareOneCopy(t *testing.T) {
 	var c copies
 	reads := 0
 	open := func(digest byte) func() {
-		_, done, _ := c.open("310000", trust.Digest{digest}, func() ([]byte, error) { reads++; return []byte("list"), nil })
+		_, done, _ := c.open("310000", trust.Digest{digest}, func() ([]byte, error) {
+			reads++
+			return []byte("list"), nil
+		})
 		return done
 	}
 	for _, done := range []func(){open(1), open(1), open(2)} {

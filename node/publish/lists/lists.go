@@ -57,7 +57,10 @@ func (h *Handler) trustList(c *route.Call) error {
 	if c.NotModified(p.List.Digest.String()) {
 		return nil
 	}
-	raw, done, err := h.sending.open(code, p.List.Digest, func() ([]byte, error) { raw := p.List.Raw(); return raw, p.List.Damage() })
+	raw, done, err := h.sending.open(code, p.List.Digest, func() ([]byte, error) {
+		raw := p.List.Raw()
+		return raw, p.List.Damage()
+	})
 	defer done()
 	if err != nil {
 		return err

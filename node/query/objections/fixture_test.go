@@ -83,7 +83,10 @@ func (w *world) newProvince(code trust.Province) *province {
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
 	p := &province{w: w, machine: trusttest.Must(state.Load(code, empty)), batch: db.NewBatch()}
-	w.Cleanup(func() { p.batch.Drop(); db.Close() })
+	w.Cleanup(func() {
+		p.batch.Drop()
+		db.Close()
+	})
 	settings := new(config.Objections)
 	p.Service = New(Config{
 		Settings: func() *config.Objections { return settings },

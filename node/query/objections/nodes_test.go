@@ -42,7 +42,10 @@ func TestAcrossProvinces(t *testing.T) {
 		}
 		reach := func(want api.ObjectionState, call func() (api.Objection, error)) (o api.Objection) {
 			t.Helper()
-			check(nodetest.Until(ctx, string(want), func() (_ bool, err error) { o, err = call(); return o.State == want, err }))
+			check(nodetest.Until(ctx, string(want), func() (_ bool, err error) {
+				o, err = call()
+				return o.State == want, err
+			}))
 			return o
 		}
 		object := func(at client.Objections, id string, want api.ObjectionState) api.Objection {

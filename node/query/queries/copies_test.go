@@ -90,7 +90,10 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 	listed := cfg.Registry.View().Provinces[cfg.Own].List.Evaluated().Anchors[0]
 	for code, want := range map[string]string{hall: "示例区政务服务中心", listed.Authority: listed.Name, unknown: ""} {
 		got := "not asked"
-		f.store = func(q query.Query) query.Answer { got = q.AuthorityName; return query.Answer{Outcome: query.NotFound} }
+		f.store = func(q query.Query) query.Answer {
+			got = q.AuthorityName
+			return query.Answer{Outcome: query.NotFound}
+		}
 		q := f.query(query.Copy)
 		q.Authority, q.AuthorityName = identifier.USCC(code), "chosen by the requester"
 		if NewSender(cfg, f.store, nil).Ask(t.Context(), q); got != want {

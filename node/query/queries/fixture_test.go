@@ -79,7 +79,10 @@ func newFixture(t testing.TB) *fixture {
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
 	f.machine, f.batch, f.store = trusttest.Must(state.Load(guangdong, empty)), db.NewBatch(), f.honest
-	t.Cleanup(func() { f.batch.Drop(); db.Close() })
+	t.Cleanup(func() {
+		f.batch.Drop()
+		db.Close()
+	})
 	services := &config.Services{IdentityType: cardType, OpenTypes: []string{cardType, "11990000000000001G002"}, Rights: []config.Right{rightTo("identity")}}
 	f.cfg = Config{
 		Own: guangdong, Registry: f, SubjectKeys: f, Now: func() trust.Time { return f.now }, Logger: log, Key: [32]byte{1}, RaftState: f, Records: f,

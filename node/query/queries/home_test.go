@@ -34,10 +34,13 @@ func TestHolderCode(t *testing.T) {
 		"another licence":   {func(f *fixture, q *query.Query) { q.Identifier = f.other }, "code-wrong"},
 		"another operation": {func(_ *fixture, q *query.Query) { q.Operation = query.Copy }, "code-wrong"},
 		"extended":          {func(_ *fixture, q *query.Query) { q.HolderCode = "Z" + q.HolderCode[1:] }, "code-wrong"},
-		"600 s old":         {func(f *fixture, _ *query.Query) { f.now += 600; f.loggedCredential = statuslog.StatusSuspended }, "answered suspended"},
-		"601 s old":         {func(f *fixture, _ *query.Query) { f.now += 601 }, "code-expired"},
-		"no leader":         {func(f *fixture, _ *query.Query) { f.raftErr = state.ErrNoLeader }, "unavailable"},
-		"no record":         {func(f *fixture, _ *query.Query) { f.recordsErr = wire.ErrBusy }, "unavailable"},
+		"600 s old": {func(f *fixture, _ *query.Query) {
+			f.now += 600
+			f.loggedCredential = statuslog.StatusSuspended
+		}, "answered suspended"},
+		"601 s old": {func(f *fixture, _ *query.Query) { f.now += 601 }, "code-expired"},
+		"no leader": {func(f *fixture, _ *query.Query) { f.raftErr = state.ErrNoLeader }, "unavailable"},
+		"no record": {func(f *fixture, _ *query.Query) { f.recordsErr = wire.ErrBusy }, "unavailable"},
 		"from before a restore": {func(f *fixture, _ *query.Query) {
 			f.view.Loss = &registry.Loss{Finished: f.now} // the Raft state does not know, and a query that spends no code never asks it
 		}, "code-used"},

@@ -150,7 +150,10 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 	d.wantShown("no purpose", noPurpose, "purpose-needed")
 	cfg, q := d.cfg, d.about(liveCode)
 	cfg.Own, q.Home = shanghai, "330000"
-	sent := answerFunc(func(query.Query) query.Answer { d.calls++; return query.Answer{} })
+	sent := answerFunc(func(query.Query) query.Answer {
+		d.calls++
+		return query.Answer{}
+	})
 	if a := NewSender(cfg, sent, sent).Ask(t.Context(), q); a.Reason != "not-its-code" || d.calls != 0 {
 		t.Errorf("Ask(another province) = %s after %d calls, want not-its-code after none", summary(a), d.calls)
 	}
@@ -386,7 +389,10 @@ func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 		"answered unknown:示**": {Outcome: query.NotFound}, // some stores deny that a revoked licence exists
 		"try-later":            {Outcome: query.TryLater},
 	} {
-		d.cfg.Stores[0] = Store{Dialect: answerFunc(func(q query.Query) query.Answer { says.ID = q.ID; return says })}
+		d.cfg.Stores[0] = Store{Dialect: answerFunc(func(q query.Query) query.Answer {
+			says.ID = q.ID
+			return says
+		})}
 		d.restart()
 		d.show(d.card())
 		d.wantShown("a store with a dialect keeps it", d.about(liveCode), want)

@@ -26,7 +26,10 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 		f.restart()
 		for name, q := range queries {
 			asked := false
-			f.store = func(q query.Query) query.Answer { asked = true; return f.honest(q) }
+			f.store = func(q query.Query) query.Answer {
+				asked = true
+				return f.honest(q)
+			}
 			allowed := slices.Contains(strings.Fields(want), name)
 			if a := f.home.Ask(t.Context(), q); asked != allowed || (a.Reason == "right-needed") == allowed {
 				t.Errorf("with %q, %s = %s and asks the store: %t, want allowed: %t", granted, name, summary(a), asked, allowed)
@@ -87,7 +90,10 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 				if op == query.Search {
 					q.Identifier, q.Fields = "", nil
 				}
-				f.store = func(q query.Query) query.Answer { asked = true; return f.honest(q) }
+				f.store = func(q query.Query) query.Answer {
+					asked = true
+					return f.honest(q)
+				}
 				if a := f.home.Ask(t.Context(), q); asked || a.Outcome != query.NotAllowed {
 					allowed = append(allowed, string(op))
 				}

@@ -280,7 +280,10 @@ func TestABusyOfficeKeepsAllItsQueriesOpen(t *testing.T) {
 			var open atomic.Int32
 			var group sync.WaitGroup
 			hang := make(chan struct{})
-			s.before = func(adapter.FindRequest) { open.Add(1); <-hang }
+			s.before = func(adapter.FindRequest) {
+				open.Add(1)
+				<-hang
+			}
 			for range 512 {
 				group.Go(func() { f.home.Ask(t.Context(), f.query(query.Status)) })
 				synctest.Wait()

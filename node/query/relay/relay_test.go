@@ -76,10 +76,13 @@ func TestOutcomes(t *testing.T) {
 		reason  string
 		asked   int
 	}{
-		"five minutes old":        {func() { q.Time -= 300 }, query.Answered, "", 1},
-		"a second older":          {func() { q.Time -= 301 }, query.TryLater, ReasonRefused, 0},
-		"from the future":         {func() { q.Time += 61 }, query.TryLater, ReasonRefused, 0},
-		"replayed":                {func() { w.relays[sh].Ask(context.Background(), q); time.Sleep(5 * time.Minute) }, query.TryLater, ReasonRefused, 1},
+		"five minutes old": {func() { q.Time -= 300 }, query.Answered, "", 1},
+		"a second older":   {func() { q.Time -= 301 }, query.TryLater, ReasonRefused, 0},
+		"from the future":  {func() { q.Time += 61 }, query.TryLater, ReasonRefused, 0},
+		"replayed": {func() {
+			w.relays[sh].Ask(context.Background(), q)
+			time.Sleep(5 * time.Minute)
+		}, query.TryLater, ReasonRefused, 1},
 		"hanging home":            {func() { q.Home = zj }, query.TryLater, ReasonUnreachable, 0},
 		"unknown home":            {func() { q.Home = "650000" }, query.TryLater, ReasonNoList, 0},
 		"suspended home":          {func() { w.view.Provinces[gd].Entry.Status = national.Suspended }, query.TryLater, ReasonNoList, 0},

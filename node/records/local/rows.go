@@ -113,7 +113,10 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 // Has reports whether a record is among the rows of a kind. It returns false if the store fails.
 func (s *Store) Has(kind row.Kind, u *wire.Use) (has bool) {
 	key := rowKey(kind, u.Subject, u.Position())
-	_ = s.scan(key, after(key), func(_, _ []byte) bool { has = true; return false })
+	_ = s.scan(key, after(key), func(_, _ []byte) bool {
+		has = true
+		return false
+	})
 	return has
 }
 

@@ -104,7 +104,10 @@ func Check(address string) error {
 // Close ends the connections, and waits at most a second for that. The driver would wait 15 s for a server that hangs.
 func (s *Store) Close() {
 	closed := make(chan struct{})
-	go func() { s.pool.Close(); close(closed) }()
+	go func() {
+		s.pool.Close()
+		close(closed)
+	}()
 	select {
 	case <-closed:
 	case <-time.After(closeWithin):

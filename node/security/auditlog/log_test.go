@@ -27,7 +27,10 @@ func check(err error) {
 	}
 }
 
-func must[T any](v T, err error) T { check(err); return v }
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
 
 // A site is a log's directory, disk, clock and key server.
 type site struct {
@@ -105,7 +108,10 @@ func (s *site) check() Check {
 }
 
 func (s *site) export() (r *Report, all []*Record) {
-	r, _, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *Record) error { all = append(all, r); return nil })
+	r, _, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *Record) error {
+		all = append(all, r)
+		return nil
+	})
 	check(err)
 	return r, all
 }
@@ -146,7 +152,10 @@ func rechain(lines []string) []string {
 }
 
 // pass advances the clock of a synctest bubble.
-func pass(d time.Duration) { <-time.After(d); synctest.Wait() }
+func pass(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
 
 func TestChangesShareWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -164,7 +173,10 @@ func TestChangesShareWrites(t *testing.T) {
 		slow.Store(true)
 		var group sync.WaitGroup
 		for range 50 {
-			group.Go(func() { check(l.Commit(change)); acknowledged.Add(1) })
+			group.Go(func() {
+				check(l.Commit(change))
+				acknowledged.Add(1)
+			})
 		}
 		synctest.Wait()
 		if l.Add(change); acknowledged.Load() > 0 {

@@ -99,7 +99,10 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 	l.Close()
 	s.edit(1, func(l []string) []string { return slices.Delete(l, 4, 5) }) // the second block
 	var got []string
-	r, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *Record) error { got = append(got, r.Entry.Who); return nil })
+	r, unreadable, err := Export(s.check(), []*sm2sig.PrivateKey{s.reader}, func(r *Record) error {
+		got = append(got, r.Entry.Who)
+		return nil
+	})
 	if want := []string{"0", "256", "257"}; err != nil || r.Err() == nil || unreadable != runBlocks-2 || !slices.Equal(got, want) {
 		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding", got, unreadable, err, want)
 	}

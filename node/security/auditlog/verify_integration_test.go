@@ -20,21 +20,30 @@ func TestTamperingIsNamed(t *testing.T) {
 		do   func(*site)
 		want Code
 	}{
-		"entry out":             {drop(2, 2, 3), LineRemoved},
-		"signature out":         {drop(2, 3, 4), LineRemoved},
-		"header out":            {drop(1, 0, 1), LineRemoved},
-		"end of a segment out":  {drop(2, 6, 10), LineRemoved},
-		"changed":               {edit(2, func(l []string) []string { l[2] = strings.Replace(l[2], "entries 1 ", "entries 1 AAAA", 1); return l }), LineChanged},
-		"changed and rechained": {edit(3, func(l []string) []string { l[2] = l[4]; return rechain(l) }), LineChanged},
-		"swapped":               {edit(2, func(l []string) []string { l[2], l[6] = l[6], l[2]; return l }), LinesReordered},
-		"repeated":              {edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }), LinesReordered},
-		"signatures replaced":   {edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }), Rewritten},
-		"first segment":         {remove(1), SegmentRemoved},
-		"middle segment":        {remove(2), SegmentRemoved},
-		"emptied segment":       {drop(2, 0, 10), SegmentRemoved},
-		"last segment":          {remove(3), EndTruncated},
-		"last line":             {drop(3, 9, 10), EndTruncated},
-		"cut at a signature":    {drop(3, 4, 10), EndTruncated},
+		"entry out":            {drop(2, 2, 3), LineRemoved},
+		"signature out":        {drop(2, 3, 4), LineRemoved},
+		"header out":           {drop(1, 0, 1), LineRemoved},
+		"end of a segment out": {drop(2, 6, 10), LineRemoved},
+		"changed": {edit(2, func(l []string) []string {
+			l[2] = strings.Replace(l[2], "entries 1 ", "entries 1 AAAA", 1)
+			return l
+		}), LineChanged},
+		"changed and rechained": {edit(3, func(l []string) []string {
+			l[2] = l[4]
+			return rechain(l)
+		}), LineChanged},
+		"swapped": {edit(2, func(l []string) []string {
+			l[2], l[6] = l[6], l[2]
+			return l
+		}), LinesReordered},
+		"repeated":            {edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }), LinesReordered},
+		"signatures replaced": {edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }), Rewritten},
+		"first segment":       {remove(1), SegmentRemoved},
+		"middle segment":      {remove(2), SegmentRemoved},
+		"emptied segment":     {drop(2, 0, 10), SegmentRemoved},
+		"last segment":        {remove(3), EndTruncated},
+		"last line":           {drop(3, 9, 10), EndTruncated},
+		"cut at a signature":  {drop(3, 4, 10), EndTruncated},
 		"cut and checkpoint rolled back": {func(s *site) {
 			s.edit(3, func(l []string) []string {
 				old, _ := parseLine([]byte(l[3]))
@@ -42,10 +51,13 @@ func TestTamperingIsNamed(t *testing.T) {
 				return l[:4]
 			})
 		}, EndTruncated},
-		"cut within a line":        {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndTruncated},
-		"cut without a key server": {func(s *site) { remove(3)(s); s.mark.Store(&Witness{}) }, EndTruncated},
-		"everything":               {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndTruncated},
-		"another node's":           {func(s *site) { s.cfg.Name = "310000/b" }, OtherLog},
+		"cut within a line": {edit(3, func(l []string) []string { return append(l[:4], l[4][:90]) }), EndTruncated},
+		"cut without a key server": {func(s *site) {
+			remove(3)(s)
+			s.mark.Store(&Witness{})
+		}, EndTruncated},
+		"everything":     {func(s *site) { check(os.RemoveAll(filepath.Dir(s.cfg.Dir))) }, EndTruncated},
+		"another node's": {func(s *site) { s.cfg.Name = "310000/b" }, OtherLog},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)

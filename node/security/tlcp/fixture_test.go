@@ -94,7 +94,10 @@ func sockets(t testing.TB) (a, b *tap) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	a, b = &tap{Conn: must(net.Dial("tcp", l.Addr().String()))}, &tap{Conn: must(l.Accept())}
-	t.Cleanup(func() { a.Close(); b.Close() })
+	t.Cleanup(func() {
+		a.Close()
+		b.Close()
+	})
 	return a, b
 }
 
@@ -131,7 +134,11 @@ func echo(t *testing.T, client, server net.Conn) {
 	want := make([]byte, 100_000)
 	rand.Read(want)
 	done := make(chan error, 2)
-	go func() { _, err := io.Copy(server, server); server.Close(); done <- err }()
+	go func() {
+		_, err := io.Copy(server, server)
+		server.Close()
+		done <- err
+	}()
 	go func() {
 		rest := want
 		for n := range 150 {

@@ -46,7 +46,11 @@ func TestClientCertificates(t *testing.T) {
 func TestPeerCertificates(t *testing.T) {
 	good := root.identity("server")
 	impostor, sub := keyPair{}.issue("root", smx509.KeyUsageCertSign).identity("server"), root.issue("sub", smx509.KeyUsageCertSign)
-	with := func(change func(*Identity)) *Identity { id := *good; change(&id); return &id }
+	with := func(change func(*Identity)) *Identity {
+		id := *good
+		change(&id)
+		return &id
+	}
 	below := func(ca keyPair) *Identity {
 		id := ca.identity("server")
 		id.Chain = []*certs.Certificate{ca.cert}
@@ -242,7 +246,11 @@ func exchange(t *testing.T, ciphertext, premaster []byte) error {
 
 func TestBadPremastersLookAlike(t *testing.T) {
 	encrypt := func(b []byte) []byte { return must(serverID.EncryptKey.Public().Encrypt(b, sm2sig.C1C3C2)) }
-	flip := func(b []byte, i int) []byte { b = bytes.Clone(b); b[i] ^= 1; return b }
+	flip := func(b []byte, i int) []byte {
+		b = bytes.Clone(b)
+		b[i] ^= 1
+		return b
+	}
 	secret := newPremaster()
 	if err := exchange(t, encrypt(secret), secret); err != nil {
 		t.Fatal(err)
@@ -288,8 +296,14 @@ func FuzzHandshake(f *testing.F) {
 	for _, suite := range bothSuites {
 		var fromClient, fromServer []byte
 		a, b := sockets(f)
-		a.change = func(b []byte) []byte { fromClient = append(fromClient, b...); return b }
-		b.change = func(b []byte) []byte { fromServer = append(fromServer, b...); return b }
+		a.change = func(b []byte) []byte {
+			fromClient = append(fromClient, b...)
+			return b
+		}
+		b.change = func(b []byte) []byte {
+			fromServer = append(fromServer, b...)
+			return b
+		}
 		cc, sc := configs(suite)
 		mustShake(f, Client(a, cc), Server(b, sc))
 		f.Add(false, fromClient)

@@ -184,7 +184,10 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 			cc, sc := configs()
 			client, done := Client(a, cc), make(chan error)
 			mustShake(t, client, Server(b, sc))
-			go func() { _, err := blocked(client, []byte{0}); done <- err }()
+			go func() {
+				_, err := blocked(client, []byte{0})
+				done <- err
+			}()
 			synctest.Wait()
 			if client.Close(); <-done == nil {
 				t.Error("an interrupted call succeeded")
@@ -194,7 +197,10 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 }
 
 func FuzzRecord(f *testing.F) {
-	keys := func(suite Suite) protection { p, _ := workingKeys(suite, []byte("master"), nil, nil); return p }
+	keys := func(suite Suite) protection {
+		p, _ := workingKeys(suite, []byte("master"), nil, nil)
+		return p
+	}
 	for _, suite := range bothSuites {
 		f.Add((&direction{protection: keys(suite)}).appendRecords(nil, recordData, []byte("hello")))
 	}

@@ -29,7 +29,10 @@ type consistencySpy struct {
 }
 
 // Linearize implements Consistency.
-func (a *consistencySpy) Linearize(context.Context) error { a.linearize++; return a.err }
+func (a *consistencySpy) Linearize(context.Context) error {
+	a.linearize++
+	return a.err
+}
 
 // WaitApplied implements Consistency.
 func (a *consistencySpy) WaitApplied(_ context.Context, index uint64) error {

@@ -46,7 +46,10 @@ func TestReady(t *testing.T) {
 		{"nothing had of both others", without("330000", "440000"), "a", "federation"},
 		{"stale trust lists of both others", listsUntil(now-1, "330000", "440000"), "a", ""},
 		{"the own head old", issued(now-maxAge-1, "310000"), "a", ""},
-		{"no others", func(v *registry.View) { delete(v.Provinces, "330000"); delete(v.Provinces, "440000") }, "a", ""},
+		{"no others", func(v *registry.View) {
+			delete(v.Provinces, "330000")
+			delete(v.Provinces, "440000")
+		}, "a", ""},
 		{"one withdrawn, the only other one stale", func(v *registry.View) { // which may be down itself
 			v.Provinces["330000"].Entry.Status = national.Withdrawn
 			issued(now-maxAge-1, "440000")(v)

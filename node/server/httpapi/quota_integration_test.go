@@ -46,7 +46,10 @@ func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, 
 			settle()
 		})
 	}
-	t.Cleanup(func() { close(end); answered.Wait() })
+	t.Cleanup(func() {
+		close(end)
+		answered.Wait()
+	})
 	settled.Wait()
 	mu.Lock()
 	defer mu.Unlock()

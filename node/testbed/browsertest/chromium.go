@@ -28,7 +28,10 @@ var chromium = sync.OnceValues(func() (context.Context, error) {
 		chromedp.Flag("use-fake-device-for-media-stream", true), chromedp.Flag("use-file-for-fake-video-capture", filmFile()))
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, cancel := chromedp.NewContext(allocator, quiet)
-	stopBrowser = func() { cancel(); stop() }
+	stopBrowser = func() {
+		cancel()
+		stop()
+	}
 	return ctx, chromedp.Run(ctx)
 })
 
@@ -48,7 +51,10 @@ func openChromium(t testing.TB, fault func(string)) (window, error) {
 		return nil, err
 	}
 	ctx, cancel := chromedp.NewContext(root, chromedp.WithTargetID(id))
-	t.Cleanup(func() { cancel(); _ = target.DisposeBrowserContext(profile).Do(process) })
+	t.Cleanup(func() {
+		cancel()
+		_ = target.DisposeBrowserContext(profile).Do(process)
+	})
 	w := chromiumWindow{ctx}
 	return w, w.watch(fault)
 }

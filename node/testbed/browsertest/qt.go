@@ -49,7 +49,10 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 	}
 	allocator, _ := chromedp.NewRemoteAllocator(context.Background(), address, chromedp.NoModifyURL)
 	root, disconnect := chromedp.NewContext(allocator, quiet)
-	t.Cleanup(func() { stop(); disconnect() })
+	t.Cleanup(func() {
+		stop()
+		disconnect()
+	})
 	ctx, err := firstPage(root)
 	if err != nil {
 		return nil, err

@@ -154,7 +154,10 @@ func (w *world) changeTable(l *licence) {
 	}
 	steps := []func(){change, change, change}
 	if w.chance("rebuilt", 25) { // one machine has both, and chance would rarely lose them at the right time
-		steps = []func(){func() { write("valid") }, func() { write("suspended") }, func() { restore(); loseState() }}
+		steps = []func(){func() { write("valid") }, func() { write("suspended") }, func() {
+			restore()
+			loseState()
+		}}
 		w.outcomes.add("operations", "rebuilt connector", "run")
 	}
 	for _, step := range steps {

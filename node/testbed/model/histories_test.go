@@ -76,7 +76,11 @@ func TestRemovedTokenStaysRemoved(t *testing.T) {
 		failure := w.live(t, func() {
 			p := w.provinces[0]
 			w.issueUnder(where(p.anchors, func(a *anchor) bool { return a.authority.Operated })[0], true, false)
-			heal := func() { w.calm = false; w.heal(); w.tryRemovedTokens(p) }
+			heal := func() {
+				w.calm = false
+				w.heal()
+				w.tryRemovedTokens(p)
+			}
 			p.backups = nil
 			heal() // makes a backup
 			w.replaceToken()
@@ -120,7 +124,10 @@ func (w *world) loseDecisions() {
 		officer("POST /v1/objections/"+objection.ID+"/steps", api.Decision{State: state, Note: "测试"}, nil)
 		w.expectDisputeFlag(l, disputed)
 	}
-	heal := func() { w.calm = false; w.heal() }
+	heal := func() {
+		w.calm = false
+		w.heal()
+	}
 
 	d := &draft{by: l.authority(), licence: l, name: l.name(true)}
 	d.fact = model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())}

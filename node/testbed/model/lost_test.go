@@ -31,7 +31,10 @@ func (w *world) loseEventDuringSuspension() {
 	home, suspended := w.provinces[0], w.provinces[len(w.provinces)-1]
 	l := w.newLicence(home.anchors[0], now(), true, false)
 	l.sign()
-	heal := func() { w.calm = false; w.heal() }
+	heal := func() {
+		w.calm = false
+		w.heal()
+	}
 	heal()
 
 	w.divide(func(n *member) int {

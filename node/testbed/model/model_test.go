@@ -195,7 +195,10 @@ func (w *world) live(t *testing.T, history func()) (failed any) {
 		run()
 	}
 	nodetest.Bubble(t, func(*testing.T, context.Context) {
-		guarded(func() { w.found(dir); history() })
+		guarded(func() {
+			w.found(dir)
+			history()
+		})
 		guarded(w.shutDown)
 	})
 	return failed

@@ -59,7 +59,10 @@ func (h *faultyKeyServer) relay(node net.Conn) {
 	if err != nil {
 		return
 	}
-	go func() { io.Copy(keyServer, node); keyServer.Close() }()
+	go func() {
+		io.Copy(keyServer, node)
+		keyServer.Close()
+	}()
 	for answer, err := frame.Read(keyServer); err == nil; answer, err = frame.Read(keyServer) {
 		if h.fault.Load() == "wrong" && len(answer.Data) > 0 {
 			answer.Data[0] ^= 1

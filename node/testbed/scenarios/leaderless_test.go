@@ -47,10 +47,22 @@ func TestWithoutLeader(t *testing.T) {
 			t.Errorf("Ready() = %v, %q, %v, want not ready", ready, text, err)
 		}
 		refused(t, ctx, p, []refusal{
-			{"a batch", func() error { _, err := p.here.Client.PushBatch(ctx, p.police.Token, signed); return err }, 503, "no-leader"},
-			{"events", func() error { _, err := p.here.Client.PushEvents(ctx, p.hospital.Token, events); return err }, 503, "no-leader"},
-			{"a trust list", func() error { _, err := p.here.Client.PublishList(ctx, raw); return err }, 503, "no-leader"},
-			{"a national list", func() error { _, err := p.here.Client.PublishNational(ctx, following.Raw); return err }, 503, "no-leader"},
+			{"a batch", func() error {
+				_, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
+				return err
+			}, 503, "no-leader"},
+			{"events", func() error {
+				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, events)
+				return err
+			}, 503, "no-leader"},
+			{"a trust list", func() error {
+				_, err := p.here.Client.PublishList(ctx, raw)
+				return err
+			}, 503, "no-leader"},
+			{"a national list", func() error {
+				_, err := p.here.Client.PublishNational(ctx, following.Raw)
+				return err
+			}, 503, "no-leader"},
 		})
 		wants(t, "elsewhere", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Valid, "")
 

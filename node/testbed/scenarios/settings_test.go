@@ -160,7 +160,10 @@ func TestRefusedSettings(t *testing.T) {
 		m.settle()
 		n, before := m.nodes[0], m.state(m.nodes[0]).InForce
 		next := func(change func(*settings.Document)) []byte {
-			return m.signed(func(d *settings.Document) { d.Number++; change(d) })
+			return m.signed(func(d *settings.Document) {
+				d.Number++
+				change(d)
+			})
 		}
 		stranger := trusttest.Must(settings.Sign(settings.Document{Province: home, Number: 99}, trusttest.NewKey()))
 		for name, test := range map[string]struct {

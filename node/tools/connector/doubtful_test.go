@@ -136,7 +136,10 @@ func ownCA(o *office) {
 	o.sql("SELECT pg_reload_conf()")
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
-	must(0, nodetest.Until(ctx, "a pass over TLS", func() (bool, error) { _, err := o.try(); return err == nil, nil }))
+	must(0, nodetest.Until(ctx, "a pass over TLS", func() (bool, error) {
+		_, err := o.try()
+		return err == nil, nil
+	}))
 	o.database.Address = o.db.Address + "?sslmode=verify-full"
 	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "certificate") {
 		o.Errorf("Pass() without the CA = %v, want an error about the certificate", err)

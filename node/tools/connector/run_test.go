@@ -127,7 +127,10 @@ func (f *followed) Read(ctx context.Context, since time.Time, each func(*source.
 		}
 		f.compared = true
 	}
-	result, err := f.cfg.Source.Read(ctx, since, func(r *source.Row) error { r.Spelling = 1; return each(r) })
+	result, err := f.cfg.Source.Read(ctx, since, func(r *source.Row) error {
+		r.Spelling = 1
+		return each(r)
+	})
 	result.Follows = true
 	return result, err
 }
@@ -180,7 +183,10 @@ func restoredCluster(o *office) {
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 	var backup bytes.Buffer
-	must(0, nodetest.Until(ctx, "the node knows the token", func() (bool, error) { _, err := o.node.Snapshot(ctx, operator, &backup); return err == nil, nil }))
+	must(0, nodetest.Until(ctx, "the node knows the token", func() (bool, error) {
+		_, err := o.node.Snapshot(ctx, operator, &backup)
+		return err == nil, nil
+	}))
 	o.cfg.Poll = time.Hour // no comparison follows the first
 	o.export(o.rows("吊销")...)
 	c := o.follow(nil)

@@ -147,7 +147,10 @@ func (o *office) open() (*connector.Connector, func()) {
 		cfg.Source = db
 	}
 	c := must(connector.Open(cfg))
-	return c, func() { must(0, c.Close()); db.Close() }
+	return c, func() {
+		must(0, c.Close())
+		db.Close()
+	}
 }
 
 func (o *office) try() (connector.Outcome, error) {
@@ -171,7 +174,10 @@ func (o *office) until(c *connector.Connector, what string, done func(connector.
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
-	if err := nodetest.Until(ctx, what, func() (_ bool, err error) { out, err = c.Pass(ctx); return err == nil && done(out), err }); err != nil {
+	if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+		out, err = c.Pass(ctx)
+		return err == nil && done(out), err
+	}); err != nil {
 		o.Fatal(err)
 	}
 	return out

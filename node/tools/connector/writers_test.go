@@ -107,7 +107,10 @@ func twoAtOnce(o *office) {
 	var read, ended sync.WaitGroup
 	read.Add(2)
 	for range 2 {
-		o.cfg.Dir, o.cfg.Source = o.TempDir(), meeting{db, sync.OnceFunc(func() { read.Done(); read.Wait() })}
+		o.cfg.Dir, o.cfg.Source = o.TempDir(), meeting{db, sync.OnceFunc(func() {
+			read.Done()
+			read.Wait()
+		})}
 		c, done := o.open()
 		ended.Go(func() {
 			defer done()

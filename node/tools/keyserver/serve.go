@@ -68,7 +68,10 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 				}
 				return err
 			}
-			if !group.TryGo(func() error { s.serveConnection(ctx, conn); return nil }) {
+			if !group.TryGo(func() error {
+				s.serveConnection(ctx, conn)
+				return nil
+			}) {
 				conn.Close()
 			}
 		}

@@ -113,7 +113,10 @@ func (x *extractor) call(c *ast.CallExpr) {
 		return
 	}
 	if flags.MatchString(name) { // help is looked up whole, so TestHelpInChinese checks a text that is put together
-		args = slices.DeleteFunc(slices.Clone(args), func(arg ast.Expr) bool { _, sum := arg.(*ast.BinaryExpr); return sum })
+		args = slices.DeleteFunc(slices.Clone(args), func(arg ast.Expr) bool {
+			_, sum := arg.(*ast.BinaryExpr)
+			return sum
+		})
 	}
 	direct := prints.MatchString(name)
 	for _, arg := range args {

@@ -112,7 +112,10 @@ func running(t *testing.T, cfg Config, from Source) (k *Cache, stop func()) {
 			t.Errorf("Run() = %v, want nil", err)
 		}
 	}()
-	stop = func() { cancel(); <-done }
+	stop = func() {
+		cancel()
+		<-done
+	}
 	t.Cleanup(stop)
 	return k, stop
 }

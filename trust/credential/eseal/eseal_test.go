@@ -70,7 +70,10 @@ func TestParseSealRejects(t *testing.T) {
 			return append(rewrapped(t, v1, e[:1]), e[1:]...)
 		}), false},
 		{"no picture", info(func(e [][]byte) [][]byte { return e[:3] }), false},
-		{"header after the id", info(func(e [][]byte) [][]byte { e[0], e[1] = e[1], e[0]; return e }), false},
+		{"header after the id", info(func(e [][]byte) [][]byte {
+			e[0], e[1] = e[1], e[0]
+			return e
+		}), false},
 		{"more after extDatas", info(func(e [][]byte) [][]byte { return append(e, []byte{0x30, 0}, []byte{5, 0}) }), false},
 		{"a string where extDatas belong", info(func(e [][]byte) [][]byte { return append(e, []byte{0x0c, 0}) }), false},
 		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), false},
@@ -158,7 +161,10 @@ func TestParseValueRejects(t *testing.T) {
 // rewrapped replaces the first of elements with the first element of der.
 func rewrapped(t *testing.T, der []byte, elements [][]byte) [][]byte {
 	var first []byte
-	rewrap(t, der, func(e [][]byte) [][]byte { first = e[0]; return e })
+	rewrap(t, der, func(e [][]byte) [][]byte {
+		first = e[0]
+		return e
+	})
 	return append([][]byte{first}, elements[1:]...)
 }
 
@@ -334,7 +340,10 @@ func TestSealTexts(t *testing.T) {
 	} {
 		der := rewrap(t, seal, func(e [][]byte) [][]byte {
 			e[0] = rewrap(t, e[0], func(e [][]byte) [][]byte {
-				e[2] = rewrap(t, e[2], func(e [][]byte) [][]byte { e[1] = text; return e })
+				e[2] = rewrap(t, e[2], func(e [][]byte) [][]byte {
+					e[1] = text
+					return e
+				})
 				return e
 			})
 			return e

@@ -134,7 +134,10 @@ func (r reader) read(text string) (*credential.Credential, error) {
 
 // readImage returns the text of the code in an image. Among several codes, it takes the credential or receipt.
 func readImage(image []byte, b *budget.Budget) (string, error) {
-	return photo.Read(image, func(shown string) bool { text := normalize(shown); return isCredential(text) || IsReceipt(text) }, b)
+	return photo.Read(image, func(shown string) bool {
+		text := normalize(shown)
+		return isCredential(text) || IsReceipt(text)
+	}, b)
 }
 
 // containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6). Other programs open an archive despite

@@ -113,7 +113,10 @@ func TestOpenRejects(t *testing.T) {
 		{"method", patch(t, packed, nil, put16(10, 14)), trust.Malformed, "method"},
 		{"two methods", patch(t, packed, put16(8, 0), nil), trust.Malformed, "does not match its local header"},
 		{"two names", patch(t, packed, func(h []byte) { h[30] = 'o' }, nil), trust.Malformed, "does not match its local header"},
-		{"two sizes", patch(t, packed, func(h []byte) { put16(6, 0)(h); put32(18, 1)(h) }, nil), trust.Malformed, "other sizes"},
+		{"two sizes", patch(t, packed, func(h []byte) {
+			put16(6, 0)(h)
+			put32(18, 1)(h)
+		}, nil), trust.Malformed, "other sizes"},
 		{"no sizes, and another package where the data begins", func() []byte {
 			f := ofdtest.Files{{Name: "a.dat", Data: packed}}
 			file := stored(append(f, good...))

@@ -131,11 +131,14 @@ func TestZipVariants(t *testing.T) {
 	}
 	noDescriptor := func(h []byte) { binary.LittleEndian.PutUint16(h[6:], binary.LittleEndian.Uint16(h[6:])&^8) }
 	for name, file := range map[string][]byte{
-		"paths in UTF-8":                    files.Zip(t),
-		"paths in GBK":                      pack(t, files, zip.Deflate, true),
-		"stored":                            pack(t, files, zip.Store, false),
-		"nothing where the sizes belong":    local(files.Zip(t), noDescriptor),
-		"another CRC in each local header":  local(pack(t, files, zip.Deflate, false), func(h []byte) { noDescriptor(h); h[14]++ }),
+		"paths in UTF-8":                 files.Zip(t),
+		"paths in GBK":                   pack(t, files, zip.Deflate, true),
+		"stored":                         pack(t, files, zip.Store, false),
+		"nothing where the sizes belong": local(files.Zip(t), noDescriptor),
+		"another CRC in each local header": local(pack(t, files, zip.Deflate, false), func(h []byte) {
+			noDescriptor(h)
+			h[14]++
+		}),
 		"folders as entries of their own":   withFolders(t, files),
 		"flags that say nothing to readers": local(files.Zip(t), func(h []byte) { h[6] |= 2 }),
 	} {

@@ -71,9 +71,15 @@ func TestReadRejects(t *testing.T) {
 	seal, plain := sealer(t), pdftest.Document()
 	good := seal(plain, pdfbuild.Signature{}).Data
 	ranged := func(change func(r *[4]int)) pdfbuild.File {
-		return seal(plain, pdfbuild.Signature{Range: func(r [4]int) [4]int { change(&r); return r }})
+		return seal(plain, pdfbuild.Signature{Range: func(r [4]int) [4]int {
+			change(&r)
+			return r
+		}})
 	}
-	wide := ranged(func(r *[4]int) { r[2]++; r[3]-- })
+	wide := ranged(func(r *[4]int) {
+		r[2]++
+		r[3]--
+	})
 	const rewritten, unsigned = "saved anew", "no signature"
 	for name, c := range map[string]struct {
 		file []byte
@@ -85,12 +91,18 @@ func TestReadRejects(t *testing.T) {
 		"usage rights": {seal(plain, pdfbuild.Signature{With: objects{
 			field: "<<>>", pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
 		}}).Data, unsigned},
-		"a document time stamp":               {bytes.Replace(seal(plain, pdfbuild.Signature{Entries: "/X/12345678"}).Data, []byte("/Type/Sig/Filter/Adobe.PPKLite"), []byte("/Type/DocTimeStamp/Filter/Adob"), 1), unsigned},
-		"saved anew":                          {pdftest.Rewrite(good), rewritten},
-		"a range that starts late":            {ranged(func(r *[4]int) { r[0]++; r[1]-- }).Data, rewritten},
-		"a gap that starts early":             {ranged(func(r *[4]int) { r[1] -= 9 }).Data, rewritten},
-		"a gap that ends late":                {wide.Data, rewritten},
-		"parts that overlap":                  {ranged(func(r *[4]int) { r[3] += r[2] - 5; r[2] = 5 }).Data, rewritten},
+		"a document time stamp": {bytes.Replace(seal(plain, pdfbuild.Signature{Entries: "/X/12345678"}).Data, []byte("/Type/Sig/Filter/Adobe.PPKLite"), []byte("/Type/DocTimeStamp/Filter/Adob"), 1), unsigned},
+		"saved anew":            {pdftest.Rewrite(good), rewritten},
+		"a range that starts late": {ranged(func(r *[4]int) {
+			r[0]++
+			r[1]--
+		}).Data, rewritten},
+		"a gap that starts early": {ranged(func(r *[4]int) { r[1] -= 9 }).Data, rewritten},
+		"a gap that ends late":    {wide.Data, rewritten},
+		"parts that overlap": {ranged(func(r *[4]int) {
+			r[3] += r[2] - 5
+			r[2] = 5
+		}).Data, rewritten},
 		"a range that ends within a revision": {ranged(func(r *[4]int) { r[3] -= 20 }).Data, rewritten},
 		"a signature over a broken one":       {seal(wide, pdfbuild.Signature{}).Data, rewritten},
 		"two ranges in one dictionary":        {seal(plain, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}).Data, "repeats a key"},

@@ -77,11 +77,19 @@ func TestHT1RoundTrip(t *testing.T) {
 		{"credential", licence(), nil},
 		{"for ever, no face", forever, nil},
 		{"presentation", presentation(), nil},
-		{"central body", func() Claims { c := licence(); c.Province = "100000"; return c }(), nil},
+		{"central body", func() Claims {
+			c := licence()
+			c.Province = "100000"
+			return c
+		}(), nil},
 		{"all face claims", full, nil},
 		{"one certificate", licence(), [][]byte{certificate}},
 		{"three certificates", licence(), [][]byte{certificate, certificate[:1], certificate[:24]}},
-		{"longest presentation", func() Claims { c := presentation(); c.Expires = c.Issued.Add(24 * time.Hour); return c }(), nil},
+		{"longest presentation", func() Claims {
+			c := presentation()
+			c.Expires = c.Issued.Add(24 * time.Hour)
+			return c
+		}(), nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			text := encode(t, test.claims, key, test.chain...)

@@ -32,7 +32,10 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 			t.Errorf("%s has no byte range", name)
 		}
 		for _, m := range found {
-			number := func(i int) int { n, _ := strconv.Atoi(string(m[i])); return n }
+			number := func(i int) int {
+				n, _ := strconv.Atoi(string(m[i]))
+				return n
+			}
 			value, _ := hex.DecodeString(string(file[number(1)+1 : number(2)-1]))
 			s := read(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
 			if outcome(s, sealcheck.Untrusted()) != sealcheck.Passed {

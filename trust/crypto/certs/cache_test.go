@@ -18,7 +18,12 @@ func TestSignatureCache(t *testing.T) {
 	maker, other := newRoot(t, caTemplate("Maker", -1)).Certificate, newRoot(t, caTemplate("Maker", -1)).Certificate
 	var k certs.SignatureCache
 	asked := 0
-	answer := func(yes bool) func() bool { return func() bool { asked++; return yes } }
+	answer := func(yes bool) func() bool {
+		return func() bool {
+			asked++
+			return yes
+		}
+	}
 	for i, row := range []struct {
 		digest       [32]byte
 		maker        *certs.Certificate

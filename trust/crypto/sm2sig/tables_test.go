@@ -109,9 +109,13 @@ func TestAccept(t *testing.T) {
 func TestKeyRemovedDuringBuild(t *testing.T) {
 	keys := publicKeys(t, 1)
 	for name, change := range map[string]func(*Tables){
-		"the key goes":   func(t *Tables) { t.SetKeys(nil) },
-		"switched off":   func(t *Tables) { t.SetBudget(0) },
-		"goes and comes": func(t *Tables) { t.SetKeys(nil); t.SetKeys(keys); t.waiting = nil },
+		"the key goes": func(t *Tables) { t.SetKeys(nil) },
+		"switched off": func(t *Tables) { t.SetBudget(0) },
+		"goes and comes": func(t *Tables) {
+			t.SetKeys(nil)
+			t.SetKeys(keys)
+			t.waiting = nil
+		},
 	} {
 		tables := newTables(t, 2*TableSize)
 		tables.SetKeys(keys)

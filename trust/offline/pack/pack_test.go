@@ -181,8 +181,11 @@ func TestDamageIsRefused(t *testing.T) {
 func TestSignedDefectsAreRefused(t *testing.T) {
 	other := newFixture()
 	for name, change := range map[string]func(*fixture){
-		"no chain":       func(f *fixture) { f.National = nil },
-		"broken chain":   func(f *fixture) { f.National = other.National; f.addNational(f.world.NextNational(nil).Raw) },
+		"no chain": func(f *fixture) { f.National = nil },
+		"broken chain": func(f *fixture) {
+			f.National = other.National
+			f.addNational(f.world.NextNational(nil).Raw)
+		},
 		"foreign key":    func(f *fixture) { f.province = other.province },
 		"foreign data":   func(f *fixture) { f.Provinces = other.Provinces },
 		"unpinned list":  func(f *fixture) { f.setList(f.province.NextList(nil)) },

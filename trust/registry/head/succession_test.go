@@ -9,7 +9,10 @@ import (
 )
 
 // next makes a head the one after the first, a second later.
-func next(h *head.Head) { h.Sequence++; h.Issued++ }
+func next(h *head.Head) {
+	h.Sequence++
+	h.Issued++
+}
 
 func to(epoch, sequence uint64, issued trust.Time) func(*head.Head) {
 	return func(h *head.Head) { h.Epoch, h.Sequence, h.Issued = epoch, sequence, issued }
@@ -153,7 +156,10 @@ func TestContradicts(t *testing.T) {
 		{"one size, another root", changed(next, otherRoot), true},
 		{"higher sequence, larger log", changed(next, logs(51)), false},
 		{"another epoch", changed(to(2, 100, start), pins(1)), false},
-		{"another province", changed(func(h *head.Head) { h.Province = "330000"; h.TrustList.Number = 9 }), false},
+		{"another province", changed(func(h *head.Head) {
+			h.Province = "330000"
+			h.TrustList.Number = 9
+		}), false},
 	} {
 		for _, pair := range [][2]*head.Document{{a, test.b}, {test.b, a}} {
 			if why, got := head.Contradicts(pair[0], pair[1]); got != test.want || got != (why != "") {

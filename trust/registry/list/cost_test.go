@@ -43,7 +43,10 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 	d, c := signed(t, l, 0, 1), new(crowd)
 	source := reading(d.Raw)
 	source.Cache = list.NewCache(1)
-	source.Keep = func(payload []byte) io.ReaderAt { c.payload = bytes.NewReader(payload); return c }
+	source.Keep = func(payload []byte) io.ReaderAt {
+		c.payload = bytes.NewReader(payload)
+		return c
+	}
 	c.Province = &registry.Province{List: list.NewIndexed(source, d.Summary(), new(list.Find(d, e, roots)), roots)}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": c.Province}})
 	if c.List.Counting != 10 {

@@ -34,7 +34,10 @@ func TestSurveyKeepsTheBudget(t *testing.T) {
 func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 	s, reads := newSample(t, 1), 0
 	f := list.Find(s.doc, s.entry, s.roots)
-	p := &registry.Province{List: list.NewIndexed(list.Source{Read: func() ([]byte, error) { reads++; return s.doc.Raw, nil }}, s.doc.Summary(), &f, s.roots)}
+	p := &registry.Province{List: list.NewIndexed(list.Source{Read: func() ([]byte, error) {
+		reads++
+		return s.doc.Raw, nil
+	}}, s.doc.Summary(), &f, s.roots)}
 	registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{"": p}})
 	unknown := &credential.Credential{KID: []byte("12345678")}
 	p.Candidates(registry.Search{Credential: unknown, Issuers: []certs.Name{"nobody"}})
@@ -57,7 +60,10 @@ func TestDamageAfterFirstUse(t *testing.T) {
 	s := newSample(t, 1)
 	f, source := list.Find(s.doc, s.entry, s.roots), reading(s.doc.Raw)
 	var kept []byte
-	source.Keep = func(payload []byte) io.ReaderAt { kept = payload; return bytes.NewReader(payload) }
+	source.Keep = func(payload []byte) io.ReaderAt {
+		kept = payload
+		return bytes.NewReader(payload)
+	}
 	p := &registry.Province{List: list.NewIndexed(source, s.doc.Summary(), &f, s.roots)}
 	all := list.Evaluate(s.doc, s.entry, s.roots).Anchors
 	if p.Anchor(all[0].ID) == nil {

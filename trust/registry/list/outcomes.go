@@ -104,7 +104,11 @@ func (e *Evaluated) outcomes() (*outcomes, []*certs.Certificate) {
 // distinct keeps the first of equal values.
 func distinct[T comparable](all []T) []T {
 	seen := map[T]bool{}
-	return slices.DeleteFunc(all, func(x T) bool { was := seen[x]; seen[x] = true; return was })
+	return slices.DeleteFunc(all, func(x T) bool {
+		was := seen[x]
+		seen[x] = true
+		return was
+	})
 }
 
 // A recorder writes down the outcomes of a list's anchors, one after the other.

@@ -86,7 +86,10 @@ func (s Selection) ListedBy(when trust.Time) Selection {
 
 // And keeps the anchors that are also in other, a selection of the same list.
 func (s Selection) And(other Selection) Selection {
-	return s.keep(func(_ *table, at uint32) bool { _, found := slices.BinarySearch(other.at, at); return found })
+	return s.keep(func(_ *table, at uint32) bool {
+		_, found := slices.BinarySearch(other.at, at)
+		return found
+	})
 }
 
 // Or adds the anchors of other, a selection of the same list.

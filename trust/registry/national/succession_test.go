@@ -154,7 +154,10 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 		}
 		return e.Signatures[0]
 	}
-	renamed := func(s dsse.Signature, id string) dsse.Signature { s.KeyID = id; return s }
+	renamed := func(s dsse.Signature, id string) dsse.Signature {
+		s.KeyID = id
+		return s
+	}
 	other := must(dsse.Parse(first.Raw, national.MaxBytes)).Signatures
 	id1 := key(1).Public().ID().String()
 	damaged := sign(1)
@@ -244,16 +247,28 @@ func TestCompromise(t *testing.T) {
 		want   trust.RefusalCode
 		change func(*national.Province)
 	}{
-		"unchanged":                 {"", func(*national.Province) {}},
-		"an earlier head":           {"", func(e *national.Province) { e.Compromised = pin(4) }},
-		"a later head":              {trust.WrongSuccession, func(e *national.Province) { e.Compromised = pin(6) }},
-		"removed":                   {trust.WrongSuccession, func(e *national.Province) { e.Compromised = nil }},
-		"readmitted in that epoch":  {trust.Contradiction, func(e *national.Province) { status(e, national.Admitted) }},
-		"next epoch":                {"", nextEpoch},
-		"next epoch, a longer log":  {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.LogState = &pin(6).Log }},
-		"next epoch, old head keys": {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.HeadKeys = stolen.HeadKeys }},
-		"next epoch, old list keys": {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.ListKeys = stolen.ListKeys }},
-		"next epoch, another pin":   {trust.WrongSuccession, func(e *national.Province) { nextEpoch(e); e.Compromised = pin(4) }},
+		"unchanged":                {"", func(*national.Province) {}},
+		"an earlier head":          {"", func(e *national.Province) { e.Compromised = pin(4) }},
+		"a later head":             {trust.WrongSuccession, func(e *national.Province) { e.Compromised = pin(6) }},
+		"removed":                  {trust.WrongSuccession, func(e *national.Province) { e.Compromised = nil }},
+		"readmitted in that epoch": {trust.Contradiction, func(e *national.Province) { status(e, national.Admitted) }},
+		"next epoch":               {"", nextEpoch},
+		"next epoch, a longer log": {trust.WrongSuccession, func(e *national.Province) {
+			nextEpoch(e)
+			e.LogState = &pin(6).Log
+		}},
+		"next epoch, old head keys": {trust.WrongSuccession, func(e *national.Province) {
+			nextEpoch(e)
+			e.HeadKeys = stolen.HeadKeys
+		}},
+		"next epoch, old list keys": {trust.WrongSuccession, func(e *national.Province) {
+			nextEpoch(e)
+			e.ListKeys = stolen.ListKeys
+		}},
+		"next epoch, another pin": {trust.WrongSuccession, func(e *national.Province) {
+			nextEpoch(e)
+			e.Compromised = pin(4)
+		}},
 		"next epoch, old head key retired": {trust.WrongSuccession, func(e *national.Province) {
 			nextEpoch(e)
 			e.RetiredHeadKeys = []national.RetiredKey{{Key: stolen.HeadKeys[0].Key, Until: e.Since}}

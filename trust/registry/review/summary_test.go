@@ -156,14 +156,17 @@ func TestDangerousChanges(t *testing.T) {
 		want   risk
 		says   string
 	}{
-		"a CA with subjects":             {add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }), riskVouching, "anchor b + subject victim"},
-		"a further subject":              {edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }), riskVouching, "victim"},
-		"another authority":              {add(3, foreign, asItIs), riskOtherAuthority, "CN=某局"},
-		"an earlier grant":               {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
-		"a later suspension":             {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
-		"a later compromise":             {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
-		"a re-grant":                     {edit(func(a *list.Anchor) { then(a, list.Granted) }), riskRegrant, "suspended → granted"},
-		"a re-grant in between":          {edit(func(a *list.Anchor) { then(a, list.Granted); then(a, list.Suspended) }), riskRegrant, "suspended → granted"},
+		"a CA with subjects": {add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }), riskVouching, "anchor b + subject victim"},
+		"a further subject":  {edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }), riskVouching, "victim"},
+		"another authority":  {add(3, foreign, asItIs), riskOtherAuthority, "CN=某局"},
+		"an earlier grant":   {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
+		"a later suspension": {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
+		"a later compromise": {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
+		"a re-grant":         {edit(func(a *list.Anchor) { then(a, list.Granted) }), riskRegrant, "suspended → granted"},
+		"a re-grant in between": {edit(func(a *list.Anchor) {
+			then(a, list.Granted)
+			then(a, list.Suspended)
+		}), riskRegrant, "suspended → granted"},
 		"a stolen key anew":              {add(2, certificateFor(2, 0), asItIs), riskRegrant, "has the key of anchor a"},
 		"operator signing":               {edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
 		"the same by a sibling":          {add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},

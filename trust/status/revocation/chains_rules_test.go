@@ -36,7 +36,10 @@ func extensionOf(c *x509.Certificate, id ...int) (value []byte, critical, ok boo
 }
 
 func hasExtension(last int) func(*x509.Certificate) bool {
-	return func(c *x509.Certificate) bool { _, _, ok := extensionOf(c, 2, 5, 29, last); return ok }
+	return func(c *x509.Certificate) bool {
+		_, _, ok := extensionOf(c, 2, 5, 29, last)
+		return ok
+	}
 }
 
 var deviations = []deviation{
@@ -67,7 +70,10 @@ var deviations = []deviation{
 		})
 	}},
 	{"lists for a part", true, func(c *chainCase, _ []*x509.Certificate) bool {
-		return slices.ContainsFunc(c.crls, func(der []byte) bool { crl, err := certs.ParseCRL(der); return err == nil && crl.Part != nil })
+		return slices.ContainsFunc(c.crls, func(der []byte) bool {
+			crl, err := certs.ParseCRL(der)
+			return err == nil && crl.Part != nil
+		})
 	}},
 }
 

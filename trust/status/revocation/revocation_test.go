@@ -289,7 +289,11 @@ func TestCheckRefuses(t *testing.T) {
 			c := w.template(now - 10001*hour)
 			return w.make(c)
 		}, police, trust.BadSignature},
-		{"a lower number", func() *certs.CRL { c := w.template(now); c.Number = big.NewInt(10); return w.make(c) }, police, trust.Rollback},
+		{"a lower number", func() *certs.CRL {
+			c := w.template(now)
+			c.Number = big.NewInt(10)
+			return w.make(c)
+		}, police, trust.Rollback},
 		{"an earlier time", func() *certs.CRL { return w.make(w.template(now - 2*hour)) }, police, trust.Rollback},
 		{"the same number, other content", func() *certs.CRL {
 			c := w.template(now-hour, entry(1, certs.Superseded, now-9*hour))

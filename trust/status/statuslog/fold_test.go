@@ -141,7 +141,10 @@ func TestFoldLinks(t *testing.T) {
 }
 
 func TestFoldExpires(t *testing.T) {
-	expiring := func(e Event, on trust.Time) Event { e.Expires = on * day; return e }
+	expiring := func(e Event, on trust.Time) Event {
+		e.Expires = on * day
+		return e
+	}
 	issued, renewed := expiring(ev(StatusValid, 1), 10), expiring(ev(StatusValid, 5), 20)
 	tests := []struct {
 		name   string

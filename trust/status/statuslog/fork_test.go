@@ -34,7 +34,10 @@ func TestFindFork(t *testing.T) {
 		asked := 0
 		left, right := statuslogtest.Side(t, a), statuslogtest.Side(t, b)
 		leaf := right.Leaf
-		right.Leaf = func(index uint64) (statuslog.Inclusion, error) { asked++; return leaf(index) }
+		right.Leaf = func(index uint64) (statuslog.Inclusion, error) {
+			asked++
+			return leaf(index)
+		}
 		fork, err := statuslog.FindFork(left, right)
 		if most := bits.Len(uint(min(len(a), len(b)))); err != nil || asked > most {
 			t.Errorf("FindFork(%+v) asked for %d leaves, %v, want at most %d", test, asked, err, most)

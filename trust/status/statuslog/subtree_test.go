@@ -15,8 +15,14 @@ import (
 // sm3Hasher is the tree's hash as the library's verifier wants it.
 type sm3Hasher struct{}
 
-func (sm3Hasher) EmptyRoot() []byte           { d := EmptyRoot(); return d[:] }
-func (sm3Hasher) HashLeaf(leaf []byte) []byte { d := LeafHash(leaf); return d[:] }
+func (sm3Hasher) EmptyRoot() []byte {
+	d := EmptyRoot()
+	return d[:]
+}
+func (sm3Hasher) HashLeaf(leaf []byte) []byte {
+	d := LeafHash(leaf)
+	return d[:]
+}
 func (sm3Hasher) HashChildren(l, r []byte) []byte {
 	d := NodeHash(trust.Digest(l), trust.Digest(r))
 	return d[:]

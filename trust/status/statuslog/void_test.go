@@ -10,8 +10,14 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 	entry := func(position uint64, recorded trust.Time, s Status, effective trust.Time) Entry {
 		return Entry{Ref: EventRef{Position: position}, Recorded: recorded, Event: Event{Kind: KindCredential, Status: s, Effective: effective}}
 	}
-	void := func(e Entry) Entry { e.Void = true; return e }
-	corrects := func(e Entry, position uint64) Entry { e.Corrects = &EventRef{Position: position}; return e }
+	void := func(e Entry) Entry {
+		e.Void = true
+		return e
+	}
+	corrects := func(e Entry, position uint64) Entry {
+		e.Corrects = &EventRef{Position: position}
+		return e
+	}
 	revoked := void(entry(5, 50, StatusRevoked, 40))
 	for name, test := range map[string]struct {
 		entries []Entry

@@ -224,7 +224,10 @@ func (c *cluster) inject(ctx context.Context, o Options, h *history, t *faultSta
 	}
 	var saved atomic.Bool
 	if o.Restore {
-		t.pending.Go(func() { newInjector(2000).save(ctx, o.For/2); saved.Store(true) })
+		t.pending.Go(func() {
+			newInjector(2000).save(ctx, o.For/2)
+			saved.Store(true)
+		})
 	}
 	start := time.Now()
 	poll(ctx, o.For/10, maxStretch*o.For, func() bool {

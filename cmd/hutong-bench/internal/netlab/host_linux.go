@@ -107,10 +107,16 @@ func configure(name string, address net.IP) error {
 		err = errors.Join(
 			set(unix.SIOCSIFADDR, func(r *unix.Ifreq) error { return r.SetInet4Addr(address) }),
 			set(unix.SIOCSIFNETMASK, func(r *unix.Ifreq) error { return r.SetInet4Addr([]byte{255, 255, 255, 0}) }),
-			set(unix.SIOCSIFMTU, func(r *unix.Ifreq) error { r.SetUint32(mtu); return nil }),
+			set(unix.SIOCSIFMTU, func(r *unix.Ifreq) error {
+				r.SetUint32(mtu)
+				return nil
+			}),
 		)
 	}
-	up := func(r *unix.Ifreq) error { r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING); return nil }
+	up := func(r *unix.Ifreq) error {
+		r.SetUint16(unix.IFF_UP | unix.IFF_RUNNING)
+		return nil
+	}
 	if err = errors.Join(err, set(unix.SIOCSIFFLAGS, up)); err != nil {
 		return fmt.Errorf("configuring %s: %w", name, err)
 	}

@@ -40,7 +40,10 @@ func TestSixteenMirrors(t *testing.T) {
 	}
 
 	down := []*machine{c.leader(), m[0], m[5], m[mirrors-2]}
-	d.phase("the leader, the head and the middle of a chain, and the gate's sender are killed", func() { c.kill(down...); d.revoke() })
+	d.phase("the leader, the head and the middle of a chain, and the gate's sender are killed", func() {
+		c.kill(down...)
+		d.revoke()
+	})
 	c.start(down...)
 	d.settle()
 
@@ -54,7 +57,10 @@ func TestSixteenMirrors(t *testing.T) {
 	d.settle()
 
 	last, others := m[9], slices.Concat(m[:9], m[10:])
-	d.phase("one mirror is left", func() { c.kill(others...); c.kill(c.nodes...) })
+	d.phase("one mirror is left", func() {
+		c.kill(others...)
+		c.kill(c.nodes...)
+	})
 	c.start(others...)
 	d.settle() // without any node
 	d.phase("only mirrors are left that restarted while they were cut off", func() { c.kill(last) })
@@ -189,7 +195,10 @@ func (d *drill) startClients(near ...*machine) (stop func()) {
 			d.t.Logf("the client near %s made %d calls", m.Name, calls.Load())
 		})
 	}
-	stop = func() { cancel(); group.Wait() }
+	stop = func() {
+		cancel()
+		group.Wait()
+	}
 	d.t.Cleanup(stop)
 	return stop
 }

@@ -112,7 +112,10 @@ func (a *Authority) lock() (unlock func(), err error) {
 		a.pushing.Unlock()
 		return nil, err
 	}
-	return func() { release(); a.pushing.Unlock() }, nil
+	return func() {
+		release()
+		a.pushing.Unlock()
+	}, nil
 }
 
 func readBatch(path string) (signed []byte, batch *statuslog.SignedBatch, err error) {

@@ -101,7 +101,10 @@ func (s *Session) Close() { s.memory.close() }
 func (s *Session) read(n Node) (err error) {
 	chain := map[trust.Digest]bool{}
 	if known := s.memory.inForce; known != nil {
-		s.InForce, err = Follow(n, known, func(d *national.Document) error { chain[d.Digest] = true; return nil })
+		s.InForce, err = Follow(n, known, func(d *national.Document) error {
+			chain[d.Digest] = true
+			return nil
+		})
 	} else if s.InForce, err = n.List(0); err == nil {
 		// An invented list does no harm, because a signature names its predecessor. The highest signed number excludes an old one.
 		err = s.InForce.CheckPinned(s.InForce.Digest)
@@ -182,7 +185,10 @@ func (s *Session) Choose(prefix string) (*national.Document, error) {
 		}
 	}
 	prefer((*draft.Draft).Emergency) // even if the key must not sign it, so that its owner hears of it
-	prefer(func(d *draft.Draft) bool { _, err := s.Plan(d.Document); return err == nil })
+	prefer(func(d *draft.Draft) bool {
+		_, err := s.Plan(d.Document)
+		return err == nil
+	})
 	all := slices.Clone(found)
 	prefer(func(d *draft.Draft) bool {
 		return !slices.ContainsFunc(all, func(next *draft.Draft) bool { return next.Previous == d.Digest })

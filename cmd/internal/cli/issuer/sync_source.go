@@ -131,7 +131,10 @@ func (f *syncFlags) openFile(c *cobra.Command, a *authority.Authority) (closeSou
 	if err != nil {
 		return nil, err
 	}
-	closeSource = func() { copied.Close(); os.Remove(copied.Name()) }
+	closeSource = func() {
+		copied.Close()
+		os.Remove(copied.Name())
+	}
 	if _, err := io.Copy(copied, in); err != nil {
 		closeSource()
 		return nil, err

@@ -62,9 +62,18 @@ type profileFlag struct {
 }
 
 var profileFlags = []profileFlag{
-	{"name", func(p *profile.Profile, name string) error { p.Name = name; return nil }},
-	{"region", func(p *profile.Profile, code string) error { p.Region = code; return nil }},
-	{"discover", func(p *profile.Profile, where string) error { p.Discover = cli.SplitList(where); return nil }},
+	{"name", func(p *profile.Profile, name string) error {
+		p.Name = name
+		return nil
+	}},
+	{"region", func(p *profile.Profile, code string) error {
+		p.Region = code
+		return nil
+	}},
+	{"discover", func(p *profile.Profile, where string) error {
+		p.Discover = cli.SplitList(where)
+		return nil
+	}},
 	{"login-province", func(p *profile.Profile, code string) (err error) {
 		p.Province, err = trust.ParseProvince(code)
 		return cli.Usage(err, trust.Malformed)

@@ -88,27 +88,34 @@ func TestRefusals(t *testing.T) {
 		change func()
 		want   trust.RefusalCode
 	}{
-		"unchanged":        {func() {}, ""},
-		"last second":      {func() { f.now = f.now.Add(api.SignatureWindow * time.Second) }, ""},
-		"late":             {func() { f.now = f.now.Add((api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
-		"early":            {func() { f.now = f.now.Add(-(api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
-		"method":           {func() { r.Method = "GET" }, api.WrongSignature},
-		"path":             {func() { r.URL.Path += "x" }, api.WrongSignature},
-		"query":            {func() { r.URL.RawQuery = "" }, api.WrongSignature},
-		"type":             {func() { r.Header.Set("Content-Type", "a/b") }, api.WrongSignature},
-		"idempotency key":  {func() { r.Header.Set("Idempotency-Key", "l") }, api.WrongSignature},
-		"body":             {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, api.WrongSignature},
-		"no body":          {func() { r.ContentLength = 0 }, api.WrongSignature},
-		"time":             {func() { input("=1800000000", "=1800000001") }, api.WrongSignature},
-		"nonce":            {func() { input(`";tag`, `A";tag`) }, api.WrongSignature},
-		"other key":        {func() { r = newFixture().request() }, api.WrongSignature},
-		"other province":   {func() { f.signer.Audience = "110000"; r = f.request() }, api.WrongAudience},
-		"changed audience": {func() { f.signer.Audience = "110000"; r = f.request(); input("hutong-11", "hutong-31") }, api.WrongSignature},
-		"removed header":   {func() { r.Header.Del("Idempotency-Key") }, trust.Malformed},
-		"second header":    {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
-		"no signature":     {func() { r.Header.Del(api.SignatureHeader) }, trust.Malformed},
-		"replay":           {func() { f.verify(r) }, api.Replayed},
-		"restart":          {func() { f.nonces = NewNonces("n1") }, api.StaleChallenge},
+		"unchanged":       {func() {}, ""},
+		"last second":     {func() { f.now = f.now.Add(api.SignatureWindow * time.Second) }, ""},
+		"late":            {func() { f.now = f.now.Add((api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
+		"early":           {func() { f.now = f.now.Add(-(api.SignatureWindow + 1) * time.Second) }, api.WrongTime},
+		"method":          {func() { r.Method = "GET" }, api.WrongSignature},
+		"path":            {func() { r.URL.Path += "x" }, api.WrongSignature},
+		"query":           {func() { r.URL.RawQuery = "" }, api.WrongSignature},
+		"type":            {func() { r.Header.Set("Content-Type", "a/b") }, api.WrongSignature},
+		"idempotency key": {func() { r.Header.Set("Idempotency-Key", "l") }, api.WrongSignature},
+		"body":            {func() { r.Body = io.NopCloser(strings.NewReader("abd")) }, api.WrongSignature},
+		"no body":         {func() { r.ContentLength = 0 }, api.WrongSignature},
+		"time":            {func() { input("=1800000000", "=1800000001") }, api.WrongSignature},
+		"nonce":           {func() { input(`";tag`, `A";tag`) }, api.WrongSignature},
+		"other key":       {func() { r = newFixture().request() }, api.WrongSignature},
+		"other province": {func() {
+			f.signer.Audience = "110000"
+			r = f.request()
+		}, api.WrongAudience},
+		"changed audience": {func() {
+			f.signer.Audience = "110000"
+			r = f.request()
+			input("hutong-11", "hutong-31")
+		}, api.WrongSignature},
+		"removed header": {func() { r.Header.Del("Idempotency-Key") }, trust.Malformed},
+		"second header":  {func() { r.Header.Add("Content-Type", "a/b") }, trust.Malformed},
+		"no signature":   {func() { r.Header.Del(api.SignatureHeader) }, trust.Malformed},
+		"replay":         {func() { f.verify(r) }, api.Replayed},
+		"restart":        {func() { f.nonces = NewNonces("n1") }, api.StaleChallenge},
 	} {
 		f = newFixture()
 		r = f.request()

@@ -79,12 +79,18 @@ func TestFinishRejects(t *testing.T) {
 	}
 	respond := func(path string, status int, name string, value any) func(*flow) {
 		return func(f *flow) {
-			f.provider.Change(path, func(body map[string]any) int { body[name] = value; return status })
+			f.provider.Change(path, func(body map[string]any) int {
+				body[name] = value
+				return status
+			})
 		}
 	}
 	key := func(name string, value any) func(*flow) {
 		return func(f *flow) {
-			f.provider.Change("/keys", func(body map[string]any) int { body["keys"].([]any)[0].(map[string]any)[name] = value; return 200 })
+			f.provider.Change("/keys", func(body map[string]any) int {
+				body["keys"].([]any)[0].(map[string]any)[name] = value
+				return 200
+			})
 		}
 	}
 	signedWith := func(algorithm string) func(*flow) {
@@ -97,13 +103,22 @@ func TestFinishRejects(t *testing.T) {
 		cause  Cause
 		want   string
 	}{
-		{"no cookie", func(f *flow) { f.encrypted = ""; f.query.Del("state") }, OtherBrowser, "did not begin"},
+		{"no cookie", func(f *flow) {
+			f.encrypted = ""
+			f.query.Del("state")
+		}, OtherBrowser, "did not begin"},
 		{"another browser's response", func(f *flow) { f.query = begin(t, f.provider).query }, OtherBrowser, "did not begin"},
 		{"stolen code", func(f *flow) { f.query["code"] = begin(t, f.provider).query["code"] }, CodeRefused, "status 400"},
 		{"replay", func(f *flow) { _, _, _ = f.finish(t) }, CodeRefused, "status 400"},
 		{"late", func(f *flow) { f.cfg.Clock = func() time.Time { return time.Now().Add(11 * time.Minute) } }, Late, "attempt has expired"},
-		{"cancelled", func(f *flow) { f.query.Del("code"); f.query.Set("error", "access_denied") }, Denied, "access_denied"},
-		{"a person in the error", func(f *flow) { f.query.Del("code"); f.query.Set("error", person) }, Denied, "no code"},
+		{"cancelled", func(f *flow) {
+			f.query.Del("code")
+			f.query.Set("error", "access_denied")
+		}, Denied, "access_denied"},
+		{"a person in the error", func(f *flow) {
+			f.query.Del("code")
+			f.query.Set("error", person)
+		}, Denied, "no code"},
 		{"wrong secret", respond("/token", 400, "error", "invalid_client"), ClientRefused, "invalid_client"},
 		{"the secret in the error", respond("/token", 401, "error", "bad "+openidtest.ClientSecret), ClientRefused, "status 401"},
 		{"provider fails", respond("/token", 503, "error", "server_error"), Unavailable, "status 503"},

@@ -60,7 +60,10 @@ func (m *Manager) Record(more SignOuts) error {
 		return nil
 	}
 	text, _ := json.Marshal(all) // never fails for this type
-	read := func(file string) error { _, err := readSignOuts(file); return err }
+	read := func(file string) error {
+		_, err := readSignOuts(file)
+		return err
+	}
 	if err := atomicfile.Replace(m.cfg.File, text, read); err != nil {
 		return err
 	}

@@ -39,7 +39,11 @@ func fake(t *testing.T, cfg Config, b behaviour) *Client {
 	}
 	l := trusttest.Must(net.Listen("unix", cfg.Socket))
 	var group sync.WaitGroup
-	t.Cleanup(func() { c.Close(); l.Close(); group.Wait() })
+	t.Cleanup(func() {
+		c.Close()
+		l.Close()
+		group.Wait()
+	})
 	group.Go(func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			group.Go(func() {

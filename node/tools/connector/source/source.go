@@ -94,7 +94,10 @@ func knownNames() string {
 // readHeader returns the meaning of each column. It refuses an unknown name, which is a typing mistake or data that is not needed. The
 // error quotes it only if the header is certain to be one, because a file may start with a row of personal data.
 func readHeader(header []string, certain bool) (order []Column, _ error) {
-	certain = certain || slices.ContainsFunc(header, func(name string) bool { _, known := columnOf(name); return known })
+	certain = certain || slices.ContainsFunc(header, func(name string) bool {
+		_, known := columnOf(name)
+		return known
+	})
 	for i, name := range header {
 		c, known := columnOf(name)
 		if !known && certain {

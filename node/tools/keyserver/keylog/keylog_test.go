@@ -65,7 +65,10 @@ func TestBoundedAndCrashSafe(t *testing.T) {
 func TestTampering(t *testing.T) {
 	l := filled(t)
 	for name, change := range map[string]func([][]byte) [][]byte{
-		"changed":   func(l [][]byte) [][]byte { l[len(l)/2][80] ^= 1; return l },
+		"changed": func(l [][]byte) [][]byte {
+			l[len(l)/2][80] ^= 1
+			return l
+		},
 		"taken out": func(l [][]byte) [][]byte { return slices.Delete(l, len(l)/2, len(l)/2+1) },
 		"end cut":   func(l [][]byte) [][]byte { return l[:len(l)-1] },
 		"start cut": func(l [][]byte) [][]byte { return l[1:] },

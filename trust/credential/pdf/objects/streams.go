@@ -186,7 +186,10 @@ func predict(method byte, left, up, corner int) int {
 	if method < 4 {
 		return [...]int{0, left, up, (left + up) / 2}[method]
 	}
-	distance := func(to int) int { d := left + up - corner - to; return max(d, -d) }
+	distance := func(to int) int {
+		d := left + up - corner - to
+		return max(d, -d)
+	}
 	switch {
 	case distance(left) <= min(distance(up), distance(corner)):
 		return left

@@ -73,7 +73,10 @@ func (f File) Update(objects Objects) File {
 		places[number] = place{kind: plain, at: out.Len()}
 		fmt.Fprintf(out, "%d 0 obj\n%s\nendobj\n", number, text)
 	}
-	next := func() int { f.size = f.Next() + 1; return f.size - 1 }
+	next := func() int {
+		f.size = f.Next() + 1
+		return f.size - 1
+	}
 
 	var toPack []int
 	for _, number := range slices.Sorted(maps.Keys(objects)) {

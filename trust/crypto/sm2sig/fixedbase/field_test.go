@@ -114,7 +114,10 @@ func checkField(t *testing.T, x, y *big.Int) {
 	t.Helper()
 	a, b := element(words(x)), element(words(y))
 	r := new(big.Int).ModInverse(montgomery, bigP)
-	product := func(x, y *big.Int) *big.Int { p := new(big.Int).Mul(x, y); return mod(p.Mul(p, r), bigP) }
+	product := func(x, y *big.Int) *big.Int {
+		p := new(big.Int).Mul(x, y)
+		return mod(p.Mul(p, r), bigP)
+	}
 	var z element
 	for _, c := range []struct {
 		name string
@@ -126,11 +129,26 @@ func checkField(t *testing.T, x, y *big.Int) {
 		{"add", func() { add(&z, &a, &b) }, mod(new(big.Int).Add(x, y), bigP)},
 		{"sub", func() { sub(&z, &a, &b) }, mod(new(big.Int).Sub(x, y), bigP)},
 		{"neg", func() { neg(&z, &a) }, mod(new(big.Int).Neg(x), bigP)},
-		{"mul into its first argument", func() { z = a; mul(&z, &z, &b) }, product(x, y)},
-		{"mul into its second argument", func() { z = b; mul(&z, &a, &z) }, product(x, y)},
-		{"mul by itself into itself", func() { z = a; mul(&z, &z, &z) }, product(x, x)},
-		{"sqr into its argument", func() { z = a; sqr(&z, &z) }, product(x, x)},
-		{"sub into its second argument", func() { z = b; sub(&z, &a, &z) }, mod(new(big.Int).Sub(x, y), bigP)},
+		{"mul into its first argument", func() {
+			z = a
+			mul(&z, &z, &b)
+		}, product(x, y)},
+		{"mul into its second argument", func() {
+			z = b
+			mul(&z, &a, &z)
+		}, product(x, y)},
+		{"mul by itself into itself", func() {
+			z = a
+			mul(&z, &z, &z)
+		}, product(x, x)},
+		{"sqr into its argument", func() {
+			z = a
+			sqr(&z, &z)
+		}, product(x, x)},
+		{"sub into its second argument", func() {
+			z = b
+			sub(&z, &a, &z)
+		}, mod(new(big.Int).Sub(x, y), bigP)},
 	} {
 		if c.do(); integerOf(z).Cmp(c.want) != 0 {
 			t.Fatalf("%s of %x and %x = %x, want %x", c.name, x, y, integerOf(z), c.want)
