@@ -145,7 +145,8 @@ func flip(t *testing.T, m *node, key []byte, at int) {
 		t.Fatalf("the value of %q = %d bytes, %v, want at least %d", key, len(value), err, at)
 	}
 	b := m.core.Store().NewBatch()
-	if b.Delete(key); at > 0 {
+	b.Delete(key)
+	if at > 0 {
 		changed := bytes.Clone(value)
 		changed[len(changed)-at] ^= 1
 		b.Set(key, changed)

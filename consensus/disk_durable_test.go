@@ -272,7 +272,8 @@ func TestCrashAtManyMoments(t *testing.T) {
 		l := newDiskRun(i)
 		n := 0
 		i.watch = func() {
-			if n++; n%every == 0 {
+			n++
+			if n%every == 0 {
 				all = append(all, l.remains(0, 100))
 			}
 		}

@@ -90,7 +90,8 @@ func (c *crashing) inject(op errorfs.Op) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen++; c.seen == c.at {
+	c.seen++
+	if c.seen == c.at {
 		c.logs = copyLogs(m.logs)
 		c.fs = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(uint64(c.at), 1))})
 	}

@@ -78,7 +78,8 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 			t.Fatal(err)
 		}
 		r := consensustest.Must(Open(cfg))
-		if time.Sleep(time.Minute); !mute.raft.Load() {
+		time.Sleep(time.Minute)
+		if !mute.raft.Load() {
 			t.Error("the other node was not asked for its vote")
 		}
 		begin := time.Now()

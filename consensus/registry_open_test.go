@@ -76,7 +76,8 @@ func TestRealDiskAndPort(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if receipt.Index = 0; round == 0 {
+		receipt.Index = 0
+		if round == 0 {
 			first = receipt
 		} else if receipt != first {
 			t.Errorf("receipt after restart %d = %+v, want %+v", round, receipt, first)

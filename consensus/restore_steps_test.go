@@ -45,7 +45,8 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					if strings.Contains(op.Path, "/state/") { // the tests of package store fail these
 						return consensustest.None
 					}
-					if n++; n != k {
+					n++
+					if n != k {
 						return consensustest.None
 					}
 					hit = fmt.Sprint(op, " ", fault)

@@ -44,7 +44,8 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 			}
 			for n := int64(1); n <= last; n++ {
 				w.check(r.AcceptUpdate(t.Context(), w.revoke(fmt.Sprint(n))))
-				if accepted.Store(n); n%4 == 0 {
+				accepted.Store(n)
+				if n%4 == 0 {
 					w.check(r.Close())
 					r = w.open()
 				}

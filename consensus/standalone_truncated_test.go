@@ -71,7 +71,8 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 				t.Errorf("TruncatedEvents() = %+v, want %+v", got, honest)
 			}
 			applied := r.View().Applied
-			if w.check(r.ImportTruncated(ctx, code, honest)); r.View().Applied != applied {
+			w.check(r.ImportTruncated(ctx, code, honest))
+			if r.View().Applied != applied {
 				t.Error("an unchanged report is written again")
 			}
 		})

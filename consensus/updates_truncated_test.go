@@ -76,7 +76,8 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				p.Append(ago, p.Batch(4, lifted("lifted"), overruled, linked, renewed))
 				accept(p.NextList(nil))
 
-				if p.Restart(); forked {
+				p.Restart()
+				if forked {
 					ago++
 				}
 				p.Append(ago, kept)

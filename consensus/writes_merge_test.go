@@ -78,7 +78,8 @@ func TestBatchesAreMerged(t *testing.T) {
 			t.Errorf("%d batches went into %d entries, want them gathered", len(receipts), len(entries))
 		}
 		again, err := m.AppendBatch(t.Context(), sent[0])
-		if again.Index = receipts[0].Index; err != nil || again != receipts[0] {
+		again.Index = receipts[0].Index
+		if err != nil || again != receipts[0] {
 			t.Errorf("AppendBatch(repeated) = %+v, %v, want %+v", again, err, receipts[0])
 		}
 		c.settle()

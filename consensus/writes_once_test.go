@@ -43,7 +43,8 @@ func checkOnce(t *testing.T, what string, got Receipt, err error, want Receipt) 
 	if got.Index < want.Index {
 		t.Errorf("%s: index %d, want at least %d", what, got.Index, want.Index)
 	}
-	if got.Index = want.Index; got != want {
+	got.Index = want.Index
+	if got != want {
 		t.Errorf("%s: AppendOnce(repeated) = %+v, want %+v", what, got, want)
 	}
 }

@@ -163,7 +163,8 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 		}
 		c.fetcher.report.blame(id, c.update.Province, err)
 		_, refused := trust.AsRefusal(err)
-		if failures++; refused || errors.Is(err, ErrNotHeld) || failures == maxFailures {
+		failures++
+		if refused || errors.Is(err, ErrNotHeld) || failures == maxFailures {
 			c.gaveUp(err)
 			return
 		}
@@ -242,7 +243,8 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 		case <-ctx.Done():
 		case <-exhausted:
 			before := run.end()
-			if c.plan.take(&run, stageBytes); run.end() > before {
+			c.plan.take(&run, stageBytes)
+			if run.end() > before {
 				continue // the last worker's last subtree
 			}
 		}

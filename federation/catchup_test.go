@@ -382,7 +382,8 @@ func TestStagingWaitsForALeader(t *testing.T) {
 		failures := 0
 		a.late.reg.mu.Lock()
 		a.late.reg.holdStaging = func(context.Context) error {
-			if failures++; failures <= 3 {
+			failures++
+			if failures <= 3 {
 				return fmt.Errorf("no leader")
 			}
 			return nil

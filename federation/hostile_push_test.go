@@ -205,7 +205,8 @@ func TestUndecidedHeadComesAgain(t *testing.T) {
 		later(time.Second)
 		tries := 0
 		w.at[zj].reg.hold = func(context.Context, registry.Update) error {
-			if tries++; tries < 3 {
+			tries++
+			if tries < 3 {
 				return errors.New("no leader")
 			}
 			return nil

@@ -24,7 +24,8 @@ func init() { runtime.LockOSThread() }
 
 func main() {
 	short := flag.Bool("short-decrypt", false, "SDF_InternalDecrypt_ECC has no argument uiAlgID")
-	if flag.Parse(); flag.NArg() != 1 {
+	flag.Parse()
+	if flag.NArg() != 1 {
 		fmt.Fprintln(os.Stderr, "hutong-sdf is started by `hutong keys serve`. 本程序由 `hutong keys serve` 启动。")
 		os.Exit(3)
 	}

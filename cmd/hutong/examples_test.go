@@ -102,7 +102,8 @@ func TestEveryExampleIsInAStory(t *testing.T) {
 	examples, told := examplesByName(), map[string]bool{}
 	for file, story := range readStories(t) {
 		for _, m := range exampleLine.FindAllStringSubmatch(story, -1) {
-			if told[m[2]] = true; examples[m[2]] == "" {
+			told[m[2]] = true
+			if examples[m[2]] == "" {
 				t.Errorf("%s: there is no example %q; it needs a number if the command has several", file, m[2])
 			}
 		}

@@ -121,7 +121,8 @@ func (n *names) addGo(text []byte, hasFlags bool) {
 	var s scanner.Scanner
 	s.Init(token.NewFileSet().AddFile("", -1, len(text)), text, nil, 0)
 	for _, kind, literal := s.Scan(); kind != token.EOF; _, kind, literal = s.Scan() {
-		switch literal = strings.Trim(literal, "\"`"); {
+		literal = strings.Trim(literal, "\"`")
+		switch {
 		case kind != token.IDENT && kind != token.STRING:
 		case routeName.FindString(literal) == literal:
 			n.routes = append(n.routes, literal)

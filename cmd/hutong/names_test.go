@@ -107,7 +107,8 @@ func wrongName(c *cobra.Command, words []string, code bool) string {
 	for ; len(words) > 0; words = words[1:] {
 		name := commandWord.FindString(words[0])
 		if sub := subcommand(c, name); sub != nil {
-			if c = sub; name != words[0] { // punctuation ends the command line
+			c = sub
+			if name != words[0] { // punctuation ends the command line
 				return ""
 			}
 			continue

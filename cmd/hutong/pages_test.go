@@ -55,7 +55,8 @@ func TestPages(t *testing.T) {
 func section(t *testing.T, page, heading string) string {
 	t.Helper()
 	_, text, found := strings.Cut(string(trusttest.Must(os.ReadFile(page))), "\n## "+heading)
-	if text, _, _ = strings.Cut(text, "\n## "); !found {
+	text, _, _ = strings.Cut(text, "\n## ")
+	if !found {
 		t.Fatalf("%s has no section %q", page, heading)
 	}
 	return text

@@ -107,7 +107,8 @@ func (s *stage) offer(p *person) {
 	for _, path := range slices.Concat(trusttest.Must(filepath.Glob(p.dir+"/*.*")), trusttest.Must(filepath.Glob(p.dir+"/profiles/*"))) {
 		name := filepath.Base(path)
 		if content, err := os.ReadFile(path); err == nil && string(content) != p.files[name] {
-			if p.files[name] = string(content); name == "request.json" || name == "signer.json" {
+			p.files[name] = string(content)
+			if name == "request.json" || name == "signer.json" {
 				name = strings.ToLower(p.name) + ".json"
 			}
 			s.newest[name] = path
@@ -203,7 +204,8 @@ func (s *stage) expect(p *person, command string, code int, shown string) (out s
 		out, got = s.run(p, command)
 		return met() || !readOnly.MatchString(command+" ")
 	})
-	if s.Logf("%s$ %s\n%.3000s", p.name, command, out); !met() {
+	s.Logf("%s$ %s\n%.3000s", p.name, command, out)
+	if !met() {
 		s.Fatalf("exit code %d, want %d and\n%s", got, code, shown)
 	}
 	if m := printedPassphrase.FindStringSubmatch(out); m != nil {
@@ -340,7 +342,8 @@ func (s *stage) stop(p *person) {
 	if j := p.job; j != nil {
 		p.job = nil
 		s.must(j.Process.Signal(unix.SIGTERM))
-		if <-j.ended; !j.ProcessState.Success() {
+		<-j.ended
+		if !j.ProcessState.Success() {
 			s.Fatalf("the job of %s ended with %s", p.name, j.ProcessState)
 		}
 	}

@@ -101,7 +101,8 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 		err = b.Scan(lower, upper, func(key, _ []byte) error {
 			logged, ok, err := readEvent(b, p.code, key, hidden)
 			found = found || ok && logged.Subject == e.Subject && logged.Status.Final()
-			if examined++; err == nil && (found || examined > maxExamined) { // no valid event decides so long a history
+			examined++
+			if err == nil && (found || examined > maxExamined) { // no valid event decides so long a history
 				return errEnough
 			}
 			return err

@@ -81,11 +81,13 @@ func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
 func (c canon) event(e *statuslog.Event) canon {
 	c = append(c, byte(e.Kind)).digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
 	for _, l := range []*statuslog.Link{e.Predecessor, e.Successor} {
-		if c = c.flag(l != nil); l != nil {
+		c = c.flag(l != nil)
+		if l != nil {
 			c = c.text(string(l.Province)).digest(l.Subject)
 		}
 	}
-	if c = c.flag(e.Corrects != nil); e.Corrects != nil {
+	c = c.flag(e.Corrects != nil)
+	if e.Corrects != nil {
 		c = c.number(e.Corrects.Position).number(uint64(e.Corrects.Index))
 	}
 	if e.Kind == statuslog.KindAffirmation {

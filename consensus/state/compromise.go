@@ -36,7 +36,8 @@ func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit in
 		if len(heads) == limit {
 			return errEnough
 		}
-		if skip--; skip < 0 {
+		skip--
+		if skip < 0 {
 			heads = append(heads, bytes.Clone(raw))
 		}
 		return nil

@@ -80,7 +80,8 @@ func TestSummaryHasEveryField(t *testing.T) {
 			continue
 		}
 		p := before()
-		if change(p); p.summary(nil).sum() == plain {
+		change(p)
+		if p.summary(nil).sum() == plain {
 			t.Errorf("the summary of a province is the same with another %s", f.Name)
 		}
 	}

@@ -83,7 +83,8 @@ func (h *histories) add(key, _ []byte) error {
 	if found && !e.Void {
 		h.counting++
 	}
-	if h.keys++; err == nil && (h.keys > maxExamined || h.counting > statuslog.MaxHistory) {
+	h.keys++
+	if err == nil && (h.keys > maxExamined || h.counting > statuslog.MaxHistory) {
 		return errEnough
 	}
 	return err
@@ -103,7 +104,8 @@ func (h *histories) overflow() error {
 		if found = found && !e.Void; found {
 			last = &e
 		}
-		if h.keys++; err == nil && (found || h.keys > maxExamined) {
+		h.keys++
+		if err == nil && (found || h.keys > maxExamined) {
 			return errEnough
 		}
 		return err
@@ -117,7 +119,8 @@ func (h *histories) overflow() error {
 	} else if last != nil {
 		first = *last
 	}
-	if h.entries = h.entries[:h.start]; first.Authority != "" {
+	h.entries = h.entries[:h.start]
+	if first.Authority != "" {
 		h.entries = append(h.entries, statuslog.Overflow(first.Authority, h.kind, h.subject, first.Ref, last)...)
 	}
 	return nil

@@ -99,7 +99,8 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 	if latest <= s.Latest {
 		return nil
 	}
-	if s.Latest = latest; s.First.IsZero() {
+	s.Latest = latest
+	if s.First.IsZero() {
 		s.First = c.Now
 	}
 	putHeartbeats(b, hb.Authority, s)

@@ -177,7 +177,8 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			if reply := r.try(replay); (reply.Code == Conflict) != c.labour || r.heartbeat(labour).Overdue != c.labour || r.heartbeat(police).Overdue != c.police {
 				t.Errorf("replay: %+v; police %+v, want overdue %t; labour %+v, want overdue %t", reply, r.heartbeat(police), c.police, r.heartbeat(labour), c.labour)
 			}
-			if r.apply(r.heartbeatCommand(labour, later+2)); r.heartbeat(labour).Overdue {
+			r.apply(r.heartbeatCommand(labour, later+2))
+			if r.heartbeat(labour).Overdue {
 				t.Errorf("after a heartbeat in the current generation: %+v", r.heartbeat(labour))
 			}
 		})
@@ -209,7 +210,8 @@ func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 	}
 	signAt := func(at, want trust.Time) {
 		t.Helper()
-		if r.apply(r.heartbeatCommand(labour, at)); r.heartbeat(labour).Latest != want {
+		r.apply(r.heartbeatCommand(labour, at))
+		if r.heartbeat(labour).Latest != want {
 			t.Errorf("after a heartbeat of %s, the latest is %s, want %s", at, r.heartbeat(labour).Latest, want)
 		}
 	}

@@ -129,7 +129,8 @@ func joinParts(r store.Reader, code trust.Province, from, to uint64, f func(raw 
 		if err != nil {
 			return err
 		}
-		if raw, next = append(raw, p.piece...), next+1; p.last() {
+		raw, next = append(raw, p.piece...), next+1
+		if p.last() {
 			err = f(raw)
 			raw, next, from = raw[:0], 0, from+1
 		}

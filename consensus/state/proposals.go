@@ -174,7 +174,8 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 
 // moveTo stores the proposal in a later stage.
 func (p *Proposal) moveTo(b *store.Batch, authority string, stage ProposalStatus) {
-	if p.Status = stage; stage != ProposalApproved {
+	p.Status = stage
+	if stage != ProposalApproved {
 		b.Delete(store.ProposedKey(p.ID))
 	}
 	b.Set(store.ProposalKey(sm3.Sum([]byte(authority)), p.ID), encode(p))

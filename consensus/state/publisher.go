@@ -70,7 +70,8 @@ func (w *Publisher) CaughtUp() {
 		return
 	}
 	w.s.mu.Lock()
-	if w.s.caughtUp.Store(true); w.s.newest != nil {
+	w.s.caughtUp.Store(true)
+	if w.s.newest != nil {
 		w.s.derive()
 	}
 	w.s.mu.Unlock()

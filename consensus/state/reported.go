@@ -103,7 +103,8 @@ func (m *Machine) report(b *store.Batch, r *TruncationReport) error {
 		key, value := truncatedRow(r.code, &r.events[i], false)
 		b.Set(store.ReportedTruncatedKey(key, uint32(i)), value)
 	}
-	if b.Delete(reportedKey(r.code)); r.digest != nil {
+	b.Delete(reportedKey(r.code))
+	if r.digest != nil {
 		b.Set(reportedKey(r.code), r.digest)
 	}
 	p.log.dirty = true
@@ -125,7 +126,8 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 	lower, upper := store.AllTruncatedKeys(p)
 	var last truncatedEvent
 	err = scan(v, lower, upper, func(_ []byte, c *truncatedEvent) error {
-		if c.Operator = false; c.Settled || *c == last { // a reported row follows the own one of the same event
+		c.Operator = false
+		if c.Settled || *c == last { // a reported row follows the own one of the same event
 			return nil
 		}
 		last = *c

@@ -140,7 +140,8 @@ func (s *CredentialScan) Continue(v store.Reader, p *registry.Province, pay func
 		if err != nil {
 			return err
 		}
-		if delete(s.truncated, subject); len(entries) > 0 {
+		delete(s.truncated, subject)
+		if len(entries) > 0 {
 			f(entries)
 		}
 	}
@@ -162,7 +163,8 @@ func (s *CredentialScan) readLog(v store.Reader, p *registry.Province, pay func(
 		if err := pay(len(signed.Events), 0); err != nil {
 			return err
 		}
-		if s.index++; hidden(p, leaf.Position) {
+		s.index++
+		if hidden(p, leaf.Position) {
 			return nil
 		}
 		entries := signed.Entries(leaf.Position, leaf.Recorded)
@@ -181,7 +183,8 @@ func (s *CredentialScan) readLog(v store.Reader, p *registry.Province, pay func(
 
 func (s *CredentialScan) readKeys(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
 	return eachGroup(v, p.Code, statuslog.KindCredential, s.group, func(keys [][]byte) error {
-		if s.group = store.EventGroup(keys[0]); len(keys) == 1 {
+		s.group = store.EventGroup(keys[0])
+		if len(keys) == 1 {
 			return pay(1, 0)
 		}
 		if err := pay(0, len(keys)); err != nil {

@@ -56,8 +56,11 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		name := line[1]
 		if line[2] == "-" {
 			fromCache[name[strings.LastIndex(name, "."):]]++
-		} else if fromNode[name]++; fromNode[name] > 1 {
-			t.Errorf("the node sent %s again", name)
+		} else {
+			fromNode[name]++
+			if fromNode[name] > 1 {
+				t.Errorf("the node sent %s again", name)
+			}
 		}
 		if strings.HasSuffix(name, ".doc") {
 			document = "/v1/files/" + name

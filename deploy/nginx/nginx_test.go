@@ -122,7 +122,8 @@ func wantValid(t *testing.T, responses io.ReadCloser, lines int) {
 	defer responses.Close()
 	scan, n := bufio.NewScanner(responses), 0
 	for scan.Scan() {
-		if n++; !strings.HasPrefix(scan.Text(), fmt.Sprintf(`{"line":%d,"verdict":{"result":"valid"`, n)) {
+		n++
+		if !strings.HasPrefix(scan.Text(), fmt.Sprintf(`{"line":%d,"verdict":{"result":"valid"`, n)) {
 			t.Fatalf("response %d = %.300s, want valid", n, scan.Text())
 		}
 	}

@@ -192,7 +192,8 @@ func (s *StreamCounts) Enter(c wire.Protocol, id peer.ID, on Account) (leave fun
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, key := range []streamKey{byPeer, byAccount} {
-			if s.open[key]--; s.open[key] == 0 {
+			s.open[key]--
+			if s.open[key] == 0 {
 				delete(s.open, key)
 			}
 		}

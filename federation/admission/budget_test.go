@@ -52,7 +52,8 @@ func TestStreamCountsAreReleased(t *testing.T) {
 	if _, ok := counts.Enter(p, "b", "310000"); ok {
 		t.Error("Enter() beyond the account's limit = true, want false")
 	}
-	if leave(); len(counts.open) != 0 {
+	leave()
+	if len(counts.open) != 0 {
 		t.Errorf("counts after the stream ended = %v, want none", counts.open)
 	}
 }

@@ -137,7 +137,8 @@ func readRegular(path string, limit int) ([]byte, error) {
 func contentOf(file string) (n delta.Name, ok bool) {
 	if rest, isCopy := strings.CutPrefix(file, copyPrefix); isCopy {
 		number, name, _ := strings.Cut(rest, "-")
-		if file = name; number == "" || len(number) > 20 || strings.Trim(number, "0123456789") != "" {
+		file = name
+		if number == "" || len(number) > 20 || strings.Trim(number, "0123456789") != "" {
 			return n, false
 		}
 	}

@@ -149,7 +149,8 @@ func (r *retry) failed(err error, began, now time.Time) (first bool) {
 		r.since, r.pauses = now, delay.Backoff(minRetry, cheapRetry)
 	}
 	r.err, r.delay = err, r.pauses.NextBackOff()
-	if r.at = time.Now().Add(r.delay); !first {
+	r.at = time.Now().Add(r.delay)
+	if !first {
 		r.at = time.Now().Add(min(max(r.delay, 10*time.Since(began)), maxRetry))
 	}
 	return first

@@ -119,7 +119,8 @@ func (s *httpSource) get(ctx context.Context, n delta.Name) (raw []byte, status 
 	}
 	for len(raw) <= n.Limit() {
 		chunk, err := io.ReadAll(io.LimitReader(response.Body, stallBytes))
-		if raw = append(raw, chunk...); err != nil || len(chunk) < stallBytes {
+		raw = append(raw, chunk...)
+		if err != nil || len(chunk) < stallBytes {
 			return raw, http.StatusOK, err
 		}
 		stall.Reset(stallTimeout)

@@ -32,7 +32,8 @@ type job struct {
 func (j *job) run(ctx context.Context, steps []*step) (err error) {
 	j.began = time.Now()
 	for _, j.step = range steps {
-		if err = j.accept(ctx); j.slow || ctx.Err() != nil {
+		err = j.accept(ctx)
+		if j.slow || ctx.Err() != nil {
 			err = cmp.Or(err, ctx.Err(), errSlow)
 			break
 		}
@@ -72,7 +73,8 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, j.timeout-j.waited, errSlow)
 	defer cancel()
 	raw, err := j.from.source.Fetch(ctx, name)
-	if j.waited += time.Since(began); err != nil && errors.Is(context.Cause(ctx), errSlow) {
+	j.waited += time.Since(began)
+	if err != nil && errors.Is(context.Cause(ctx), errSlow) {
 		j.slow = true
 	}
 	return raw, err

@@ -133,7 +133,8 @@ func (p *province) work(ctx context.Context, persistent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer func() {
-		if p.working = false; len(p.offers) == 0 {
+		p.working = false
+		if len(p.offers) == 0 {
 			delete(p.provinces, p.code)
 		}
 	}()

@@ -227,7 +227,8 @@ func (p *Publisher) setFailure(err error) {
 	if err != nil && p.failure == nil {
 		p.cfg.Logger.Warn("no new files are published", "error", err)
 	}
-	if p.failure = err; err != nil && len(p.kept) == 0 {
+	p.failure = err
+	if err != nil && len(p.kept) == 0 {
 		p.announce()
 	}
 }

@@ -188,7 +188,8 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 }
 
 func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
-	if e.Proof, e.proof = nil, nil; p.Equivocation != nil {
+	e.Proof, e.proof = nil, nil
+	if p.Equivocation != nil {
 		e.proof, err = (&evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{p.Equivocation.Proof()}}).Marshal()
 		e.Proof = delta.Digests{sm3.Sum(e.proof)}
 	}

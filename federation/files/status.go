@@ -62,7 +62,8 @@ func (f *Follower) Status() Status {
 		if failure := u.failure(); failure != nil {
 			one.Error = failure.err.Error()
 		}
-		if s.Upstreams = append(s.Upstreams, one); u.contact.After(s.Contact) {
+		s.Upstreams = append(s.Upstreams, one)
+		if u.contact.After(s.Contact) {
 			s.Contact = u.contact
 		}
 	}
@@ -136,7 +137,8 @@ func (u *upstream) settle() {
 	for _, o := range u.offers {
 		tried, done = tried && o.tried, done && !o.trying && len(o.steps) == 0
 	}
-	if u.loaded = u.loaded || tried; tried && done && u.contact.After(u.synced) {
+	u.loaded = u.loaded || tried
+	if tried && done && u.contact.After(u.synced) {
 		u.synced = u.contact
 	}
 	if tried && done && !u.notFresh && u.contact.After(u.confirmed) {

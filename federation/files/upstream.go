@@ -54,7 +54,8 @@ func (u *upstream) follow(ctx context.Context, offered func()) {
 		began := time.Now()
 		advanced, err := u.advance(ctx)
 		offered()
-		switch wait = max(minRetry-time.Since(began), 0); { // no pause if the source has already waited
+		wait = max(minRetry-time.Since(began), 0)
+		switch { // no pause if the source has already waited
 		case advanced && !u.last.Base:
 			wait = deltaPause
 		case err != nil:
@@ -211,7 +212,8 @@ func (u *upstream) note(advanced bool, err error) {
 	if u.reading.err != nil {
 		u.cfg.Logger.Info("an upstream can be read again", "upstream", u.source.String())
 	}
-	if u.reading = (retry{}); !said.date.IsZero() {
+	u.reading = (retry{})
+	if !said.date.IsZero() {
 		u.clock, u.clockAt = said.date.Round(0), now
 	}
 	u.settle()

@@ -156,7 +156,8 @@ func (w *Writer) writeDeltas(ctx context.Context, deadline time.Time) (err error
 		} else if err == nil {
 			_, err = w.writeManifest(ctx, name, time.Now())
 		}
-		if w.next++; err != nil {
+		w.next++
+		if err != nil {
 			w.next = 0
 		}
 	}
@@ -175,7 +176,8 @@ func (w *Writer) writeManifest(ctx context.Context, name string, now time.Time) 
 	}
 	named = map[string]bool{}
 	err = w.walker.EachPart(ctx, w.cfg.Source, m, func(part string, fetch func() ([]byte, error)) error {
-		if named[part] = true; w.sent[part] != nil {
+		named[part] = true
+		if w.sent[part] != nil {
 			return ctx.Err()
 		}
 		if _, err := w.sweeper.dir.read(part, part); err != nil { // otherwise an earlier run wrote it

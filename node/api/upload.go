@@ -81,7 +81,8 @@ func (u *Upload) Moving() bool {
 
 // Stop ends the context.
 func (u *Upload) Stop() {
-	if u.cancel(nil); u.timer != nil {
+	u.cancel(nil)
+	if u.timer != nil {
 		u.timer.Stop()
 	}
 }

@@ -62,7 +62,8 @@ func TestTLCPSection(t *testing.T) {
 	}
 	trusttest.Must(0, Write(c.Path(File), trusttest.Must(c.Render())))
 	again := trusttest.Must(Load(c.Path(File)))
-	if again.Source = c.Source; !reflect.DeepEqual(again, c) {
+	again.Source = c.Source
+	if !reflect.DeepEqual(again, c) {
 		t.Errorf("Load(Render()) = %+v, want %+v", again, c)
 	}
 }
@@ -87,7 +88,8 @@ func TestProtectorOfTheMachine(t *testing.T) {
 	for variable, want := range map[string]string{"": present, "typed": ""} {
 		t.Setenv(keyfile.PassphraseVariable, variable)
 		var k Keys
-		if k.findProtector(present, absent); k.PassphraseFile != want || k.Server != "" {
+		k.findProtector(present, absent)
+		if k.PassphraseFile != want || k.Server != "" {
 			t.Errorf("with the passphrase %q: keys = %+v, want the file %q and no key server", variable, k, want)
 		}
 	}

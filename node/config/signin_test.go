@@ -28,7 +28,8 @@ func TestCheckSignIn(t *testing.T) {
 		}}
 		c.change(&a)
 		var got problems
-		if a.checkSignIn(&got); len(got) != 1 || !strings.HasPrefix(got[0].Error(), c.key) {
+		a.checkSignIn(&got)
+		if len(got) != 1 || !strings.HasPrefix(got[0].Error(), c.key) {
 			t.Errorf("case %d: problems = %v, want one about %s", i, got, c.key)
 		}
 	}

@@ -91,7 +91,8 @@ func (f *file) config() (*Config, error) {
 		return next
 	}
 	for name, field := range c.pairs() {
-		if *field = pair(name, *field); !slices.Contains(t.Connections, name) {
+		*field = pair(name, *field)
+		if !slices.Contains(t.Connections, name) {
 			*field = nil
 		}
 	}
@@ -103,7 +104,8 @@ func (f *file) config() (*Config, error) {
 	if c.API.Console != nil {
 		console = c.API.Console.TLCP
 	}
-	if c.API.Console = nil; t.Console != "" {
+	c.API.Console = nil
+	if t.Console != "" {
 		c.API.Console = &Console{t.Console, pair(ConsoleConnection, console), len(t.RequireClientCertificate) > 0} // it serves the API too
 	}
 	c.storeOptions = *t.pair(StoresConnection)

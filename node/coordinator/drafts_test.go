@@ -102,7 +102,8 @@ func TestPublishedDuringPost(t *testing.T) {
 			n.mustPost(second, n.NationalKeys[0], 1, 1)
 			left := step
 			n.asked = func() {
-				if left--; left == -1 {
+				left--
+				if left == -1 {
 					n.inForce = lists[last]
 				}
 			}

@@ -114,7 +114,8 @@ func TestWhatIsDue(t *testing.T) {
 			for _, code := range d.Members {
 				d.Kind += " " + string(code)
 			}
-			if due = append(due, d.Kind); strings.Contains(d.Title.ZH+d.Title.EN+d.Text.ZH+d.Text.EN, "%!") {
+			due = append(due, d.Kind)
+			if strings.Contains(d.Title.ZH+d.Title.EN+d.Text.ZH+d.Text.EN, "%!") {
 				t.Errorf("%s: a text is garbled: %+v", name, d)
 			}
 		}

@@ -38,7 +38,8 @@ func TestImportCRL(t *testing.T) {
 	first := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(5, now-100, entries...))
 	var a api.CRLImport
 	busy := w.FrontWith(t, func(c *apitest.Config) { c.Issuing.StatusLog = &busyLog{c.Issuing.StatusLog, 1} })
-	if apitest.Read(t, busy.Send(first), &a); a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
+	apitest.Read(t, busy.Send(first), &a)
+	if a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
 		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch", a.Complete, a.New, len(a.Receipts))
 	}
 	if got := busy.Send(first).Code; got != http.StatusServiceUnavailable {
@@ -66,7 +67,8 @@ func TestImportCRL(t *testing.T) {
 	// The other authority has the same CA and shares the import.
 	before = w.Held()
 	second.Token = w.OwnToken
-	if apitest.Read(t, f.Send(second), &a); !a.Complete || len(a.Receipts) != 0 || w.Held() != before {
+	apitest.Read(t, f.Send(second), &a)
+	if !a.Complete || len(a.Receipts) != 0 || w.Held() != before {
 		t.Errorf("the same from another authority: %+v, want nothing", a)
 	}
 
@@ -148,7 +150,8 @@ type busyLog struct {
 }
 
 func (l *busyLog) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) {
-	if l.room--; l.room < 0 {
+	l.room--
+	if l.room < 0 {
 		return consensus.Receipt{}, consensus.ErrBusy
 	}
 	return l.StatusLog.AppendOnce(ctx, authority, key, events)

@@ -39,7 +39,8 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 		return crlRequest(t, &w, apitest.CRLsPath, w.OperatedToken, crl(number, made, entry))
 	}
 	var a api.CRLImport
-	if apitest.Read(t, f.Send(request(6, now-50)), &a); !a.Complete || a.New != 1 {
+	apitest.Read(t, f.Send(request(6, now-50)), &a)
+	if !a.Complete || a.New != 1 {
 		t.Fatalf("the first import = %+v, want one new entry", a)
 	}
 	apitest.WantProblem(t, f.Send(request(5, now)).Result(), http.StatusConflict, "rollback")

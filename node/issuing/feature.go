@@ -41,7 +41,8 @@ func Feature(cfg FeatureConfig) feature.Feature {
 	c, p := Config{Records: cfg.Records}, &publication{federation: cfg.Federation}
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
-			if p.host = h; h.Registry != nil {
+			p.host = h
+			if h.Registry != nil {
 				c.StatusLog, c.Proposals, c.Heartbeats, c.Publication, c.Confirmations = h.Registry, h.Registry, h.Registry, p, p
 			}
 			return nil

@@ -62,7 +62,8 @@ func TestHeartbeats(t *testing.T) {
 		apitest.WantProblem(t, post(path, w.OperatedToken, kind, body).Result(), http.StatusForbidden, "forbidden")
 	}
 	var profile api.AuthorityProfile
-	if apitest.Read(t, post(path, w.OperatedToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile); profile.Overdue || profile.AsOf != operated.Time {
+	apitest.Read(t, post(path, w.OperatedToken, route.JSONType, trusttest.Must(strictjson.Marshal(operated))), &profile)
+	if profile.Overdue || profile.AsOf != operated.Time {
 		t.Errorf("profile after a heartbeat = %+v", profile)
 	}
 	var state api.NodeState

@@ -41,7 +41,8 @@ func TestImpliedEvents(t *testing.T) {
 	want := func(name, want string) {
 		t.Helper()
 		var found api.CredentialStatus
-		if apitest.Read(t, f.Send(k.asked(name, k.OperatedToken)), &found); len(found.Statuses) != 1 || found.Statuses[0].Status.String() != want {
+		apitest.Read(t, f.Send(k.asked(name, k.OperatedToken)), &found)
+		if len(found.Statuses) != 1 || found.Statuses[0].Status.String() != want {
 			t.Errorf("the statuses of %s = %+v, want %s", name, found.Statuses, want)
 		}
 	}
@@ -68,7 +69,8 @@ func TestImpliedEvents(t *testing.T) {
 	t.Run("proposed", func(t *testing.T) {
 		in := of(api.Event{Identifier: id("C", 2), Status: "suspended"})
 		var previews []api.EventPreview
-		if apitest.Read(t, f.Send(post("/v1/status-previews", "", in)), &previews); previews[0].Implied != 1 {
+		apitest.Read(t, f.Send(post("/v1/status-previews", "", in)), &previews)
+		if previews[0].Implied != 1 {
 			t.Errorf("the preview = %+v, want one implied event", previews)
 		}
 		var first, again api.Proposal
@@ -76,7 +78,8 @@ func TestImpliedEvents(t *testing.T) {
 		approval := post("/v1/status-proposals/"+first.ID.String()+"/approve", "", struct{}{})
 		approval.Token = k.secondToken
 		apitest.Read(t, f.Send(approval), new(api.Proposal))
-		if apitest.Read(t, f.Send(post("/v1/status-proposals", "c", in)), &again); again.ID != first.ID || again.Stage != "recorded" || again.Count != 2 {
+		apitest.Read(t, f.Send(post("/v1/status-proposals", "c", in)), &again)
+		if again.ID != first.ID || again.Stage != "recorded" || again.Count != 2 {
 			t.Errorf("the repeated proposal = %+v, want %s, recorded with 2 events", again, first.ID)
 		}
 	})

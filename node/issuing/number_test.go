@@ -23,7 +23,8 @@ func TestNumberedRequest(t *testing.T) {
 	apitest.WantProblem(t, f.Send(request(next, http.Header{api.IdempotencyKey: {"key"}})).Result(), http.StatusBadRequest, "malformed")
 	apitest.WantProblem(t, f.Send(request(next+1, nil)).Result(), http.StatusConflict, "wrong-number")
 	var receipt api.Receipt
-	if apitest.Read(t, f.Send(request(next, nil)), &receipt); receipt.Number != next {
+	apitest.Read(t, f.Send(request(next, nil)), &receipt)
+	if receipt.Number != next {
 		t.Errorf("the batch has the number %d, want %d", receipt.Number, next)
 	}
 	if p := apitest.WantProblem(t, f.Send(request(next, nil)).Result(), http.StatusConflict, "wrong-number"); p.Expected != next+1 {

@@ -40,7 +40,8 @@ func TestIdempotencyKey(t *testing.T) {
 	if again.Index < first.Index {
 		t.Errorf("index of the repetition %d, want at least %d", again.Index, first.Index)
 	}
-	if again.Index = first.Index; !reflect.DeepEqual(again, first) {
+	again.Index = first.Index
+	if !reflect.DeepEqual(again, first) {
 		t.Errorf("receipt of the repetition %+v, want %+v", again, first)
 	}
 	for _, c := range []struct {

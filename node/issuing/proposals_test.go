@@ -29,7 +29,8 @@ type shakyLog struct {
 }
 
 func (l *shakyLog) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (r consensus.Receipt, err error) {
-	if l.calls++; l.calls > 1 {
+	l.calls++
+	if l.calls > 1 {
 		r, err = l.StatusLog.AppendOnce(ctx, authority, key, events)
 	}
 	if l.calls <= 2 {
@@ -60,7 +61,8 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 		return f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: token, Body: string(trusttest.Must(strictjson.Marshal(in)))})
 	}
 	var profile api.AuthorityProfile
-	if get("/v1/authority", &profile); !profile.Operated || !profile.SecondOfficer {
+	get("/v1/authority", &profile)
+	if !profile.Operated || !profile.SecondOfficer {
 		t.Errorf("profile = %+v, want operated, with a second officer", profile)
 	}
 	code, _ := w.Operated.Issue()
@@ -68,13 +70,15 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
 	in := api.Events{Authority: w.Operated.Code, Revision: before.Revision, Events: []api.Event{{Subject: &before.Subject, Status: "revoked"}}}
 	var previews []api.EventPreview
-	if apitest.Read(t, post(li, "/v1/status-previews", in), &previews); !previews[0].Approval {
+	apitest.Read(t, post(li, "/v1/status-previews", in), &previews)
+	if !previews[0].Approval {
 		t.Errorf("previews = %+v, want a need for approval", previews)
 	}
 	suspend := api.Events{Authority: in.Authority, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, {Subject: &trust.Subject{2}, Status: "suspended"}}}
 	for n := 2; n > 0; n-- {
 		suspend.Events, previews = suspend.Events[:n], nil
-		if apitest.Read(t, post(li, "/v1/status-previews", suspend), &previews); previews[0].Approval != (n > 1) {
+		apitest.Read(t, post(li, "/v1/status-previews", suspend), &previews)
+		if previews[0].Approval != (n > 1) {
 			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)
 		}
 	}
@@ -84,7 +88,8 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	for _, stage := range []string{"approved", "recorded"} {
 		apitest.WantProblem(t, post(wang, path+"/approve", "").Result(), http.StatusServiceUnavailable, "unknown-outcome")
 		apitest.WantProblem(t, post(li, path+"/reject", "").Result(), http.StatusConflict, "conflict")
-		if get(path, &p); p.Stage != stage {
+		get(path, &p)
+		if p.Stage != stage {
 			t.Errorf("stage = %s, want %s", p.Stage, stage)
 		}
 	}

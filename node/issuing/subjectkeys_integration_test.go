@@ -37,7 +37,8 @@ func TestEventsByIdentifier(t *testing.T) {
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusSuspended || status.Subject != k.one.Subject(apitest.Licence) {
 		t.Errorf("status = %+v, want suspended under the subject of the key", status)
 	}
-	if apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OwnToken)), &status); len(status.Statuses) != 0 {
+	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OwnToken)), &status)
+	if len(status.Statuses) != 0 {
 		t.Errorf("status for another authority = %+v, want none", status)
 	}
 	apitest.Read(t, f.Send(k.asked(apitest.OtherLicence, k.OperatedToken)), &status)

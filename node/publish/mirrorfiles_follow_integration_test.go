@@ -18,7 +18,8 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		f, runs := m.follower(link), 0
 		link.set(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
 			if strings.HasPrefix(name, string(w.a.Code)+"-2-") {
-				if runs++; runs > 2 {
+				runs++
+				if runs > 2 {
 					if got := f.Status().Progress; runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, Have: 8, Of: 17}) {
 						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
 					}

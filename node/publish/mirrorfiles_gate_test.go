@@ -200,7 +200,8 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 			b := newBorder(t)
 			pointer := trusttest.Must(delta.ReadPointer(trusttest.Must(b.publisher.Fetch(t.Context(), delta.PointerName))))
 			forged := trusttest.Must(delta.ReadManifest(trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
-			if forged.Number, forged.Written = 1<<50, forged.Written+1<<30; !sameSeries {
+			forged.Number, forged.Written = 1<<50, forged.Written+1<<30
+			if !sameSeries {
 				forged.Series = delta.Series{1}
 			}
 			b.check(os.WriteFile(filepath.Join(b.in, forged.Name()), forged.Marshal(), 0o600))

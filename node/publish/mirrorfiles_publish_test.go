@@ -47,13 +47,15 @@ func TestWhoMayRead(t *testing.T) {
 		f := serve(t, w, test.followers)
 		for name, want := range map[string]int{delta.PointerName: http.StatusOK, "other": http.StatusNotFound} {
 			r, out := httptest.NewRequest(http.MethodGet, files.Path+name, nil), httptest.NewRecorder()
-			if r.RemoteAddr = test.from + ":1"; test.token != "" {
+			r.RemoteAddr = test.from + ":1"
+			if test.token != "" {
 				r.Header.Set("Authorization", "Bearer "+test.token)
 			}
 			if test.want != http.StatusOK {
 				want = test.want
 			}
-			if f.ServeHTTP(out, r); out.Code != want {
+			f.ServeHTTP(out, r)
+			if out.Code != want {
 				t.Errorf("%s from %s, token %t, followers %v: status %d, want %d", name, test.from, test.token != "", test.followers, out.Code, want)
 			}
 		}
@@ -77,7 +79,8 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 		r, out := httptest.NewRequest(http.MethodGet, files.Path+delta.PointerName, nil), httptest.NewRecorder()
 		r.RemoteAddr = test.from + ":1"
 		r.Header.Set(test.header, test.value)
-		if f.ServeHTTP(out, trusted.Resolve(r)); out.Code != test.want {
+		f.ServeHTTP(out, trusted.Resolve(r))
+		if out.Code != test.want {
 			t.Errorf("from %s with %s: %s: status %d, want %d", test.from, test.header, test.value, out.Code, test.want)
 		}
 	}

@@ -123,7 +123,8 @@ func oldestOfLargest(usage map[local.Share]local.Usage, kind row.Kind) (_ local.
 		if was, seen := oldest[s.Sender]; !seen || s.Day < was.Day {
 			oldest[s.Sender] = s
 		}
-		if sizes[s.Sender], total = sizes[s.Sender]+u.Bytes, total+u.Bytes; sizes[s.Sender] > sizes[largest] {
+		sizes[s.Sender], total = sizes[s.Sender]+u.Bytes, total+u.Bytes
+		if sizes[s.Sender] > sizes[largest] {
 			largest = s.Sender
 		}
 	}

@@ -154,7 +154,8 @@ func TestQueryAsksAllMembers(t *testing.T) {
 		c.at("c").receive(told(zj, one, 1, then)) // its sender had no response
 		b.Judged(judged(sh, one, verdict.Valid), "")
 		later(time.Minute)
-		if wantAll(t, b.find(one), 2); len(b.ask(sh, one, 9)) != 1 {
+		wantAll(t, b.find(one), 2)
+		if len(b.ask(sh, one, 9)) != 1 {
 			t.Error("a node has another's record")
 		}
 		c.isolate("a", true)
@@ -226,7 +227,8 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		then := present()
 		c.at("c").Judged(judged(sh, one, verdict.Valid), "")
 		for _, by := range []string{"a", "c"} {
-			if wantHoldsRecords(t, c.remove(by, "c", false), "move them to PostgreSQL"); c.at("c").Leaving() {
+			wantHoldsRecords(t, c.remove(by, "c", false), "move them to PostgreSQL")
+			if c.at("c").Leaving() {
 				t.Error("the node refuses verdicts although it stays")
 			}
 		}

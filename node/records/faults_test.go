@@ -216,7 +216,8 @@ func TestRetention(t *testing.T) {
 		if usage := d.store.Usage(); len(usage) != 1 || len(d.find(one).Gaps) != 0 {
 			t.Errorf("usage %v, gaps %v, want one day and no gap", usage, d.find(one).Gaps)
 		}
-		if d.cfg.Keep *= 2; !d.find(one).names(zj, old.Time, gapLost) {
+		d.cfg.Keep *= 2
+		if !d.find(one).names(zj, old.Time, gapLost) {
 			t.Error("with a longer retention, no gap names the expired record")
 		}
 		if got := d.counted("hutong_use_records_lost_total", lostAge); got != 0 {

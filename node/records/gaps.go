@@ -117,7 +117,8 @@ func (m *Manager) bounded(u wire.Use) wire.Use {
 	source := gapSource{u.Verifier, row.DayOf(u.Time)}
 	p, cause := gapIn(&u)
 	m.mu.Lock()
-	if m.gapCounts[source]++; m.gapCounts[source] > exactGaps {
+	m.gapCounts[source]++
+	if m.gapCounts[source] > exactGaps {
 		p = wholeDay(source.day)
 	}
 	m.mu.Unlock()

@@ -31,7 +31,8 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 		return remove() // the last node and an unknown one are refused; one that never started has no records
 	}
 	left, err := call(ctx, m, id, callLeave, (*Manager).serveLeave, true)
-	switch m.note(left); {
+	m.note(left)
+	switch {
 	case lose || err == nil && len(left.Oldest) == 0:
 		err = remove()
 	case err != nil:
@@ -53,7 +54,8 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 // serveLeave starts or cancels a handover, and returns the summary that the node has announced afterwards.
 func (m *Manager) serveLeave(ctx context.Context, leave bool) (summary, error) {
 	m.mu.Lock()
-	if m.leavingUntil = (time.Time{}); leave {
+	m.leavingUntil = (time.Time{})
+	if leave {
 		m.leavingUntil = time.Now().Add(leavingFor)
 	}
 	m.mu.Unlock()

@@ -195,7 +195,8 @@ type usesResponse struct {
 }
 
 func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesResponse, err error) {
-	if m.note(r.Summary); r.Query != nil {
+	m.note(r.Summary)
+	if r.Query != nil {
 		response.Found, err = m.held(ctx, *r.Query)
 	}
 	response.Summary = m.summary()

@@ -104,7 +104,8 @@ func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 			toMove[share.Day] = true
 		}
 	}
-	if s.DaysToMove = len(toMove); busiest > 0 && m.cfg.Database == nil {
+	s.DaysToMove = len(toMove)
+	if busiest > 0 && m.cfg.Database == nil {
 		s.CapacityDays = min(max(1, m.cfg.MaxBytes/busiest), 9999)
 	}
 	m.metrics.stock.Store(&s)

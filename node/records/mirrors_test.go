@@ -37,7 +37,8 @@ type lossyLink struct {
 
 func (l *lossyLink) SendUses(_ context.Context, _ trust.Province, uses []wire.Use) (int, error) {
 	kept, err := l.node.FromMirror("hangzhou", uses)
-	if l.lose--; l.lose >= 0 {
+	l.lose--
+	if l.lose >= 0 {
 		return 0, errors.New("the answer is lost")
 	}
 	return kept, err

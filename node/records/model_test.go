@@ -90,7 +90,8 @@ func (h *history) step(n int, calm bool) {
 		faults[h.IntN(len(faults))](id)
 	}
 	later(time.Second)
-	if h.check(false); calm || h.IntN(4) == 0 {
+	h.check(false)
+	if calm || h.IntN(4) == 0 {
 		h.heal()
 		h.check(true)
 	}
@@ -117,7 +118,8 @@ func (h *history) traffic(calm bool) {
 			}
 			_, err = d.Receive(h.t.Context(), []wire.Use{u})
 		}
-		if h.safe[u.Requester] = calm && u.Verifier == gd; err != nil {
+		h.safe[u.Requester] = calm && u.Verifier == gd
+		if err != nil {
 			u.Verifier = "" // it may or may not be stored
 		}
 		h.made = append(h.made, u)
@@ -127,7 +129,8 @@ func (h *history) traffic(calm bool) {
 func (h *history) heal() {
 	for _, c := range h.clusters {
 		for _, id := range c.members {
-			if c.isolate(id, false); c.at(id) == nil {
+			c.isolate(id, false)
+			if c.at(id) == nil {
 				c.start(id)
 			}
 		}
@@ -147,7 +150,8 @@ func (h *history) check(delivered bool) (lacking int) {
 			if n := times[u.Requester]; n == 1 || n == 0 && (u.Verifier == "" || u.Verifier == zj && !delivered) {
 				continue
 			}
-			if lacking++; times[u.Requester] > 1 || delivered && h.safe[u.Requester] || !a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered) {
+			lacking++
+			if times[u.Requester] > 1 || delivered && h.safe[u.Requester] || !a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered) {
 				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v", present(), id, u.Requester, u.Verifier, u.Time, times[u.Requester], a.Gaps)
 			}
 		}

@@ -71,7 +71,8 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		`DROP FUNCTION refuse CASCADE`, "53100"),
 	"a new record waits until the database is reached": func(t *testing.T, s suite) {
 		s.receive(told(zj, one, 1, present()))
-		if s.flush(true); s.State().DaysToMove != 1 {
+		s.flush(true)
+		if s.State().DaysToMove != 1 {
 			t.Errorf("before the first move the state is %+v, want one day to move", s.State())
 		}
 	},
@@ -80,10 +81,12 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.receive(told(zj, subject, 1, present()-9*aDay), told(zj, subject, 2, present()-aDay))
 		before := s.State()
 		s.settled().cleanup()
-		if s.flush(false); before.DaysToMove != 2 || s.State().DaysToMove != 0 || len(s.ask(sh, subject, 9)) != 0 {
+		s.flush(false)
+		if before.DaysToMove != 2 || s.State().DaysToMove != 0 || len(s.ask(sh, subject, 9)) != 0 {
 			t.Errorf("from %+v to %+v, want two days moved", before, s.State())
 		}
-		if wantAll(t, s.find(subject), 2); s.Backup(t.Context()) != nil {
+		wantAll(t, s.find(subject), 2)
+		if s.Backup(t.Context()) != nil {
 			t.Error("a backup has records although the database has them")
 		}
 		database := s.cfg.Database
@@ -186,7 +189,8 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.receive(uses...)
 		var correlation float64
 		err := s.settled().server.DB.QueryRow(`SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`).Scan(&correlation)
-		if wantAll(t, s.find(uses[0].Subject), 1); err != nil || math.Abs(correlation) > 0.3 {
+		wantAll(t, s.find(uses[0].Subject), 1)
+		if err != nil || math.Abs(correlation) > 0.3 {
 			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
 		}
 	},

@@ -80,7 +80,8 @@ func (m *Manager) limitOutgoing() error {
 			err = errors.Join(err, m.giveUp(q, lostAge, m.hasExpired))
 		}
 		size := m.store.QueueBytes(q)
-		if total += size; size > most {
+		total += size
+		if size > most {
 			most, largest = size, q
 		}
 	}

@@ -65,7 +65,8 @@ var forBothStores = map[string]func(*testing.T, suite){
 		s.receive(all[:42]...)
 		s.settled().receive(all[20:]...) // some come twice, and some a month late
 		for _, settle := range []bool{false, true} {
-			if got = nil; settle {
+			got = nil
+			if settle {
 				s.settled()
 			}
 			for q, more := about(sh, one, 7), true; more; q.Before = got[len(got)-1].Position() {

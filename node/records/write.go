@@ -126,7 +126,8 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 func (m *Manager) nextSummary() summary {
 	s := m.own
 	s.Number, s.Made, s.Since, s.Database = s.Number+1, m.now(), m.since, m.cfg.Database != nil || len(m.moved.Days) > 0
-	if s.Next = s.Made.Add(-lateness); time.Now().Before(m.leavingUntil) {
+	s.Next = s.Made.Add(-lateness)
+	if time.Now().Before(m.leavingUntil) {
 		s.Next = s.Made.Add(time.Until(m.leavingUntil))
 	}
 	return s

@@ -132,7 +132,8 @@ func TestPanicInALine(t *testing.T) {
 	h := f.Verifying.LineHandler(&route.Call{R: &http.Request{}, Log: slog.New(slog.NewTextHandler(f.Log, nil))}, verdict.Request{})
 	now := *f.Verifying.Parts().Now
 	*f.Verifying.Parts().Now = func() trust.Time {
-		if calls++; calls == 2 {
+		calls++
+		if calls == 2 {
 			panic("test")
 		}
 		return now()

@@ -58,7 +58,8 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 		}
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if f.ServeHTTP(w, r); r.URL.RawQuery != "" {
+		f.ServeHTTP(w, r)
+		if r.URL.RawQuery != "" {
 			t.Errorf("the client sent the query %q, want none", r.URL.RawQuery)
 		}
 	}))

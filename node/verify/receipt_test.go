@@ -54,11 +54,13 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 		"application/json": signed.Envelope, "text/plain": receipt.Code([]byte(signed.Envelope)), "image/png": string(signed.PNG),
 	} {
 		var v verdict.Verdict
-		if post("/v1/verify", kind, body, &v); v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
+		post("/v1/verify", kind, body, &v)
+		if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
 			t.Errorf("the verdict on a receipt as %s = %s %v, want not-read, is-a-receipt", kind, v.Result, v.Reasons)
 		}
 		var found receipt.Finding
-		if post("/v1/receipts/check", kind, body, &found); found.Outcome != receipt.Confirmed || len(found.Reasons) != 1 {
+		post("/v1/receipts/check", kind, body, &found)
+		if found.Outcome != receipt.Confirmed || len(found.Reasons) != 1 {
 			t.Errorf("checking a receipt as %s = %+v, want confirmed, with its reason", kind, found)
 		}
 	}
@@ -104,7 +106,8 @@ func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
 				queue.Release()
 			}
 		}}
-		if f.ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(frame))); !free || response.Code != http.StatusOK {
+		f.ServeHTTP(response, httptest.NewRequest(http.MethodPost, path, strings.NewReader(frame)))
+		if !free || response.Code != http.StatusOK {
 			t.Errorf("%s: status %d, and free = %v while it is sent, want 200 and true", path, response.Code, free)
 		}
 	}

@@ -27,7 +27,8 @@ func TestMarshalVerdict(t *testing.T) {
 			t.Fatalf("marshalVerdict(%+v) =\n%s, %v, want\n%s, %v", v, got, err, want, wantErr)
 		}
 		w := writer{}
-		if w.verdict(&v); !w.needsEscaping {
+		w.verdict(&v)
+		if !w.needsEscaping {
 			short++
 		}
 	}

@@ -112,7 +112,8 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 	}
 	// An original may have these fields as placeholders.
 	items := slices.DeleteFunc(slices.Clone(m.Items), func(i ofd.Item) bool { return copyField.MatchString(i.Name) })
-	if items = append(items, marks...); o.Format == PDF {
+	items = append(items, marks...)
+	if o.Format == PDF {
 		return makePDF(original, lock, items, o, s)
 	}
 	d, err := newDraft(p, lock, watermarkText(o))

@@ -25,7 +25,8 @@ func cffGlyphs(data []byte) (count int, byCID map[int]int) {
 		case c == 15: // charset
 			charset = last
 		case c == 12:
-			if at++; read(at, 1) == 30 && byCID == nil { // ROS
+			at++
+			if read(at, 1) == 30 && byCID == nil { // ROS
 				byCID = map[int]int{}
 			}
 		case c == 28 || c == 29:

@@ -47,7 +47,8 @@ func TestConformancePages(t *testing.T) {
 			}
 			checkPage(t, p)
 			keep(t, fmt.Sprintf("%s-%d", name, n), p)
-			if pages++; len(p.Omitted) == 0 {
+			pages++
+			if len(p.Omitted) == 0 {
 				complete++
 			}
 			t.Logf("%s, page %d: %d characters, %d seals, %d bytes of SVG, omitted %v", name, n, len([]rune(textOf(p))), seals(p), len(p.SVG()), codes(p))

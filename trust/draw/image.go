@@ -85,7 +85,8 @@ func (d *drawing) imageObject(n *node, at place) []Element {
 
 // picture counts the pixels at each use, because the viewer scales them each time.
 func (d *drawing) picture(m *Image, at place) []Element {
-	if d.pixels += m.Width * m.Height; !d.shown[m] {
+	d.pixels += m.Width * m.Height
+	if !d.shown[m] {
 		d.shown[m], d.imageBytes = true, d.imageBytes+len(m.Data)
 		if d.budget.Take(len(m.Data), budget.Byte) != nil { // writing it out
 			return nil

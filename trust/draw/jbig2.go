@@ -89,10 +89,14 @@ func (q *arithmetic) bit(context int) int {
 	unlikely := q.a < e[0]
 	if q.c>>16 < e[0] {
 		unlikely, q.a = !unlikely, e[0]
-	} else if q.c -= e[0] << 16; q.a&0x8000 != 0 {
-		return bit
+	} else {
+		q.c -= e[0] << 16
+		if q.a&0x8000 != 0 {
+			return bit
+		}
 	}
-	if q.state[context] = uint8(e[1]); unlikely {
+	q.state[context] = uint8(e[1])
+	if unlikely {
 		bit, q.state[context] = 1-bit, uint8(e[2])
 		if state == 0 || state == 6 || state == 14 {
 			q.more[context] ^= 1

@@ -33,7 +33,8 @@ func (d *drawing) params(n *node) (chain []*node) {
 
 // block draws the objects of a layer, page block, appearance, composite object or cell. The caller has charged for reading it.
 func (d *drawing) block(block *node, at place) (elements []Element) {
-	if at.depth++; at.depth > maxNesting {
+	at.depth++
+	if at.depth > maxNesting {
 		d.tooDeep = true
 	}
 	for _, n := range block.all("*") {

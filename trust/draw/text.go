@@ -223,7 +223,8 @@ func (t *typesetter) put(c cell, at Matrix, spaced bool) (width float64) {
 			t.omit(substitute)
 		}
 		g := Glyph{Chars: string(char), Matrix: shift(width, 0).Then(at), Width: t.run.Family.width(char)}
-		if width += g.Width; spaced && t.run.Family > Courier { // the steps are those of a proportional font
+		width += g.Width
+		if spaced && t.run.Family > Courier { // the steps are those of a proportional font
 			g.Width = 1
 		}
 		t.run.Glyphs = append(t.run.Glyphs, g)

@@ -37,7 +37,8 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 		if of == nil || of.SigningKey() != id {
 			return false
 		}
-		if entries++; !a.CompromisedSince.IsZero() {
+		entries++
+		if !a.CompromisedSince.IsZero() {
 			key.Stolen = append(key.Stolen, a)
 		}
 		return true

@@ -16,7 +16,8 @@ type takenBack struct {
 
 func (s takenBack) Events(_ trust.Province, _ string, kind statuslog.Kind, subject trust.Subject) (found []statuslog.Entry, _ error) {
 	for i, e := range s.entries {
-		if e.Ref.Position = uint64(i); e.Kind == kind && e.Subject == subject && (!e.Void || e.CanBeVoid()) {
+		e.Ref.Position = uint64(i)
+		if e.Kind == kind && e.Subject == subject && (!e.Void || e.CanBeVoid()) {
 			found = append(found, e)
 		}
 	}

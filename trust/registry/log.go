@@ -132,9 +132,11 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	}
 	// A link says what the file has always been, so the latest one applies to earlier times too.
 	last := statuslog.Fold(entries, math.MaxInt64)
-	if state.Licence, state.VoidLink = last.Licence, last.VoidLink; state.Licence != nil {
+	state.Licence, state.VoidLink = last.Licence, last.VoidLink
+	if state.Licence != nil {
 		linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
-		if linked.Licence = state.Licence; err != nil || gravity(linked) >= max(gravity(state.At(at)), undecided) {
+		linked.Licence = state.Licence
+		if err != nil || gravity(linked) >= max(gravity(state.At(at)), undecided) {
 			return linked, err
 		}
 		state.VoidLink = cmp.Or(state.VoidLink, linked.VoidLink)
@@ -151,7 +153,8 @@ func (l *Log) licenceState(authority string, licence trust.Subject, at trust.Tim
 	entries, err := l.Events(authority, statuslog.KindCredential, licence)
 	state, _ := l.State(entries, at) // it reads nothing for this kind
 	last := statuslog.Fold(entries, math.MaxInt64)
-	if state.VoidLink = last.VoidLink; err != nil || last.Licence == nil || state.Final {
+	state.VoidLink = last.VoidLink
+	if err != nil || last.Licence == nil || state.Final {
 		return state, err
 	}
 	entries, err = l.Events(authority, statuslog.KindCredential, *last.Licence)

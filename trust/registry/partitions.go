@@ -139,7 +139,8 @@ func (p *Province) CRLPartitionOf(c *certs.Certificate) *CRLPartition {
 		if !a.Certificate.SameSerial(c) {
 			continue
 		}
-		if listed = true; len(a.CRLs) > 0 {
+		listed = true
+		if len(a.CRLs) > 0 {
 			return p.index.partition(idOf(a))
 		}
 	}

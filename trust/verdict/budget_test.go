@@ -57,7 +57,8 @@ func TestSpentAnywhere(t *testing.T) {
 				}
 				break
 			}
-			if spent++; v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
+			spent++
+			if v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
 				t.Errorf("%s: after %d of work %s %v, want only that it costs too much", c.name, work, v.Result, findingsOf(v))
 			}
 		}

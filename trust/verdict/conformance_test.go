@@ -141,13 +141,15 @@ func TestConformanceSealStatus(t *testing.T) {
 				}
 				row.event(w)
 				added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.Has))
-				if judged++; row.want == "" && len(added) > 0 || row.want != "" && !slices.Equal(added, codes{row.want}) {
+				judged++
+				if row.want == "" && len(added) > 0 || row.want != "" && !slices.Equal(added, codes{row.want}) {
 					t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
 				}
 			}
 		}
 	}
-	if t.Logf("%d verdicts", judged); judged < 4*6 {
+	t.Logf("%d verdicts", judged)
+	if judged < 4*6 {
 		t.Errorf("%d verdicts, want those on at least 6 seals", judged)
 	}
 }
@@ -296,7 +298,8 @@ func TestConformanceCodes(t *testing.T) {
 	w, homeOf := newWorld(t), map[string]trust.Province{}
 	for home, patterns := range homes {
 		for _, p := range patterns {
-			if homeOf[p.ID] = home; home == pattern.Ministries {
+			homeOf[p.ID] = home
+			if home == pattern.Ministries {
 				w.national.OutsideCodes = append(w.national.OutsideCodes, pattern.Outside{Pattern: p, App: "官方应用"})
 			} else {
 				w.serve(home, p)

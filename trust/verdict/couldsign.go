@@ -164,7 +164,8 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 	}
 	first, trusted := marked[0], *marked[0].LastTrustedIndex
 	for _, a := range marked {
-		if trusted = min(trusted, *a.LastTrustedIndex); a.CompromisedSince < first.CompromisedSince {
+		trusted = min(trusted, *a.LastTrustedIndex)
+		if a.CompromisedSince < first.CompromisedSince {
 			first = a
 		}
 	}

@@ -48,7 +48,8 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	if !in.Disclose || in.CauseOnly && len(c.CopyCauses) == 0 {
 		return
 	}
-	if d.Disclosed = true; c.IsCopy() {
+	d.Disclosed = true
+	if c.IsCopy() {
 		d.Copy.Cause = strings.Join(c.CopyCauses, "\n")
 	}
 	if in.CauseOnly {
@@ -102,7 +103,8 @@ func (v *Verdict) Disclosed() bool { return v.Credential != nil && v.Credential.
 // Withhold takes a disclosure back, for a verifier that cannot keep its record.
 func (v *Verdict) Withhold() {
 	if d := v.Credential; d != nil {
-		if d.Disclosed, d.Identifier, d.Face, v.document = false, "", nil, nil; d.Copy != nil {
+		d.Disclosed, d.Identifier, d.Face, v.document = false, "", nil, nil
+		if d.Copy != nil {
 			d.Copy.Cause = ""
 		}
 	}

@@ -53,7 +53,8 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 			x.metadata = append(x.metadata, "持证主体", name)
 			r.seal(x)
 		})
-		if w.q.Disclose = true; r.after != nil {
+		w.q.Disclose = true
+		if r.after != nil {
 			r.after(w)
 		}
 		v := w.judge()
@@ -62,7 +63,8 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 		if slices.Contains(got, !r.want) {
 			t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
 		}
-		if v.Withhold(); v.Disclosed() || bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) || v.Document() != nil {
+		v.Withhold()
+		if v.Disclosed() || bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) || v.Document() != nil {
 			t.Errorf("%s: Withhold leaves a disclosure", r.name)
 		}
 	}

@@ -39,7 +39,8 @@ func fileEvent(by string, signedRange trust.Digest, e statuslog.Event) func(*wor
 			position += len(entries)
 		}
 		event := e
-		if event.Effective = issued + trust.Time(position); event.Subject.IsZero() {
+		event.Effective = issued + trust.Time(position)
+		if event.Subject.IsZero() {
 			event.Subject = key.File(signedRange)
 		}
 		w.say(p, by, uint64(position), event)

@@ -89,12 +89,14 @@ func (j *judgement) judgePeriod(v *Verdict, l *licence) {
 		switch fields.Of(claim.Name) {
 		case fields.From:
 			t, ok := fields.Start(claim.Value, trust.China)
-			if from = max(from, t); !ok && l.from.IsZero() {
+			from = max(from, t)
+			if !ok && l.from.IsZero() {
 				v.report(DateUnreadable, "its start")
 			}
 		case fields.Until:
 			t, ok := fields.End(claim.Value, trust.China)
-			if until = earlier(until, t); !ok && l.until.IsZero() {
+			until = earlier(until, t)
+			if !ok && l.until.IsZero() {
 				v.report(DateUnreadable, "its end")
 			}
 		}
@@ -151,7 +153,8 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 			continue
 		}
 		if i == 0 || state.Status != statuslog.StatusValid {
-			if stated = true; v.Evidence.Log != nil {
+			stated = true
+			if v.Evidence.Log != nil {
 				v.Evidence.Log.Position = new(state.Entry.Ref.Position)
 			}
 		}

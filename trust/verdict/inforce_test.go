@@ -30,7 +30,8 @@ func codeShowing(face ...string) func(*world) {
 		c := claims()
 		c.Expires, c.Face = 0, nil
 		for pair := range slices.Chunk(face, 2) {
-			if c.Face = append(c.Face, credential.Claim{Name: pair[0], Value: pair[1]}); pair[1] == licenceID {
+			c.Face = append(c.Face, credential.Claim{Name: pair[0], Value: pair[1]})
+			if pair[1] == licenceID {
 				c.Handle = one.Handle(licenceID)
 			}
 		}

@@ -55,7 +55,8 @@ func TestNeverValidPDF(t *testing.T) {
 				if !signed && v.Issuer != nil && !v.Has(verdict.CredentialRevoked) {
 					t.Errorf("unsigned byte %d hides the revocation: %v", at, findingsOf(v))
 				}
-				if file[at] = f.Data[at]; at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
+				file[at] = f.Data[at]
+				if at%7 == 0 && passesOrIsGenuine(ended.verdictOn(file[:at])) {
 					t.Errorf("the first %d bytes of the revoked file pass", at)
 				}
 			}

@@ -151,7 +151,8 @@ func listed(findings []verdict.Finding) (text string) {
 	separator := ": "
 	for _, f := range findings {
 		code := string(f.Reason().Code)
-		if text += separator + code; code != string(f) {
+		text += separator + code
+		if code != string(f) {
 			text += "/" + string(f)
 		}
 		separator = ", "

@@ -73,7 +73,8 @@ func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trus
 		if a.Authority == named {
 			return named
 		}
-		if several, owner = several || owner != "" && owner != a.Authority, a.Authority; several && !p.HasAuthority(named) {
+		several, owner = several || owner != "" && owner != a.Authority, a.Authority
+		if several && !p.HasAuthority(named) {
 			break
 		}
 	}

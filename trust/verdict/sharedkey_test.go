@@ -145,14 +145,16 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 			w.pdfWorld()
 			w.police().Formats = []string{ofd.Format}
 			elsewhere := twin(w)
-			if elsewhere.Formats = []string{ofd.Format}; withdrawn {
+			elsewhere.Formats = []string{ofd.Format}
+			if withdrawn {
 				withdraw(elsewhere, issued-day)
 			}
 			first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}, Cover: row.cover}
 			second := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: w.furtherKey(police), Time: issued}, Cover: notList}
 			file := ofdtest.Document().Sign(t, first).Sign(t, second).Zip(t)
 			ranges := must(formats.Read(string(file), nil)).File.Ranges
-			if affirms(police, ranges[1].Digest)(w); row.ended {
+			affirms(police, ranges[1].Digest)(w)
+			if row.ended {
 				fileEvent(police, ranges[0].Digest, ended)(w)
 			}
 			if v := w.present(file); v.Result != want {
@@ -262,7 +264,8 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 		twice := once.Sign(t, s).Zip(t)
 		ranges := must(formats.Read(string(twice), nil)).File.Ranges
 		fileEvent(police, ranges[0].Digest, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: row.end})(w)
-		if affirms(library, ranges[1].Digest)(w); row.both {
+		affirms(library, ranges[1].Digest)(w)
+		if row.both {
 			affirms(library, ranges[0].Digest)(w)
 		}
 		if v := w.present(twice); v.Result != row.want {

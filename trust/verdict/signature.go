@@ -116,7 +116,8 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 			found = append(found, signer{anchor: a, province: p, path: whole, carried: below})
 		}
 	}
-	if s.all = found; len(found) > 0 {
+	s.all = found
+	if len(found) > 0 {
 		return s.preferHome(found, dropped)
 	}
 	switch {

@@ -43,7 +43,8 @@ func (j *judgement) signingIn(p *registry.Province) signing {
 // issuersSigning returns the issuer's own signing.
 func (j *judgement) issuersSigning(s *signer) signing {
 	use := j.signingIn(s.province)
-	if use.issuer = s.anchor.Authority; j.proved {
+	use.issuer = s.anchor.Authority
+	if j.proved {
 		use.existed = j.issued
 	}
 	return use

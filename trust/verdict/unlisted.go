@@ -171,7 +171,8 @@ func (o *unlistedCredential) judgeRefused() (found bool) {
 		if !ok {
 			continue
 		}
-		if found = true; o.rsaUngranted(code) {
+		found = true
+		if o.rsaUngranted(code) {
 			o.v.once(AlgorithmNotAccepted, rsaDetail)
 		} else {
 			o.v.once(AnchorRefused, fmt.Sprintf("anchor %s of %s: %s", refused.ID, code, refused.Code))

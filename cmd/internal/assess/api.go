@@ -104,7 +104,8 @@ func (c *collector) nationalList(p pending, get func(string) ([]byte, error)) (n
 		if err == nil && d.Sequence == 1 {
 			err = d.CheckPinned(c.cfg.Pin())
 		}
-		if later = d; err != nil {
+		later = d
+		if err != nil {
 			p.observed(false, "%s", say(err))
 			return nil
 		}

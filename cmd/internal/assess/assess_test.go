@@ -76,7 +76,8 @@ func TestPlainNode(t *testing.T) {
 		t.Errorf("WriteHTML = %v, want a self-contained page without secrets:\n%s", err, &html)
 	}
 	cfg.NationalPin = r.Configuration.String()
-	if r = trusttest.Must(Collect(t.Context(), cfg, Options{})); find("lists/national").Result != Gap {
+	r = trusttest.Must(Collect(t.Context(), cfg, Options{}))
+	if find("lists/national").Result != Gap {
 		t.Errorf("with another pin: got %+v, want a gap", find("lists/national"))
 	}
 }

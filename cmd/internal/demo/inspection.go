@@ -44,7 +44,8 @@ func (s *story) inspected(ctx context.Context) error {
 		}
 	}
 	s.heading("Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it has staff numbers")
-	if t.signIn(ctx); t.err != nil {
+	t.signIn(ctx)
+	if t.err != nil {
 		return t.err
 	}
 	s.heading("Tampering with the files of a node")

@@ -35,7 +35,8 @@ func (s *story) mirrored(ctx context.Context) error {
 	judge := func(step phrase.Text, expected expect) error {
 		start := time.Now()
 		line, err := s.poll(ctx, p, s.mirror.Client, Line{Step: step, At: mirrorRegion}, expected)
-		if line.MS = ms(time.Since(start)); err == nil {
+		line.MS = ms(time.Since(start))
+		if err == nil {
 			s.add(line)
 		}
 		return err

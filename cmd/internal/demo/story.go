@@ -197,7 +197,8 @@ func (s *story) poll(ctx context.Context, p issued, counter *client.Client, line
 		if err != nil {
 			return err
 		}
-		if line.setVerdict(v); line.wrong() {
+		line.setVerdict(v)
+		if line.wrong() {
 			return errors.New("unexpected verdict")
 		}
 		return nil

@@ -141,7 +141,8 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 	t.step(phrase.New("confirmed on the phone"), v.away, expect{query.ConsentGranted, ""}, func() (got expect, err error) {
 		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
 			a, err := v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
-			if got = resultOf(a); err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
+			got = resultOf(a)
+			if err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
 				return cmp.Or(err, fmt.Errorf("the answer is %v", got))
 			}
 			code = a.Consent.Grants[0].HolderCode

@@ -62,7 +62,8 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			if done++; cfg.Progress != nil {
+			done++
+			if cfg.Progress != nil {
 				cfg.Progress(done, len(files))
 			}
 			return nil

@@ -105,7 +105,8 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 	}
 	unknowable := false
 	for _, r := range v.Reasons {
-		switch r = r.Finding.Reason(); {
+		r = r.Finding.Reason()
+		switch {
 		case r.Finding == verdict.LaterSignature && v.Has(verdict.ChangedAfterSealing):
 			f.reasons = append(f.reasons, r)
 		case r.Outcome == verdict.Passed || slices.Contains(f.reasons, r):

@@ -89,7 +89,8 @@ func (r *release) schema(d *openAPI, side string, s *schema) string {
 		return strings.TrimSpace(cmp.Or(s.Type, "any") + " " + s.Format + s.Pattern)
 	}
 	name := path.Base(s.Ref)
-	if s = d.Components.Schemas[name]; !r.first(side + " " + name) {
+	s = d.Components.Schemas[name]
+	if !r.first(side + " " + name) {
 		return name
 	}
 	for member, p := range s.Properties {

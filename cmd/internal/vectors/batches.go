@@ -43,7 +43,8 @@ type cborFields map[uint64]any
 
 func (f cborFields) putInto(m map[any]any) map[any]any {
 	for k, v := range f {
-		if m[k] = v; v == nil {
+		m[k] = v
+		if v == nil {
 			delete(m, k)
 		}
 	}

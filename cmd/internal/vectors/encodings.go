@@ -113,7 +113,8 @@ func firstBatch(code trust.RefusalCode, name, description string, f func(*batchD
 	return expecting(code, name, description, func(w *world) {
 		w.national(accepted)
 		w.Append(start, signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), f))
-		if w.head(code); code == accepted {
+		w.head(code)
+		if code == accepted {
 			w.wantStatus("revoked", start, "fresh")
 		} else {
 			w.wantUnavailable()

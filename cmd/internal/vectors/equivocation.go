@@ -77,7 +77,8 @@ func (w *world) twoLogs() evidence.Proof {
 func proving(code trust.RefusalCode, name, description string, proof func(*world) evidence.Proof, edits ...edit) definition {
 	return expecting(code, name, description, func(w *world) {
 		w.begin()
-		if w.evidence(code, []evidence.Proof{proof(w)}, edits...); code == accepted {
+		w.evidence(code, []evidence.Proof{proof(w)}, edits...)
+		if code == accepted {
 			w.wantStanding("equivocating")
 		} else {
 			w.wantStanding("fresh")

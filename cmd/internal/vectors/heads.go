@@ -21,7 +21,8 @@ func nextHead(code trust.RefusalCode, name, description string, edits ...edit) d
 		w.begin()
 		w.clock += 10
 		w.logAt(start, statuslog.StatusRevoked)
-		if w.head(code, edits...); code == accepted {
+		w.head(code, edits...)
+		if code == accepted {
 			w.wantStatus("revoked", start, "fresh")
 		} else {
 			w.wantStanding("fresh")
@@ -120,7 +121,8 @@ func lastHeads() []definition {
 				offered = w.signHead(edits...)
 			}
 			w.national(accepted, limit(c))
-			if w.offerHead(code, offered); code == accepted {
+			w.offerHead(code, offered)
+			if code == accepted {
 				w.wantStanding(standing)
 			} else {
 				w.wantUnavailable()

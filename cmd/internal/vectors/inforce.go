@@ -208,7 +208,8 @@ func agedVerdicts() []definition {
 	// after lets seconds pass after the publication and after then, which may be nil.
 	after := func(seconds trust.Time, then func(*showing)) func(*showing) {
 		return func(s *showing) {
-			if s.publish(); then != nil {
+			s.publish()
+			if then != nil {
 				then(s)
 			}
 			s.clock += seconds

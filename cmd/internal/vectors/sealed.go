@@ -115,7 +115,8 @@ func sealedPDFs() []definition {
 	affirmed := func(then func(s *showing, file trust.Subject)) func(*showing) {
 		return func(s *showing) {
 			file := s.showPDF(s.sealedValue("PDF", s.listedSigner()))
-			if s.log(affirmationOf(file)); then != nil {
+			s.log(affirmationOf(file))
+			if then != nil {
 				then(s, file)
 			}
 		}

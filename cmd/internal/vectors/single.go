@@ -16,7 +16,8 @@ func expecting(code trust.RefusalCode, name, description string, steps func(*wor
 // firstNational edits the first national list.
 func firstNational(code trust.RefusalCode, name, description string, edits ...edit) definition {
 	return expecting(code, name, description, func(w *world) {
-		if w.national(code, edits...); code != accepted {
+		w.national(code, edits...)
+		if code != accepted {
 			w.wantUnavailable()
 			return
 		}

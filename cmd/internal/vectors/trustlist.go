@@ -130,7 +130,8 @@ func listSuccession() []definition {
 		return expecting(code, name, description, func(w *world) {
 			w.begin()
 			w.list(secondAnchor(added), all(edits...))
-			if w.head(code); code == accepted {
+			w.head(code)
+			if code == accepted {
 				w.wantAnchor(added, vector.Counts, "")
 			} else {
 				w.wantAnchor(added, vector.Unavailable, "")

@@ -124,7 +124,8 @@ func TestQuietUntilConfirmed(t *testing.T) {
 		f.write(bulk)
 		time.Sleep(quiet)
 		f.locked(func() {
-			if f.p.Size = 1; f.polls != 3 {
+			f.p.Size = 1
+			if f.polls != 3 {
 				t.Errorf("%d polls in %v, want one for the write and two more", f.polls, quiet)
 			}
 		})

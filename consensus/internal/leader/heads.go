@@ -130,7 +130,8 @@ func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey
 	if why != "" && why != s.obstacle {
 		s.cfg.Logger.Warn("no heads are signed for a province", "province", p.Code, "why", why)
 	}
-	if s.obstacle = why; why != "" {
+	s.obstacle = why
+	if why != "" {
 		return nil, idle
 	}
 	// Heads are also half as far apart as the other provinces recently needed to confirm a write.

@@ -114,7 +114,8 @@ func (q *queue) next(l *mergeGroup) []*write {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(l.waiting) == 0 {
-		if l.running--; l.running == 0 {
+		l.running--
+		if l.running == 0 {
 			delete(q.groups, l.name)
 		}
 		return nil

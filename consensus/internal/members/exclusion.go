@@ -45,7 +45,8 @@ func countVotes(self string, voters []string, results map[string]result) (exitCo
 		if res, ok := results[id]; id == self || ok && res.Status.accepts() {
 			accepting++
 		} else if code := exitCodes[res.Status]; code != 0 {
-			if excluding[code]++; excluding[code] >= replica.Majority(voters) {
+			excluding[code]++
+			if excluding[code] >= replica.Majority(voters) {
 				return code, false
 			}
 		}

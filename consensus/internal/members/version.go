@@ -30,7 +30,8 @@ type NodeVersion struct {
 func (v Versions) Target() (version uint64, err error) {
 	oldest := NodeVersion{Newest: math.MaxUint64}
 	for _, n := range v.Nodes {
-		if version = max(version, n.Newest); n.Newest < oldest.Newest {
+		version = max(version, n.Newest)
+		if n.Newest < oldest.Newest {
 			oldest = n
 		}
 	}

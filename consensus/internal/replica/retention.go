@@ -173,7 +173,8 @@ func (a *pinnedArchive) Read(b []byte) (int, error) {
 
 func (a *pinnedArchive) Close() error {
 	a.pins.mu.Lock()
-	if a.pin.moved = time.Now(); a.unread > 0 {
+	a.pin.moved = time.Now()
+	if a.unread > 0 {
 		a.pin.budget = 0
 	}
 	a.pins.mu.Unlock()

@@ -82,7 +82,8 @@ func TestPins(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var s pins
 			archive := s.add(&raft.SnapshotMeta{Index: snapshot, Size: 2}, io.NopCloser(strings.NewReader("ab")))
-			if _, _ = io.CopyN(io.Discard, archive, c.sent); c.closed {
+			_, _ = io.CopyN(io.Discard, archive, c.sent)
+			if c.closed {
 				archive.Close()
 			}
 			s.charge(c.gained)

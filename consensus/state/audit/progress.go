@@ -60,7 +60,8 @@ func (a *Auditor) load() progress {
 func (a *Auditor) save() {
 	a.saved = time.Now()
 	p := a.at
-	if p.Tree = nil; p.tree != nil {
+	p.Tree = nil
+	if p.tree != nil {
 		if tree, err := p.tree.MarshalBinary(); err == nil {
 			p.Tree = tree
 		}

@@ -35,7 +35,8 @@ func LimitGarbage(percent int) {
 	garbage.Lock()
 	defer garbage.Unlock()
 	if percent < garbage.percent {
-		if garbage.percent = percent; os.Getenv("GOGC") == "" {
+		garbage.percent = percent
+		if os.Getenv("GOGC") == "" {
 			debug.SetGCPercent(percent)
 		}
 	}

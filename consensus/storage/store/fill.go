@@ -39,7 +39,8 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 			finish()
 		}
 	})
-	if finish(); err == nil {
+	finish()
+	if err == nil {
 		err = db.Ingest(context.Background(), paths)
 	}
 	if err != nil {

@@ -54,7 +54,8 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 	// Nested scans take all slots, and then iterators that are not kept.
 	var nest func(depth int) error
 	nest = func(depth int) error {
-		if scan(2); depth == 0 {
+		scan(2)
+		if depth == 0 {
 			return stop
 		}
 		return v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return nest(depth - 1) })

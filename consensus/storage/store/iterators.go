@@ -50,7 +50,8 @@ func (p *iteratorPool) close() (err error) {
 
 func (s *slot) clear() error {
 	it, ok := s.iter.(*pebble.Iterator)
-	if s.iter = nil; !ok {
+	s.iter = nil
+	if !ok {
 		return nil
 	}
 	return it.Close()

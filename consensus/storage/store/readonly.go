@@ -143,7 +143,8 @@ func (f *frozenFS) checkUnchanged() error {
 		if err != nil {
 			return err
 		}
-		if slices.Sort(names); !slices.Equal(names, held) {
+		slices.Sort(names)
+		if !slices.Equal(names, held) {
 			return errChanging
 		}
 		logs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasSuffix(name, ".log") })

@@ -45,7 +45,8 @@ func (b *Batch) flushUnindexed(indexed bool) {
 	for _, o := range k.order {
 		record := k.data[o%(1<<offsetBits):]
 		op := batchOf(b).SetDeferred(int(record[0]), 0)
-		if copy(op.Key, record[1:]); indexed && b.err == nil {
+		copy(op.Key, record[1:])
+		if indexed && b.err == nil {
 			b.err = op.Finish()
 		}
 	}

@@ -105,7 +105,8 @@ func (g *Gate) collect() error {
 	seen := map[string]bool{}
 	for _, e := range entries {
 		name, path := e.Name(), filepath.Join(g.cfg.From, e.Name())
-		if seen[name] = !g.cfg.Move; g.seen[name] || !e.Type().IsRegular() || strings.HasPrefix(name, ".") {
+		seen[name] = !g.cfg.Move
+		if g.seen[name] || !e.Type().IsRegular() || strings.HasPrefix(name, ".") {
 			continue
 		}
 		data, err := os.ReadFile(path)

@@ -38,7 +38,8 @@ var fenceCases = map[string]bool{
 func FuzzFence(f *testing.F) {
 	fence := trusttest.Must(parseFence([]string{"ZJ.example", "10.33.0.0/16", "fd00::1"}))
 	for base, want := range fenceCases {
-		if f.Add(base); fence.admits("https", base) != want {
+		f.Add(base)
+		if fence.admits("https", base) != want {
 			f.Errorf("admits(%q) = %v", base, !want)
 		}
 	}
@@ -59,7 +60,8 @@ func TestDiscovery(t *testing.T) {
 	seed.with(func() { seed.list.Self.Region = "330000" })
 	seed.names(time.Hour, api.Address{URL: node.URL, Region: "330000"}, api.Address{URL: mirror.URL, Mirror: true, Region: "330100"})
 	c := open(t, Config{Discover: loopback, Region: "330100"}, seed)
-	if verifies(t, c, verdict.Valid); mirror.contacts() != 1 || node.contacts() != 0 {
+	verifies(t, c, verdict.Valid)
+	if mirror.contacts() != 1 || node.contacts() != 0 {
 		t.Errorf("the first call made %d requests to the near mirror and %d to the far node, want 1 and 0", mirror.contacts(), node.contacts())
 	}
 	c.Close()
@@ -134,7 +136,8 @@ func TestMirrorDoesNotReplaceTheListOfANode(t *testing.T) {
 		sites := []*site{replaying.with(func() { replaying.delay = 0 }), newNode(t).names(time.Hour)}
 		sites[slow].with(func() { sites[slow].delay = hasty })
 		c := open(t, Config{Discover: loopback}, sites...)
-		if settle(t, c); find(c.book.all, withdrawn.URL) != nil {
+		settle(t, c)
+		if find(c.book.all, withdrawn.URL) != nil {
 			t.Error("the client keeps an address that only a mirror's old list names")
 		}
 	}

@@ -129,7 +129,8 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 	}
 	r.body = bytes.NewReader(part)
 	body, err := b.client.open(ctx, a, r)
-	if b.begun = err == nil; err != nil {
+	b.begun = err == nil
+	if err != nil {
 		return err
 	}
 	defer body.Close()

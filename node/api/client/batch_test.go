@@ -48,7 +48,8 @@ func TestBatchInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
 		got, err := verifyBatch(t, func(w http.ResponseWriter, lines int) {
-			if requests++; requests == 2 {
+			requests++
+			if requests == 2 {
 				w.WriteHeader(http.StatusTooManyRequests)
 				fmt.Fprint(w, `{"type":"about:blank","title":"x","status":429,"code":"too-many-requests"}`)
 				return

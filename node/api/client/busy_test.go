@@ -15,7 +15,8 @@ func TestWhileBusy(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			calls := 0
 			got, err := WhileBusy(t.Context(), func() (int, error) {
-				if calls++; calls <= c.failures {
+				calls++
+				if calls <= c.failures {
 					return calls, &ProblemError{api.Problem{Code: c.code}}
 				}
 				return calls, nil

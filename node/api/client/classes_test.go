@@ -80,7 +80,8 @@ func TestEveryCallIsClassified(t *testing.T) {
 		c := openAt(t, Config{Region: "330100"}, MirrorPrefix+mirror.URL, first.URL, second.URL)
 		defer c.Close()
 		m, f, s := mirror.called(), first.contacts(), second.called()
-		if invoke(t.Context(), c, name); first.contacts() == f {
+		invoke(t.Context(), c, name)
+		if first.contacts() == f {
 			t.Errorf("%s sent nothing", name)
 		}
 		return mirror.called() > m, second.called() > s

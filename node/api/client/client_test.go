@@ -92,7 +92,8 @@ func TestClient(t *testing.T) {
 		t.Fatalf("PushEventsOnce = %+v, %v, want batch %d", once, err, receipt.Number+1)
 	}
 	again, err := c.PushEventsOnce(ctx, tokens[1], key, events)
-	if again.Index = once.Index; err != nil || !reflect.DeepEqual(again, once) {
+	again.Index = once.Index
+	if err != nil || !reflect.DeepEqual(again, once) {
 		t.Errorf("PushEventsOnce(repeated) = %+v, %v, want %+v", again, err, once)
 	}
 	status, err := c.Status(ctx, sample.Code, fmt.Sprintf("%x", handle))

@@ -68,7 +68,8 @@ func TestSlowCallIsNotRepeated(t *testing.T) {
 			}
 			judges(verdict.Valid)(w, r)
 		})
-		if verifies(t, near(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other), verdict.Valid); other.called() != 0 {
+		verifies(t, near(t, Config{ProbeTimeout: 400 * time.Millisecond}, slow, other), verdict.Valid)
+		if other.called() != 0 {
 			t.Error("a call to a slow node went to another one too")
 		}
 	})
@@ -114,13 +115,15 @@ func TestPrefersNearAndFresh(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		in := func(region string, fresh bool) *site { return newSite(t, api.Responder{Region: region, Fresh: fresh}) }
 		far, city, cutOff := in("330200", true), in("330100", true), in("330106", false)
-		if verifies(t, open(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid); city.called() != 1 {
+		verifies(t, open(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid)
+		if city.called() != 1 {
 			t.Error("the fresh address in the caller's city was not chosen")
 		}
 		far.with(func() { far.delay = 500 * time.Millisecond })
 		c := open(t, Config{Discover: loopback}, far, city)
 		settle(t, c)
-		if verifies(t, c, verdict.Valid); city.called() != 2 {
+		verifies(t, c, verdict.Valid)
+		if city.called() != 2 {
 			t.Error("the address with the shorter round trip was not chosen")
 		}
 	})
@@ -180,7 +183,8 @@ func TestAddressThatIsKnownNotToBeFreshIsNotAskedNext(t *testing.T) {
 	a, b := newMirror(t).does(says(200, notFresh(verdict.Valid))), newMirror(t).does(says(200, notFresh(verdict.Valid)))
 	c := open(t, Config{}, a, b)
 	verifies(t, c, verdict.Valid)
-	if verifies(t, c, verdict.Valid); a.called() != 2 || b.called() != 1 {
+	verifies(t, c, verdict.Valid)
+	if a.called() != 2 || b.called() != 1 {
 		t.Errorf("two verifications made %d and %d calls, want 2 and 1", a.called(), b.called())
 	}
 }
@@ -195,7 +199,8 @@ func TestCloseEndsTheProbes(t *testing.T) {
 		return len(c.book.probes)
 	}
 	before := running()
-	if c.Close(); before == 0 || running() != 0 {
+	c.Close()
+	if before == 0 || running() != 0 {
 		t.Errorf("%d probes ran before Close and %d after it, want some and none", before, running())
 	}
 }
@@ -250,7 +255,8 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 			c.fail(first)
 			ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 			_, err := client.VerifyAs(ctx, "token", verdict.Request{Credential: "code", Purpose: "p"})
-			if cancel(); second.called() != c.second || (err == nil) != (c.second == 1) {
+			cancel()
+			if second.called() != c.second || (err == nil) != (c.second == 1) {
 				t.Errorf("%s: VerifyAs() = %v with %d calls of the second node, want %d", name, err, second.called(), c.second)
 			}
 		}

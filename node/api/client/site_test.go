@@ -211,7 +211,8 @@ func verifies(t *testing.T, c *Client, want verdict.Result) {
 func eventually(t *testing.T, c *Client, done func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !done(); time.Sleep(hasty) {
-		if verifies(t, c, verdict.Valid); time.Now().After(end) {
+		verifies(t, c, verdict.Valid)
+		if time.Now().After(end) {
 			t.Fatal("the client never changed its address")
 		}
 	}

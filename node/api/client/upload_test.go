@@ -100,7 +100,8 @@ func TestStalledUpload(t *testing.T) {
 		if v, err := c.Verify(t.Context(), fileOf(1<<20)); err != nil || v.Result != verdict.Valid {
 			t.Errorf("Verify() with a second address = %q, %v, want valid", v.Result, err)
 		}
-		if time.Sleep(time.Second); dead.called() != before+1 {
+		time.Sleep(time.Second)
+		if dead.called() != before+1 {
 			t.Errorf("the first address got %d uploads, want 1", dead.called()-before)
 		}
 	})

@@ -109,7 +109,8 @@ func chineseFormat(chinese map[string]string, english string) string {
 		verbs = verbs[len(en.verbs):]
 		text := ""
 		for n, literal := range zh.literals {
-			if text += strings.ReplaceAll(literal, "%", "%%"); n < len(zh.verbs) {
+			text += strings.ReplaceAll(literal, "%", "%%")
+			if n < len(zh.verbs) {
 				text += numbered[zh.verbs[n].argument]
 			}
 		}

@@ -45,7 +45,8 @@ func TestThrottleAdmitsOneCheckPerInterval(t *testing.T) {
 		var p Throttle
 		expect := func(when string, want bool) {
 			got := false
-			if p.Do(func() { got = true }); got != want {
+			p.Do(func() { got = true })
+			if got != want {
 				t.Errorf("%s: checked = %v, want %v", when, got, want)
 			}
 		}

@@ -182,7 +182,8 @@ func TestHungCheck(t *testing.T) {
 	s := m.connect()
 	hang, hung, calls := make(chan struct{}), make(chan struct{}), 0
 	serve(t, s, func(context.Context) error {
-		if calls++; calls == 2 {
+		calls++
+		if calls == 2 {
 			close(hung)
 			<-hang
 		}

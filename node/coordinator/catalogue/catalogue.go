@@ -139,7 +139,8 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 		unknown := 0
 		for _, code := range types {
 			if _, listed := v.Types().Find(code); !listed {
-				if unknown++; unknown > maxUncatalogued {
+				unknown++
+				if unknown > maxUncatalogued {
 					out.MoreUncatalogued++
 					continue
 				}

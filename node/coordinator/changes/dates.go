@@ -30,10 +30,13 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 		if was != nil && was.Authority == a.Authority && bytes.Equal(was.Certificate, a.Certificate) {
 			delete(gone, a.ID)
 			found = append(found, changeOfTheft(was, a)...)
-		} else if was = new(list.Anchor); a.HasRole(list.RoleCA) && !issues(a) {
-			continue // it only links others to a root, and is older than they are
-		} else if c, err := certs.Parse(a.Certificate); err == nil && granted[a.Authority] {
-			past = min(past, max(c.NotBefore, appeared-renewalTime))
+		} else {
+			was = new(list.Anchor)
+			if a.HasRole(list.RoleCA) && !issues(a) {
+				continue // it only links others to a root, and is older than they are
+			} else if c, err := certs.Parse(a.Certificate); err == nil && granted[a.Authority] {
+				past = min(past, max(c.NotBefore, appeared-renewalTime))
+			}
 		}
 		if t, ok := firstGain(was, a, past); ok {
 			found = append(found, finding{api.WarnBackdated,

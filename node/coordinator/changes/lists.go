@@ -70,7 +70,8 @@ func (x *examination) nextList(ctx context.Context) error {
 		return err
 	}
 	e := api.HistoryEntry{Province: h.Province, Epoch: h.Epoch, List: h.TrustList.Number, Digest: h.TrustList.Digest, Time: h.Issued}
-	if e.Skipped = e.List - 1; h.Epoch == x.Epoch {
+	e.Skipped = e.List - 1
+	if h.Epoch == x.Epoch {
 		e.Skipped -= x.List
 		if before != nil {
 			e.Before = &api.RollbackPoint{Digest: before.Digest, Epoch: before.Epoch, Sequence: before.Sequence, Issued: before.Issued, Leaves: before.Log.Size}
@@ -121,7 +122,8 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 	err := state.EachLeafMeta(x.tx.Store(), x.member, 0, x.member.Log.Size, func(_ uint64, m statuslog.LeafMeta, verified bool) error {
 		_, before := was.Key(m)
 		if _, after := is.Key(m); verified && before == statuslog.Counts && after != statuslog.Counts {
-			if lost++; lost == 1 {
+			lost++
+			if lost == 1 {
 				first = m
 			}
 		}

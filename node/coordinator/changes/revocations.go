@@ -71,7 +71,8 @@ func (x *examination) nextLeaves() error {
 	if !c.lacksLeaves(p) {
 		return nil
 	}
-	if c.follow(p); c.Began.IsZero() {
+	c.follow(p)
+	if c.Began.IsZero() {
 		c.Began = x.now
 	}
 	leaves, err := state.Leaves(x.tx.Store(), p.Code, c.Index, p.Log.Size, stepBytes)
@@ -83,7 +84,8 @@ func (x *examination) nextLeaves() error {
 		if err != nil {
 			return err
 		}
-		if c.Index++; leaf.Recorded < c.Began-recent-usualDays*day {
+		c.Index++
+		if leaf.Recorded < c.Began-recent-usualDays*day {
 			continue
 		}
 		if limit, crossed := c.add(leaf.Recorded, adverseEvents(leaf)); crossed && leaf.Recorded > c.Began-recent {

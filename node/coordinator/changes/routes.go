@@ -91,7 +91,8 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 	all, now := []api.ChangeWarning{}, w.now()
 	for _, p := range members(v, only) {
 		for _, warning := range w.record(p.Code).Warnings {
-			if warning.Name, warning.Recent = nameOf(p), isRecent(warning, now) && !settled(warning, p.Entry); warning.Recent || only != "" {
+			warning.Name, warning.Recent = nameOf(p), isRecent(warning, now) && !settled(warning, p.Entry)
+			if warning.Recent || only != "" {
 				all = append(all, warning)
 			}
 		}

@@ -164,7 +164,8 @@ func TestCountFollowsTheLog(t *testing.T) {
 	entry := &national.Province{Epoch: 2, LogState: &national.LogState{Size: 4}}
 	p, count := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}, logCount{Epoch: 1, Index: 9}
 	lacks := count.lacksLeaves(p)
-	if count.follow(p); !lacks || count.Index != 4 {
+	count.follow(p)
+	if !lacks || count.Index != 4 {
 		t.Errorf("after an epoch that truncates leaves: %+v, want index 4", count)
 	}
 }
@@ -183,7 +184,8 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	if size := len(trusttest.Must(json.Marshal(r.History))); size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 1000 {
 		t.Errorf("%d entries in %d bytes, and %d dropped", len(r.History), size, r.Dropped)
 	}
-	if r.warn(api.ChangeWarning{Kind: api.WarnForeignName, Time: recent}); r.Warnings[1].List != 3 || r.Warnings[maxOfKind].More != 0 {
+	r.warn(api.ChangeWarning{Kind: api.WarnForeignName, Time: recent})
+	if r.Warnings[1].List != 3 || r.Warnings[maxOfKind].More != 0 {
 		t.Errorf("a week later, warnings = %+v, want the oldest of the kind replaced", r.Warnings)
 	}
 }
@@ -193,7 +195,8 @@ func TestLastingBacklogIsAWarning(t *testing.T) {
 	var p progress
 	for _, step := range [][2]trust.Time{{1, 0}, {maxBehind, 0}, {2 * maxBehind, 1}, {day, 1}, {2 * day, 2}} {
 		x.now = step[0]
-		if x.noteBacklog(&p); len(x.Warnings) != int(step[1]) {
+		x.noteBacklog(&p)
+		if len(x.Warnings) != int(step[1]) {
 			t.Errorf("after %d s: %d warnings, want %d", step[0], len(x.Warnings), step[1])
 		}
 	}

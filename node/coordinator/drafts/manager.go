@@ -154,7 +154,8 @@ func (m *Manager) add(s *state, e *dsse.Envelope, digest trust.Digest) (listed b
 		if _, signed := draft.SignatureOf(e, key.ID()); !signed {
 			continue
 		}
-		if listed = true; known != nil && slices.Contains(known.Signed, key.ID()) {
+		listed = true
+		if known != nil && slices.Contains(known.Signed, key.ID()) {
 			continue
 		}
 		d, err := s.check(e, key)

@@ -102,7 +102,8 @@ func (c *boundedConn) cheap(b []byte, depth int) bool {
 	for len(b) > 0 {
 		r := bytes.NewReader(b)
 		tag, length, err := readHeader(r)
-		if c.elements++; err != nil || length > int64(r.Len()) || c.elements > maxElements || depth > maxDepth {
+		c.elements++
+		if err != nil || length > int64(r.Len()) || c.elements > maxElements || depth > maxDepth {
 			return false
 		}
 		b = b[len(b)-r.Len():]

@@ -113,7 +113,8 @@ func TestDeltaCRLs(t *testing.T) {
 	}
 	size := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
 	before := size()
-	if fetch(); size() != before {
+	fetch()
+	if size() != before {
 		t.Errorf("unchanged CRLs: %d leaves, want %d", size(), before)
 	}
 }

@@ -85,7 +85,8 @@ func (h *crlCollector) add(f found, raw []byte) {
 	if err == nil {
 		f.crl, err = certs.ParseCRL(der)
 	}
-	if h.first = cmp.Or(h.first, err); err == nil {
+	h.first = cmp.Or(h.first, err)
+	if err == nil {
 		h.all = append(h.all, f)
 	}
 }

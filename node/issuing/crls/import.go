@@ -106,7 +106,8 @@ func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 			if err != nil {
 				return err
 			}
-			if complete = plan.Complete; len(plan.Events) > 0 {
+			complete = plan.Complete
+			if len(plan.Events) > 0 {
 				s.host.Log.Info("a fetched CRL was imported", "issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
 			}
 			return nil

@@ -83,7 +83,8 @@ func (ca *opensslCA) with(extensions ...string) *opensslCA {
 func (ca *opensslCA) certify(name string, key *sm2sig.PublicKey, point ...string) *certs.Certificate {
 	ca.write("leaf.pub", string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: key.Bytes()})))
 	config := "[leaf]\nkeyUsage = digitalSignature\n" + ca.extensions
-	if ca.extensions = ""; len(point) > 0 {
+	ca.extensions = ""
+	if len(point) > 0 {
 		config += "crlDistributionPoints = point\n" + pointSection(point)
 	}
 	ca.write("leaf.cnf", config)
@@ -101,7 +102,8 @@ func (ca *opensslCA) crl(point string, number int, revoked map[*certs.Certificat
 	ca.write("index.txt", index)
 	ca.write("number", fmt.Sprintf("%04X\n", number))
 	config := "[ca]\ndefault_ca = c\n[c]\ndatabase = index.txt\ncrlnumber = number\ncrl_extensions = e\n[e]\nauthorityKeyIdentifier = keyid\n" + ca.extensions
-	if ca.extensions = ""; point != "" {
+	ca.extensions = ""
+	if point != "" {
 		config += "issuingDistributionPoint = critical,@point\n" + pointSection([]string{point})
 	}
 	ca.write("ca.cnf", config)

@@ -227,10 +227,12 @@ func (s *scheduler) do(ctx context.Context, j *job) {
 func (s *scheduler) record(u use, round int, got imported, err error) {
 	s.mu.Lock()
 	a, now := s.attempts[u.target], s.now()
-	if a.complete, a.delta = got.complete != nil, got.delta != nil; a.complete {
+	a.complete, a.delta = got.complete != nil, got.delta != nil
+	if a.complete {
 		a.deltaAddresses = got.complete.DeltaAddresses
 	}
-	if a.at, a.round = now, round; err == nil {
+	a.at, a.round = now, round
+	if err == nil {
 		a.success, a.fault, a.failures = now, "", 0
 		a.next = time.Now().Add(refreshAfter(cmp.Or(got.delta, got.complete), now, s.interval))
 	} else {
@@ -255,7 +257,8 @@ func refreshAfter(crl *certs.CRL, now trust.Time, interval time.Duration) time.D
 
 // failed counts a failure, and returns the wait after it.
 func (a *attempt) failed(interval time.Duration) time.Duration {
-	if a.failures++; a.failures == 1 {
+	a.failures++
+	if a.failures == 1 {
 		a.pauses = delay.Backoff(firstRetry, min(maxRetry, interval))
 	}
 	return a.pauses.NextBackOff()

@@ -213,7 +213,8 @@ func TestSlapd(t *testing.T) {
 	}
 	size := func() uint64 { return trusttest.Must(n.Client.Node(w.ctx)).Provinces[0].Log.Size }
 	before := size()
-	if fetch(taxDN, old); size() != before || downloads.Load() != 2 {
+	fetch(taxDN, old)
+	if size() != before || downloads.Load() != 2 {
 		t.Errorf("unchanged CRLs: %d leaves after %d downloads, want %d after 2", size(), downloads.Load(), before)
 	}
 

@@ -135,7 +135,8 @@ func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	if l.cfg.Records != nil {
 		r.WaitingSeconds, r.RecordsLost = l.cfg.Records.Backlog()
 	}
-	switch err = l.callJSON(ctx, tracker.ReportPath, r, &grant); {
+	err = l.callJSON(ctx, tracker.ReportPath, r, &grant)
+	switch {
 	case ctx.Err() != nil:
 	case err == nil && l.problem.Swap(nil) != nil:
 		l.cfg.Logger.Info("a home node answers again")

@@ -117,7 +117,8 @@ func (c *city) tokenOpensNothing(t *testing.T) {
 		r := trusttest.Must(http.NewRequestWithContext(c.ctx, method, c.node.URL()+strings.NewReplacer("{", "", "}", "").Replace(path), nil))
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		resp := trusttest.Must(c.HTTP.Do(r))
-		if _ = resp.Body.Close(); resp.StatusCode != http.StatusForbidden && resp.StatusCode != http.StatusNotFound {
+		_ = resp.Body.Close()
+		if resp.StatusCode != http.StatusForbidden && resp.StatusCode != http.StatusNotFound {
 			t.Errorf("%s with a mirror's token = %d, want 403, or 404 if it is off", rt.Pattern, resp.StatusCode)
 		}
 	}
@@ -184,10 +185,12 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 	var state api.SessionState
 	var signed api.SignedVerdict
 	send("POST", "/v1/session", "Authorization", "Bearer "+c.Requesters[province].Token, nil, new(api.SessionState))
-	if send("GET", "/v1/session", "Accept", "*/*", nil, &state); state.User == nil {
+	send("GET", "/v1/session", "Accept", "*/*", nil, &state)
+	if state.User == nil {
 		t.Fatal("nobody is signed in")
 	}
-	if send("POST", "/v1/verify/receipt", api.SessionHeader, state.User.ID, c.liveCode(), &signed); signed.Verdict.Result != verdict.Valid || signed.Envelope == "" {
+	send("POST", "/v1/verify/receipt", api.SessionHeader, state.User.ID, c.liveCode(), &signed)
+	if signed.Verdict.Result != verdict.Valid || signed.Envelope == "" {
 		t.Errorf("a live code in a session = %+v, want valid with the node's receipt", signed.Verdict)
 	}
 }

@@ -59,7 +59,8 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 	case p == nil:
 		return nil, nil
 	case p.Head != nil && p.Equivocation == nil && has.Lacks(tracker.HeadOf(p.Head)):
-		if next.Head, size = p.Head.Raw, p.Head.Log.Size; p.Head.TrustList.Digest != has.TrustList {
+		next.Head, size = p.Head.Raw, p.Head.Log.Size
+		if p.Head.TrustList.Digest != has.TrustList {
 			next.TrustList, err = s.ListRaw(p.Code, p.Head.TrustList.Digest)
 		}
 		if err != nil || has.Leaves >= size {

@@ -39,7 +39,8 @@ func recovered(v *registry.View) *api.Recovered {
 	if err != nil {
 		return r
 	}
-	if r.Leaves = storedLog(own).Size; !entry.InCompromisedEpoch() {
+	r.Leaves = storedLog(own).Size
+	if !entry.InCompromisedEpoch() {
 		r.Epoch = entry.Epoch
 	}
 	if own.Head != nil && own.Head.Epoch == r.Epoch {
@@ -113,7 +114,8 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 		if err != nil {
 			return err
 		}
-		if log, u.From = &h.Log, h.Log.Size; len(in.Leaves) == 0 {
+		log, u.From = &h.Log, h.Log.Size
+		if len(in.Leaves) == 0 {
 			return r.AcceptUpdate(ctx, u)
 		}
 	}
@@ -128,7 +130,8 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	case stored.Root != before.Root():
 		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves", v.Own, stored.Size)
 	}
-	if u.From, u.Leaves = s.Start(), s.Leaves; len(in.Head) > 0 && s.End() == log.Size {
+	u.From, u.Leaves = s.Start(), s.Leaves
+	if len(in.Head) > 0 && s.End() == log.Size {
 		return r.AcceptUpdate(ctx, u)
 	}
 	return r.StageLeaves(ctx, u)

@@ -98,7 +98,8 @@ func TestMetricsOfRulesAndPageExist(t *testing.T) {
 	}
 	for _, path := range []string{"deploy/prometheus/rules.yml", "docs/reference/metrics.md"} {
 		named := regexp.MustCompile(`hutong_mirrors_\w+`).FindAllString(string(trusttest.Must(os.ReadFile("../../../"+path))), -1)
-		if slices.Sort(named); !slices.Equal(slices.Compact(named), exported) {
+		slices.Sort(named)
+		if !slices.Equal(slices.Compact(named), exported) {
 			t.Errorf("%s names %v, want %v", path, named, exported)
 		}
 	}

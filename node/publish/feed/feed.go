@@ -132,7 +132,8 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if e.Void = void; !void || after.Doubt() != nil && after.Doubt().Adverse() == e.Adverse() {
+		e.Void = void
+		if !void || after.Doubt() != nil && after.Doubt().Adverse() == e.Adverse() {
 			w.add(&e, after)
 		}
 	}

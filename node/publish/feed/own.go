@@ -74,7 +74,8 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 		if size >= maxOwnBytes {
 			return errFull
 		}
-		if next = index + 1; m.Authority != authority {
+		next = index + 1
+		if m.Authority != authority {
 			return nil
 		}
 		leaf, err := l.leaves.leaf(index)

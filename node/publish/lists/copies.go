@@ -47,7 +47,8 @@ func (c *copies) open(p trust.Province, digest trust.Digest, read func() ([]byte
 func (c *copies) release(id copyID, shared *listCopy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if shared.users--; shared.users == 0 {
+	shared.users--
+	if shared.users == 0 {
 		delete(c.all, id)
 	}
 }

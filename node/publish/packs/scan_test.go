@@ -68,7 +68,8 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 func TestAVoidEndJoinsTheSetBeforeItPasses(t *testing.T) {
 	entries := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid, Effective: 1, Expires: 1000}}}
 	s := scan{kinds: []statuslog.Kind{statuslog.KindCredential}, lifetime: 100}
-	if s.record("A", trust.Subject{1}, entries, 500); s.due != 900 {
+	s.record("A", trust.Subject{1}, entries, 500)
+	if s.due != 900 {
 		t.Errorf("the subject joins the set at %d, want 900", s.due)
 	}
 }

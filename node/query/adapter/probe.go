@@ -34,7 +34,8 @@ func (p Probe) Run(ctx context.Context) []Finding {
 	_, err := p.Stranger.Find(ctx, own)
 	all := []Finding{{"token", expect(errors.Is(err, ErrRefused), errors.New("a wrong token must get HTTP status 401"))}}
 	sample, err := p.only(ctx, own)
-	if all = append(all, Finding{"find", required(err)}); err != nil {
+	all = append(all, Finding{"find", required(err)})
+	if err != nil {
 		return all
 	}
 	for _, text := range sample.Names() {

@@ -72,7 +72,8 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger
 	}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	log.Info("serving", "address", l.Addr().String())
-	if err = server.Serve(l); ctx.Err() != nil {
+	err = server.Serve(l)
+	if ctx.Err() != nil {
 		err = nil
 	}
 	return errors.Join(err, server.Shutdown(context.WithoutCancel(ctx))) // httpTimeout bounds it

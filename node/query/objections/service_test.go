@@ -111,7 +111,8 @@ func TestFlagSurvivesFailures(t *testing.T) {
 			t.Errorf("%+v: want an error and a pending flag", row)
 		}
 		w.home.restart(w.home.cfg.Keys...)
-		if w.wantLog(row.want); w.home.all(w.police)[0].FlagPending {
+		w.wantLog(row.want)
+		if w.home.all(w.police)[0].FlagPending {
 			t.Errorf("%+v: the flag is still pending", row)
 		}
 	}

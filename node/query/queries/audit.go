@@ -24,7 +24,8 @@ func (h auditedHome) Ask(ctx context.Context, q query.Query) query.Answer {
 		return later
 	}
 	a := h.Home.Ask(ctx, q)
-	if e.NoteAnswer(&a); !auditlog.Changes(&q) {
+	e.NoteAnswer(&a)
+	if !auditlog.Changes(&q) {
 		h.log.Add(e)
 	} else if h.log.Commit(e) != nil {
 		return later

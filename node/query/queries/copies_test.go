@@ -72,11 +72,13 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 		for range 2 * maxFiles {
 			requesters.Go(func() { f.home.Ask(t.Context(), f.query(query.Copy)) })
 		}
-		if synctest.Wait(); fetched.Load() != maxFiles {
+		synctest.Wait()
+		if fetched.Load() != maxFiles {
 			t.Errorf("%d files wait for their check, want %d", fetched.Load(), maxFiles)
 		}
 		<-slots
-		if requesters.Wait(); fetched.Load() != 2*maxFiles {
+		requesters.Wait()
+		if fetched.Load() != 2*maxFiles {
 			t.Errorf("%d files were fetched in the end, want %d", fetched.Load(), 2*maxFiles)
 		}
 	})
@@ -96,7 +98,8 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 		}
 		q := f.query(query.Copy)
 		q.Authority, q.AuthorityName = identifier.USCC(code), "chosen by the requester"
-		if NewSender(cfg, f.store, nil).Ask(t.Context(), q); got != want {
+		NewSender(cfg, f.store, nil).Ask(t.Context(), q)
+		if got != want {
 			t.Errorf("the name of %s = %q, want %q", code, got, want)
 		}
 	}

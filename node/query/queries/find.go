@@ -18,7 +18,8 @@ func (in *inquiry) find(ctx context.Context, credentialType string, holder query
 	none := errNoStore
 	for _, s := range in.home.storesOf(credentialType) {
 		found, err := in.findInStore(ctx, s, credentialType, holder)
-		switch all = append(all, found...); {
+		all = append(all, found...)
+		switch {
 		case errors.Is(err, errNotInForce):
 			none = errNotInForce
 		case err != nil && !errors.Is(err, errNotFound):

@@ -136,7 +136,8 @@ func (g *guesses) reserve(keys []state.NoteKey, window trust.Time) map[state.Not
 	}
 	before := make(map[state.NoteKey]int, len(keys))
 	for _, key := range keys {
-		if before[key] = g.open[key]; g.hits[key] >= provenHits {
+		before[key] = g.open[key]
+		if g.hits[key] >= provenHits {
 			before[key] -= provenOpen
 		}
 		g.open[key]++
@@ -151,7 +152,8 @@ func (g *guesses) release(keys, personal []state.NoteKey, hit bool) {
 		if hit && !slices.Contains(personal, key) {
 			g.hits[key]++
 		}
-		if g.open[key]--; g.open[key] <= 0 {
+		g.open[key]--
+		if g.open[key] <= 0 {
 			delete(g.open, key)
 		}
 	}

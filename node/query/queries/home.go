@@ -107,7 +107,8 @@ func (in *inquiry) answer(ctx context.Context) (query.Answer, error) {
 	case query.Compare:
 		run = in.compare
 	case query.Identity:
-		if run = in.identity; in.cfg.Settings().IdentityType == "" {
+		run = in.identity
+		if in.cfg.Settings().IdentityType == "" {
 			return query.Answer{}, errNotOffered
 		}
 	}

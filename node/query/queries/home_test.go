@@ -335,7 +335,8 @@ func TestBothNodesCheckACopy(t *testing.T) {
 	}
 	q := f.withCode(query.Copy)
 	q.Until = f.now + 365*trusttest.Day
-	if f.want(q, "bad-copy"); until != f.now+defaultCopyDays*trusttest.Day {
+	f.want(q, "bad-copy")
+	if until != f.now+defaultCopyDays*trusttest.Day {
 		t.Errorf("the store was asked for a copy until %s, want the code's 30 days", until)
 	}
 	f.cfg.Own = shanghai

@@ -33,7 +33,8 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 	for _, h := range c.record.Holders {
 		face = append(face, credential.Claim{Name: fieldName, Value: strings.TrimSpace(h.Name)})
 	}
-	if l.TypeName = verdict.TypeName(face); !s.release.MatchOnly {
+	l.TypeName = verdict.TypeName(face)
+	if !s.release.MatchOnly {
 		l.Holder = maskedNames(c.record.Holders)
 	}
 	if l.Status != query.Active {

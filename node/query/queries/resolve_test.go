@@ -135,7 +135,8 @@ func TestWhatTheResolverSays(t *testing.T) {
 	}
 	for failure, want := range map[error]string{adapter.ErrBadAnswer: "bad-store-answer", errors.New("nothing"): "store-unavailable"} {
 		d.failure, d.calls = failure, 0
-		if d.wantShown(failure.Error(), d.about(liveCode), want); d.calls != 1 {
+		d.wantShown(failure.Error(), d.about(liveCode), want)
+		if d.calls != 1 {
 			t.Errorf("%v: the resolver got the code %d times", failure, d.calls)
 		}
 	}
@@ -295,7 +296,8 @@ func TestClosedTypesStayClosed(t *testing.T) {
 	d := newCodeFixture(t)
 	sensitive, typed := d.local(closedType, d.police.Code), d.about(liveCode)
 	typed.Type = closedType
-	if d.wantShown("asked for", typed, "right-needed"); d.calls != 0 {
+	d.wantShown("asked for", typed, "right-needed")
+	if d.calls != 0 {
 		t.Error("a refusal has spent the code")
 	}
 	d.show(sensitive, d.card())

@@ -59,7 +59,8 @@ func TestTheHolderOpensAClosedType(t *testing.T) {
 func (f *fixture) mark(credentialType string, sensitive, opened bool) {
 	f.view.National.Catalogue = national.Catalogue{{Code: credentialType, NameZH: "示例证", Sensitive: sensitive}}
 	rest := f.view.Provinces[guangdong].List.WithoutAnchors()
-	if rest.OpenedTypes = nil; opened {
+	rest.OpenedTypes = nil
+	if opened {
 		rest.OpenedTypes = []string{credentialType}
 	}
 }

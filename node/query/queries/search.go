@@ -60,7 +60,8 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 				a.Match = held
 			}
 			if held == "" || names.Finds(in.q.Holder.Name, held) {
-				if kept, concerns = append(kept, found[i]), append(concerns, c); held != query.Same {
+				kept, concerns = append(kept, found[i]), append(concerns, c)
+				if held != query.Same {
 					match = query.CannotTell
 				}
 			}

@@ -45,7 +45,8 @@ func TestSearchComparesTheName(t *testing.T) {
 		{"示例乙", "示例乙、" + name, partner + "、" + number, "not-found"},
 	} {
 		f := searchFor(t, row.holders, row.numbers)
-		if f.search(row.stated, row.want); len(f.uses) != 1 {
+		f.search(row.stated, row.want)
+		if len(f.uses) != 1 {
 			t.Errorf("a search for %+q left %d records, want 1", row.stated, len(f.uses))
 		}
 	}

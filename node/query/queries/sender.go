@@ -41,7 +41,8 @@ func (s *Sender) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	q.ID, q.Time, q.From = query.NewID(), s.cfg.Now(), s.cfg.Own
-	if q.AuthorityName = ""; q.Operation == query.Copy {
+	q.AuthorityName = ""
+	if q.Operation == query.Copy {
 		q.AuthorityName = s.nameOf(string(q.Authority))
 	}
 	a, err := s.send(ctx, q)
@@ -106,7 +107,8 @@ func (s *Sender) send(ctx context.Context, q query.Query) (a query.Answer, err e
 // meant for it. That happens when a scanner types into the wrong input field. The home province would read the code and write it
 // into a record of use.
 func holdsStrayCode(v *registry.View, q query.Query) bool {
-	if q.ID = ""; q.Operation == query.Code {
+	q.ID = ""
+	if q.Operation == query.Code {
 		q.Body = nil
 	}
 	all, err := strictjson.Marshal(q) // checkQuery refuses what cannot be encoded

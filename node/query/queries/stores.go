@@ -133,7 +133,8 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 	}
 	r := adapter.FindRequest{Type: n.Type, Authority: n.Issuer, LocalNumber: n.LocalNumber()}
 	if r.LocalNumber == "" {
-		if r.Identifier = n.Text(); stores[0].Adapter == nil {
+		r.Identifier = n.Text()
+		if stores[0].Adapter == nil {
 			return nil, nil
 		}
 	} else if stores = slices.DeleteFunc(stores, func(s *limitedStore) bool { return !s.Settings.LocalNumbers }); len(stores) == 0 {
@@ -180,7 +181,8 @@ func (in *inquiry) identify(ctx context.Context) error {
 // askStore answers a query about one credential from its record, or else sends it to the credential's store.
 func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Query) (a query.Answer, err error) {
 	s, l := in.home.storeOf(c.Type, c.Issuer), c.record
-	switch q.Identifier = c.Text(); {
+	q.Identifier = c.Text()
+	switch {
 	case c.lacking != nil:
 		return a, c.lacking
 	case s == nil:

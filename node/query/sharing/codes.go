@@ -101,7 +101,8 @@ func infoByQRCode(x *exchange) (any, error) {
 			dialect.TypeCode: l.Type, dialect.Title: l.TypeName, dialect.HolderName: l.Holder, dialect.Identifier: l.Identifier,
 			"certificateIssuingAuthorityCode": l.Authority, "certificateIssuingAuthorityName": l.AuthorityName, "authCode": l.HolderCode,
 		}
-		if maps.Copy(fields, l.Fields); v.Home.Printed {
+		maps.Copy(fields, l.Fields)
+		if v.Home.Printed {
 			fields["notice"] = verdict.RegisterHasRecord.Reason().ZH
 		}
 		maps.DeleteFunc(fields, func(_, value string) bool { return value == "" })

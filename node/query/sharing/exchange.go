@@ -101,7 +101,8 @@ func (x *exchange) parse(body []byte) dialect.Object {
 	query, err := url.ParseQuery(x.r.URL.RawQuery)
 	x.data = dialect.Object{}
 	for name, values := range query {
-		if x.data[name] = x.in.Decode([]byte(values[0])); err != nil || len(values) > 1 {
+		x.data[name] = x.in.Decode([]byte(values[0]))
+		if err != nil || len(values) > 1 {
 			x.in.Err = errors.New("the query is malformed or repeats a parameter")
 		}
 	}

@@ -147,7 +147,8 @@ func TestHugePDFIsRefusedUnread(t *testing.T) {
 		in := httptest.NewRequest(http.MethodPost, c.path, body)
 		in.ContentLength = 100 << 20
 		in.Header.Set("Content-Type", c.kind)
-		if f.ServeHTTP(out, in); !strings.Contains(out.Body.String(), c.want) || body.Len() == 0 {
+		f.ServeHTTP(out, in)
+		if !strings.Contains(out.Body.String(), c.want) || body.Len() == 0 {
 			t.Errorf("%s as %s = %s with %d bytes unread, want %s before any is read", c.path, c.kind, out.Body, body.Len(), c.want)
 		}
 	}

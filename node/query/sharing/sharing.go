@@ -176,7 +176,8 @@ func (h *Handler) Serve(w http.ResponseWriter, r *http.Request, resources Resour
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerWithin) // only now, because a file may take minutes to arrive
 	defer cancel()
-	if x.r = r.WithContext(ctx); run == nil {
+	x.r = r.WithContext(ctx)
+	if run == nil {
 		x.serveLink(w)
 		return
 	}

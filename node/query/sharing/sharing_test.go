@@ -36,7 +36,8 @@ func TestGoldenExchanges(t *testing.T) {
 	for want := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		input, _, _ := strings.Cut(want, "\n>")
 		got := input + replay(t, input)
-		if all = append(all, got); got != want && !*update {
+		all = append(all, got)
+		if got != want && !*update {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	}

@@ -105,7 +105,8 @@ func (p *Pool) mayTake(u *user) bool {
 }
 
 func (p *Pool) take(u *user) {
-	if u.held++; u.held > p.limits.Own {
+	u.held++
+	if u.held > p.limits.Own {
 		p.free--
 	}
 	p.turn++
@@ -116,7 +117,8 @@ func (p *Pool) take(u *user) {
 func (p *Pool) leave(u *user) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if u.held--; u.held >= p.limits.Own {
+	u.held--
+	if u.held >= p.limits.Own {
 		p.free++
 	}
 	for {

@@ -99,7 +99,8 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 	if s.dialect == dialect.National {
 		if a = s.verify(ctx, q, claimed); a.Status == query.Active {
 			stored := s.queryInfo(ctx, q.Identifier)
-			if a.Fields, a.Status = stored.Fields, cmp.Or(stored.Status, a.Status); stored.Outcome == query.TryLater {
+			a.Fields, a.Status = stored.Fields, cmp.Or(stored.Status, a.Status)
+			if stored.Outcome == query.TryLater {
 				a.Status = query.Unknown // the match stands: a failure would reveal it without counting the guess
 			}
 		}

@@ -162,7 +162,8 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 	if errors.Is(r.Err, sm2sig.ErrUnavailable) {
 		return unreachable
 	}
-	if a.Outcome = cmp.Or(a.Outcome, query.Answered); r.Err != nil || a.Check() != nil {
+	a.Outcome = cmp.Or(a.Outcome, query.Answered)
+	if r.Err != nil || a.Check() != nil {
 		return unusable
 	}
 	return a

@@ -63,7 +63,8 @@ func (s *Store) Queues() (map[Queue]trust.Time, error) {
 			_, next = q.bounds()
 			return false
 		})
-		if from = next; err != nil {
+		from = next
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -103,7 +103,8 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 		return err
 	}
 	for share, usage := range added {
-		if s.usage[share] = s.usage[share].plus(usage); s.recent != nil {
+		s.usage[share] = s.usage[share].plus(usage)
+		if s.recent != nil {
 			s.recent[share] = s.recent[share].plus(usage)
 		}
 	}
@@ -198,7 +199,8 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 			if share.Kind.Partition(share.Day) != r.Partition || !r.Selects(share) {
 				continue
 			}
-			if s.usage[share] = s.recent[share]; s.recent[share].Rows > 0 {
+			s.usage[share] = s.recent[share]
+			if s.recent[share].Rows > 0 {
 				err = cmp.Or(err, put(b, share.key(), s.recent[share]))
 			} else {
 				delete(s.usage, share)
@@ -215,7 +217,8 @@ func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next 
 	var damage error
 	kind, examined := r.Partition.Kind, 0
 	err := s.scan(from, partitionKey(row.Partition{Kind: kind, First: r.Partition.Last() + 1}), func(key, value []byte) bool {
-		if examined++; examined > maxGroup {
+		examined++
+		if examined > maxGroup {
 			next = bytes.Clone(key)
 			return false
 		}

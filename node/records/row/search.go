@@ -69,7 +69,8 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
 	q, examined, matches := &s.Query, 0, uint64(0)
 	for u, err := range rows {
 		u.Subject = r.Subject
-		if examined++; err != nil || examined > MaxExamined {
+		examined++
+		if err != nil || examined > MaxExamined {
 			s.Unread = append(s.Unread, r.Partition)
 			break
 		}

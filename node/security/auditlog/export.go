@@ -82,7 +82,8 @@ func (x *exporter) release(signed bool) {
 		return
 	}
 	for _, r := range x.waiting {
-		if r.Signed = signed; x.err == nil {
+		r.Signed = signed
+		if x.err == nil {
 			x.err = x.emit(r)
 		}
 	}

@@ -88,7 +88,8 @@ func (f *flusher) flush() {
 		f.w.addEntries(g.entries)
 		err = f.w.write()
 	}
-	if g.err = err; err == nil && !f.w.signed && !time.Now().Before(f.signAfter) {
+	g.err = err
+	if err == nil && !f.w.signed && !time.Now().Before(f.signAfter) {
 		f.sign()
 		err = f.w.write()
 	}
@@ -161,7 +162,8 @@ func (f *flusher) summarize() {
 // expire deletes old segments after a durable signature covers the announcement.
 func (f *flusher) expire() error {
 	old, err := f.w.announceExpiry()
-	if f.flush(); err != nil || !f.w.signed || len(f.w.pending) > 0 {
+	f.flush()
+	if err != nil || !f.w.signed || len(f.w.pending) > 0 {
 		return err
 	}
 	for _, segment := range old {
@@ -185,7 +187,8 @@ func (f *flusher) finish() {
 		err = f.w.write()
 	}
 	f.mu.Lock()
-	if f.state.Unwritable = true; err == nil {
+	f.state.Unwritable = true
+	if err == nil {
 		f.latest = f.signature
 	}
 	f.mu.Unlock()

@@ -117,7 +117,8 @@ func (l *Log) Add(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.admit(&e, size) {
-		if l.enqueue(&e, size); l.next.bytes > maxQueued/16 && !l.state.Unwritable {
+		l.enqueue(&e, size)
+		if l.next.bytes > maxQueued/16 && !l.state.Unwritable {
 			l.requestFlush()
 		}
 	}
@@ -171,7 +172,8 @@ func (l *Log) submit(e *Entry) (g *group, writable bool) {
 		l.omit(e)
 		return nil, false
 	}
-	if l.enqueue(e, size); l.state.Unwritable {
+	l.enqueue(e, size)
+	if l.state.Unwritable {
 		return nil, false
 	}
 	l.requestFlush()
@@ -195,7 +197,8 @@ func (l *Log) admit(e *Entry, size int) bool {
 }
 
 func (l *Log) omit(e *Entry) {
-	if l.omitted[source{e.Action, e.Who}]++; e.Who == "" {
+	l.omitted[source{e.Action, e.Who}]++
+	if e.Who == "" {
 		l.state.OmittedAnonymous++
 	} else {
 		l.state.OmittedNamed++

@@ -179,7 +179,8 @@ func TestChangesShareWrites(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if l.Add(change); acknowledged.Load() > 0 {
+		l.Add(change)
+		if acknowledged.Load() > 0 {
 			t.Error("Commit returned before fsync")
 		}
 		close(disk)
@@ -207,12 +208,14 @@ func TestOutages(t *testing.T) {
 			}
 		}
 		l.Add(change)
-		if pass(time.Minute); len(l.Warnings()) != 2 {
+		pass(time.Minute)
+		if len(l.Warnings()) != 2 {
 			t.Errorf("Warnings() = %q, want two", l.Warnings())
 		}
 		s.down.Store(false)
 		s.full.Store(false)
-		if pass(time.Minute); len(s.wantProven()) != 3 || l.Warnings() != nil {
+		pass(time.Minute)
+		if len(s.wantProven()) != 3 || l.Warnings() != nil {
 			t.Errorf("after the outages: %+v, want three entries and no problem", l.State())
 		}
 	})
@@ -257,7 +260,8 @@ func TestExpiry(t *testing.T) {
 		}
 		for _, obstacle := range []*atomic.Bool{&s.doubt, &s.down} {
 			obstacle.Store(true)
-			if pass(time.Hour); len(must(segments(s.cfg.Dir))) != 5 {
+			pass(time.Hour)
+			if len(must(segments(s.cfg.Dir))) != 5 {
 				t.Fatal("segments expired without a clock or a signature")
 			}
 			obstacle.Store(false)

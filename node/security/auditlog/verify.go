@@ -105,7 +105,8 @@ type scanner struct {
 func (s *scanner) scan(numbers []uint64) error {
 	s.Log = s.check.Log
 	for i, n := range numbers {
-		if s.segment = n; i > 0 && n != numbers[i-1]+1 {
+		s.segment = n
+		if i > 0 && n != numbers[i-1]+1 {
 			s.find(SegmentRemoved, s.Lines.To+1)
 		}
 		if err := s.scanFile(i == len(numbers)-1); err != nil {
@@ -233,7 +234,8 @@ func (s *scanner) takeHeader(l *line) {
 		s.find(LineChanged, l.number)
 		return
 	}
-	switch s.Log = cmp.Or(s.Log, h.Log); {
+	s.Log = cmp.Or(s.Log, h.Log)
+	switch {
 	case h.Log != s.Log:
 		s.find(OtherLog, l.number)
 	case h.Segment != s.segment:

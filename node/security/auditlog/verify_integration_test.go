@@ -67,7 +67,8 @@ func TestTamperingIsNamed(t *testing.T) {
 			s.wantProven()
 			c.do(s)
 			s.want(s.check(), c.want)
-			if s.rotate(); !s.run().Tampered && c.want == EndTruncated {
+			s.rotate()
+			if !s.run().Tampered && c.want == EndTruncated {
 				t.Error("the restart did not report the cut")
 			}
 			s.run()

@@ -21,7 +21,8 @@ func TestWithoutLocalWitnesses(t *testing.T) {
 		check(os.Remove(s.cfg.Checkpoint))
 		check(os.RemoveAll(path))
 	}
-	if forget(s.path(2)); must(Verify(s.check())).Proven() {
+	forget(s.path(2))
+	if must(Verify(s.check())).Proven() {
 		t.Error("a log without a witness is proven")
 	}
 	s.run()

@@ -69,7 +69,8 @@ func (w *writer) resume() (*Report, error) {
 		if err := keepStart(w.path(s.segment), s.whole); err != nil {
 			return nil, err
 		}
-		if h.Discarded = s.Torn; s.whole == 0 {
+		h.Discarded = s.Torn
+		if s.whole == 0 {
 			h.Segment--
 		}
 	}

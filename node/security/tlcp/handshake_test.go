@@ -313,7 +313,8 @@ func FuzzHandshake(f *testing.F) {
 		// Each fuzzing process has its own CA, so any CA must do.
 		config := &Config{Identity: always(serverID), ClientAuth: OptionalClientCert, VerifyPeer: func(*Peer) error { return nil }}
 		c := Server(script{input: bytes.NewReader(input)}, config)
-		if c.client = toClient; c.Handshake() == nil {
+		c.client = toClient
+		if c.Handshake() == nil {
 			t.Error("a replayed handshake succeeded")
 		}
 	})

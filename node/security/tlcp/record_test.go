@@ -90,7 +90,8 @@ func TestCBCHashesTheSameForEachPadding(t *testing.T) {
 		c.encrypter.SetIV(body[:blockSize])
 		c.encrypter.CryptBlocks(body[blockSize:], body[blockSize:])
 		spy.writes = nil
-		if c.open(new(macHeader), body); padding == 0 {
+		c.open(new(macHeader), body)
+		if padding == 0 {
 			want = spy.writes
 		}
 		if len(want) == 0 || !slices.Equal(spy.writes, want) {
@@ -189,7 +190,8 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 				done <- err
 			}()
 			synctest.Wait()
-			if client.Close(); <-done == nil {
+			client.Close()
+			if <-done == nil {
 				t.Error("an interrupted call succeeded")
 			}
 		}

@@ -35,7 +35,8 @@ func TestReload(t *testing.T) {
 			"swapped keys":    trusttest.Must(ca.Authority.Issue(s, encrypt, sign, time.Now())),
 			"an expired pair": trusttest.Must(ca.Authority.Issue(s, sign, encrypt, time.Now().AddDate(-3, 0, 0))),
 		} {
-			if replace(text); f.Identity() != first {
+			replace(text)
+			if f.Identity() != first {
 				t.Errorf("%s replaced a good pair", name)
 			}
 		}
@@ -68,10 +69,12 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 		v := trusttest.Must(signedfile.Open(signedfile.Config{Path: main, Subject: "node", Text: sign(1), Serials: main + ".serials"}))
 		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, Signed: v}))
 		old := f.Authorities()
-		if write(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...)); f.Authorities() != old {
+		write(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...))
+		if f.Authorities() != old {
 			t.Error("an unsigned CA file is in use")
 		}
-		if sign(2); f.Authorities() == old {
+		sign(2)
+		if f.Authorities() == old {
 			t.Error("the signed CA file is not in use")
 		}
 	})
@@ -91,7 +94,8 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 		time.Sleep(time.Second) // fake time
 		renewed := trusttest.Must(ca.Authority.Issue(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
 		trusttest.Must(0, errors.Join(os.WriteFile(paths.Certificate, renewed, 0o600), os.Chtimes(paths.Certificate, time.Now(), time.Now())))
-		if away = true; f.Identity() != first {
+		away = true
+		if f.Identity() != first {
 			t.Fatal("the pair changed without its keys")
 		}
 		away = false

@@ -140,7 +140,8 @@ func TestFederation(t *testing.T) {
 		for i := range n {
 			conn := trusttest.Must(net.Dial("tcp", second))
 			t.Cleanup(func() { conn.Close() })
-			if conn.Write([]byte{0x16, 1}); i == 0 {
+			conn.Write([]byte{0x16, 1})
+			if i == 0 {
 				first = conn
 			}
 		}
@@ -231,7 +232,8 @@ func TestFederation(t *testing.T) {
 		oldest := stall(t, 60)
 		connect(t, a, b, true)
 		log.await(t, admission.ReasonAddressBusy)
-		if oldest.Read(make([]byte, 1)); strings.Contains(log.String(), "deadline") {
+		oldest.Read(make([]byte, 1))
+		if strings.Contains(log.String(), "deadline") {
 			t.Errorf("the oldest handshake timed out, want it evicted: %s", log)
 		}
 	})

@@ -150,7 +150,8 @@ func (v *visit) abandonBeforeSignIn(token, next string) {
 	p.Wait(`asked.some((address) => address.endsWith("/renew"))`)
 	v.checkOriginal() // takes longer than the objection would
 	var sent bool
-	if p.Eval(`asked.some((address) => address.endsWith("/objections"))`, &sent); sent {
+	p.Eval(`asked.some((address) => address.endsWith("/objections"))`, &sent)
+	if sent {
 		v.Error("the objection of a removed follow-up was sent")
 	}
 }

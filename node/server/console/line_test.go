@@ -114,7 +114,8 @@ func TestWhatIsShownIsWhatWasJudged(t *testing.T) {
 	p.Upload("#files", g.licence)
 	p.WaitText(".verdict.ok", "查看证照")
 	var all string
-	if p.Eval(`document.body.outerHTML + JSON.stringify([localStorage, sessionStorage])`, &all); strings.Contains(all, counterHolder) {
+	p.Eval(`document.body.outerHTML + JSON.stringify([localStorage, sessionStorage])`, &all)
+	if strings.Contains(all, counterHolder) {
 		t.Error("before F2, the page or its storage has the name")
 	}
 }

@@ -149,7 +149,8 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 		p.WaitText(".viewer .notice", "签章之后的改动未予显示")
 	}
 	var hasViewer bool
-	if p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer); hasViewer {
+	p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer)
+	if hasViewer {
 		show("navigator.mimeTypes")
 		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`, len(g.pdf)))
 		if !browsertest.In(browsertest.Firefox) { // its driver has no mouse
@@ -227,7 +228,8 @@ func (g *gallery) testOffline(t *testing.T) {
 	p.Press("导出全部记录")
 	p.Wait("window.saved")
 	var saved string
-	if p.Eval("saved.text()", &saved); strings.Count(saved, `"issuer":"上海市公安局"`) != 2 || strings.Contains(saved, counterHolder) || strings.Contains(saved, "C1E") {
+	p.Eval("saved.text()", &saved)
+	if strings.Count(saved, `"issuer":"上海市公安局"`) != 2 || strings.Contains(saved, counterHolder) || strings.Contains(saved, "C1E") {
 		t.Errorf("the export is %s, want two records without fields", saved)
 	}
 

@@ -84,7 +84,8 @@ type fakeAudit struct {
 func (a *fakeAudit) record(method string, e auditlog.Entry) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.calls, a.about = append(a.calls, method+"/"+e.Who+"/"+e.Outcome), e.About; method == a.failing {
+	a.calls, a.about = append(a.calls, method+"/"+e.Who+"/"+e.Outcome), e.About
+	if method == a.failing {
 		return auditlog.ErrUnavailable
 	}
 	return nil
@@ -193,7 +194,8 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 			for b.Loop() {
 				r, out := httptest.NewRequest(http.MethodPost, apitest.VerifyPath, strings.NewReader(text)), httptest.NewRecorder()
 				r.Header = http.Header{"Content-Type": {"text/plain"}, "Authorization": {"Bearer " + w.OwnToken}}
-				if f.ServeHTTP(out, r); out.Code != http.StatusOK {
+				f.ServeHTTP(out, r)
+				if out.Code != http.StatusOK {
 					b.Fatal(out.Body)
 				}
 			}

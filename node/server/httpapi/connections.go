@@ -111,7 +111,8 @@ func (o *connection) move(to *list.List) {
 func (c *connections) forget(o *connection) {
 	o.in.Remove(o.at)
 	delete(c.open, o.conn)
-	if c.counts[o.from]--; c.counts[o.from] == 0 {
+	c.counts[o.from]--
+	if c.counts[o.from] == 0 {
 		delete(c.counts, o.from)
 	}
 }

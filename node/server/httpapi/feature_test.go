@@ -20,7 +20,8 @@ func TestExampleIsServed(t *testing.T) {
 		return out
 	}
 	var got anchors.AnchorCount
-	if apitest.Read(t, get("310000", w.OwnToken), &got); got != (anchors.AnchorCount{Province: "310000", Anchors: 3}) {
+	apitest.Read(t, get("310000", w.OwnToken), &got)
+	if got != (anchors.AnchorCount{Province: "310000", Anchors: 3}) {
 		t.Errorf("count = %+v, want three anchors of 310000", got)
 	}
 	apitest.WantProblem(t, get("650000", w.OwnToken).Result(), http.StatusNotFound, "not-found")

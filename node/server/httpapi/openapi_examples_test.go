@@ -49,7 +49,8 @@ func record(t *testing.T) exchanges {
 		r.Header.Set("Authorization", "Bearer "+w.OperatedToken)
 		got := httptest.NewRecorder()
 		f.ServeHTTP(got, r) // Send would check against the document that is being replaced
-		if x.Response = got.Body.Bytes(); got.Code == http.StatusOK || name == refusal {
+		x.Response = got.Body.Bytes()
+		if got.Code == http.StatusOK || name == refusal {
 			recorded[name] = x
 		}
 		return got.Code

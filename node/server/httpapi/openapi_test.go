@@ -372,7 +372,8 @@ func TestTokensAreDescribed(t *testing.T) {
 		rt.Handle = func(*route.Call) error { return nil }
 		out, in := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
 		in.Header.Set("X-Forwarded-For", "192.0.2.1") // so that api.followers admits nobody
-		if guard.Handler(rt)(out, in); out.Code == http.StatusUnauthorized && rt.Token == "" {
+		guard.Handler(rt)(out, in)
+		if out.Code == http.StatusUnauthorized && rt.Token == "" {
 			t.Errorf("%s needs a token; say whose in Route.Token", rt.Pattern)
 		}
 	}

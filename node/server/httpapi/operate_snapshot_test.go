@@ -52,7 +52,8 @@ func TestSnapshot(t *testing.T) {
 			apitest.WantProblem(t, slow.Send(get).Result(), http.StatusServiceUnavailable, "busy")
 		})
 	})
-	if slow.Send(get); !asked {
+	slow.Send(get)
+	if !asked {
 		t.Error("no backup was written, want one during which another is refused")
 	}
 }

@@ -86,7 +86,8 @@ func TestBatches(t *testing.T) {
 	if again.Index < receipt.Index {
 		t.Errorf("index of the same bytes %d, want at least %d", again.Index, receipt.Index)
 	}
-	if again.Index = receipt.Index; !reflect.DeepEqual(again, receipt) {
+	again.Index = receipt.Index
+	if !reflect.DeepEqual(again, receipt) {
 		t.Errorf("receipt of the same bytes %+v, want %+v", again, receipt)
 	}
 	for _, number := range []uint64{n, n + 2} { // n with another signature, and one that leaves n + 1 out

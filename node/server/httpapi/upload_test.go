@@ -71,7 +71,8 @@ func (s *uploadServer) download(host byte) (n int64) {
 	defer resp.Body.Close()
 	for {
 		got, err := io.CopyN(io.Discard, resp.Body, route.DownloadChunk)
-		if n += got; err != nil {
+		n += got
+		if err != nil {
 			return n
 		}
 		time.Sleep(time.Second)

@@ -143,7 +143,8 @@ func TestManagerFollowsTheLists(t *testing.T) {
 		use(t, home, "a1", all[1], 64)
 		check("a fourth busy anchor", 6, 3)
 		missed := k.Stats().Missed
-		if use(t, home, "a1", all[1], 1); k.Stats().Missed != missed {
+		use(t, home, "a1", all[1], 1)
+		if k.Stats().Missed != missed {
 			t.Error("the key that is used has no table, want one in place of another's")
 		}
 

@@ -57,7 +57,8 @@ func (t *AuditEntry) begin() error {
 	if t == nil {
 		return nil
 	}
-	if t.Identify(t.call.Principal); t.class != AuditChange || t.entry.Request != "" {
+	t.Identify(t.call.Principal)
+	if t.class != AuditChange || t.entry.Request != "" {
 		return nil
 	}
 	t.entry.Request = rand.Text()[:12]
@@ -98,14 +99,16 @@ func (t *AuditEntry) conclude(status int) {
 
 // WriteHeader implements http.ResponseWriter.
 func (t *AuditEntry) WriteHeader(status int) {
-	if t.conclude(status); !t.withheld {
+	t.conclude(status)
+	if !t.withheld {
 		t.ResponseWriter.WriteHeader(status)
 	}
 }
 
 // Write implements http.ResponseWriter.
 func (t *AuditEntry) Write(b []byte) (int, error) {
-	if t.conclude(http.StatusOK); t.withheld {
+	t.conclude(http.StatusOK)
+	if t.withheld {
 		return 0, auditlog.ErrUnavailable
 	}
 	return t.ResponseWriter.Write(b)

@@ -74,7 +74,8 @@ func (t *AuditEntry) Asked(q *query.Query, answer func() query.Answer) query.Ans
 	if t == nil {
 		return answer()
 	}
-	if t.entry.NoteQuery(q); auditlog.Changes(q) {
+	t.entry.NoteQuery(q)
+	if auditlog.Changes(q) {
 		t.class = AuditChange
 	}
 	a := query.Answer{Outcome: query.TryLater}

@@ -51,7 +51,8 @@ func TestQuotaCoversBody(t *testing.T) {
 			} else if err != nil || !bytes.Equal(got, want) || b.used != cap(got) {
 				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d", size, announced, len(got), err, b.used, cap(got))
 			}
-			if done(); b.used != 0 || len(b.shares) != 0 {
+			done()
+			if b.used != 0 || len(b.shares) != 0 {
 				t.Errorf("after %d bytes (announced: %t) %d are held", size, announced, b.used)
 			}
 		}

@@ -79,7 +79,8 @@ func newWorld() (*World, error) {
 // Open returns the World that the tests of a package share.
 func Open(t testing.TB) *World {
 	t.Helper()
-	if openShared(); sharedErr != nil {
+	openShared()
+	if sharedErr != nil {
 		t.Fatal(sharedErr)
 	}
 	return shared

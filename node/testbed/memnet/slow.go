@@ -29,7 +29,8 @@ type slowConn struct {
 func (c slowConn) Write(b []byte) (sent int, _ error) {
 	for piece := range slices.Chunk(b, 8<<10) {
 		n, err := c.Conn.Write(piece)
-		if sent += n; err != nil {
+		sent += n
+		if err != nil {
 			return sent, err
 		}
 		time.Sleep(time.Duration(n) * c.perByte)

@@ -33,7 +33,8 @@ func (w *world) issueUnder(a *anchor, codes, file bool) bool {
 
 // release signs a new licence, and puts its file into the store.
 func (w *world) release(l *licence) {
-	if l.sign(); l.identifier != "" {
+	l.sign()
+	if l.identifier != "" {
 		must(l.home().store.Add(l.forms[len(l.forms)-1].data))
 		if w.chance("second seals", 30) {
 			w.sealAgain(l)

@@ -76,7 +76,8 @@ func (w *world) call(n *member, q request, out any) (r response) {
 	if r.body, err = io.ReadAll(resp.Body); err != nil {
 		return response{}
 	}
-	if r.status = resp.StatusCode; !r.ok() {
+	r.status = resp.StatusCode
+	if !r.ok() {
 		out = &r.problem
 	}
 	if out != nil && json.Unmarshal(r.body, out) != nil {

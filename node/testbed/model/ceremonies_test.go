@@ -117,7 +117,8 @@ func (w *world) membership() bool {
 	if w.entry(p).Status == national.Withdrawn {
 		return false
 	}
-	if w.touchProvince(p); p.pinned > 0 {
+	w.touchProvince(p)
+	if p.pinned > 0 {
 		w.replaceStolenKeys(p)
 	} else {
 		w.setMembership(p, next, func(*national.Province) {})
@@ -185,7 +186,8 @@ func (w *world) beginEpoch(p *province, from checkpoint) {
 	for _, f := range w.truth.Facts() {
 		if f.Province == p.name() && f.Kind.Record() == model.StatusLog && !from.facts[f] {
 			w.notef("cut: %s", describe(f))
-			if w.truth.Truncate(f); w.restored == p {
+			w.truth.Truncate(f)
+			if w.restored == p {
 				w.truth.Lose(f) // `hutong national new-epoch` asks the coordinator to accept that
 			}
 		}

@@ -50,7 +50,8 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 		} else {
 			r.Fields[rows.Identifier], r.Fields[rows.Handle] = l.identifier, l.handleText()
 		}
-		if r.Fields[rows.LocalNumber] = l.localNumber; l.file != nil {
+		r.Fields[rows.LocalNumber] = l.localNumber
+		if l.file != nil {
 			r.Fields[rows.Content] = string(l.file.forms[0].data)
 		}
 		if row.Expires != 0 {
@@ -262,7 +263,8 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		wrong = errors.Join(wrong, t.truth.FromTable(f, row, causes))
 		l.drafts++
 		licences, facts = append(licences, about), append(facts, t.truth.State(f))
-		if causes[facts[len(facts)-1]] = 0; row.Status != "valid" { // a deleted row has no time
+		causes[facts[len(facts)-1]] = 0
+		if row.Status != "valid" { // a deleted row has no time
 			causes[facts[len(facts)-1]] = row.Changed
 		}
 		e.Reason, indexes = label(facts[len(facts)-1]), append(indexes, uint32(i))
@@ -321,7 +323,8 @@ func askOwnBatches(v *visit) {
 	states := []statuslog.State{fold(false, subjects...)}
 	if linked := fold(true, subjects...).Licence; linked != nil {
 		licence := fold(false, *linked)
-		if states = append(states, licence); licence.Licence != nil { // its local name
+		states = append(states, licence)
+		if licence.Licence != nil { // its local name
 			states = append(states, fold(false, *licence.Licence))
 		}
 	}

@@ -45,7 +45,8 @@ func askCode(v *visit) {
 		check(json.Unmarshal(envelope.Payload, &signed))
 		out.judgement, out.Result = out.Verdict, signed.Result
 	}
-	if v.hear(out.judgement); v.WrongDemand && v.Says == model.Invalid {
+	v.hear(out.judgement)
+	if v.WrongDemand && v.Says == model.Invalid {
 		v.Says = model.Unknown // that may be about the holder, and not about the licence
 	}
 }

@@ -74,7 +74,8 @@ func askFeed(v *visit) {
 		if page, ok = v.feedPage(reader.cursor); !ok {
 			return
 		}
-		if reader.cursor = page.Next; page.Reset != "" {
+		reader.cursor = page.Next
+		if page.Reset != "" {
 			reader.rows, reader.keys = map[feedRow]feedChange{}, l.home().subjectKeys
 		}
 		for _, c := range page.Changes {

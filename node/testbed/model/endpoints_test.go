@@ -188,7 +188,8 @@ func (v *visit) String() string {
 
 // send sends a request to the visit's route, unless it names another.
 func (v *visit) send(q request, out any) response {
-	if q.within = answerWithin; q.route == "" {
+	q.within = answerWithin
+	if q.route == "" {
 		q.route = v.route
 	}
 	r := v.call(v.node, q, out)
@@ -200,7 +201,8 @@ func (v *visit) send(q request, out any) response {
 
 func (v *visit) choose(forms []form) form {
 	f := forms[v.turn%len(forms)]
-	switch v.form, v.detail = f.format, f.format; f.format {
+	v.form, v.detail = f.format, f.format
+	switch f.format {
 	case qrcode.FormatHT1, numberOnly:
 	case extendedPDF, pdfStranger:
 		v.Scope = model.Extended

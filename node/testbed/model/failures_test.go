@@ -167,7 +167,8 @@ func (w *world) disaster() *province {
 	if w.restored != nil || w.expelled || !w.admitted(p) || len(p.backups) == 0 {
 		return nil
 	}
-	if w.restored = p; w.chance("one neighbour", 50) {
+	w.restored = p
+	if w.chance("one neighbour", 50) {
 		neighbour := pick(w, "province", where(w.provinces, func(other *province) bool { return other != p }))
 		w.notef("%s reaches only %s", p.Code, neighbour.Code)
 		w.divide(func(n *member) int {

@@ -149,7 +149,8 @@ func (w *world) loseDecisions() {
 	w.spendPasses(p)
 
 	w.stop(p.nodes...)
-	if heal(); p.loss != nil {
+	heal()
+	if p.loss != nil {
 		w.failf("the report cannot be acknowledged")
 	}
 	w.expect(l)

@@ -51,7 +51,8 @@ func (w *world) shareCertificate() bool {
 	w.notef("%s and %s are granted with one certificate", pair[0].id, pair[1].id)
 	w.publishList(p, func(*list.List) {})
 	w.issuePDFUnder(pair[1])
-	if w.issueUnder(pair[0], true, true); w.admitted(p) && w.chance("stolen", 50) {
+	w.issueUnder(pair[0], true, true)
+	if w.admitted(p) && w.chance("stolen", 50) {
 		w.calm = false
 		w.steal(w.recent[0])
 	}

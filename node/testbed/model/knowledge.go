@@ -130,7 +130,8 @@ func (w *World) Restore(province string, backup Knowledge) {
 // Truncate records that a new epoch starts from a log without f. An endpoint that had to know f must not say valid if f is adverse, or
 // states an end that has passed.
 func (w *World) Truncate(f *Fact) {
-	if f.truncated = true; !f.published {
+	f.truncated = true
+	if !f.published {
 		clear(f.acknowledged)
 	}
 }

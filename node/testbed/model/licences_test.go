@@ -110,7 +110,8 @@ func (l *licence) hasCodes() bool { return l.handle != trusttest.Handle{} }
 
 // sign makes the forms of a licence. The file is the last.
 func (l *licence) sign() {
-	if l.forms = nil; l.hasCodes() {
+	l.forms = nil
+	if l.hasCodes() {
 		l.forms = []form{{qrcode.FormatHT1, l.code(l.handle)}}
 	}
 	if l.localNumber != "" {

@@ -125,7 +125,8 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 		} else {
 			w.start(n)
 		}
-		if n.mirror.current = linked; !linked {
+		n.mirror.current = linked
+		if !linked {
 			if w.restored == n.home {
 				w.renew(n)
 			}
@@ -162,7 +163,8 @@ func (w *world) mirrorAhead() bool {
 	if !w.admitted(p) {
 		return false
 	}
-	if w.heal(); w.mirrors[0].mirror.current && len(p.backups) > 0 {
+	w.heal()
+	if w.mirrors[0].mirror.current && len(p.backups) > 0 {
 		w.restoreBehindMirror(pick(w, "backup", p.backups), func() { w.meanwhile(p) })
 	}
 	return true

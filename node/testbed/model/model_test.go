@@ -152,7 +152,8 @@ func TestEveryEndpointIsAsked(t *testing.T) {
 		}
 	}
 	asked = slices.Compact(slices.Sorted(slices.Values(asked))) // a live code takes another way behind the same route
-	if slices.Sort(declared); !slices.Equal(asked, declared) {
+	slices.Sort(declared)
+	if !slices.Equal(asked, declared) {
 		t.Errorf("TestModel asks\n%q\nand the routes declare these endpoints:\n%q", asked, declared)
 	}
 }
@@ -165,7 +166,8 @@ func (w *world) failf(format string, args ...any) { panic(failure(fmt.Sprintf(fo
 // notef adds a line to the history.
 func (w *world) notef(format string, args ...any) {
 	line := time.Now().UTC().Format("02T15:04:05.000 ") + fmt.Sprintf(format, args...)
-	if w.history = append(w.history, line); *nodeLogs {
+	w.history = append(w.history, line)
+	if *nodeLogs {
 		fmt.Fprintln(os.Stderr, line)
 	}
 }
@@ -262,7 +264,8 @@ func (w *world) healAndExpect() bool {
 // number draws a number below n. It is uniform, whereas rapid's integers favour the ends of their range.
 func (w *world) number(name string, n int) (v int) {
 	for _, bit := range rapid.SliceOfN(rapid.Bool(), 16, 16).Draw(w.rapid, name) {
-		if v *= 2; bit {
+		v *= 2
+		if bit {
 			v++
 		}
 	}

@@ -39,7 +39,8 @@ func (w *world) outsider() bool {
 	if kind == model.Stranger || kind == model.Unenrolled {
 		a.authority = &authority{Authority: &trusttest.Authority{Grant: trusttest.Grant{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))}}, home: p}
 	}
-	if a.certificate = ca.Certify(certs.Template{CommonName: a.id, OrganizationCode: a.authority.Code}, a.key.Public()); kind == model.Impostor {
+	a.certificate = ca.Certify(certs.Template{CommonName: a.id, OrganizationCode: a.authority.Code}, a.key.Public())
+	if kind == model.Impostor {
 		a.certificate = selfMade(a.id, a.authority.Code, a.key)
 	}
 	l := w.newLicence(a, now(), false, true)

@@ -49,7 +49,8 @@ func (w *world) passes(p *province) (all []pass) {
 
 	var link struct{ Data struct{ Content string } }
 	body = object{"head": object{"accessToken": p.requesterToken}, "data": object{"certificateIdentifier": id}}
-	if w.call(nodes[0], request{route: "POST /license/national/getdownloadurl", body: body, within: answerWithin}, &link); link.Data.Content != "" {
+	w.call(nodes[0], request{route: "POST /license/national/getdownloadurl", body: body, within: answerWithin}, &link)
+	if link.Data.Content != "" {
 		all = append(all, pass{"download link", func(n *member) bool {
 			return w.call(n, request{route: "GET " + must(url.Parse(link.Data.Content)).RequestURI()}, nil).ok()
 		}})

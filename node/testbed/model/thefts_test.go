@@ -27,7 +27,8 @@ func (w *world) anchorTheft() bool {
 func (w *world) steal(l *licence) {
 	a, last := l.anchor, max(w.nextPosition(l.home()), 1)-1
 	time.Sleep(time.Second)
-	if a.stolen = true; a.twin != nil {
+	a.stolen = true
+	if a.twin != nil {
 		a, a.twin.stolen = a.twin, true
 		w.outcomes.add("operations", "theft of a shared key", "run")
 	}
@@ -36,7 +37,8 @@ func (w *world) steal(l *licence) {
 	w.state(l.home(), model.Compromise, a.keyName(), "", now())
 	w.publishList(l.home(), func(next *list.List) {
 		e := entryIn(next, a.id)
-		if e.CompromisedSince, e.LastTrustedIndex = now(), &last; e.Status != list.Withdrawn {
+		e.CompromisedSince, e.LastTrustedIndex = now(), &last
+		if e.Status != list.Withdrawn {
 			w.setStanding(a, e, list.Withdrawn)
 		}
 	})
@@ -88,7 +90,8 @@ func (w *world) compromised() bool {
 	if p == nil {
 		return false
 	}
-	if w.pinHonestHead(p, stolen); len(p.backups) > 0 && w.chance("ransomware", 40) {
+	w.pinHonestHead(p, stolen)
+	if len(p.backups) > 0 && w.chance("ransomware", 40) {
 		w.notef("%s is lost and restored", p.Code)
 		w.lose(p)
 		w.restoreFrom(p, pick(w, "backup", p.backups))
@@ -137,7 +140,8 @@ func (w *world) replaceStolenKeys(p *province) {
 	})
 	p.Lists, p.pinned, p.checkpoints = p.Lists[:p.pinned], 0, nil
 	w.signFirstList(p)
-	if w.calm = false; w.chance("a mirror that never had the truncated events", 50) {
+	w.calm = false
+	if w.chance("a mirror that never had the truncated events", 50) {
 		w.renew(pick(w, "mirror", w.mirrors))
 	}
 	w.heal()

@@ -45,7 +45,8 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	if cp.Types != nil {
 		p.Entry.Types = cp.Types
 	}
-	if f.withCodes[p.Code] = cp.Codes; cp.Codes {
+	f.withCodes[p.Code] = cp.Codes
+	if cp.Codes {
 		p.Entry.CodeStarts = []pattern.Grant{{Kind: pattern.Live}, {Start: Patterns(p.Code)[0].Start, Kind: pattern.Live}}
 	}
 	if plan.Roots == nil {

@@ -27,7 +27,8 @@ func (f *Federation) outside() transport.Network {
 
 // place gives a node or a mirror its own host.
 func (f *Federation) place(n *Node) {
-	if n.KeyRounds = Protector.Rounds; f.Network != nil {
+	n.KeyRounds = Protector.Rounds
+	if f.Network != nil {
 		n.Host = f.Network.NewHost()
 	}
 }

@@ -83,7 +83,8 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	link := must(url.Parse(call(0, "/CertShare/downloadUrl", content))).RequestURI()
 	copied := v.http(nodes[1], "GET", link, "", "")
 	again := must(f.HTTP.Get(nodes[2].Client.Base() + link))
-	if v.must(again.Body.Close()); again.StatusCode != http.StatusForbidden {
+	v.must(again.Body.Close())
+	if again.StatusCode != http.StatusForbidden {
 		t.Errorf("the second use of a link = %s", again.Status)
 	}
 	data["fileType"] = "pdf"

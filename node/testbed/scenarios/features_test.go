@@ -25,7 +25,8 @@ func TestFeaturesThatAreOff(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _ = resp.Body.Close(); resp.StatusCode != want {
+			_ = resp.Body.Close()
+			if resp.StatusCode != want {
 				t.Errorf("POST %s = %d, want %d", path, resp.StatusCode, want)
 			}
 		}

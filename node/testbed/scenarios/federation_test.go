@@ -253,7 +253,8 @@ func TestStatusTravels(t *testing.T) {
 				t.Fatal(err)
 			}
 			again, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
-			if again.Index, again.Envelope = receipt.Index, receipt.Envelope; err != nil || !reflect.DeepEqual(again, receipt) {
+			again.Index, again.Envelope = receipt.Index, receipt.Envelope
+			if err != nil || !reflect.DeepEqual(again, receipt) {
 				t.Errorf("PushBatch() of the same bytes = %+v, %v, want the same receipt %+v", again, err, receipt)
 			}
 			return receipt

@@ -134,7 +134,8 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			defer cancel()
 			h, claims, operated := keyServers[p.here], p.police.Claims(), p.hospital.Claims()
 			text := issue(t, p.police, claims)
-			if h.fault.Store(fault); fault == "absent" {
+			h.fault.Store(fault)
+			if fault == "absent" {
 				h.Stop()
 			}
 			awaitKeyServerWarning(t, ctx, p.here, true)
@@ -148,7 +149,8 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			}
 			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
 			response := trusttest.Must(p.HTTP.Post("http://"+p.here.API()+"/v1/verify/receipt", "text/plain", strings.NewReader(text)))
-			if response.Body.Close(); response.StatusCode != 503 {
+			response.Body.Close()
+			if response.StatusCode != 503 {
 				t.Errorf("a receipt: %s, want 503", response.Status)
 			}
 

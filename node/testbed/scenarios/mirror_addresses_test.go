@@ -105,7 +105,8 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		w.await(far, w.revoked(), verdict.CredentialRevoked)
 		w.must(nodetest.Until(w.ctx, "the far mirror is fresh", func() (bool, error) { return fresh(far), nil }))
 		for range 20 {
-			if time.Sleep(time.Second); !fresh(near) || !fresh(far) {
+			time.Sleep(time.Second)
+			if !fresh(near) || !fresh(far) {
 				t.Fatal("a mirror is not fresh, although its upstream responds")
 			}
 		}
@@ -118,7 +119,8 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		if v, err := c.Verify(w.ctx, verdict.Request{Credential: revoked}); err != nil || v.Result != verdict.Invalid || fresh(near) {
 			t.Errorf("Verify() = %+v, %v, want invalid from the node, because the mirror is not fresh", v, err)
 		}
-		if time.Sleep(files.MaxSilence); fresh(far) {
+		time.Sleep(files.MaxSilence)
+		if fresh(far) {
 			t.Error("a mirror is fresh, although its upstream is not")
 		}
 		hung.Store(false)

@@ -87,7 +87,8 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Authorization", "Bearer "+string(trusttest.Must(os.ReadFile(w.city.Config.Mirror.TokenFile))))
 		resp := trusttest.Must(w.node.HTTP.Do(req))
-		if resp.Body.Close(); resp.StatusCode != http.StatusConflict {
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusConflict {
 			t.Errorf("POST %s after the recovery = %d, want 409", tracker.CopyPath, resp.StatusCode)
 		}
 	})

@@ -215,7 +215,8 @@ func (o officers) approval() uint64 {
 	var previews []api.EventPreview
 	in := o.change(o.wantEvents(h, 1), "valid")
 	in.Events = append(in.Events, api.Event{Handle: "1", Status: "valid"})
-	if o.li.want("ok", "status-previews", in, &previews); previews[0].Status != statuslog.StatusRevoked || previews[1].Fault == "" {
+	o.li.want("ok", "status-previews", in, &previews)
+	if previews[0].Status != statuslog.StatusRevoked || previews[1].Fault == "" {
 		o.Errorf("previews = %+v, want still revoked, and a fault", previews)
 	}
 	return *p.Position

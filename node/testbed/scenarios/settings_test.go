@@ -238,7 +238,8 @@ func (m *managed) restoreAfterRemoval(surviving int) {
 	m.must(m.Close())
 	for i, n := range m.nodes {
 		cfg := trusttest.Must(config.Load(n.ConfigFile))
-		if m.must(os.RemoveAll(cfg.DataDir)); i >= surviving {
+		m.must(os.RemoveAll(cfg.DataDir))
+		if i >= surviving {
 			m.must(os.Remove(livesettings.Path(cfg)))
 		}
 		trusttest.Must(node.Restore(cfg, bytes.NewReader(backup.Bytes()), repair.RestoreOptions{NoOtherProvince: true}, n.Logger))
@@ -265,7 +266,8 @@ func TestRestoreWithoutACopyIsReported(t *testing.T) {
 			m.Error("the state does not say that access is that of the backup")
 		}
 		trusttest.Must(n.SignSettings()) // its number is taken
-		if m.must(n.PublishSettings()); !m.state(n).Restored.IsZero() {
+		m.must(n.PublishSettings())
+		if !m.state(n).Restored.IsZero() {
 			m.Error("a new document does not clear the report")
 		}
 	})

@@ -61,7 +61,8 @@ func TestSessionAtEveryNode(t *testing.T) {
 					return err
 				}
 				defer resp.Body.Close()
-				if body, err = io.ReadAll(resp.Body); resp.StatusCode == http.StatusServiceUnavailable {
+				body, err = io.ReadAll(resp.Body)
+				if resp.StatusCode == http.StatusServiceUnavailable {
 					return errors.New(string(body))
 				}
 				if resp.StatusCode != want {

@@ -51,7 +51,8 @@ func TestEncryptingACluster(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		const name = "欧阳示例"
 		must := func(err error) {
-			if t.Helper(); err != nil {
+			t.Helper()
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -90,7 +91,8 @@ func TestEncryptingACluster(t *testing.T) {
 			work()
 		}
 		var p api.Proposal
-		if o.li.want("ok", proposal, nil, &p); p.Proposer != name {
+		o.li.want("ok", proposal, nil, &p)
+		if p.Proposer != name {
 			t.Errorf("proposer = %q, want %q", p.Proposer, name)
 		}
 		for _, n := range nodes {

@@ -156,7 +156,8 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 				}
 			})
 		}
-		if group.Wait(); got.Load() != open {
+		group.Wait()
+		if got.Load() != open {
 			t.Errorf("%d queries reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
 		}
 	})

@@ -107,7 +107,8 @@ func (c *Connector) limitStatedChanges(in *reading, each func(func(*row, *status
 	err := each(func(r *row, e *statuslog.Event, p Problem) error {
 		encoded = r.appendTo(encoded[:0])
 		sum.Write(encoded)
-		if r.since = 1; r.key.kind() != statuslog.KindIssuance && (e != nil || r.key.kind() == 0) {
+		r.since = 1
+		if r.key.kind() != statuslog.KindIssuance && (e != nil || r.key.kind() == 0) {
 			t.add(r, effectOf(r, e), p, &ChangeBudget{})
 		}
 		return nil
@@ -121,7 +122,8 @@ func (c *Connector) limitStatedChanges(in *reading, each func(func(*row, *status
 		return nil, err
 	}
 	limits := c.limits(100 * maxLimit) // the size of the table is not known
-	if limits.Flawed = c.limits(in.count).Flawed; c.store.exceeds(t.Counts, limits, time.Now()) {
+	limits.Flawed = c.limits(in.count).Flawed
+	if c.store.exceeds(t.Counts, limits, time.Now()) {
 		return hold, errors.Join(c.store.change().commit(true), c.publish(hold))
 	}
 	c.store.use(t.Counts)
@@ -165,7 +167,8 @@ func statements(group []row) []row {
 func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event, Problem) {
 	s := h.state()
 	reaches, links := reach(r, h, s)
-	if r.links = links; !reaches {
+	r.links = links
+	if !reaches {
 		return nil, r.flaw
 	}
 	want := *r

@@ -184,7 +184,8 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 // held back. The first pass compares the whole table. Later ones follow changes, and compare in the background.
 func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
 	err := retryIfLogChanged(func() error { return c.pass(ctx) })
-	if c.outcome.Sent, c.outcome.Statuses = c.total, c.statuses; c.compared != nil {
+	c.outcome.Sent, c.outcome.Statuses = c.total, c.statuses
+	if c.compared != nil {
 		c.outcome.Rows = c.compared.count
 	}
 	return c.outcome, err
@@ -312,7 +313,8 @@ func (c *Connector) pollComparison(ctx context.Context) error {
 		return nil
 	}
 	r.cancel()
-	if c.running = nil; errors.Is(r.err, source.ErrIncomplete) {
+	c.running = nil
+	if errors.Is(r.err, source.ErrIncomplete) {
 		c.compared = nil
 		return r.err
 	} else if r.err != nil {
@@ -340,7 +342,8 @@ func (c *Connector) betweenComparisons() time.Duration {
 func (c *Connector) cancelComparison() {
 	if r := c.running; r != nil {
 		r.cancel()
-		if <-r.done; r.result != nil {
+		<-r.done
+		if r.result != nil {
 			r.result.rows.close()
 		}
 		c.running = nil

@@ -131,7 +131,8 @@ func firstLoad(o *office) {
 		"SELECT id AS identifier, '吊销' AS status FROM $T",
 	} {
 		o.database.Query = strings.ReplaceAll(wrong, "$T", o.table)
-		if o.once(0, true); !o.profile().Overdue {
+		o.once(0, true)
+		if !o.profile().Overdue {
 			o.Fatalf("an issuer heartbeat after %s", wrong)
 		}
 	}
@@ -146,7 +147,8 @@ func firstLoad(o *office) {
 		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
 	}
 	o.cfg.Words["暂停"] = statuslog.StatusSuspended
-	if o.once(2, false); o.profile().Overdue {
+	o.once(2, false)
+	if o.profile().Overdue {
 		o.Error("no issuer heartbeat after the right query")
 	}
 	o.wantReport()
@@ -287,7 +289,8 @@ func badQueries(o *office) {
 	o.database.Address = strings.Replace(o.db.Address, "@", "x@", 1)
 	fails("a wrong password", "password")
 	o.database = source.Config{Address: o.db.Address, Query: strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep, Timeout: 200 * time.Millisecond}
-	if fails("a database that hangs", "has sent nothing"); !o.profile().Overdue {
+	fails("a database that hangs", "has sent nothing")
+	if !o.profile().Overdue {
 		o.Error("an issuer heartbeat without a successful read")
 	}
 }

@@ -251,7 +251,8 @@ func TestSorter(t *testing.T) {
 		r := row{key: keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))), name: strings.Repeat("n", i%500), at: int64(i), afterAdverse: i%2 == 0}
 		r.key[0] %= 4 // so that buffers fill
 		r.subjects = []trust.Subject{r.key.subject()}
-		if want[r.key] = append(want[r.key], r); s.add(&r) != nil {
+		want[r.key] = append(want[r.key], r)
+		if s.add(&r) != nil {
 			t.Fatal("add fails")
 		}
 	}

@@ -52,11 +52,13 @@ func unnamed(o *office) {
 	o.sql("INSERT INTO $T VALUES (-1, NULL, '正常', NULL), (-2, NULL, '吊销', NULL)")
 	hold := o.once(3, true).Hold
 	o.want("revoked revoked revoked -")
-	if o.once(0, true); hold.Unnamed != 2 || !o.profile().Overdue || !strings.Contains(o.log.String(), "name no licence") {
+	o.once(0, true)
+	if hold.Unnamed != 2 || !o.profile().Overdue || !strings.Contains(o.log.String(), "name no licence") {
 		o.Fatalf("the hold is %+v, want two rows, a warning and no issuer heartbeat", hold)
 	}
 	must(0, connector.Confirm(o.cfg.Dir, hold.Code))
-	if o.once(0, false); o.profile().Overdue {
+	o.once(0, false)
+	if o.profile().Overdue {
 		o.Error("no issuer heartbeat after the confirmation")
 	}
 	o.set("吊销", "n = -1") // it looks like a confirmed row

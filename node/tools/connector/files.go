@@ -91,7 +91,8 @@ func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	}
 	r.name, r.key = cmp.Or(file.name, d.String()), keyOf(statuslog.KindFile, r.subjects[len(p.keys)-1])
 	r.affirms = file.Whole && d == file.Ranges[len(file.Ranges)-1]
-	if r.byDigest = r.affirms && file.byDigest; file.bad {
+	r.byDigest = r.affirms && file.byDigest
+	if file.bad {
 		r.flaw = BadFile
 	}
 }
@@ -247,7 +248,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	case s.Entry == nil && r.flaw == BadFile:
 		return nil, problem
 	case s.Entry == nil:
-		if e.Effective = min(cmp.Or(r.effective, now), now); ended(r.expires, now) {
+		e.Effective = min(cmp.Or(r.effective, now), now)
+		if ended(r.expires, now) {
 			e.Effective = min(e.Effective, r.expires-1)
 		}
 	case e.Licence == nil && (s.Expires == e.Expires && void == nil || ended(s.Expires, now) && ended(e.Expires, now)),
@@ -257,7 +259,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		}
 		return nil, problem
 	default:
-		if e.Effective = max(now, s.Since, cmp.Or(void, s.Entry).Effective); ended(e.Expires, now) { // an event cannot end before it begins
+		e.Effective = max(now, s.Since, cmp.Or(void, s.Entry).Effective)
+		if ended(e.Expires, now) { // an event cannot end before it begins
 			e.Expires = e.Effective + 1
 		}
 	}
@@ -282,8 +285,11 @@ func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event
 	}
 	if then := statuslog.Fold(h.entries, at); then.Entry == nil {
 		e.Effective, e.Expires = at, at+1
-	} else if e.Effective, e.Expires = then.Since, then.Expires; !fromConnector(then.Entry) {
-		e.SourceCode = ""
+	} else {
+		e.Effective, e.Expires = then.Since, then.Expires
+		if !fromConnector(then.Entry) {
+			e.SourceCode = ""
+		}
 	}
 	return e
 }

@@ -41,7 +41,8 @@ func (o *office) wantVerdict(want string, files ...pdfbuild.File) {
 			v := must(client.WhileBusy(o.Context(), func() (*verdict.Verdict, error) {
 				return o.node.Verify(o.Context(), verdict.Request{Credential: string(f.Data)})
 			}))
-			if got = string(v.Result); v.Result != verdict.Valid {
+			got = string(v.Result)
+			if v.Result != verdict.Valid {
 				got = string(v.Reasons[0].Finding)
 			}
 			return got != string(verdict.AuthorityNotLoaded), nil

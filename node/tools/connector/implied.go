@@ -76,7 +76,8 @@ func prevailing(group []row) []row {
 	var superseded, ended bool
 	var highest int
 	for _, r := range group {
-		if superseded, ended = superseded || r.lower, ended || !r.lower && r.status.Final(); r.local {
+		superseded, ended = superseded || r.lower, ended || !r.lower && r.status.Final()
+		if r.local {
 			highest = max(highest, rank(r))
 		}
 	}
@@ -272,7 +273,8 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	end := cmp.Or(r.expires, statuslog.NoEnd)
 	e.Effective = max(min(now, end-1), last.Effective, statuslog.FirstEffective)
 	if void != nil {
-		if e.Effective = max(e.Effective, void.Effective); last.Expires.IsZero() {
+		e.Effective = max(e.Effective, void.Effective)
+		if last.Expires.IsZero() {
 			stated = void
 		}
 	}

@@ -96,7 +96,8 @@ func lowerVersions(o *office) {
 // oddVersions has a second version whose check character is wrong, so that the first cannot be derived.
 func oddVersions(o *office) {
 	odd := o.version(0, 2)
-	if odd = odd[:len(odd)-1]; strings.HasSuffix(o.version(0, 2), "0") {
+	odd = odd[:len(odd)-1]
+	if strings.HasSuffix(o.version(0, 2), "0") {
 		odd += "1"
 	} else {
 		odd += "0"
@@ -105,7 +106,8 @@ func oddVersions(o *office) {
 	o.wantReport("lower-versions")
 	o.cfg.Dir = o.TempDir()
 	o.load(0, "identifier,status", odd+",valid", o.id(1)+",valid")
-	if o.wantReport("lower-versions"); !strings.Contains(o.log.String(), "lower versions cannot be derived") {
+	o.wantReport("lower-versions")
+	if !strings.Contains(o.log.String(), "lower versions cannot be derived") {
 		o.Errorf("the log = %q, want a warning of the lower versions", &o.log)
 	}
 }
@@ -243,7 +245,8 @@ func impliedChanges(o *office) {
 	for _, want := range []int{4, 0} {
 		c, done := o.open()
 		out := must(c.Apply(o.Context()))
-		if done(); out.Sent != want || out.Reported != 0 {
+		done()
+		if out.Sent != want || out.Reported != 0 {
 			o.Errorf("Apply() = %+v, want %d sent and no report", out, want)
 		}
 	}

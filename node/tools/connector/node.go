@@ -72,7 +72,8 @@ func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
 		if err := c.storePage(&page); err != nil {
 			return news, err
 		}
-		if news = news || page.Reset != "" || len(page.Batches) > 0; !page.More {
+		news = news || page.Reset != "" || len(page.Batches) > 0
+		if !page.More {
 			return news, nil
 		}
 	}

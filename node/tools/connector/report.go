@@ -80,12 +80,14 @@ func (o *outbox) writeReport(fill func(reporter) error) (lines int, _ error) {
 		w := csv.NewWriter(f) // it keeps its first error
 		_ = w.Write([]string{"licence", "status", "problem"})
 		o.report = func(r *row, p Problem) {
-			if _ = w.Write(r.line(p)); p != 0 {
+			_ = w.Write(r.line(p))
+			if p != 0 {
 				lines++
 			}
 		}
 		err := fill(o.report)
-		if w.Flush(); err != nil {
+		w.Flush()
+		if err != nil {
 			return err
 		}
 		return w.Error()

@@ -104,8 +104,11 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 	}
 	if in.Malformed {
 		r.flaw, r.at = max(r.flaw, Malformed), unknownTime
-	} else if p.times(in, &r); !known && len(p.unmapped) <= maxUnmapped {
-		p.unmapped[f[source.Status]] = true
+	} else {
+		p.times(in, &r)
+		if !known && len(p.unmapped) <= maxUnmapped {
+			p.unmapped[f[source.Status]] = true
+		}
 	}
 	if links := f[source.Predecessor:]; links[0] != "" || links[1] != "" || links[2] != "" {
 		r.links = strings.Join(links, " ")
@@ -151,7 +154,8 @@ func (p *parser) name(in *source.Row, r *row) error {
 	f := &in.Fields
 	kind, err := statuslog.ParseKind(cmp.Or(f[source.Kind], statuslog.KindCredential.String()))
 	var subject trust.Subject
-	switch r.name = cmp.Or(f[source.Identifier], f[source.Handle], f[source.Subject]); {
+	r.name = cmp.Or(f[source.Identifier], f[source.Handle], f[source.Subject])
+	switch {
 	case err != nil:
 	case f[source.Identifier] != "" && len(p.keys) == 0:
 		return route.ErrNoSubjectKey
@@ -164,7 +168,8 @@ func (p *parser) name(in *source.Row, r *row) error {
 	default:
 		r.bySubject = true
 	}
-	if r.key = keyOf(kind, subject); subject.IsZero() || kind.OfFile() && !r.bySubject {
+	r.key = keyOf(kind, subject)
+	if subject.IsZero() || kind.OfFile() && !r.bySubject {
 		r.namesNothing(in)
 	}
 	return nil
@@ -205,7 +210,8 @@ func (p *parser) identify(r *row) trust.Subject {
 	if err != nil {
 		local, _ = identifier.ParseName(identifier.Canonical(r.name))
 	}
-	if r.version = licence.Version; local.Issuer == p.Authority { // a local name of this authority is not odd
+	r.version = licence.Version
+	if local.Issuer == p.Authority { // a local name of this authority is not odd
 		marked, p.sawLocal = true, p.sawLocal || !r.local
 	}
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
@@ -229,7 +235,8 @@ func (p *parser) identify(r *row) trust.Subject {
 	oldest := r.subjects[len(p.keys)-1]
 	codes, known := p.codes[licence.Type]
 	if !known {
-		if codes = err == nil && registry.GrantsCodes(p.anchors, licence.Type); len(p.codes) < 1000 {
+		codes = err == nil && registry.GrantsCodes(p.anchors, licence.Type)
+		if len(p.codes) < 1000 {
 			p.codes[licence.Type] = codes
 		}
 	}

@@ -51,7 +51,8 @@ func noInterval(o *office) {
 	o.export(o.rows("吊销")...)
 	c, done := o.open()
 	err := c.Run(o.Context())
-	if done(); err == nil || !strings.Contains(err.Error(), "`hutong province anchor change office-0 --interval 15m`") || len(o.events()) > 0 {
+	done()
+	if err == nil || !strings.Contains(err.Error(), "`hutong province anchor change office-0 --interval 15m`") || len(o.events()) > 0 {
 		o.Errorf("Run() = %v, want the operator's command and nothing sent", err)
 	}
 	o.once(1, false) // a person sees its exit code
@@ -100,7 +101,8 @@ func dryRun(o *office) {
 			o.Errorf("a dry run = %+v with %d lines, want %s, held = %v and no event", out, listed, want, held)
 		}
 	}
-	if dry("map[revoked:1 suspended:2]", false, "吊销", "暂扣", "暂扣"); !o.profile().Overdue {
+	dry("map[revoked:1 suspended:2]", false, "吊销", "暂扣", "暂扣")
+	if !o.profile().Overdue {
 		o.Error("a dry run has sent an issuer heartbeat")
 	}
 	o.once(3, false)

@@ -49,7 +49,8 @@ func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudget) {
 	before := *t
 	if does.adverse && !a.clearsAdverse(r.since) {
-		if t.Adverse++; r.implied() {
+		t.Adverse++
+		if r.implied() {
 			t.implied++
 		}
 		if r.since > a.Held {
@@ -170,7 +171,8 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 		}
 		after := c.store.view()
 		for r := range after.rows(tableProblems) {
-			if report(r, r.flaw); r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > c.store.UnnamedConfirmed {
+			report(r, r.flaw)
+			if r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > c.store.UnnamedConfirmed {
 				unnamed, latest = unnamed+int(r.spelling), max(latest, r.since)
 			}
 		}
@@ -216,7 +218,8 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		if r.status != statuslog.StatusValid && (it.event.Status == r.status || new(v.history(r)).state().Status == r.status) {
 			r.batch = o.number
 		}
-		if w.delete(tablePending, r.key); r.obsolete(now) {
+		w.delete(tablePending, r.key)
+		if r.obsolete(now) {
 			w.delete(tableSettled, r.key)
 		} else {
 			encoded = r.appendTo(encoded[:0])
@@ -236,7 +239,8 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 		switch cleared := r.since <= s.Cleared || s.clearsAdverse(r.since) && v.effect(r, e, now).adverse; {
 		case v.err != nil:
 		case !cleared:
-			if kept = true; e != nil || problem != 0 || v.effect(r, e, now) != (effect{}) {
+			kept = true
+			if e != nil || problem != 0 || v.effect(r, e, now) != (effect{}) {
 				report(r, cmp.Or(problem, Unconfirmed))
 			}
 		default:

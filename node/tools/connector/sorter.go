@@ -36,7 +36,8 @@ func (s *sorter) add(r *row) (err error) {
 	start := len(b.buffer)
 	b.buffer = r.appendTo(append(b.buffer, 0, 0, 0, 0))
 	binary.BigEndian.PutUint32(b.buffer[start:], uint32(len(b.buffer)-start-4))
-	if s.rows++; len(b.buffer) < bufferBytes {
+	s.rows++
+	if len(b.buffer) < bufferBytes {
 		return nil
 	}
 	if s.file == nil {
@@ -64,7 +65,8 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 				if r, err = readRow(encoded[j]); err != nil {
 					break
 				}
-				if group = append(group, r); j+1 == len(encoded) || key(encoded[j+1]) != r.key {
+				group = append(group, r)
+				if j+1 == len(encoded) || key(encoded[j+1]) != r.key {
 					if !yield(group, nil) {
 						return
 					}

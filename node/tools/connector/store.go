@@ -218,7 +218,8 @@ func (v *view) rows(table byte) func(yield func(*row) bool) {
 		it := v.open(table)
 		for it.First(); it.Valid() && v.err == nil; it.Next() {
 			r, err := readRow(it.Value())
-			if v.fail(err); err == nil && !yield(&r) {
+			v.fail(err)
+			if err == nil && !yield(&r) {
 				break
 			}
 		}
@@ -249,7 +250,8 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 	for _, subject := range subjects {
 		v.each(tableLog, keyOf(kind, subject), func(rest, value []byte) {
 			var s storedEntry
-			if v.fail(cbor.Unmarshal(value, &s)); h.entries == nil {
+			v.fail(cbor.Unmarshal(value, &s))
+			if h.entries == nil {
 				h.subject = subject
 			}
 			h.entries = append(h.entries, statuslog.Entry{

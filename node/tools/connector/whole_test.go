@@ -33,7 +33,8 @@ func withheldRows(o *office) {
 		}
 	}
 	o.set("暂扣", "n IN (0, 99)")
-	if fails(); !o.profile().Overdue {
+	fails()
+	if !o.profile().Overdue {
 		o.Error("an issuer heartbeat after a part of the table")
 	}
 	o.once(2, false)

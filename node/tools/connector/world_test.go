@@ -211,7 +211,8 @@ func (o *office) wantReport(problems ...string) {
 	for _, line := range strings.Split(strings.TrimSpace(string(must(os.ReadFile(path)))), "\n")[1:] {
 		got = append(got, line[strings.LastIndex(line, ",")+1:])
 	}
-	if slices.Sort(got); !slices.Equal(slices.Compact(got), problems) || must(os.Stat(path)).Mode().Perm() != 0o600 {
+	slices.Sort(got)
+	if !slices.Equal(slices.Compact(got), problems) || must(os.Stat(path)).Mode().Perm() != 0o600 {
 		o.Errorf("the report has %v, want %v in a private file", got, problems)
 	}
 }

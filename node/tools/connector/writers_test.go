@@ -52,7 +52,8 @@ func killed(o *office, program string) {
 			} else if p := victim.Swap(nil); p != nil {
 				body, err := io.ReadAll(r.Body)
 				late := r.Clone(o.Context())
-				if late.Body = io.NopCloser(strings.NewReader(string(body))); err == nil {
+				late.Body = io.NopCloser(strings.NewReader(string(body)))
+				if err == nil {
 					delayed.Store(late)
 				}
 				_ = p.Kill()
@@ -164,7 +165,8 @@ func secondOfficer(o *office) {
 	o.set("正常", "n BETWEEN 3 AND 6")
 	o.once(0, false)
 	o.wantReport()
-	if o.want("revoked revoked suspended -"); len(must(o.node.Proposals(o.Context(), o.Token))) != 2 {
+	o.want("revoked revoked suspended -")
+	if len(must(o.node.Proposals(o.Context(), o.Token))) != 2 {
 		o.Error("a change was proposed twice")
 	}
 }

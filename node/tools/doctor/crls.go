@@ -17,7 +17,8 @@ func (r *Report) crls(all api.CRLs) {
 	n := 0
 	for _, p := range all.Partitions {
 		if symptom, remedy, ok := p.Gap(); ok {
-			if n++; n <= maxCRLFindings {
+			n++
+			if n <= maxCRLFindings {
 				r.add(Problem, "crl", symptom.String(), advice{operator, remedy.String()})
 			}
 		}
@@ -26,7 +27,8 @@ func (r *Report) crls(all api.CRLs) {
 			if a.Error == "" && (!overdue || a.Delta && !a.Complete) || p.Health == api.CRLUnneeded {
 				continue
 			}
-			if n++; n <= maxCRLFindings {
+			n++
+			if n <= maxCRLFindings {
 				r.add(problemIf(overdue), "crl", crlSymptom(&p, &a), mendCRL)
 			}
 		}

@@ -77,7 +77,8 @@ func TestHighWaterMarks(t *testing.T) {
 			}
 		})
 	}
-	if group.Wait(); signed.Load() != 1 {
+	group.Wait()
+	if signed.Load() != 1 {
 		t.Errorf("%d concurrent payloads under one number were signed, want 1", signed.Load())
 	}
 }

@@ -114,7 +114,8 @@ func compute(private privateKey, request frame.Frame, e *keylog.Entry) ([]byte, 
 	switch request.Code {
 	case frame.Sign:
 		statement, err := policy.Sign(e.Role, request.Data)
-		if e.Kind, e.HighWaterMark = statement.Kind, statement.HighWaterMark; err != nil {
+		e.Kind, e.HighWaterMark = statement.Kind, statement.HighWaterMark
+		if err != nil {
 			return nil, refuse(err)
 		}
 		return private.SignRaw(request.Data)

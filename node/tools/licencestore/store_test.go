@@ -129,7 +129,8 @@ func TestTokensAndUploads(t *testing.T) {
 	} {
 		r, w := httptest.NewRequest("POST", c.path, bytes.NewReader(c.body)), httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(must(os.ReadFile(filepath.Join(s.dir, c.token))))))
-		if handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), c.want) {
+		handler.ServeHTTP(w, r)
+		if !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s with %s = %.200s, want %s", c.path, c.token, w.Body, c.want)
 		}
 	}

@@ -44,7 +44,8 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch path := strings.TrimPrefix(r.URL.Path, "/license-app/v1/"); {
 	case path == "security/login":
-		if s.logins++; s.closed || in["password"] != "secret" {
+		s.logins++
+		if s.closed || in["password"] != "secret" {
 			fail("密码错误")
 		} else {
 			s.token = fmt.Sprint("T", s.logins)
@@ -152,7 +153,8 @@ func TestOneLoginRenewsTheTokenForAll(t *testing.T) {
 				}
 			})
 		}
-		if group.Wait(); s.logins != round+1 {
+		group.Wait()
+		if s.logins != round+1 {
 			t.Errorf("%d logins after round %d, want one a round", s.logins, round)
 		}
 	}

@@ -93,7 +93,8 @@ func (a *Adapter) token(ctx context.Context, stale string) (string, error) {
 	if err == nil && (!e.succeeded() || e.Token == "") {
 		err = errors.New("the library refused the login")
 	}
-	if s.token, s.failed, s.until = e.Token, err, time.Now().Add(tokenLifetime); err != nil {
+	s.token, s.failed, s.until = e.Token, err, time.Now().Add(tokenLifetime)
+	if err != nil {
 		s.until = time.Now().Add(loginPause)
 	}
 	return s.token, err

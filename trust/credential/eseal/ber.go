@@ -28,7 +28,8 @@ func readBER(data []byte) (e berElement, ok bool) {
 }
 
 func walkBER(data []byte, depth int, left *int) (e berElement, ok bool) {
-	if *left--; len(data) < 2 || data[0] == 0 || data[0]&0x1f == 0x1f || *left < 0 {
+	*left--
+	if len(data) < 2 || data[0] == 0 || data[0]&0x1f == 0x1f || *left < 0 {
 		return e, false
 	}
 	if data[1] == 0x80 {

@@ -30,7 +30,8 @@ func CopyEnd(text string, zone *time.Location) (t trust.Time, ok bool) {
 }
 
 func parse(text string, zone *time.Location, f Field) (trust.Time, bool) {
-	switch text = strings.TrimSpace(text); strings.ToLower(text) {
+	text = strings.TrimSpace(text)
+	switch strings.ToLower(text) {
 	case "长期", "长期有效", "永久", "永久有效", "终身", "终身有效", "无固定期限", "l", "infinity", "-infinity":
 		return 0, true
 	}

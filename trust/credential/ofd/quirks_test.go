@@ -161,7 +161,8 @@ func TestSignedAgain(t *testing.T) {
 			for _, f := range read.Extend(signedBy(a.Signer)).Sealed.CheckSeals(sealTrust(a)) {
 				got = append(got, f.Code)
 			}
-			if slices.Sort(got); !slices.Equal(got, c.want) {
+			slices.Sort(got)
+			if !slices.Equal(got, c.want) {
 				t.Errorf("CheckSeals = %v, want %v", got, c.want)
 			}
 		})

@@ -16,7 +16,8 @@ type laterSignatures struct {
 }
 
 func (l *laterSignatures) add(j *verification) {
-	if l.found = true; !j.intact() {
+	l.found = true
+	if !j.intact() {
 		return
 	}
 	for _, file := range j.Covered {

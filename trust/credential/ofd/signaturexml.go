@@ -82,7 +82,8 @@ func readSignature(data []byte, b *budget.Budget) (*signedInfo, error) {
 	err := scan(data, b, what, func(e *element) error {
 		switch string(e.path) {
 		case "Signature", "Signature/SignedInfo", "Signature/SignedInfo/References":
-			if count[string(e.path)]++; count[string(e.path)] > 1 {
+			count[string(e.path)]++
+			if count[string(e.path)] > 1 {
 				return malformed("%s has %s twice", what, e.path)
 			}
 			if string(e.path) == "Signature/SignedInfo/References" {

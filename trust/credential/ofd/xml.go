@@ -104,7 +104,8 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 			if len(open) == 0 && elements > 0 {
 				return malformed("%s has two roots", what)
 			}
-			if elements++; elements > maxElements || len(open) == maxDepth || len(t.Attr) > maxAttrs || len(t.Name.Local) > maxNameSize {
+			elements++
+			if elements > maxElements || len(open) == maxDepth || len(t.Attr) > maxAttrs || len(t.Name.Local) > maxNameSize {
 				return trust.Refuse(trust.TooLarge, "%s has more than %d elements, %d levels, %d attributes, or %d bytes in a name",
 					what, maxElements, maxDepth, maxAttrs, maxNameSize)
 			}
@@ -129,7 +130,8 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 				return err
 			}
 			open = open[:len(open)-1]
-			if names = names[:0]; len(open) > 0 {
+			names = names[:0]
+			if len(open) > 0 {
 				names = names[:len(open[len(open)-1].path)]
 			}
 		}

@@ -85,7 +85,8 @@ func (r *reader) read() (*credential.Credential, error) {
 	if err != nil || w.unframed == 0 {
 		return c, err
 	}
-	if c.Later = nil; c.File.Sealed == len(r.file) {
+	c.Later = nil
+	if c.File.Sealed == len(r.file) {
 		return nil, credential.ErrRewritten // somebody signed a file whose earlier signature was broken already
 	}
 	return c, nil

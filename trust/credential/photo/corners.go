@@ -136,7 +136,8 @@ func (p *plane) rings(x, y, dx, dy, reach int) (lengths [3]int, ok bool) {
 			return lengths, run == 2
 		}
 		if dark := p.pixels[y*p.width+x] < p.limit(x, y); dark == (run == 1) {
-			if run++; run == 3 {
+			run++
+			if run == 3 {
 				return lengths, true
 			}
 		}

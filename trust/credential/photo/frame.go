@@ -125,7 +125,8 @@ func (p *plane) ringEdges(c corner, direction point) (sum float64) {
 		at := c.at + direction*complex(distance, 0)
 		above := float64(p.interpolate(real(at), imag(at))) - limit + 0.5
 		if above*before < 0 {
-			if edges++; edges > 1 {
+			edges++
+			if edges > 1 {
 				sum += distance - step*above/(above-before)
 			}
 		}

@@ -98,7 +98,8 @@ func TestSimulatedPhotos(t *testing.T) {
 			}
 		}
 		t.Logf("%s: of %d photos, Read reads %d and ZXingReader %d", k.name, len(widths), ours, theirs)
-		if read += ours; ours < theirs {
+		read += ours
+		if ours < theirs {
 			t.Errorf("%s: Read reads %d photos, want at least ZXingReader's %d", k.name, ours, theirs)
 		}
 	}

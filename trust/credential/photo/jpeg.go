@@ -248,7 +248,8 @@ func (p *jpegDecoder) readBlock(c *component, coefficients *[16]int) {
 		if coefficients == nil || k >= 64 {
 			continue
 		}
-		if value *= p.quantization[c.table][k]; lowFrequency[k] > 0 {
+		value *= p.quantization[c.table][k]
+		if lowFrequency[k] > 0 {
 			coefficients[lowFrequency[k]-1] = value
 		} else if max(value, -value) >= sharpFrom {
 			p.sharp = true

@@ -129,7 +129,8 @@ func (s *search) try(v view, frames []frame) {
 			failures = 0
 			continue
 		}
-		if failures++; f.flaw <= credible {
+		failures++
+		if f.flaw <= credible {
 			s.unread = append(s.unread, placed)
 		}
 	}

@@ -60,7 +60,8 @@ func TestConformanceLayers(t *testing.T) {
 		}
 		for flag, got := range c.observe(t, file) {
 			if want, ok := c.Expected[flag]; ok {
-				if checked[flag]++; got != want {
+				checked[flag]++
+				if got != want {
 					t.Errorf("%s: %s is %v, want %v", file, flag, got, want)
 				}
 			}

@@ -153,7 +153,8 @@ func (r *reader) end(what string) {
 
 // appendHead appends the shortest head of a major type and argument.
 func appendHead(dst []byte, major byte, n int) []byte {
-	switch major <<= 5; {
+	major <<= 5
+	switch {
 	case n < 24:
 		return append(dst, major|byte(n))
 	case n < 1<<8:

@@ -99,7 +99,8 @@ func storedBlock(compressed []byte) (data []byte, ok bool, err error) {
 		return nil, false, refuse(StageCompression, "zlib header %#04x", header)
 	}
 	size := int(binary.LittleEndian.Uint16(compressed[3:]))
-	switch data = compressed[zlibHeaderSize+storedHeadSize : len(compressed)-zlibTrailerSize]; {
+	data = compressed[zlibHeaderSize+storedHeadSize : len(compressed)-zlibTrailerSize]
+	switch {
 	case compressed[2] != storedFinal:
 		return nil, false, refuse(StageCompression, "padding %#02x of a stored block, want zero", compressed[2]>>3)
 	case binary.LittleEndian.Uint16(compressed[5:]) != ^uint16(size):

@@ -60,7 +60,8 @@ var keyChecks = [...]Check{
 // checkKey records the standing of a signer's or a maker's key.
 func (t *Trust) checkKey(s *Signature, step Step, use credential.KeyUse) {
 	status, detail := credential.Undecided, "no trust list is given"
-	if use.Stamped = s.Stamped; t.KeyStatus != nil {
+	use.Stamped = s.Stamped
+	if t.KeyStatus != nil {
 		status, detail = t.KeyStatus(use)
 	}
 	s.Record(step, keyChecks[status].Outcome, keyChecks[status].Code, detail)

@@ -65,7 +65,8 @@ func readPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
 	for list.ReadASN1(&point, asn1.SEQUENCE) {
 		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() { // no reasons and no cRLIssuer
 			before := len(names.uris)
-			if names.read(name, issuer); len(names.uris) > before {
+			names.read(name, issuer)
+			if len(names.uris) > before {
 				names.ends = append(names.ends, len(names.uris))
 			}
 		}

@@ -87,7 +87,8 @@ func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 	if !der.ReadASN1(&content, asn1.SEQUENCE) || !der.Empty() || !content.ReadASN1Integer(n) || !content.ReadASN1Integer(&e) || !content.Empty() {
 		return nil, 0, errors.New("malformed RSA key")
 	}
-	switch bits = n.BitLen(); {
+	bits = n.BitLen()
+	switch {
 	case bits < minRSABits || bits > maxRSABits:
 		return nil, bits, fmt.Errorf("RSA of %d bits, want %d to %d", bits, minRSABits, maxRSABits)
 	case bits%2 == 1 || n.Sign() < 0 || n.Bit(0) == 0:

@@ -67,7 +67,8 @@ func (r *digitReader) zone() time.Duration {
 		return 0
 	}
 	sign := r.rest[0]
-	if r.rest = r.rest[1:]; sign == 'Z' {
+	r.rest = r.rest[1:]
+	if sign == 'Z' {
 		return 0
 	}
 	hours, minutes := r.pair(), r.pair()

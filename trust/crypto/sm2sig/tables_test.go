@@ -256,7 +256,8 @@ func TestKeyOffTheCurve(t *testing.T) {
 	k := &PublicKey{point: generate(t).Public().point}
 	tables := newTables(t, TableSize)
 	tables.SetKeys([]*PublicKey{k})
-	if tables.build(); tabled([]*PublicKey{k}) != "-" || tables.Stats().Bytes != 0 {
+	tables.build()
+	if tabled([]*PublicKey{k}) != "-" || tables.Stats().Bytes != 0 {
 		t.Errorf("a key off the curve has a table: %+v", tables.Stats())
 	}
 }

@@ -60,7 +60,8 @@ func bothWays(t testing.TB, k *PublicKey) []*PublicKey {
 	t.Helper()
 	without, with := again(t, k), again(t, k)
 	tables := newTables(t, TableSize)
-	if tables.SetKeys([]*PublicKey{with}); tables.build() != 1 || with.table() == nil {
+	tables.SetKeys([]*PublicKey{with})
+	if tables.build() != 1 || with.table() == nil {
 		t.Fatal("no table was built")
 	}
 	return []*PublicKey{without, with}

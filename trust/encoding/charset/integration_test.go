@@ -43,7 +43,8 @@ func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 			others := 0
 			for i, code := range codes {
 				if ours, _ := charset.GB18030.Decode(code); ours != theirs[i] {
-					if others++; theirs[i] != "" && names.Key(ours) != names.Key(theirs[i]) { // glibc rejects the 18 codes that moved in 2022
+					others++
+					if theirs[i] != "" && names.Key(ours) != names.Key(theirs[i]) { // glibc rejects the 18 codes that moved in 2022
 						t.Errorf("Decode(% x) = %+q, want %+q", code, ours, theirs[i])
 					}
 				}

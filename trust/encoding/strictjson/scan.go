@@ -59,7 +59,8 @@ func (s *scanner) take(c byte) bool {
 
 // end rejects trailing data.
 func (s *scanner) end() error {
-	if s.next(); s.at < len(s.text) {
+	s.next()
+	if s.at < len(s.text) {
 		return errors.New("text after the end of the value")
 	}
 	return nil
@@ -253,7 +254,8 @@ func (s *scanner) eachItem(read func(i int) error) error {
 // open consumes the opening bracket of an object or array.
 func (s *scanner) open() error {
 	s.at++
-	if s.depth++; s.depth > MaxDepth {
+	s.depth++
+	if s.depth > MaxDepth {
 		return s.errorf("more than %d levels", MaxDepth)
 	}
 	return nil

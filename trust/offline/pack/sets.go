@@ -87,7 +87,8 @@ func (h *History) Layers() [][]Set {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(h.changes), byName) {
 		for i, set := range split(h.changes[key], ends) {
-			if set.Authority, set.Kind = key.authority, key.kind; len(set.Code)+len(set.Added)+len(set.Removed) > 0 {
+			set.Authority, set.Kind = key.authority, key.kind
+			if len(set.Code)+len(set.Added)+len(set.Removed) > 0 {
 				layers[i] = append(layers[i], set)
 			}
 		}

@@ -69,7 +69,8 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 	})
 	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
 		counted := c.CountCandidates(search, 128)
-		if c.Candidates(search); c.parsed > counted {
+		c.Candidates(search)
+		if c.parsed > counted {
 			t.Errorf("the key is listed %s: %d anchors were parsed, but %d counted", name, c.parsed, counted)
 		}
 	}

@@ -29,7 +29,8 @@ func (a *Anchor) checkCRLs(all map[string]bool) error {
 		if slices.Contains(a.CRLs[:i], address) {
 			return trust.BadField(at, "%.100q appears twice", address)
 		}
-		if all[address] = true; len(all) > MaxCRLAddresses {
+		all[address] = true
+		if len(all) > MaxCRLAddresses {
 			return trust.BadField(at, "%d including those of earlier anchors, want at most %d", len(all), MaxCRLAddresses)
 		}
 	}

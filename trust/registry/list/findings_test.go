@@ -66,7 +66,8 @@ func TestGrounds(t *testing.T) {
 		"code":        func(e *national.Province) { e.Code = "330000" },
 	} {
 		e := entry()
-		if change(e); list.InputDigest(e, roots) == before {
+		change(e)
+		if list.InputDigest(e, roots) == before {
 			t.Errorf("InputDigest() is the same with another %s", name)
 		}
 	}

@@ -53,12 +53,14 @@ func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certifica
 	} else {
 		careless := *by.Certificate // it ignores its own path length
 		careless.PathLen = -1
-		if der = must(certs.Issue(crand.Reader, t, key(n).Public(), &careless, key(by.key))); s.IntN(8) == 0 {
+		der = must(certs.Issue(crand.Reader, t, key(n).Public(), &careless, key(by.key)))
+		if s.IntN(8) == 0 {
 			der[len(der)-1]++
 		}
 	}
 	c := must(certs.Parse(der))
-	if s.certificates = append(s.certificates, c); ca {
+	s.certificates = append(s.certificates, c)
+	if ca {
 		s.cas = append(s.cas, issuer{c, n})
 	}
 	return c

@@ -82,7 +82,8 @@ func TestCacheKeepsBusyAnchors(t *testing.T) {
 	all := list.Evaluate(s.doc, s.entry, s.roots).Anchors
 	busy := p.Anchor(all[0].ID)
 	for _, a := range all {
-		if p.Anchor(a.ID); p.Anchor(busy.ID) != busy || p.List.Cached() > 8 {
+		p.Anchor(a.ID)
+		if p.Anchor(busy.ID) != busy || p.List.Cached() > 8 {
 			t.Fatalf("after %s the busy anchor was parsed again, or %d anchors are kept; want at most 8", a.ID, p.List.Cached())
 		}
 	}

@@ -147,7 +147,8 @@ func (h *Indexed) restoreAll() *Evaluated {
 	if err == nil && (d.Digest != h.Digest || len(d.List.Anchors) != len(t.Of)) {
 		err = fmt.Errorf("it has digest %s and %d anchors, want %s and %d", d.Digest.Short(), len(d.List.Anchors), h.Digest.Short(), len(t.Of))
 	}
-	if h.note(err); err != nil {
+	h.note(err)
+	if err != nil {
 		return nil
 	}
 	e := &Evaluated{Document: d, roots: h.roots}
@@ -164,7 +165,8 @@ func (h *Indexed) restoreAll() *Evaluated {
 // Raw reads the envelope as transmitted, and does not keep it. It returns nil if that fails.
 func (h *Indexed) Raw() []byte {
 	raw, err := h.source.Read()
-	if h.note(err); err != nil {
+	h.note(err)
+	if err != nil {
 		return nil
 	}
 	return raw

@@ -156,7 +156,8 @@ func (o *outcomes) authorities(roots []*certs.Certificate, parse func(at uint32)
 	for _, c := range o.Chains {
 		cas.chains = append(cas.chains, resolve(c.Certificates))
 	}
-	if resolve(o.RefusedCAs); err != nil {
+	resolve(o.RefusedCAs)
+	if err != nil {
 		return nil, err
 	}
 	cas.pool = poolOf(roots, cas.chains)
@@ -184,7 +185,8 @@ func (h *Indexed) item(at uint32) *item {
 // parse loads an anchor without the cache.
 func (h *Indexed) parse(at uint32) *item {
 	a, err := h.entry(h.opened, at)
-	if h.note(err); err != nil {
+	h.note(err)
+	if err != nil {
 		return new(item)
 	}
 	return h.restore(at, a)

@@ -137,7 +137,8 @@ func (r *recorder) count(a *Anchored) {
 			r.Names = append(r.Names, ByName(ca.Subject()))
 		}
 	}
-	if r.Of = append(r.Of, n); !a.Certificate.CA && len(a.Path) > 1 {
+	r.Of = append(r.Of, n)
+	if !a.Certificate.CA && len(a.Path) > 1 {
 		r.Issuing = append(r.Issuing, n)
 	}
 }

@@ -88,7 +88,8 @@ func (a *Anchor) IssuesCodes(credentialType string) bool {
 func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 	terms := []Term{ByID(a.ID), ByAuthority(a.Authority), ByCertificate(sm3.Sum(a.Certificate))}
 	for _, t := range a.CredentialTypes {
-		if terms = append(terms, ByType(t)); !coded[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
+		terms = append(terms, ByType(t))
+		if !coded[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
 			coded[t], terms = true, append(terms, ByCodes(t))
 		}
 	}

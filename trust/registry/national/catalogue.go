@@ -179,7 +179,8 @@ func (c *changes) catalogue(old, new Catalogue) {
 	for _, t := range new {
 		switch was, listed := old.Find(t.Code); {
 		case !listed:
-			if added++; added <= maxNewTypes {
+			added++
+			if added <= maxNewTypes {
 				c.add(phrase.New("+ credential type %s %s", t.Code, t.describe()))
 			}
 		case was != t:

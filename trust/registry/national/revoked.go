@@ -100,7 +100,8 @@ func (l *List) checkRevoked() error {
 	total, seen := 0, map[trust.Digest]bool{}
 	for i, crl := range l.RevokedCertificates {
 		at := fmt.Sprintf("revokedCertificates[%d]", i)
-		switch total += len(crl.Entries); {
+		total += len(crl.Entries)
+		switch {
 		case total > MaxRevocations:
 			return trust.BadField("revokedCertificates", "more than %d certificates", MaxRevocations)
 		case len(crl.Issuer) == 0 || len(crl.Issuer) > maxIssuerBytes:

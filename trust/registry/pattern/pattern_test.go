@@ -26,7 +26,8 @@ func TestCheck(t *testing.T) {
 		"a blank end":         func(p *pattern.Pattern) { p.End = " " },
 	} {
 		p := app
-		if change(&p); p.Check("code") == nil {
+		change(&p)
+		if p.Check("code") == nil {
 			t.Errorf("%s: Check = nil, want a refusal", name)
 		}
 	}

@@ -143,7 +143,8 @@ func intervalText(c list.Coverage) phrase.Text {
 
 // noteForeignCRLs notes and returns the addresses that c does not name. c may be nil.
 func (d *Difference) noteForeignCRLs(id string, c *certs.Certificate, addresses []string) (foreign []string) {
-	if foreign = addresses; c != nil {
+	foreign = addresses
+	if c != nil {
 		foreign = without(addresses, c.CRLAddresses())
 	}
 	for _, address := range foreign {

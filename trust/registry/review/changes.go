@@ -99,7 +99,8 @@ func Compare(old, new *list.List) *Difference {
 	kept := map[string]bool{}
 	for i := range new.Anchors {
 		a := &new.Anchors[i]
-		if kept[a.ID] = true; listed.byID[a.ID] != nil {
+		kept[a.ID] = true
+		if listed.byID[a.ID] != nil {
 			d.compareAnchor(listed.byID[a.ID], a)
 		} else {
 			d.add(a, listed)

@@ -203,7 +203,8 @@ func TestConformanceChains(t *testing.T) {
 				continue
 			}
 			rule := c.rule(err == nil)
-			if by[rule]++; !documented[rule] {
+			by[rule]++
+			if !documented[rule] {
 				t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)", c.id, err, c.valid, rule)
 			}
 		}

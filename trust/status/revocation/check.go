@@ -197,7 +197,8 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 					err = fmt.Errorf("%w when it was made, at %s: %s to %s", certs.ErrNotInForce, crl.ThisUpdate, ca.NotBefore, ca.NotAfter)
 				}
 				// Among certificates with the same name, prefer the error of one that may sign CRLs.
-				if known = true; why == nil || !errors.Is(why, certs.ErrNotInForce) && !errors.Is(err, certs.ErrNotCRLSigner) {
+				known = true
+				if why == nil || !errors.Is(why, certs.ErrNotInForce) && !errors.Is(err, certs.ErrNotCRLSigner) {
 					why = err
 				}
 			}

@@ -43,7 +43,8 @@ func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog
 	for i := range statements {
 		s := &statements[i]
 		x.events, versions[i] = append(x.events, s.Event), Version(s.Name)
-		if lower += max(versions[i]-1, 0); s.Corrects != nil {
+		lower += max(versions[i]-1, 0)
+		if s.Corrects != nil {
 			x.corrected[s.Subject] = true
 		}
 		if s.Local != "" && Replaces(s.Status, s.Start, now) {
@@ -249,7 +250,8 @@ func (x *expansion) linked(s *Statement) error {
 	if err != nil {
 		return err
 	}
-	if x.passOn(s, *s.Linked, licence, fromFile); licence.Licence == nil || licence.Status == statuslog.StatusSuperseded {
+	x.passOn(s, *s.Linked, licence, fromFile)
+	if licence.Licence == nil || licence.Status == statuslog.StatusSuperseded {
 		return nil
 	}
 	local, err := x.log.State(*licence.Licence)

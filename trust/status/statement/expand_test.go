@@ -102,7 +102,8 @@ func play(t *testing.T, story string) (statuses string, told []string) {
 			all = append(all, l.read(text, now))
 		}
 		events, warnings, err := statement.Expand(all, l, now)
-		if told = warnings; err != nil {
+		told = warnings
+		if err != nil {
 			told = []string{"refused"}
 			continue
 		}

@@ -102,7 +102,8 @@ func (c *cursor) content(major byte) []byte {
 // text reads a text that is not empty. It allocates only if the text differs from likely.
 func (c *cursor) text(likely string) string {
 	b := c.content(majorText)
-	if c.require(len(b) > 0); string(b) == likely {
+	c.require(len(b) > 0)
+	if string(b) == likely {
 		return likely
 	}
 	c.require(utf8.Valid(b))

@@ -65,7 +65,8 @@ func Fold(entries []Entry, at trust.Time) State {
 		}
 		switch {
 		case e.Status.Final():
-			if several = final != nil; final == nil || e.Effective < final.Effective {
+			several = final != nil
+			if final == nil || e.Effective < final.Effective {
 				final = e
 			}
 			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked { // only this status stops backdated signatures

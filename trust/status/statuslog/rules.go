@@ -81,7 +81,8 @@ func distinctSubjects(events []Event) bool {
 		subject := &events[i].Subject
 		slot := binary.LittleEndian.Uint32(subject[:]) & mask
 		for ; table[slot] != 0; slot = (slot + 1) & mask {
-			if probes--; probes < 0 || events[table[slot]-1].Subject == *subject {
+			probes--
+			if probes < 0 || events[table[slot]-1].Subject == *subject {
 				return false
 			}
 		}

@@ -33,7 +33,8 @@ func scanSigned(signed []byte) *SignedBatch {
 	if !c.done() || !headers.done() || len(s.signature) != sm2sig.RawSize {
 		return nil
 	}
-	if s.offsets = payload.batch(&s.Batch); !payload.done() {
+	s.offsets = payload.batch(&s.Batch)
+	if !payload.done() {
 		return nil
 	}
 	return s
@@ -93,7 +94,8 @@ func (c *cursor) event(e, previous *Event) {
 	for last := uint64(4); fields > 4; fields-- {
 		key := c.argument(majorUnsigned, 11)
 		c.require(key > last)
-		switch last = key; key {
+		last = key
+		switch key {
 		case 5:
 			e.Expires = trust.Time(c.integer())
 			c.require(e.Expires != 0)
@@ -126,7 +128,8 @@ func (s *SignedBatch) EventSpan(i int) (from, to int) { return int(s.offsets[i])
 // that ReadBatch has accepted. The event does not refer to b. The error is Malformed.
 func ReadEvent(b []byte) (e Event, size int, err error) {
 	c := cursor{input: b}
-	if c.event(&e, &e); c.failed {
+	c.event(&e, &e)
+	if c.failed {
 		return Event{}, 0, trust.Refuse(trust.Malformed, "the bytes do not start with an event in the deterministic encoding")
 	}
 	return e, c.at, nil

@@ -59,7 +59,8 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	if err != nil {
 		return false
 	}
-	if want.Digest, want.offsets = sm3.Sum(raw), got.offsets; !reflect.DeepEqual(got, want) {
+	want.Digest, want.offsets = sm3.Sum(raw), got.offsets
+	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("ReadBatch(%x) = %+v, the general reader says %+v", raw, got, want)
 	}
 	if !bytes.Equal(append(signedPrefix(got.protected, got.payload), got.payload...), toBeSigned(want.protected, want.payload)) {

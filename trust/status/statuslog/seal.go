@@ -37,7 +37,8 @@ func SealSubject(id, name string) trust.Subject {
 
 // NamedSeal is SealSubject for what a person has typed. It refuses values that cannot name one seal (Malformed).
 func NamedSeal(id, name string) (trust.Subject, error) {
-	switch id = strings.TrimSpace(id); {
+	id = strings.TrimSpace(id)
+	switch {
 	case id == "":
 		return trust.Subject{}, trust.Refuse(trust.Malformed, "the seal's esID is missing")
 	case !IsSealCode(id) && strings.TrimSpace(name) == "":

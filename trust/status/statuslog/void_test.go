@@ -70,7 +70,8 @@ func TestRestates(t *testing.T) {
 		"no link":           func(e *Entry) { e.Licence = nil },
 	} {
 		e := Entry{Recorded: 20, Event: void.Event}
-		if change(&e); e.Restates(&void) != (name == "the same") {
+		change(&e)
+		if e.Restates(&void) != (name == "the same") {
 			t.Errorf("%s: Restates() = %t", name, name != "the same")
 		}
 	}

@@ -80,7 +80,8 @@ func (w *bitWriter) write(bits uint32, n int) {
 	w.held, w.n = w.held<<n|bits, w.n+n
 	for ; w.n >= 8; w.n -= 8 {
 		b := byte(w.held >> (w.n - 8))
-		if w.out = append(w.out, b); b == 0xff {
+		w.out = append(w.out, b)
+		if b == 0xff {
 			w.out = append(w.out, 0) // byte stuffing
 		}
 	}

@@ -72,7 +72,8 @@ func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
 		s.Pages = []ShownPage{undrawn(number, err)}
 		return s
 	}
-	if s.PageCount = count; number < 1 || number > count {
+	s.PageCount = count
+	if number < 1 || number > count {
 		s.Pages = []ShownPage{{Number: number, Omitted: []draw.Omission{noSuchPage}}}
 		return s
 	}

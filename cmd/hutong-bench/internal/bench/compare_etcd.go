@@ -102,7 +102,8 @@ func (c *etcdClient) findLeader(ctx context.Context, addresses []string) error {
 				Header map[string]string
 				Leader string
 			}
-			if err = c.query(ctx, "/v3/maintenance/status", "{}", &status); status.Leader != "" && status.Leader == status.Header["member_id"] {
+			err = c.query(ctx, "/v3/maintenance/status", "{}", &status)
+			if status.Leader != "" && status.Leader == status.Header["member_id"] {
 				return nil
 			}
 		}

@@ -62,7 +62,8 @@ func TestBulkMeter(t *testing.T) {
 			return func() time.Duration { return time.Since(start) }
 		}}
 		messages, f := m.follow(r), figures{"calm_s": 2}
-		if m.addTo(f); f["bulk_cpu_us_per_event"] != 20+2+4 || messages != "an error" {
+		m.addTo(f)
+		if f["bulk_cpu_us_per_event"] != 20+2+4 || messages != "an error" {
 			t.Errorf("figures = %v, messages %q, want 26 µs and the error", f, messages)
 		}
 	})

@@ -200,7 +200,8 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 	err = group.Wait()
 	p.timing.Lock()
 	defer p.timing.Unlock()
-	if p.fromReceipt = max(p.fromReceipt, time.Since(receipt)); size == 1 {
+	p.fromReceipt = max(p.fromReceipt, time.Since(receipt))
+	if size == 1 {
 		p.singles = append(p.singles, time.Since(start))
 	} else {
 		p.batches = append(p.batches, time.Since(start))

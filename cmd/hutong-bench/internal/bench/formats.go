@@ -111,7 +111,8 @@ func rawOperations(documents []*document) *workload {
 				err := inflater.(flate.Resetter).Reset(&source, nil)
 				for err == nil {
 					var n int
-					if n, err = inflater.Read(buffer); part.hashed > 0 {
+					n, err = inflater.Read(buffer)
+					if part.hashed > 0 {
 						h.Write(buffer[:n])
 					}
 				}

@@ -49,7 +49,8 @@ func (h *hostileRun) flood(kind string, subject trust.Subject) {
 func verdicts(flooded bool) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		claims := h.operated.Claims()
-		if claims.Handle = [16]byte{2}; flooded {
+		claims.Handle = [16]byte{2}
+		if flooded {
 			c := h.operated.Certificate
 			h.flood("credential", statuslog.HandleSubject(claims.Handle[:]))
 			h.flood("certificate", statuslog.CertificateSubject(c.Issuer(), c.SerialDER))

@@ -72,7 +72,8 @@ func (t *injector) repeat(ctx context.Context, least, most int, inject func(*inj
 	var receipts int64
 	for sleep(ctx, t.rng, least, most) {
 		poll(ctx, 10*time.Millisecond, progressWait, func() bool { return t.history.receipts.Load() > receipts })
-		if receipts = t.history.receipts.Load(); ctx.Err() != nil {
+		receipts = t.history.receipts.Load()
+		if ctx.Err() != nil {
 			break
 		}
 		if err := inject(t, ctx); err != nil {

@@ -54,7 +54,8 @@ func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 		if err != nil {
 			return finalLog{}, fmt.Errorf("reading the log of node %s from its disk: %w", n.Name, err)
 		}
-		if logs[i] = leaves; len(leaves) > len(longest) {
+		logs[i] = leaves
+		if len(leaves) > len(longest) {
 			longest = leaves
 		}
 	}

@@ -95,7 +95,8 @@ func (r *recordsTrial) play() {
 	for i, n := range append(r.Nodes(), r.Nodes()[0]) {
 		r.retry("the database", r.moved)
 		r.verify(n, true)
-		if r.must(n.Kill()); i > 0 {
+		r.must(n.Kill())
+		if i > 0 {
 			r.must(os.RemoveAll(filepath.Join(n.DataDir(), "records")))
 		}
 		r.must(n.Start())

@@ -70,7 +70,8 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 	for _, subject := range wanted {
 		start := cpu()
 		found, err := k.Find(ctx, wire.UseQuery{Home: home, Subjects: []trust.Subject{subject}, Limit: 100, Before: wire.UsesUntil(trust.TimeOf(time.Now()))})
-		if times = append(times, cpu()-start); err != nil || len(found.Uses) != 1 {
+		times = append(times, cpu()-start)
+		if err != nil || len(found.Uses) != 1 {
 			return fmt.Errorf("a query found %d records, want 1: %v", len(found.Uses), err)
 		}
 	}

@@ -60,7 +60,8 @@ func (w *world) watchDeadlines(ctx context.Context) error {
 		return nil
 	}
 	for it, m := range announced {
-		switch w.due[it]++; {
+		w.due[it]++
+		switch {
 		case w.due[it] > reactionDays:
 			return fmt.Errorf("a node of %s still uses the %s that was renewed", m.Code, it.kind)
 		case w.due[it] == reactionDays:
@@ -136,7 +137,8 @@ func (m *member) callSession(ctx context.Context, method string, cookies []*http
 	if err != nil {
 		return false, nil, err
 	}
-	if req.Close = true; method == http.MethodPost {
+	req.Close = true
+	if method == http.MethodPost {
 		req.Header.Set("Authorization", "Bearer "+m.operator)
 	}
 	for _, c := range cookies {

@@ -60,7 +60,8 @@ func TestGrowth(t *testing.T) {
 			values[0] = c.goroutines(today)
 			r.samples[today/91] = append(r.samples[today/91], values)
 		}
-		if r.finish(0); (r.Err() != nil) != c.fails {
+		r.finish(0)
+		if (r.Err() != nil) != c.fails {
 			t.Errorf("Err(%s) = %v, want an error: %t", name, r.Err(), c.fails)
 		}
 	}
@@ -86,7 +87,8 @@ func TestGrowthByPart(t *testing.T) {
 		for i, g := range gauges {
 			r.samples[3][0][i] = c.last[g.source]
 		}
-		if r.finish(0); (r.Err() != nil) != c.fails {
+		r.finish(0)
+		if (r.Err() != nil) != c.fails {
 			t.Errorf("Err(%s) = %v, want an error: %t", name, r.Err(), c.fails)
 		}
 	}
@@ -100,7 +102,8 @@ func TestStateGrowsWithTheEvents(t *testing.T) {
 			r.samples[i] = [][]int{make([]int, len(gauges))}
 		}
 		r.samples[3][0][slices.IndexFunc(gauges, func(g gauge) bool { return g.source == stateDir })] = 100 << 10
-		if r.finish(0); (r.Err() != nil) != fails {
+		r.finish(0)
+		if (r.Err() != nil) != fails {
 			t.Errorf("Err(100 MiB for %d events) = %v, want an error: %t", events, r.Err(), fails)
 		}
 	}

@@ -67,7 +67,8 @@ func heapPart(stack []uintptr) string {
 	var f runtime.Frame
 	for frames, more := runtime.CallersFrames(stack), true; more; {
 		callee := f.Function
-		switch f, more = frames.Next(); {
+		f, more = frames.Next()
+		switch {
 		case strings.Contains(f.Function, "pebble/v2/internal/manual."), strings.Contains(f.Function, "pebble/v2/internal/cache."):
 			return heapPebble
 		case strings.Contains(f.Function, "sm2sig/fixedbase.newTable"):

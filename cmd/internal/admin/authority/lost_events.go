@@ -74,7 +74,8 @@ func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 	for _, file := range slices.DeleteFunc(files, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) != ".json" }) {
 		path := filepath.Join(a.dir, keptDir, file.Name())
 		n, err := a.resendKept(path, logged, log)
-		if sent += n; rejected(err) && !isSenderError(err) {
+		sent += n
+		if rejected(err) && !isSenderError(err) {
 			left = errors.Join(left, fmt.Errorf("%s was not resent; submit its changes again, and delete it: %w", path, err))
 		} else if err != nil {
 			return sent, errors.Join(left, err)

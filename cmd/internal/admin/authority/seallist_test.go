@@ -30,7 +30,8 @@ func TestReadSealList(t *testing.T) {
 		seals, err := ReadSealList([]byte(c.text))
 		got := fmt.Sprint(err)
 		for _, s := range seals {
-			switch got += fmt.Sprint("; ", s.Row, " "); {
+			got += fmt.Sprint("; ", s.Row, " ")
+			switch {
 			case s.Fault != nil:
 				got += s.Fault.Error()
 				continue

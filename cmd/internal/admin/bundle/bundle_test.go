@@ -83,7 +83,8 @@ func TestBinding(t *testing.T) {
 	key, forger, protector := newKey(), newKey(), keyfile.Under("genuine")
 	genuine := trusttest.Must(MirrorEncrypter(protector).Bind(key.Public()))
 	b := signed(key)
-	if b.Binding = genuine; b.CheckBinding(protector) != nil {
+	b.Binding = genuine
+	if b.CheckBinding(protector) != nil {
 		t.Errorf("CheckBinding() = %v for the genuine bundle", b.CheckBinding(protector))
 	}
 	b = signed(forger, key)
@@ -91,7 +92,8 @@ func TestBinding(t *testing.T) {
 		"no binding": "", "the genuine binding": genuine, "a binding in clear": bindingText(forger.Public()),
 		"another passphrase": trusttest.Must(MirrorEncrypter(keyfile.Under("guessed")).Bind(forger.Public())),
 	} {
-		if b.Binding = binding; b.CheckBinding(protector) == nil {
+		b.Binding = binding
+		if b.CheckBinding(protector) == nil {
 			t.Errorf("CheckBinding() accepts another signer with %s", name)
 		}
 	}

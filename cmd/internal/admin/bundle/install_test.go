@@ -123,7 +123,8 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 			t.Errorf("%s = %q, want %q", path, got, want)
 		}
 	}
-	if trusttest.Must(next.Install(at)); !maps.Equal(files, filesOf(at.Dir)) {
+	trusttest.Must(next.Install(at))
+	if !maps.Equal(files, filesOf(at.Dir)) {
 		t.Error("a repetition changed the directory")
 	}
 }

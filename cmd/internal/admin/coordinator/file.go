@@ -65,7 +65,8 @@ func (c *Coordinator) majority() bool {
 // Offer brings NewestFile up to date, and returns its list or nil. That is the list that is being signed, or else the changed draft as an
 // unsigned list, or else the last published list. Call TakeBack first, because signatures in the file are lost.
 func (c *Coordinator) Offer(now trust.Time) (d *national.Document, err error) {
-	switch d = c.offered(); {
+	d = c.offered()
+	switch {
 	case c.pending() != nil:
 		d = c.pending()
 	case d != nil:

@@ -74,7 +74,8 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	_, plan, err = w.load(rows)
 	var gains []string
 	for i, r := range plan.Results {
-		if gains = append(gains, r.Gains...); r.New || len(r.Warnings) > 0 || !rows[i].Listed {
+		gains = append(gains, r.Gains...)
+		if r.New || len(r.Warnings) > 0 || !rows[i].Listed {
 			t.Errorf("second import of %s: new %v, warnings %v, want a listed anchor", r.Anchor.ID, r.New, r.Warnings)
 		}
 	}

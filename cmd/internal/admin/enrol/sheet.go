@@ -33,7 +33,8 @@ func writeCSV(records [][]string) []byte {
 	for _, record := range records {
 		cells := make([]string, len(record))
 		for i, cell := range record {
-			if cells[i] = innerFormula.ReplaceAllString(cell, "; $1"); needsPrefix.MatchString(cell) {
+			cells[i] = innerFormula.ReplaceAllString(cell, "; $1")
+			if needsPrefix.MatchString(cell) {
 				cells[i] = textPrefix + cells[i]
 			}
 		}

@@ -92,7 +92,8 @@ func Read(ctx context.Context, paths []string, progress func(files int)) (*Surve
 			for path := range files {
 				x, why := readSample(path, known, budget.New(verdict.MaxWork, ctx.Done()))
 				mu.Lock()
-				if s.Files++; x == nil {
+				s.Files++
+				if x == nil {
 					s.skip(path, why)
 				} else {
 					s.add(x)
@@ -212,7 +213,8 @@ func (s *Survey) add(x *sample) {
 		switch {
 		case p.Part == credential.MadeSeal:
 			_, maker := s.sight(x, p.Certificate, list.RoleSealMaker, "")
-			if maker.late = maker.late || p.Late; p.Covered {
+			maker.late = maker.late || p.Late
+			if p.Covered {
 				maker.vouchers[issuerKey] = true
 			}
 		case p.Part == credential.StampedTime:
@@ -248,7 +250,8 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 	seen.samples++
 	seen.claimed = seen.claimed || review.IsCreditCode(claimed)
 	seen.formats[x.Format] = true
-	if seen.last = max(seen.last, x.Issued); seen.first.IsZero() || !x.Issued.IsZero() && x.Issued < seen.first {
+	seen.last = max(seen.last, x.Issued)
+	if seen.first.IsZero() || !x.Issued.IsZero() && x.Issued < seen.first {
 		seen.first = x.Issued
 	}
 	return key, seen

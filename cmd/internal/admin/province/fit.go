@@ -55,7 +55,8 @@ func (l *TrustList) checkAgainstDraft(r *Imported, c *certs.Certificate) {
 // checkCRLAddresses reports the addresses of c that a new anchor cannot have. If one of them was needed, `hutong status crls` says so.
 func (l *TrustList) checkCRLAddresses(r *Imported, c *certs.Certificate) {
 	_, omitted := l.splitCRLAddresses(c)
-	if r.Notes = omitted; len(omitted) > 0 && len(r.Anchor.CRLs) == 0 {
+	r.Notes = omitted
+	if len(omitted) > 0 && len(r.Anchor.CRLs) == 0 {
 		r.Warnings = append(r.Warnings, phrase.New("it has no usable CRL address, so nodes will not learn that its CA revokes it; ask the CA for one"))
 	}
 }

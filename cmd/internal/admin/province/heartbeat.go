@@ -43,12 +43,14 @@ func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey b
 	}
 	for _, a := range l.Draft.Anchors {
 		if a.Authority == authority && a.Status == list.Granted && a.StatusCoverage.Kind == list.CoverageLog {
-			if seconds = a.StatusCoverage.Interval; g.Coverage == list.CoverageLog && !hasStatusKey {
+			seconds = a.StatusCoverage.Interval
+			if g.Coverage == list.CoverageLog && !hasStatusKey {
 				signer = a.StatusSigner
 			}
 		}
 	}
-	if g.Signer = cmp.Or(g.Signer, signer); interval != nil {
+	g.Signer = cmp.Or(g.Signer, signer)
+	if interval != nil {
 		g.Interval = *interval
 	} else if g.Coverage == list.CoverageLog {
 		g.Interval = seconds

@@ -70,7 +70,8 @@ func (l *TrustList) PlanImport(anchors []ImportedAnchor, now trust.Time) (*Impor
 	for n, i := range anchors {
 		r := &p.Results[n]
 		r.force = i.Force
-		switch r.Anchor, r.Err = l.anchorOf(i, now); {
+		r.Anchor, r.Err = l.anchorOf(i, now)
+		switch {
 		case r.Err != nil:
 		case byID[r.Anchor.ID] != nil:
 			r.Err = fmt.Errorf("importing an anchor: id %s appears twice", r.Anchor.ID)
@@ -129,7 +130,8 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 	}
 	gain(&listed.CredentialTypes, want.CredentialTypes)
 	gain(&listed.Formats, want.Formats)
-	if r.Anchor = *listed; r.Changes() && !listed.CompromisedSince.IsZero() {
+	r.Anchor = *listed
+	if r.Changes() && !listed.CompromisedSince.IsZero() {
 		r.object(errCompromised(listed))
 	}
 	if !sameTerms(listed, &want) {

@@ -127,7 +127,8 @@ func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) e
 		}
 	}
 	slices.Sort(stated)
-	if draft.CompleteTypes = slices.Compact(stated); len(stated) == 0 {
+	draft.CompleteTypes = slices.Compact(stated)
+	if len(stated) == 0 {
 		draft.CompleteTypes = nil
 	}
 	return l.saveDraft(draft, now)

@@ -56,7 +56,8 @@ func (p *Province) Place(where Placement, clusterHosts []string) error {
 		return fmt.Errorf("%d cluster hosts for %d nodes, want one for each", n, len(nodes))
 	}
 	return p.change(func(s *State) error {
-		if s.Placement = where; clusterHosts != nil {
+		s.Placement = where
+		if clusterHosts != nil {
 			hosts := append(slices.Clone(clusterHosts), make([]string, len(nodes))...)
 			for i, m := range nodes {
 				s.Nodes[m.index].ClusterHost = hosts[i]

@@ -125,7 +125,8 @@ func (f *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
 		return nil, err
 	}
 	progress.Again = len(raw) == len(f.Signing.Raw)
-	if f.Signing = d; progress.Complete {
+	f.Signing = d
+	if progress.Complete {
 		f.List, f.Signing = d, nil
 	}
 	return progress, nil

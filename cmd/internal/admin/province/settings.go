@@ -212,7 +212,8 @@ func pathLines(text string) (lines []string) {
 		for len(depths) > 0 && depths[len(depths)-1] >= depth {
 			path, depths = path[:len(path)-1], depths[:len(depths)-1]
 		}
-		if path, depths = append(path, content), append(depths, depth); !strings.HasSuffix(content, ":") {
+		path, depths = append(path, content), append(depths, depth)
+		if !strings.HasSuffix(content, ":") {
 			lines = append(lines, strings.Join(path, " "))
 		}
 	}

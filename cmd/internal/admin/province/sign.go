@@ -86,7 +86,8 @@ func (l *TrustList) OpenKeys(chosen string, protector keyfile.Protector) (keys [
 	var first error
 	for _, file := range files {
 		key, err := q.OpenKey(file, protector)
-		if first = cmp.Or(first, err); err == nil {
+		first = cmp.Or(first, err)
+		if err == nil {
 			keys = append(keys, key)
 		}
 	}

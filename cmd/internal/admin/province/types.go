@@ -21,7 +21,8 @@ func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time
 	case opened:
 		draft.OpenedTypes = append(draft.OpenedTypes, credentialType)
 	}
-	if slices.Sort(draft.OpenedTypes); len(draft.OpenedTypes) == 0 {
+	slices.Sort(draft.OpenedTypes)
+	if len(draft.OpenedTypes) == 0 {
 		draft.OpenedTypes = nil
 	}
 	return l.saveDraft(draft, now)

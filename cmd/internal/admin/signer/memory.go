@@ -80,7 +80,8 @@ func (m *memory) load() (err error) {
 	if err := keydir.ReadJSON(m.file(), &s); err != nil {
 		return err
 	}
-	if m.highestSigned = s.HighestSigned; s.InForce != nil {
+	m.highestSigned = s.HighestSigned
+	if s.InForce != nil {
 		if m.inForce, err = national.ReadTrusted(s.InForce); err != nil {
 			return err
 		}

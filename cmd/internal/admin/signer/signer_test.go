@@ -146,7 +146,8 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 			_ = c.sign(r.IntN(3), n, lists[r.IntN(len(lists))])
 		}
 		got := len(c.complete())
-		if completed += got; got > 1 {
+		completed += got
+		if got > 1 {
 			t.Errorf("seed %d: %d lists with the number 2 are complete", seed, got)
 		}
 	}

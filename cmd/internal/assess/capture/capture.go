@@ -171,7 +171,8 @@ func (g *Group) observe(p packet, own []trust.Digest) {
 		return
 	case g.Version != "":
 	case slices.Contains(messages, serverHello):
-		if g.Kind = (Kind{from, TLS, p["tls.handshake.version"], p["tls.handshake.ciphersuite"]}); g.Version == "0x0101" {
+		g.Kind = (Kind{from, TLS, p["tls.handshake.version"], p["tls.handshake.ciphersuite"]})
+		if g.Version == "0x0101" {
 			g.Protocol = TLCP
 		}
 	case from != g.Port:

@@ -80,11 +80,13 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 	stated := statement.Statement{Event: e, Name: id}
 	stated.Subject = ranges[len(ranges)-1].Subject
 	for _, r := range ranges { // a repeated affirmation or a further seal must not lift the end or the licence's status
-		if stated.Linked = cmp.Or(r.licence(), stated.Linked); len(r.Affirmations) > 0 && !c.Flags().Changed("expires") {
+		stated.Linked = cmp.Or(r.licence(), stated.Linked)
+		if len(r.Affirmations) > 0 && !c.Flags().Changed("expires") {
 			stated.Expires = r.Affirmations[0].Expires
 		}
 	}
-	if stated.Licence = stated.Linked; !stated.Expires.IsZero() && !c.Flags().Changed("expires") {
+	stated.Licence = stated.Linked
+	if !stated.Expires.IsZero() && !c.Flags().Changed("expires") {
 		stated.Expires = max(stated.Expires, cmp.Or(e.Effective, cli.Now())+1) // an event cannot end before it begins
 		stated.Effective = cmp.Or(e.Effective, cli.Now())
 	}

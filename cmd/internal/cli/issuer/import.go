@@ -29,7 +29,8 @@ The command logs what the status log lacks, so it may be repeated after an inter
 		for i, file := range files { // read all files before the first import
 			var seals []authority.EndedSeal
 			var err error
-			switch crls[i], seals, err = readImport(file); {
+			crls[i], seals, err = readImport(file)
+			switch {
 			case err != nil:
 				return fmt.Errorf("%s: %w", file, err)
 			case crls[i] == nil && len(files) > 1:

@@ -25,7 +25,8 @@ func localNumberFlag(c *cobra.Command, number *string) {
 
 // statementOf returns e as a statement about the licence with an identifier and a local number. Either may be empty.
 func (s *sender) statementOf(e statuslog.Event, id, number string) (out statement.Statement, err error) {
-	if out = (statement.Statement{Event: e, Name: id}); number != "" {
+	out = (statement.Statement{Event: e, Name: id})
+	if number != "" {
 		out.Local, err = statement.LocalName(id, s.authority.Authority, number)
 	}
 	return out, cli.Usage(err, trust.Malformed)

@@ -149,7 +149,8 @@ func sealsIn(text string) ([]credential.Seal, error) {
 		for _, s := range c.Seals {
 			signer := c.Signer
 			if s.Additional != nil {
-				if signer = s.Additional.Signer; c != read {
+				signer = s.Additional.Signer
+				if c != read {
 					break // read has it too
 				}
 			}
@@ -161,7 +162,8 @@ func sealsIn(text string) ([]credential.Seal, error) {
 		return false
 	}
 	add(read)
-	if read.Extend(add); len(seals) == 0 {
+	read.Extend(add)
+	if len(seals) == 0 {
 		return nil, errors.New("the licence bears no seal")
 	}
 	return seals, nil

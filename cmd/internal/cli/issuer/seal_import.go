@@ -83,7 +83,8 @@ func (s *sender) newEndings(c *cobra.Command, rows []authority.EndedSeal, out *s
 			case p.Logged:
 				out.Known++
 			default:
-				if events, previews = append(events, asked[i]), append(previews, p); chunk[i].Untyped() {
+				events, previews = append(events, asked[i]), append(previews, p)
+				if chunk[i].Untyped() {
 					untyped++
 				}
 			}

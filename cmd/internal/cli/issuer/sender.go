@@ -226,7 +226,8 @@ func (s *sender) keep(ctx context.Context, r *api.Receipt, signed []byte) {
 func whileBusy[T any](ctx context.Context, notices i18n.Printer, send func() (T, error)) (T, error) {
 	attempts := 0
 	return client.WhileBusy(ctx, func() (T, error) {
-		if attempts++; attempts == 2 {
+		attempts++
+		if attempts == 2 {
 			notices.Printf("the node is busy; retrying\n")
 		}
 		return send()

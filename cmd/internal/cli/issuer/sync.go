@@ -53,7 +53,8 @@ With a query, the command runs until it is stopped, and the trust list must have
 		if s.unanswered != nil { // the connector reads the log of the token's authority
 			return s.unanswered
 		}
-		if f.Node, f.Token, f.Log = s.node, s.token, cli.CommandLog(c, slog.LevelInfo); !s.operator {
+		f.Node, f.Token, f.Log = s.node, s.token, cli.CommandLog(c, slog.LevelInfo)
+		if !s.operator {
 			f.Signer = signer{s}
 		}
 		if min(f.Poll, f.Compare, f.database.Timeout) <= 0 || f.Limit < 0 {

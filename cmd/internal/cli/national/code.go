@@ -139,7 +139,8 @@ func (o codeFlags) list(f *coordinator.Coordinator) error {
 		t.Row(pattern.Ministries, o.Describe())
 	}
 	return cli.Emit(c, out, func(w i18n.Printer) {
-		if t.Print(w); len(out.Grants)+len(out.Outside) == 0 {
+		t.Print(w)
+		if len(out.Grants)+len(out.Outside) == 0 {
 			w.Printf("the draft has no codes\n")
 		}
 	})

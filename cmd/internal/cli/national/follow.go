@@ -39,7 +39,8 @@ func (w *workspace) catchUp() error {
 			return err
 		}
 		w.probed, w.inForce, w.failure = false, nil, nil
-		if w.follow(); w.f.Last() == last {
+		w.follow()
+		if w.f.Last() == last {
 			return nil
 		}
 	}
@@ -145,7 +146,8 @@ func (s source) upTo(newest *national.Document) coordinator.Lists {
 			if err == nil && d.Digest != oldest.Previous {
 				err = trust.Refuse(trust.DigestMismatch, "the node's national list %d is not on the chain of list %d with digest %s; ask another node", d.Sequence, newest.Sequence, newest.Digest)
 			}
-			if failure = err; err == nil {
+			failure = err
+			if err == nil {
 				chain = append(chain, d)
 			}
 		}

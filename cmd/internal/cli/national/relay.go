@@ -204,7 +204,8 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 		}
 	}
 	err = cli.Emit(r.c, out, func(w i18n.Printer) {
-		if printRelayed(w, out, r.first()); file != "" {
+		printRelayed(w, out, r.first())
+		if file != "" {
 			w.Printf("%s has it, for a province that is new or has new keys\n", file)
 		}
 	})

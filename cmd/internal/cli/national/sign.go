@@ -146,7 +146,8 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 	now, days := cli.Now(), r.flags.Days
 	if d := r.given; d != nil {
 		dropped, err := f.Take(d)
-		if r.warn(dropped); err != nil {
+		r.warn(dropped)
+		if err != nil {
 			return err
 		}
 		if last := f.Last(); last != nil && d.Sequence <= last.Sequence {

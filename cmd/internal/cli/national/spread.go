@@ -30,7 +30,8 @@ func awaitSpread(ctx context.Context, country func() (api.Country, error), numbe
 			if m.Local || m.Issued.IsZero() || m.Standing == registry.StandingSuspended || m.Standing == registry.StandingWithdrawn {
 				continue
 			}
-			if others = true; m.NationalList >= number && m.Holds != registry.ListRival {
+			others = true
+			if m.NationalList >= number && m.Holds != registry.ListRival {
 				return spread{AlsoAt: m.Province}
 			}
 		}

@@ -40,7 +40,8 @@ func nationalStatus() *cobra.Command {
 			all, err := n.CountryMember(c.Context(), code, 0)
 			for page := all; err == nil && all.Next == len(all.Authorities) && all.Next > 0 && all.Next < maxAuthorities; all.Next = page.Next {
 				page, err = n.CountryMember(c.Context(), code, all.Next)
-				if all.Authorities = append(all.Authorities, page.Authorities...); len(page.Authorities) == 0 {
+				all.Authorities = append(all.Authorities, page.Authorities...)
+				if len(page.Authorities) == 0 {
 					break
 				}
 			}
@@ -138,7 +139,8 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 	for _, r := range d.Refused {
 		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s", i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
 	}
-	if printDue(w, d.Due); len(d.Authorities) == 0 {
+	printDue(w, d.Due)
+	if len(d.Authorities) == 0 {
 		return
 	}
 	w.Printf("\n")

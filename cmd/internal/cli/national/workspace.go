@@ -94,7 +94,8 @@ func (w *workspace) open(action func() error) error {
 	return coordinatorDir.Change(*w.dir, func(f *coordinator.Coordinator) error {
 		w.f = f
 		notes, err := f.TakeBack()
-		if w.warn(notes); err != nil {
+		w.warn(notes)
+		if err != nil {
 			return err
 		}
 		if err := w.catchUp(); err != nil {

@@ -68,7 +68,8 @@ With another --dir it only writes the files, for a trial or a container.`
 		var keys config.Keys
 		t.Check = func(cfg *config.Config) error {
 			err := checkBundle(c, b, cfg, unit != nil && !t.Replace)
-			if keys = cfg.Keys; err == nil && unit != nil {
+			keys = cfg.Keys
+			if err == nil && unit != nil {
 				return fitsUnit(cfg.DataDir, keys.Server, cfg.Source.Pin)
 			}
 			return err

@@ -96,7 +96,8 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 		if err = s.run(keys.Passphrase, passphraseTool, "encrypt", "node"); err == nil {
 			err = s.run(nil, passphraseTool, "open", "node")
 		}
-		if out.Encrypted = err == nil; err != nil {
+		out.Encrypted = err == nil
+		if err != nil {
 			return err
 		}
 	}
@@ -109,7 +110,8 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 	}); err != nil {
 		return err
 	}
-	if out.DropIn = s.dropIn; !s.systemd {
+	out.DropIn = s.dropIn
+	if !s.systemd {
 		return nil
 	}
 	if err := s.run(nil, "systemctl", "daemon-reload"); err != nil || !start {

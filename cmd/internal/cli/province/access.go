@@ -187,7 +187,8 @@ func provinceAccessList() *cobra.Command {
 		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w i18n.Printer) {
 			for _, e := range entries {
 				w.Printf("%q  %s  %s  %s\n  %s\n", e.Name, e.Kind, e.Role, strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
-				if w.Printf("  %s\n", accessWords[e.State]); !e.Expires.IsZero() {
+				w.Printf("  %s\n", accessWords[e.State])
+				if !e.Expires.IsZero() {
 					w.Printf("  can sign in until %s\n", e.Expires)
 				}
 				if e.SubjectKeys {

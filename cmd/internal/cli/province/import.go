@@ -125,7 +125,8 @@ func (i *anchorImport) certificate(c *cobra.Command, p *province.Province, file 
 		results, err = p.List.RenewAnchor(i.renews, file, i.Force, cli.Now())
 	default:
 		if r, _, err := authority.ReadRequest(i.Request); err == nil { // ImportAnchor reports a faulty request
-			if i.Authority = cmp.Or(i.Authority, r.Authority); len(i.Formats) == 0 {
+			i.Authority = cmp.Or(i.Authority, r.Authority)
+			if len(i.Formats) == 0 {
 				i.Formats = []string{"HT1"}
 			}
 		}

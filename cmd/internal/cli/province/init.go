@@ -44,7 +44,8 @@ Without --host, three nodes run on this machine.`
 	f.BoolVar(&o.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
 	return cli.Does(c, func(args []string) (err error) {
 		if len(hosts) == 0 {
-			if hosts = []string{"127.0.0.1"}; !f.Changed("nodes") {
+			hosts = []string{"127.0.0.1"}
+			if !f.Changed("nodes") {
 				n = 3
 			}
 		}

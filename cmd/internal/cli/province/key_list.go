@@ -62,7 +62,8 @@ func keysOf(p *province.Province) (all []keyEntry) {
 	}
 	for _, k := range p.List.Draft.StatusKeys() {
 		e := statusKeyEntry(k)
-		if e.File = operator[e.ID]; k.Anchor == "" {
+		e.File = operator[e.ID]
+		if k.Anchor == "" {
 			e.Kind = province.OperatorKey
 		}
 		all = append(all, e)

@@ -46,7 +46,8 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 		cli.Stderr(c).Printf("To judge OFD and PDF files, a mirror needs the subject keys of all provinces. Its thief could then test identifiers against the status logs.\n")
 		who.SubjectKeys = cli.Confirm(c, false, "Give the mirror the subject keys?") == nil
 	}
-	if who.Name = args[0]; len(args) > 1 {
+	who.Name = args[0]
+	if len(args) > 1 {
 		who.Address = args[1]
 	}
 	if c.Flags().Changed("region") {

@@ -47,7 +47,8 @@ func withOrWithoutKeys(c *cobra.Command, action func(*province.Province, keyfile
 
 // reached records the result of the cluster's part of a change. Without a cluster the key directory still changes.
 func (out *nodeOutput) reached(err error) error {
-	if out.Cluster = err == nil; errors.Is(err, errNoCluster) {
+	out.Cluster = err == nil
+	if errors.Is(err, errNoCluster) {
 		return nil
 	}
 	return err
@@ -193,7 +194,8 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 }
 
 func moveNode(c *cobra.Command, p *province.Province, protector keyfile.Protector, n province.Node, host string, to province.Addresses, base int) (province.Node, trust.Digest, error) {
-	if to.Host = host; !c.Flags().Changed("cluster-host") {
+	to.Host = host
+	if !c.Flags().Changed("cluster-host") {
 		to.ClusterHost = n.ClusterHost
 	}
 	if base != 0 {

@@ -53,7 +53,8 @@ func (r *report) checkBundles(p *province.Province) {
 		return
 	}
 	stale, err := p.StaleBundles()
-	if r.failed(err); len(stale) > 0 {
+	r.failed(err)
+	if len(stale) > 0 {
 		r.lacks(exitNotYet, "the draft changes the node.yaml of %s; run `hutong province pack`, and `hutong node install BUNDLE` on each of these machines", strings.Join(stale, ", "))
 	}
 }
@@ -129,7 +130,8 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 			return err
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			if out.Bundles.print(w); out.Secrets != "" {
+			out.Bundles.print(w)
+			if out.Secrets != "" {
 				w.Printf("wrote %s\n", out.Secrets)
 			}
 		})

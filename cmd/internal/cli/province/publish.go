@@ -55,10 +55,12 @@ func provincePublish() *cobra.Command {
 			return b.fromFile(args[0], *dir, flags)
 		}
 		return cli.ProvinceDir.Change(*dir, func(p *province.Province) error {
-			if b.p = p; p.National == nil {
+			b.p = p
+			if p.National == nil {
 				return province.ErrNoNational
 			}
-			if cli.SayDir(c, *dir); b.out != "" {
+			cli.SayDir(c, *dir)
+			if b.out != "" {
 				return b.toFile()
 			}
 			return b.toNodes(flags)
@@ -72,7 +74,8 @@ func (b *publication) connect(flags *nodeFlags, code trust.Province) (err error)
 		return err
 	}
 	cli.SayNode(b.c, flags.addresses)
-	if b.nodes.province = code; b.nodes.survey() == nil {
+	b.nodes.province = code
+	if b.nodes.survey() == nil {
 		return nil
 	}
 	b.nodes.close()
@@ -93,7 +96,8 @@ func (b *publication) toNodes(flags *nodeFlags) error {
 	if err != nil {
 		return err
 	}
-	if b.inForce = inForce; b.p.List.Pinned().IsZero() && b.p.List.Behind(inForce) {
+	b.inForce = inForce
+	if b.p.List.Pinned().IsZero() && b.p.List.Behind(inForce) {
 		return errBehindList(inForce)
 	}
 	if err := b.p.List.Confirmed(inForce); err != nil {
@@ -269,7 +273,8 @@ func (b *publication) publishList() error {
 	if err != nil {
 		return err
 	}
-	if b.signed(progress); progress.Complete {
+	b.signed(progress)
+	if progress.Complete {
 		return b.deliverList()
 	}
 	if b.out == "" {
@@ -300,7 +305,8 @@ func (b *publication) approve(preview *signing.Preview) error {
 }
 
 func (b *publication) signed(progress *signing.Progress) {
-	if cli.PrintProgress(cli.PreviewWriter(b.c), progress, phrase.New("the list has all its signatures")); !progress.Complete {
+	cli.PrintProgress(cli.PreviewWriter(b.c), progress, phrase.New("the list has all its signatures"))
+	if !progress.Complete {
 		b.Signing = progress
 	}
 }
@@ -334,13 +340,15 @@ func (b *publication) deliverList() error {
 		return err
 	}
 	fresh := d != l.Last()
-	if b.busy = b.busy || fresh; fresh {
+	b.busy = b.busy || fresh
+	if fresh {
 		if err := l.Sending(); err != nil {
 			return err
 		}
 	}
 	if b.nodes == nil {
-		if b.docs.list = d; fresh {
+		b.docs.list = d
+		if fresh {
 			return l.Published()
 		}
 		return nil

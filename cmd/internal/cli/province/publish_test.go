@@ -44,7 +44,8 @@ func TestPublishWithTwoOfficers(t *testing.T) {
 	f.run(0, publish, `+ access of "wang"`, "In force: trust list 1")
 	f.run(2, publish+first)
 	f.run(0, "access add --dir sh zhao --holders")
-	if f.run(2, publish+first); !f.admits(1, "zhao") {
+	f.run(2, publish+first)
+	if !f.admits(1, "zhao") {
 		t.Error("access waits for the second officer")
 	}
 
@@ -62,7 +63,8 @@ func TestPublishFailsWhileANodeDiffers(t *testing.T) {
 	f.run(3, publish, f.urls[1]+" did not confirm")
 	f.inForce(1, list.Granted)
 	f.change(func() { f.nodes[1].down, f.nodes[0].restart = false, []string{"records"} })
-	if f.run(2, publish, "needs a restart to apply records"); !f.admits(1, "li") {
+	f.run(2, publish, "needs a restart to apply records")
+	if !f.admits(1, "li") {
 		t.Error("the node that came back lacks the settings")
 	}
 	f.inForce(1, list.Granted)
@@ -143,7 +145,8 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 	f.run(1, "publish --dir old --yes", "have trust list 2", "discard --restore")
 	f.run(0, "discard --dir old --restore")
 	f.run(0, "publish --dir old --yes")
-	if f.inForce(3, list.Withdrawn); !f.admits(0, "wang") {
+	f.inForce(3, list.Withdrawn)
+	if !f.admits(0, "wang") {
 		t.Error("the old copy took access away")
 	}
 }
@@ -199,7 +202,8 @@ func TestAccessRemove(t *testing.T) {
 	f.run(0, "access add --dir sh zhao --holders")
 	f.run(0, publish)
 	f.run(0, "access add --dir sh unpublished --holders")
-	if f.run(0, "access remove --dir sh wang", f.urls[1]+` refuses "wang"`); f.admits(1, "wang") || f.admits(1, "unpublished") {
+	f.run(0, "access remove --dir sh wang", f.urls[1]+` refuses "wang"`)
+	if f.admits(1, "wang") || f.admits(1, "unpublished") {
 		t.Error("access remove did not remove the entry, or published another")
 	}
 	f.run(3, "access remove --dir sh nobody", "no entry has this name")
@@ -213,7 +217,8 @@ func TestAccessRemove(t *testing.T) {
 
 	f.run(0, "access remove --dir sh li", "--operator --out hutong.profile")
 	f.run(1, "access remove --dir sh unpublished", "which needs no token")
-	if f.run(0, publish); f.admits(0, "unpublished") {
+	f.run(0, publish)
+	if f.admits(0, "unpublished") {
 		t.Error("publish did not take the entry away")
 	}
 }

@@ -94,7 +94,8 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 	cli.SayNode(r.c, flags.addresses)
 	answers := make([]api.Removed, len(nodes.all))
 	nodes.each(func(t *target) {
-		if nodes.ask(t); t.err == nil {
+		nodes.ask(t)
+		if t.err == nil {
 			ctx, cancel := context.WithTimeout(r.c.Context(), max(flags.wait, defaultWait))
 			defer cancel()
 			answers[slices.Index(nodes.all, t)], t.refusal = client.WhileBusy(ctx, func() (api.Removed, error) { return t.RemoveAccess(ctx, token, r.what) })
@@ -159,7 +160,8 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 func (r *removal) finish() error {
 	r.Nodes = r.report.Nodes
 	err := cli.Emit(r.c, r, func(w i18n.Printer) {
-		if r.report.printNodes(w); r.lockout {
+		r.report.printNodes(w)
+		if r.lockout {
 			cli.Indented(w, 0, "That was an operator's access that you need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.")
 		}
 	})

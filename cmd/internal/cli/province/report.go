@@ -48,7 +48,8 @@ type nodeReport struct {
 
 // lacks records a reason why the draft is not in force. The first failure decides the exit code.
 func (r *report) lacks(exit int, format string, args ...any) {
-	if r.Problems = append(r.Problems, phrase.New(format, args...)); r.exit == cli.ExitDone || r.exit == exitNotYet {
+	r.Problems = append(r.Problems, phrase.New(format, args...))
+	if r.exit == cli.ExitDone || r.exit == exitNotYet {
 		r.exit = exit
 	}
 }
@@ -127,7 +128,8 @@ func (r *report) compare(s *targets, d documents) {
 	}
 	for _, p := range s.peers() {
 		n := nodeReport{Node: p.Name, Mirror: p.Mirror, Settings: p.Has.Number, Taken: !p.LastContact.IsZero() && d.hasSettings(p.Has)}
-		switch n.text = phrase.New("has province settings %d", n.Settings); {
+		n.text = phrase.New("has province settings %d", n.Settings)
+		switch {
 		case n.Taken:
 		case !p.Mirror:
 			n.text = phrase.New("did not confirm")
@@ -144,7 +146,8 @@ func (r *report) compare(s *targets, d documents) {
 }
 
 func (r *report) add(n nodeReport, has api.SettingsStamp) {
-	if r.Nodes = append(r.Nodes, n); n.Error == "" && len(has.Restart) > 0 {
+	r.Nodes = append(r.Nodes, n)
+	if n.Error == "" && len(has.Restart) > 0 {
 		r.lacks(exitNotYet, "%s needs a restart to apply %s; run `systemctl restart hutong` on one machine after the other", n.Node, strings.Join(has.Restart, ", "))
 	}
 }
@@ -177,7 +180,8 @@ func (r *report) finish(c *cobra.Command, d documents) error {
 	}
 	r.describe(d)
 	err := cli.Emit(c, r, func(w i18n.Printer) {
-		if r.printNodes(w); r.InForce && d.list != nil {
+		r.printNodes(w)
+		if r.InForce && d.list != nil {
 			w.Printf("In force: trust list %d, valid until %s, and province settings %d.\n", r.Number, d.list.NextUpdate, r.Settings)
 		}
 	})

@@ -91,7 +91,8 @@ func (b *publication) write(f *province.Publication) error {
 		return fmt.Errorf("writing %s: %w; run the command again with another --out", b.out, err)
 	}
 	b.File = b.out
-	if cli.PreviewWriter(b.c).Printf("wrote %s\n", b.out); f.Signing != nil {
+	cli.PreviewWriter(b.c).Printf("wrote %s\n", b.out)
+	if f.Signing != nil {
 		b.lacksSignatures(f, b.out)
 	} else {
 		b.lacks(exitNotYet, "on a machine that reaches the nodes, run `hutong province publish %s`", b.out)
@@ -130,7 +131,8 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		return err
 	}
 	defer b.nodes.close()
-	if b.docs.settings = f.Settings; f.Settings != nil {
+	b.docs.settings = f.Settings
+	if f.Settings != nil {
 		b.sendSettings()
 	}
 	b.failed(b.sendNational(f.National))
@@ -162,7 +164,8 @@ func (b *publication) compareWithDraft(f *province.Publication, p *province.Prov
 		return nil
 	}
 	draft, err := p.DraftSettings()
-	if b.failed(err); err == nil && !f.Partial && (len(province.SettingsChanges(f.Settings, draft)) > 0 || !p.List.IsDraft(cmp.Or(f.Signing, f.List))) {
+	b.failed(err)
+	if err == nil && !f.Partial && (len(province.SettingsChanges(f.Settings, draft)) > 0 || !p.List.IsDraft(cmp.Or(f.Signing, f.List))) {
 		b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
 	}
 	return p.List.Confirmed(f.List)

@@ -65,7 +65,8 @@ func provinceShow() *cobra.Command {
 		default:
 			out.failed(out.compareNodes(c, p, flags))
 		}
-		if out.describe(out.docs); *all && out.preview != nil {
+		out.describe(out.docs)
+		if *all && out.preview != nil {
 			out.preview.Summary = nil
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) { out.print(w, p) })
@@ -86,9 +87,11 @@ func (o *showOutput) compareDraft(p *province.Province) {
 	} else {
 		o.settingsChanges = province.SettingsChanges(o.docs.settings, draft)
 	}
-	if o.Changes = o.settingsChanges; !p.List.IsDraft(o.docs.list) {
+	o.Changes = o.settingsChanges
+	if !p.List.IsDraft(o.docs.list) {
 		d, err := p.List.Drafted(cli.Now())
-		if o.failed(err); err == nil {
+		o.failed(err)
+		if err == nil {
 			o.preview = province.Review(cmp.Or(o.docs.list, p.List.Last()), d, p.National, cli.Now())
 			o.Changes = slices.Concat(o.Changes, o.preview.Changes)
 		}
@@ -113,12 +116,14 @@ func (o *showOutput) compareNodes(c *cobra.Command, p *province.Province, flags 
 	reached := nodes.survey() == nil
 	if reached {
 		inForce, err := nodes.trustList(nodes.newestList(), p.List.Newest())
-		if o.failed(err); p.List.Pinned().IsZero() && p.List.Behind(inForce) {
+		o.failed(err)
+		if p.List.Pinned().IsZero() && p.List.Behind(inForce) {
 			o.failed(errBehindList(inForce))
 		}
 		o.failed(p.List.Confirmed(inForce))
 	}
-	if o.compareDraft(p); reached {
+	o.compareDraft(p)
+	if reached {
 		if ahead := nodes.settingsAhead(o.docs.settings); ahead != nil {
 			o.failed(errBehindSettings(ahead))
 		}
@@ -176,7 +181,8 @@ func (o *showOutput) printRules(w i18n.Printer, p *province.Province) {
 		rules = append(rules, counterRule(p, chosen))
 	}
 	for _, code := range o.Codes {
-		if rules = append(rules, code.Pattern.Describe()); !code.Granted {
+		rules = append(rules, code.Pattern.Describe())
+		if !code.Granted {
 			rules = append(rules, phrase.New("over-claim: this is not granted, so every node ignores it"))
 		}
 	}

@@ -78,7 +78,8 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 	own := inEffect
 	if p != nil {
 		made, failure := p.Profile(string(p.Code), "")
-		if own, s.province = made, p.Code; failure != nil {
+		own, s.province = made, p.Code
+		if failure != nil {
 			return nil, failure
 		}
 		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" { // the profile may be another province's, or lack a new node
@@ -90,7 +91,8 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 		return nil, cmp.Or(err, cli.ErrNoNode)
 	}
 	// ReadToken gives out the profile's token only if the nodes of this flag are the profile's own.
-	if f.addresses = ""; c.Flags().Set("node", strings.Join(addresses, ",")) != nil {
+	f.addresses = ""
+	if c.Flags().Set("node", strings.Join(addresses, ",")) != nil {
 		return nil, cli.ErrNoNode
 	}
 	for _, address := range addresses {
@@ -132,7 +134,8 @@ func (s *targets) each(fn func(*target)) {
 func (s *targets) ask(t *target) {
 	ctx, cancel := context.WithTimeout(s.c.Context(), surveyTimeout)
 	defer cancel()
-	switch t.state, t.err = t.Node(ctx); {
+	t.state, t.err = t.Node(ctx)
+	switch {
 	case errors.Is(t.err, context.DeadlineExceeded):
 		t.err = fmt.Errorf("no answer within %s; check the machine and the network", surveyTimeout)
 	case t.err != nil || s.anyProvince:

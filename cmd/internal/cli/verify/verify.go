@@ -135,7 +135,8 @@ type pageSource func(ctx context.Context, page int) (*disclosure.Showing, error)
 // about reads the credential in a command-line argument, once.
 func (ask verdictSource) about(c *cobra.Command, q verdict.Request, argument string) pageSource {
 	text, err := cli.CredentialText(c, argument)
-	if q.Credential = text; text != argument {
+	q.Credential = text
+	if text != argument {
 		q.As = cmp.Or(q.As, strings.TrimPrefix(filepath.Ext(argument), "."))
 	}
 	return func(ctx context.Context, page int) (*disclosure.Showing, error) {

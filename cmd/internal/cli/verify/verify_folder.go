@@ -89,7 +89,8 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 		if v.Has(verdict.SubjectKeyMissing) {
 			keys.explain(c)
 		}
-		if records.Judged(v, ""); page == 0 {
+		records.Judged(v, "")
+		if page == 0 {
 			return &disclosure.Showing{Verdict: v}, records.err()
 		}
 		return disclosure.Show(v, page, 0), records.err()

@@ -50,7 +50,8 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 		if err != nil {
 			return notVerified(err)
 		}
-		if out.Verdict, count = s.Verdict, s.PageCount; len(s.Pages) == 0 {
+		out.Verdict, count = s.Verdict, s.PageCount
+		if len(s.Pages) == 0 {
 			break
 		}
 		for _, page := range s.Pages {

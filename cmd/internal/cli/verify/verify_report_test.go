@@ -82,7 +82,8 @@ func TestAnswerInChinese(t *testing.T) {
 		c, a := cli.Root(), api.Answer{}
 		c.SetOut(&b)
 		a.Status = status
-		if _ = emitAnswer(c, a); !strings.Contains(b.String(), "\n状态 "+want+"\n") {
+		_ = emitAnswer(c, a)
+		if !strings.Contains(b.String(), "\n状态 "+want+"\n") {
 			t.Errorf("the answer for %s is\n%s\nwant %s", status, &b, want)
 		}
 	}

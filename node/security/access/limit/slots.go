@@ -104,7 +104,8 @@ func (s *Slots) remove(o *Slot) {
 		return
 	}
 	s.used = slices.Delete(s.used, i, i+1)
-	if s.counts[o.from]--; s.counts[o.from] == 0 {
+	s.counts[o.from]--
+	if s.counts[o.from] == 0 {
 		delete(s.counts, o.from)
 	}
 }

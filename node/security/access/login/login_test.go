@@ -137,7 +137,8 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 	if _, err := f.verifier.Verify(f.request(), netip.MustParsePrefix("10.0.0.1/32")); err != nil {
 		t.Errorf("another address: %v", err)
 	}
-	if f.now = f.now.Add(time.Second); f.verify(f.request()) != "" {
+	f.now = f.now.Add(time.Second)
+	if f.verify(f.request()) != "" {
 		t.Error("the limit outlasts its second")
 	}
 }

@@ -90,7 +90,8 @@ func (s *Nonces) forget(before int64) {
 			continue
 		}
 		for _, certificate := range nonces {
-			if s.counts[certificate]--; s.counts[certificate] == 0 {
+			s.counts[certificate]--
+			if s.counts[certificate] == 0 {
 				delete(s.counts, certificate)
 			}
 		}

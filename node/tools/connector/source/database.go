@@ -148,7 +148,8 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 		return err
 	}, func(values [][]byte) (err error) {
 		watchdog.Reset(d.cfg.Timeout)
-		if arrived++; whole && arrived == 1 {
+		arrived++
+		if whole && arrived == 1 {
 			if row.Total, err = strconv.Atoi(string(values[len(order)])); err != nil {
 				return errNoCount
 			}
@@ -159,8 +160,11 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 		for i, v := range values[:len(order)] {
 			if order[i] == Content { // a signature covers its last line break
 				row.Fields[Content] = string(v)
-			} else if row.Fields[order[i]] = strings.TrimSpace(string(v)); len(v) > 0 && fields[i].zone != nil {
-				row.Fields[order[i]] += fields[i].zone.String()
+			} else {
+				row.Fields[order[i]] = strings.TrimSpace(string(v))
+				if len(v) > 0 && fields[i].zone != nil {
+					row.Fields[order[i]] += fields[i].zone.String()
+				}
 			}
 		}
 		if naming >= 0 {

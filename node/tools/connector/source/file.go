@@ -33,7 +33,8 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 	var guesser charset.Guesser
 	total := 0
 	err := eachLine(f.whole(), func(_ int, text []byte) error {
-		if guesser.Add(text); !blank(text) {
+		guesser.Add(text)
+		if !blank(text) {
 			total++
 		}
 		return ctx.Err()
@@ -48,7 +49,8 @@ func (f File) Read(ctx context.Context, _ time.Time, each func(*Row) error) (Res
 		if readable {
 			text = []byte(decoded)
 		}
-		switch text = bytes.TrimPrefix(text, []byte(byteOrderMark)); {
+		text = bytes.TrimPrefix(text, []byte(byteOrderMark))
+		switch {
 		case blank(text):
 			return nil
 		case parse == nil && bytes.TrimSpace(text)[0] == '{':

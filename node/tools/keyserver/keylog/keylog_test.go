@@ -78,7 +78,8 @@ func TestTampering(t *testing.T) {
 		for _, file := range []string{fileName(3), fileName(4), fileName(5), extentFile} {
 			path := filepath.Join(l.cfg.Dir, file)
 			before := trusttest.Must(os.ReadFile(path))
-			if check(t, os.Remove(path)); change != nil {
+			check(t, os.Remove(path))
+			if change != nil {
 				check(t, os.WriteFile(path, slices.Concat(change(slices.Collect(bytes.Lines(bytes.Clone(before))))...), 0o600))
 			}
 			if file != extentFile && l.Verify().Problem == "" {

@@ -42,7 +42,8 @@ type Statement struct {
 // Sign returns an error unless a key of role may sign message. Kind is set in both cases.
 func Sign(role keyclient.Role, message []byte) (s Statement, err error) {
 	kind, payload := recognize(message)
-	if s.Kind = kind; !slices.Contains(kinds[role], kind) {
+	s.Kind = kind
+	if !slices.Contains(kinds[role], kind) {
 		return s, fmt.Errorf("a key of role %s signs no statement of kind %s", role, kind)
 	}
 	if s.HighWaterMark, err = highWaterMarkOf(kind, payload); err != nil {

@@ -92,7 +92,8 @@ func (d *Device) use(index uint32, f func(*session) error) (err error) {
 			return err
 		}
 		s.stop()
-		if s = nil; fresh || errors.Is(err, os.ErrDeadlineExceeded) {
+		s = nil
+		if fresh || errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
 	}

@@ -305,7 +305,8 @@ func FuzzOpen(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		before := bytes.Clone(data)
 		file, err := objects.Open(data, budget.New(budget.Second/500, nil))
-		if checkError(t, err); err == nil {
+		checkError(t, err)
+		if err == nil {
 			walk(t, data, file, file.Trailer())
 			walk(t, data, file, objects.Ref{Number: 1})
 			file.EndsRevision(len(data))

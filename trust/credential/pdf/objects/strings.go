@@ -43,7 +43,8 @@ func (s *scanner) text(isHex bool) (Object, error) {
 
 func (s *scanner) hexadecimal() ([]byte, bool) {
 	written, _, closed := bytes.Cut(s.data[s.at:], []byte(">"))
-	if s.at += len(written); !closed {
+	s.at += len(written)
+	if !closed {
 		return nil, false
 	}
 	s.at++
@@ -77,7 +78,8 @@ func (s *scanner) literal() ([]byte, bool) {
 		case '(':
 			open++
 		case ')':
-			if open--; open == 0 {
+			open--
+			if open == 0 {
 				return value, true
 			}
 		}

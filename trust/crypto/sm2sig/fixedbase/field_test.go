@@ -150,7 +150,8 @@ func checkField(t *testing.T, x, y *big.Int) {
 			sub(&z, &a, &z)
 		}, mod(new(big.Int).Sub(x, y), bigP)},
 	} {
-		if c.do(); integerOf(z).Cmp(c.want) != 0 {
+		c.do()
+		if integerOf(z).Cmp(c.want) != 0 {
 			t.Fatalf("%s of %x and %x = %x, want %x", c.name, x, y, integerOf(z), c.want)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 
 func bigMultiple(k *big.Int, p bigPoint) (z bigPoint) {
 	for i := k.BitLen() - 1; i >= 0; i-- {
-		if z = bigSum(z, z); k.Bit(i) == 1 {
+		z = bigSum(z, z)
+		if k.Bit(i) == 1 {
 			z = bigSum(z, p)
 		}
 	}

@@ -67,7 +67,8 @@ func (k *known) library(t testing.TB, e [32]byte, der []byte) bool {
 func (k *known) made(tb testing.TB, s, t *big.Int) (e [32]byte, r *big.Int, valid bool) {
 	r = mod(new(big.Int).Sub(t, s), bigN)
 	log := new(big.Int).Mul(t, k.d)
-	if mod(log.Add(log, s), bigN); log.Sign() == 0 {
+	mod(log.Add(log, s), bigN)
+	if log.Sign() == 0 {
 		return e, r, false
 	}
 	x := new(big.Int).SetBytes(multipleOfG(tb, log)[:32])

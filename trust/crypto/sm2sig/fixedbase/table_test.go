@@ -107,7 +107,8 @@ func TestAdd(t *testing.T) {
 				if s != before {
 					t.Fatalf("add of points %d and %d did not apply and changed the sum", i, j)
 				}
-				if s.double(); i == j && !same(s.affine().big(), bigSum(p.big(), p.big())) {
+				s.double()
+				if i == j && !same(s.affine().big(), bigSum(p.big(), p.big())) {
 					t.Fatalf("double of point %d = %x", i, *s.affine().big())
 				}
 				continue

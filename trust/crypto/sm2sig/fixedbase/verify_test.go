@@ -141,7 +141,8 @@ func TestZeroSignature(t *testing.T) {
 		t.Errorf("Verify(no signature) = %d, want invalid", got)
 	}
 	outcomes := make([]Outcome, 1)
-	if VerifyBatch([]Check{{Table: k.tables[0], Digest: e}}, outcomes); outcomes[0] != Invalid {
+	VerifyBatch([]Check{{Table: k.tables[0], Digest: e}}, outcomes)
+	if outcomes[0] != Invalid {
 		t.Errorf("VerifyBatch(no signature) = %d, want invalid", outcomes[0])
 	}
 }
