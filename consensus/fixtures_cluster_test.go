@@ -56,7 +56,9 @@ func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Conf
 		id := fmt.Sprint("n", i+1)
 		members = append(members, Member{ID: id, Address: id})
 		c.nodes = append(c.nodes, &node{
-			id: id, fs: vfs.NewCrashableMem(), logs: raft.NewInmemStore(),
+			id:   id,
+			fs:   vfs.NewCrashableMem(),
+			logs: raft.NewInmemStore(),
 		})
 	}
 	for _, m := range c.nodes {
@@ -75,14 +77,22 @@ func startClusterIn(t *testing.T, w *consensustest.World, n int, edit func(*Conf
 func (c *cluster) config(m *node) Config {
 	own := c.world.Provinces[consensustest.Own]
 	cfg := Config{
-		Dir: "data", NodeID: m.id, Members: m.members, Bootstrap: true,
-		Own: consensustest.Own, Pin: c.world.Chain[0].Digest,
+		Dir:         "data",
+		NodeID:      m.id,
+		Members:     m.members,
+		Bootstrap:   true,
+		Own:         consensustest.Own,
+		Pin:         c.world.Chain[0].Digest,
 		HeadKeys:    []*sm2sig.PrivateKey{own.HeadKey()},
 		OperatorKey: own.OperatorKey(),
 		Permit:      func(string, string) error { return nil },
 		Logger:      slog.New(slog.DiscardHandler),
-		FS:          m.fs, Transport: m.transport, Link: link{c, m.id}, Logs: m.logs, Storage: storageKeys(),
-		Exit: func(int) { panic("the node ended the process") },
+		FS:          m.fs,
+		Transport:   m.transport,
+		Link:        link{c, m.id},
+		Logs:        m.logs,
+		Storage:     storageKeys(),
+		Exit:        func(int) { panic("the node ended the process") },
 	}
 	if c.edit != nil {
 		c.edit(&cfg)

@@ -53,8 +53,14 @@ func startWatcher(r *Registry) *watcher {
 	w := &watcher{cfg: cfg, core: core, peers: r.peers, clocks: r.leader.Clocks}
 	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryEvery, Limit: cfg.DiskLimit})
 	w.auditor = audit.New(audit.Config{
-		View: core.Store().View, Pin: cfg.Pin, FS: cfg.Disk(), Dir: cfg.Dir,
-		Rate: max(cfg.AuditRate, 1), Share: cfg.AuditShare, Every: cfg.AuditEvery, Logger: cfg.Logger,
+		View:   core.Store().View,
+		Pin:    cfg.Pin,
+		FS:     cfg.Disk(),
+		Dir:    cfg.Dir,
+		Rate:   max(cfg.AuditRate, 1),
+		Share:  cfg.AuditShare,
+		Every:  cfg.AuditEvery,
+		Logger: cfg.Logger,
 	})
 	supervisor := core.Supervisor()
 	supervisor.Go(func() error {
@@ -95,9 +101,13 @@ func (w *watcher) keepReserve() error {
 // status returns the node's condition without accessing the disk.
 func (w *watcher) status() Health {
 	s := Health{
-		Disk: w.canary.Doubt(), Against: w.peers.Objections(), Canary: w.canary.Latency(),
-		Clock:   cmp.Or(w.clocks.Contradiction(), w.clocks.Doubt(w.core.Source().View())),
-		Reserve: w.reserved.Load(), Problems: w.core.Store().Problems(), Installing: w.core.Snapshots().Installing(),
+		Disk:       w.canary.Doubt(),
+		Against:    w.peers.Objections(),
+		Canary:     w.canary.Latency(),
+		Clock:      cmp.Or(w.clocks.Contradiction(), w.clocks.Doubt(w.core.Source().View())),
+		Reserve:    w.reserved.Load(),
+		Problems:   w.core.Store().Problems(),
+		Installing: w.core.Snapshots().Installing(),
 	}
 	switch {
 	case w.peers.Participates():

@@ -179,8 +179,9 @@ func TestJoinRefuses(t *testing.T) {
 			}
 		}
 		for name, m := range map[string]NewMember{
-			"no id": {Address: "a:1"}, "an id with a slash": {ID: "a/b", Address: "a:1"},
-			"no port": {ID: "n5", Address: "a"},
+			"no id":              {Address: "a:1"},
+			"an id with a slash": {ID: "a/b", Address: "a:1"},
+			"no port":            {ID: "n5", Address: "a"},
 		} {
 			wantCode(t, "Join("+name+")", leader.Cluster().Join(ctx, good, m), trust.Malformed)
 		}

@@ -49,9 +49,13 @@ func assemble(cfg Config) (*Registry, error) {
 	transport.Handle(core.Calls().Table(), callForward, r.serve)
 
 	// Parts that work on every node.
-	r.peers = members.OpenPeers(core, members.PeersConfig{Config: cfg, Data: dir, Register: func(ctx context.Context, q members.Register) error {
-		return r.write(ctx, q)
-	}})
+	r.peers = members.OpenPeers(core, members.PeersConfig{
+		Config: cfg,
+		Data:   dir,
+		Register: func(ctx context.Context, q members.Register) error {
+			return r.write(ctx, q)
+		},
+	})
 	r.cluster = &Cluster{Monitor: members.NewMonitor(cfg, core, r.peers), of: r}
 
 	// Parts that work on the leader.
@@ -59,8 +63,13 @@ func assemble(cfg Config) (*Registry, error) {
 	r.leader = leader.New(cfg, core, r.backlog)
 	r.manager = members.NewManager(cfg, core, r.leader.Proposer, r.cluster.Monitor)
 	r.verifier = accept.New(accept.Config{
-		Pin: cfg.Pin, Now: cfg.Now, Source: r.Source, Proposer: r.leader.Proposer,
-		Own: cfg.Own, Backlog: r.backlog, NoticeLost: r.leader.Recoverer.NoticeLost,
+		Pin:        cfg.Pin,
+		Now:        cfg.Now,
+		Source:     r.Source,
+		Proposer:   r.leader.Proposer,
+		Own:        cfg.Own,
+		Backlog:    r.backlog,
+		NoticeLost: r.leader.Recoverer.NoticeLost,
 	})
 
 	stopServing := repair.ServeState(core, cfg.Logger)

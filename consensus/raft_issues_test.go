@@ -104,7 +104,8 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		if path.handler != nil {
 			from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(successor.id), Addr: []byte(successor.address())}
 			path.handler(raft.RPC{
-				Command: &raft.AppendEntriesRequest{RPCHeader: from, Term: successor.core.Raft().CurrentTerm()}, RespChan: make(chan raft.RPCResponse, 1),
+				Command:  &raft.AppendEntriesRequest{RPCHeader: from, Term: successor.core.Raft().CurrentTerm()},
+				RespChan: make(chan raft.RPCResponse, 1),
 			})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -17,8 +17,16 @@ func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 		t.Errorf("Open(a member elsewhere, no TLS) = %v, want an error with the address and the remedy", err)
 	}
 	for address, want := range map[string]bool{
-		"127.0.0.1:1": true, "127.9.9.9:1": true, "[::1]:1": true, "localhost:1": true,
-		"0.0.0.0:1": false, "10.0.0.1:1": false, "[::]:1": false, "localhost.example:1": false, "127.0.0.1": false, ":1": false,
+		"127.0.0.1:1":         true,
+		"127.9.9.9:1":         true,
+		"[::1]:1":             true,
+		"localhost:1":         true,
+		"0.0.0.0:1":           false,
+		"10.0.0.1:1":          false,
+		"[::]:1":              false,
+		"localhost.example:1": false,
+		"127.0.0.1":           false,
+		":1":                  false,
 	} {
 		if got := transport.Loopback(address); got != want {
 			t.Errorf("Loopback(%q) = %v, want %v", address, got, want)

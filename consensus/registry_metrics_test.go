@@ -54,9 +54,14 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]float64{
-		"hutong_raft_leader": 1, "hutong_list_number " + string(own): 1, "hutong_log_size " + string(own): 1,
-		"hutong_raft_last_contact_seconds": 0, "hutong_state_write_stalled": 0, "hutong_state_background_errors_total": 0,
-		"hutong_equivocation " + string(own): 0, "hutong_province_admitted " + string(own): 1,
+		"hutong_raft_leader":                      1,
+		"hutong_list_number " + string(own):       1,
+		"hutong_log_size " + string(own):          1,
+		"hutong_raft_last_contact_seconds":        0,
+		"hutong_state_write_stalled":              0,
+		"hutong_state_background_errors_total":    0,
+		"hutong_equivocation " + string(own):      0,
+		"hutong_province_admitted " + string(own): 1,
 	} {
 		if got, ok := values[name]; !ok || got != want {
 			t.Errorf("%s = %v, %v, want %v", name, got, ok, want)

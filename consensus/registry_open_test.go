@@ -41,8 +41,15 @@ func alone(w *consensustest.World, dir string) (Config, error) {
 	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
 	begin := time.Now()
 	return Config{
-		Dir: dir, NodeID: "n1", Bind: address, Members: []Member{{ID: "n1", Address: address}}, Bootstrap: true, Storage: storageKeys(),
-		Own: own, Pin: w.Chain[0].Digest, Logger: slog.New(slog.DiscardHandler),
+		Dir:              dir,
+		NodeID:           "n1",
+		Bind:             address,
+		Members:          []Member{{ID: "n1", Address: address}},
+		Bootstrap:        true,
+		Storage:          storageKeys(),
+		Own:              own,
+		Pin:              w.Chain[0].Digest,
+		Logger:           slog.New(slog.DiscardHandler),
 		Clock:            func() time.Time { return consensustest.Start.Std().Add(time.Since(begin)) },
 		HeartbeatTimeout: 60 * time.Millisecond,
 		// A panic shows which test it was; an exit code does not.

@@ -251,8 +251,13 @@ func (d *driver) takeBack(t *rapid.T) {
 		want = refused
 	}
 	d.propose(&state.AcceptUpdate{
-		Now: d.tick(t, 0), Basis: d.basis(own), Province: own, Head: d.lost.Raw, List: d.lostList,
-		Leaves: d.lostLeaves, Unverified: d.unverified(&l.List, 0, d.lostLeaves),
+		Now:        d.tick(t, 0),
+		Basis:      d.basis(own),
+		Province:   own,
+		Head:       d.lost.Raw,
+		List:       d.lostList,
+		Leaves:     d.lostLeaves,
+		Unverified: d.unverified(&l.List, 0, d.lostLeaves),
 	}, want)
 	if want == applied {
 		d.signed[own] = append(d.signed[own], d.lost)

@@ -33,8 +33,13 @@ type bareReplica struct {
 
 func openReplica(t *rapid.T, fs *vfs.MemFS) *bareReplica {
 	r := replica.New(Config{
-		Dir: "data", FS: fs, Own: own, Logger: slog.New(slog.DiscardHandler), ElectionTimeout: time.Second, Clock: time.Now,
-		Exit: func(int) { panic("the node ended the process") },
+		Dir:             "data",
+		FS:              fs,
+		Own:             own,
+		Logger:          slog.New(slog.DiscardHandler),
+		ElectionTimeout: time.Second,
+		Clock:           time.Now,
+		Exit:            func(int) { panic("the node ended the process") },
 	})
 	if err := r.OpenState(); err != nil {
 		t.Fatalf("opening a replica: %v", err)

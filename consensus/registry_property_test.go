@@ -87,10 +87,18 @@ type driver struct {
 
 func newDriver(t *rapid.T, seen map[string]int) *driver {
 	d := &driver{
-		t: t, world: consensustest.New(), clock: consensustest.Start, seen: seen,
-		a: openReplica(t, vfs.NewMem()), b: openReplica(t, vfs.NewCrashableMem()),
-		replies: map[uint64]string{}, known: signatures{}, folds: map[trust.Province]folded{},
-		signed: map[trust.Province][]*head.Document{}, tokens: map[trust.Digest]*tokenModel{}, members: map[string]state.Member{},
+		t:       t,
+		world:   consensustest.New(),
+		clock:   consensustest.Start,
+		seen:    seen,
+		a:       openReplica(t, vfs.NewMem()),
+		b:       openReplica(t, vfs.NewCrashableMem()),
+		replies: map[uint64]string{},
+		known:   signatures{},
+		folds:   map[trust.Province]folded{},
+		signed:  map[trust.Province][]*head.Document{},
+		tokens:  map[trust.Digest]*tokenModel{},
+		members: map[string]state.Member{},
 	}
 	d.now_ = beliefOf(t, d.a)
 	return d
@@ -317,12 +325,29 @@ func TestRandomCommands(t *testing.T) {
 // actions returns the possible steps by name.
 func (d *driver) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
-		"national": d.acceptNational, "list": d.publishList, "batches": d.appendBatches, "more batches": d.appendBatches,
-		"prepare": d.prepareHead, "sign": d.signHead, "sign again": d.signHead, "foreign": d.foreignGrows, "update": d.acceptUpdate,
-		"another update": d.acceptUpdate, "stage": d.stageLeaves, "equivocation": d.recordEquivocation, "unsettle": d.unsettle,
-		"take back": d.takeBack, "settle": d.settleCluster, "settle again": d.settleCluster, "third batches": d.appendBatches,
-		"token": d.addToken, "enroll": d.enroll, "retire": d.retire,
-		"configuration": d.configuration, "follow": d.follow, "disturb": d.disturb,
+		"national":       d.acceptNational,
+		"list":           d.publishList,
+		"batches":        d.appendBatches,
+		"more batches":   d.appendBatches,
+		"prepare":        d.prepareHead,
+		"sign":           d.signHead,
+		"sign again":     d.signHead,
+		"foreign":        d.foreignGrows,
+		"update":         d.acceptUpdate,
+		"another update": d.acceptUpdate,
+		"stage":          d.stageLeaves,
+		"equivocation":   d.recordEquivocation,
+		"unsettle":       d.unsettle,
+		"take back":      d.takeBack,
+		"settle":         d.settleCluster,
+		"settle again":   d.settleCluster,
+		"third batches":  d.appendBatches,
+		"token":          d.addToken,
+		"enroll":         d.enroll,
+		"retire":         d.retire,
+		"configuration":  d.configuration,
+		"follow":         d.follow,
+		"disturb":        d.disturb,
 	}
 }
 

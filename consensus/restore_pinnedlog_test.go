@@ -18,7 +18,9 @@ import (
 // without a head, and only then signs again.
 func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 	for name, test := range map[string]struct{ stolen, ended bool }{
-		"a new epoch": {}, "stolen keys": {stolen: true}, "a new epoch after the recovery has ended": {ended: true},
+		"a new epoch": {},
+		"stolen keys": {stolen: true},
+		"a new epoch after the recovery has ended": {ended: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

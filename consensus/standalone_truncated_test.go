@@ -90,9 +90,19 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	w.check(r.AcceptUpdate(ctx, w.revoke()))
 	ends := make([]statuslog.Entry, state.MaxReportedEvents-1)
 	for i := range ends {
-		ends[i] = statuslog.Entry{Authority: consensustest.Police, Recorded: start, Ref: statuslog.EventRef{Position: uint64(i)}, Event: statuslog.Event{
-			Kind: statuslog.KindCredential, Subject: trust.Subject{31: 1}, Status: statuslog.StatusValid, Effective: start, Expires: start + 1, Licence: &trust.Subject{2},
-		}}
+		ends[i] = statuslog.Entry{
+			Authority: consensustest.Police,
+			Recorded:  start,
+			Ref:       statuslog.EventRef{Position: uint64(i)},
+			Event: statuslog.Event{
+				Kind:      statuslog.KindCredential,
+				Subject:   trust.Subject{31: 1},
+				Status:    statuslog.StatusValid,
+				Effective: start,
+				Expires:   start + 1,
+				Licence:   &trust.Subject{2},
+			},
+		}
 	}
 	w.check(r.ImportTruncated(ctx, code, ends))
 	before := r.View().Provinces[code].Log.Size

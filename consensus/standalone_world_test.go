@@ -39,8 +39,11 @@ func newWorld(t testing.TB) *world {
 	w.p = w.Provinces[code]
 	w.p.NextList(nil)
 	w.cfg = standalone.Config{
-		Dir: "/mirror", Pin: w.Chain[0].Digest, FS: w.disk, Clock: func() time.Time { return (start + trust.Time(w.ahead.Load())).Std() },
-		Exit: func(code int) { t.Errorf("the mirror exits with %d", code) },
+		Dir:   "/mirror",
+		Pin:   w.Chain[0].Digest,
+		FS:    w.disk,
+		Clock: func() time.Time { return (start + trust.Time(w.ahead.Load())).Std() },
+		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
 	}
 	return w
 }

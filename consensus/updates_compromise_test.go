@@ -78,7 +78,10 @@ func checkStatus(t *testing.T, m *node, p trust.Province, handle string, want st
 
 func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 	for name, seen := range map[string]struct{ honest, thief bool }{
-		"accepted both": {true, true}, "accepted only the thief's head": {false, true}, "stopped at the pinned head": {true, false}, "joins later": {},
+		"accepted both":                  {true, true},
+		"accepted only the thief's head": {false, true},
+		"stopped at the pinned head":     {true, false},
+		"joins later":                    {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

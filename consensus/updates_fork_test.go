@@ -121,8 +121,12 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 		}{
 			"a stranger's head": {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: stranger}, trust.UnknownKey},
 			"no contradiction":  {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: third.Raw}, trust.Malformed},
-			"another epoch": {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: otherEpoch(func(*head.Head) {}),
-				B: otherEpoch(func(h *head.Head) { h.Issued++ })}, trust.WrongEpoch},
+			"another epoch": {evidence.Proof{
+				Kind:     evidence.Heads,
+				Province: foreign,
+				A:        otherEpoch(func(*head.Head) {}),
+				B:        otherEpoch(func(h *head.Head) { h.Issued++ }),
+			}, trust.WrongEpoch},
 			"the own province": {evidence.Proof{Kind: evidence.Heads, Province: own, A: first.Raw, B: second}, trust.ForeignProvince},
 			"national lists":   {evidence.Proof{Kind: evidence.NationalLists, A: first.Raw, B: second}, trust.UnknownProvince},
 		} {

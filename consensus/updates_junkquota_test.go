@@ -24,8 +24,11 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 	const many = 200 // leaves, of about 300 bytes
 	batch := func(p *consensustest.Province, key string, i int) []byte {
 		b := statuslog.Batch{
-			Province: p.Code, Authority: consensustest.Police, Number: uint64(i + 1), Time: now(),
-			Events: []statuslog.Event{consensustest.Revoked(fmt.Sprint("more ", i))},
+			Province:  p.Code,
+			Authority: consensustest.Police,
+			Number:    uint64(i + 1),
+			Time:      now(),
+			Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint("more ", i))},
 		}
 		signer := p.StatusKey()
 		if key != "" {

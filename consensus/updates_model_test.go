@@ -61,7 +61,10 @@ func newModel(t *testing.T) *model {
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {
 		m.deliveries = append(m.deliveries, delivery{
-			name: name, honest: honest, head: consensustest.Must(head.Read(h)), list: l,
+			name:   name,
+			honest: honest,
+			head:   consensustest.Must(head.Read(h)),
+			list:   l,
 			update: registry.Update{Province: foreign, Head: h, List: l.Raw, Leaves: p.Leaves[:size]},
 		})
 	}

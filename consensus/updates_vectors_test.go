@@ -80,8 +80,11 @@ func runVector(t *testing.T, v *vector.Vector) {
 	}
 	var err error
 	r.Registry, err = standalone.Open(standalone.Config{
-		Dir: "/mirror", Pin: v.Pin, FS: vfs.NewMem(), Clock: func() time.Time { return r.now().Std() },
-		Exit: func(code int) { t.Errorf("the mirror exits with %d", code) },
+		Dir:   "/mirror",
+		Pin:   v.Pin,
+		FS:    vfs.NewMem(),
+		Clock: func() time.Time { return r.now().Std() },
+		Exit:  func(code int) { t.Errorf("the mirror exits with %d", code) },
 	})
 	r.check(err)
 	defer r.Close()
@@ -198,7 +201,10 @@ func (r *vectorReader) receipt(envelope []byte) vectorAnswer {
 
 func (r *vectorReader) verdict(tx *state.ReadTx, q vector.Query) vectorAnswer {
 	in := verdict.Input{
-		Request: verdict.Request{ValidAt: q.ValidAt, AcceptStale: q.AcceptStale}, Now: r.now(), SubjectKeys: r, Budget: budget.New(verdict.MaxWork, nil),
+		Request:     verdict.Request{ValidAt: q.ValidAt, AcceptStale: q.AcceptStale},
+		Now:         r.now(),
+		SubjectKeys: r,
+		Budget:      budget.New(verdict.MaxWork, nil),
 	}
 	var v *verdict.Verdict
 	if c, err := formats.Read(string(q.Credential), in.Budget); err != nil {

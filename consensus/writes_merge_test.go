@@ -19,8 +19,11 @@ import (
 // singleOf returns a writer's batch of one event.
 func singleOf(writer int, number uint64) []byte {
 	b := statuslog.Batch{
-		Province: own, Authority: authorityOf(writer), Number: number, Time: consensustest.Start,
-		Events: []statuslog.Event{consensustest.Revoked(fmt.Sprint(writer, " ", number))},
+		Province:  own,
+		Authority: authorityOf(writer),
+		Number:    number,
+		Time:      consensustest.Start,
+		Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint(writer, " ", number))},
 	}
 	return consensustest.Must(b.Sign(consensustest.Key(writerKey(writer))))
 }

@@ -376,8 +376,12 @@ func TestOperatorBatchFromOutside(t *testing.T) {
 		c.begin()
 		m := c.leader()
 		b := statuslog.Batch{
-			Province: own, Authority: consensustest.Labour, Number: 1, Time: now(), Operator: true,
-			Events: []statuslog.Event{consensustest.Revoked("a")},
+			Province:  own,
+			Authority: consensustest.Labour,
+			Number:    1,
+			Time:      now(),
+			Operator:  true,
+			Events:    []statuslog.Event{consensustest.Revoked("a")},
 		}
 		signed := consensustest.Must(b.Sign(c.world.Provinces[own].OperatorKey()))
 		if r, err := m.AppendBatch(t.Context(), signed); codeOf(err) != trust.UnknownKey {

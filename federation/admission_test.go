@@ -33,8 +33,13 @@ func TestAdmission(t *testing.T) {
 		t.Fatal(err)
 	}
 	doc := must(list.Read(must((&list.List{
-		Version: 1, Province: zj, Epoch: 1, Number: 1, Issued: 1, NextUpdate: 2,
-		Peers: []national.Peer{{ID: day.String()}, {ID: ids[gd].String()}, {ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}}},
+		Version:    1,
+		Province:   zj,
+		Epoch:      1,
+		Number:     1,
+		Issued:     1,
+		NextUpdate: 2,
+		Peers:      []national.Peer{{ID: day.String()}, {ID: ids[gd].String()}, {ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}}},
 	}).Sign(key(string(zj) + " list")))))
 	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Indexed() })
 	a := admission.Derive(reg.View(), sh, ids[sh])

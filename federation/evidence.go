@@ -119,29 +119,35 @@ func (f *fetcher) proveFork(ctx context.Context, c *candidate) error {
 
 // heldLog reads the log that doc pins from the registry.
 func (f *fetcher) heldLog(doc *head.Document) statuslog.LogSide {
-	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
-		s, err := f.registry.Subtree(doc.Province, doc.Log.Size, 0, index, wire.LeavesBytes)
-		if err != nil {
-			return statuslog.Inclusion{}, err
-		}
-		if s == nil {
-			return statuslog.Inclusion{}, fmt.Errorf("reading leaf %d of %s: %w", index, doc.Province, ErrNotHeld)
-		}
-		return statuslog.Inclusion{Leaf: s.Leaves[0], Path: s.Path}, nil
-	}}
+	return statuslog.LogSide{
+		Log: doc.Log,
+		Leaf: func(index uint64) (statuslog.Inclusion, error) {
+			s, err := f.registry.Subtree(doc.Province, doc.Log.Size, 0, index, wire.LeavesBytes)
+			if err != nil {
+				return statuslog.Inclusion{}, err
+			}
+			if s == nil {
+				return statuslog.Inclusion{}, fmt.Errorf("reading leaf %d of %s: %w", index, doc.Province, ErrNotHeld)
+			}
+			return statuslog.Inclusion{Leaf: s.Leaves[0], Path: s.Path}, nil
+		},
+	}
 }
 
 // remoteLog reads the log that doc pins from a peer.
 func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Document) statuslog.LogSide {
-	return statuslog.LogSide{Log: doc.Log, Leaf: func(index uint64) (statuslog.Inclusion, error) {
-		request := &wire.LogRequest{Province: doc.Province, Size: doc.Log.Size, Index: index}
-		var reply wire.LogResponse
-		if err := f.net.Request(ctx, source, wire.LogProtocol, request, &reply); err != nil {
-			return statuslog.Inclusion{}, err
-		}
-		if len(reply.Leaves) != 1 {
-			return statuslog.Inclusion{}, fmt.Errorf("asking %s for leaf %d of %s: %w", source, index, doc.Province, ErrNotHeld)
-		}
-		return statuslog.Inclusion{Leaf: reply.Leaves[0], Path: reply.Path}, nil
-	}}
+	return statuslog.LogSide{
+		Log: doc.Log,
+		Leaf: func(index uint64) (statuslog.Inclusion, error) {
+			request := &wire.LogRequest{Province: doc.Province, Size: doc.Log.Size, Index: index}
+			var reply wire.LogResponse
+			if err := f.net.Request(ctx, source, wire.LogProtocol, request, &reply); err != nil {
+				return statuslog.Inclusion{}, err
+			}
+			if len(reply.Leaves) != 1 {
+				return statuslog.Inclusion{}, fmt.Errorf("asking %s for leaf %d of %s: %w", source, index, doc.Province, ErrNotHeld)
+			}
+			return statuslog.Inclusion{Leaf: reply.Leaves[0], Path: reply.Path}, nil
+		},
+	}
 }

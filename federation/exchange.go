@@ -71,8 +71,11 @@ func summarize(view *registry.View) wire.Summary {
 			continue
 		}
 		s.Provinces = append(s.Provinces, wire.ProvinceSummary{
-			Province: code, Epoch: doc.Epoch, Sequence: doc.Sequence, Digest: doc.Digest,
-			Size: doc.Log.Size,
+			Province: code,
+			Epoch:    doc.Epoch,
+			Sequence: doc.Sequence,
+			Digest:   doc.Digest,
+			Size:     doc.Log.Size,
 		})
 	}
 	return s

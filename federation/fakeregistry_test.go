@@ -53,12 +53,18 @@ type fakeRegistry struct {
 
 func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 	r := &fakeRegistry{
-		own: own, changed: make(chan struct{}), leading: true, chain: [][]byte{pinned},
-		lists:  make(map[trust.Digest][]byte),
-		leaves: make(map[trust.Province][][]byte),
-		trees:  make(map[trust.Province]*statuslog.Tree),
-		staged: make(map[trust.Province][][]byte),
-		nodes:  make(map[fakeNode]trust.Digest), nodesMu: new(sync.Mutex), stagedTr: make(map[trust.Province]*statuslog.Tree), stagedUp: make(map[trust.Province]int),
+		own:      own,
+		changed:  make(chan struct{}),
+		leading:  true,
+		chain:    [][]byte{pinned},
+		lists:    make(map[trust.Digest][]byte),
+		leaves:   make(map[trust.Province][][]byte),
+		trees:    make(map[trust.Province]*statuslog.Tree),
+		staged:   make(map[trust.Province][][]byte),
+		nodes:    make(map[fakeNode]trust.Digest),
+		nodesMu:  new(sync.Mutex),
+		stagedTr: make(map[trust.Province]*statuslog.Tree),
+		stagedUp: make(map[trust.Province]int),
 	}
 	doc := must(national.Read(pinned))
 	if err := doc.CheckPinned(doc.Digest); err != nil {
@@ -468,7 +474,11 @@ func (r *fakeRegistry) nextHead() head.Head {
 	held := r.view.Provinces[r.own]
 	tree := r.trees[r.own]
 	h := head.Head{
-		Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Sequence: 1, Issued: trust.TimeOf(time.Now()),
+		Version:      1,
+		Province:     r.own,
+		Epoch:        held.Entry.Epoch,
+		Sequence:     1,
+		Issued:       trust.TimeOf(time.Now()),
 		TrustList:    head.ListRef{Number: held.List.Number, Digest: held.List.Digest},
 		Log:          national.LogState{Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: r.view.National.Sequence, Digest: r.view.National.Digest},

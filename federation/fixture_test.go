@@ -85,8 +85,13 @@ func newWorld(t *testing.T, provinces ...trust.Province) *world {
 	w.World = trusttest.NewWorld(trusttest.Config{Keys: &keys})
 	for i, code := range provinces {
 		identity := identityOf(string(code))
-		c := &cluster{w: w, code: code, identity: identity, id: must(peer.IDFromPublicKey(identity.GetPublic())),
-			addr: fmt.Sprintf("/ip4/10.0.0.%d/tcp/4001", i+1)}
+		c := &cluster{
+			w:        w,
+			code:     code,
+			identity: identity,
+			id:       must(peer.IDFromPublicKey(identity.GetPublic())),
+			addr:     fmt.Sprintf("/ip4/10.0.0.%d/tcp/4001", i+1),
+		}
 		w.at[code] = c
 		w.Admit(code).Entry.Peers = []national.Peer{{ID: c.id.String(), Addrs: []string{c.addr}}}
 	}
@@ -147,10 +152,17 @@ func (c *cluster) addHost() {
 func (c *cluster) config() Config {
 	c.metrics = prometheus.NewRegistry()
 	return must(Config{
-		SubjectKeys: c.keys, Records: c.records,
-		Identity: c.identity, Listen: "127.0.0.1:0", Own: c.code, Pin: c.reg.pin, Registry: c.reg, Registerer: c.metrics, Exchange: c.exchange,
-		Clock:  func() time.Time { return time.Now().Add(c.ahead) },
-		Logger: slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		SubjectKeys: c.keys,
+		Records:     c.records,
+		Identity:    c.identity,
+		Listen:      "127.0.0.1:0",
+		Own:         c.code,
+		Pin:         c.reg.pin,
+		Registry:    c.reg,
+		Registerer:  c.metrics,
+		Exchange:    c.exchange,
+		Clock:       func() time.Time { return time.Now().Add(c.ahead) },
+		Logger:      slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}.complete())
 }
 

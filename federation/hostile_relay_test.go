@@ -92,19 +92,27 @@ func relayRows() []hostileRow {
 			x.c.swallow(wire.ListProtocol, wire.LogProtocol, wire.NationalProtocol)
 			x.pinUnknownList()
 		})("heads_total", "outcome=retry"),
-		{name: "a relay that holds back what others said", silent: true, does: func(x *hostile) {
-			answerWith(x.c, wire.ExchangeProtocol, func(*wire.Summary) wire.Message { return &wire.ExchangeResponse{} })
-			for range 10 {
-				x.tell(wire.Summary{})
-			}
-		}},
-		{name: "a summary that claims the highest numbers of everyone", silent: true, does: func(x *hostile) {
-			mine := wire.Summary{}
-			for _, code := range []trust.Province{sh, zj, gd} {
-				mine.Provinces = append(mine.Provinces, wire.ProvinceSummary{Province: code, Epoch: 9, Sequence: 1 << 50, Size: 1 << 50})
-			}
-			x.tell(mine)
-		}},
+		{
+			name:   "a relay that holds back what others said",
+			silent: true,
+			does: func(x *hostile) {
+				answerWith(x.c, wire.ExchangeProtocol, func(*wire.Summary) wire.Message { return &wire.ExchangeResponse{} })
+				for range 10 {
+					x.tell(wire.Summary{})
+				}
+			},
+		},
+		{
+			name:   "a summary that claims the highest numbers of everyone",
+			silent: true,
+			does: func(x *hostile) {
+				mine := wire.Summary{}
+				for _, code := range []trust.Province{sh, zj, gd} {
+					mine.Provinces = append(mine.Provinces, wire.ProvinceSummary{Province: code, Epoch: 9, Sequence: 1 << 50, Size: 1 << 50})
+				}
+				x.tell(mine)
+			},
+		},
 	}
 }
 

@@ -113,15 +113,21 @@ func signatureRows() []hostileRow {
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a trust list of another province under a new head [arbitrary content]", func(x *hostile) {
 			theirs := x.w.at[zj].reg.View().Provinces[zj].List
-			x.push(wire.Push{List: theirs.Raw(), Head: x.forged(func(h *head.Head) {
-				h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: theirs.Digest}
-			})})
+			x.push(wire.Push{
+				List: theirs.Raw(),
+				Head: x.forged(func(h *head.Head) {
+					h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: theirs.Digest}
+				}),
+			})
 		})(refusedWith(trust.ForeignProvince)),
 		row("another trust list than the head pins [snapshot_hash_mismatch]", func(x *hostile) {
 			held := x.c.reg.View().Provinces[gd].List
-			x.push(wire.Push{List: held.Raw(), Head: x.forged(func(h *head.Head) {
-				h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: trust.Digest{5}}
-			})})
+			x.push(wire.Push{
+				List: held.Raw(),
+				Head: x.forged(func(h *head.Head) {
+					h.TrustList = head.ListRef{Number: x.held.TrustList.Number + 1, Digest: trust.Digest{5}}
+				}),
+			})
 		})(refusedWith(trust.DigestMismatch)),
 	}
 }
@@ -136,9 +142,12 @@ func (x *hostile) forgedList(sign func(*list.List) []byte) {
 	l := x.c.reg.View().Provinces[gd].List.Evaluated().List
 	l.Number, l.Previous = l.Number+1, x.c.reg.View().Provinces[gd].List.Digest
 	raw := sign(&l)
-	x.push(wire.Push{List: raw, Head: x.forged(func(h *head.Head) {
-		h.TrustList = head.ListRef{Number: l.Number, Digest: must(list.Read(raw)).Digest}
-	})})
+	x.push(wire.Push{
+		List: raw,
+		Head: x.forged(func(h *head.Head) {
+			h.TrustList = head.ListRef{Number: l.Number, Digest: must(list.Read(raw)).Digest}
+		}),
+	})
 }
 
 // shapeRows are documents that are refused as malformed before any signature check.
@@ -232,11 +241,15 @@ func nationalRows() []hostileRow {
 			lure(x, x.held.Raw)
 		})(refusedWith(trust.Malformed)),
 		{name: "a number that nobody can show [snapshot_404]", silent: true, does: func(x *hostile) { lure(x) }},
-		{name: "the old list again and again", silent: true, does: func(x *hostile) {
-			for range 10 {
-				lure(x, x.w.Chain[0].Raw)
-			}
-		}},
+		{
+			name:   "the old list again and again",
+			silent: true,
+			does: func(x *hostile) {
+				for range 10 {
+					lure(x, x.w.Chain[0].Raw)
+				}
+			},
+		},
 	}
 }
 

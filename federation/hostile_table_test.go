@@ -127,7 +127,10 @@ func runHostileRow(t *testing.T, row hostileRow) {
 		x.c.reg.signHead(leaf(1, 10))
 		x.held = x.c.reg.View().Provinces[gd].Head
 		first := registry.Update{
-			Province: gd, Head: x.held.Raw, List: x.c.reg.View().Provinces[gd].List.Raw(), Leaves: must(x.c.reg.Leaves(gd, 0, 2, 1<<20)),
+			Province: gd,
+			Head:     x.held.Raw,
+			List:     x.c.reg.View().Provinces[gd].List.Raw(),
+			Leaves:   must(x.c.reg.Leaves(gd, 0, 2, 1<<20)),
 		}
 		for _, code := range []trust.Province{sh, zj} {
 			if err := w.at[code].reg.AcceptUpdate(t.Context(), first); err != nil {

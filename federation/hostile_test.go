@@ -55,9 +55,17 @@ func (c *cluster) serveListsOf(truth *fakeRegistry) {
 // anchorNamed returns an invalid anchor that only pads a list.
 func anchorNamed(i int) list.Anchor {
 	return list.Anchor{
-		ID: fmt.Sprintf("a%04d", i), Name: "厅", Authority: "11310000000000000X", Roles: []list.Role{list.RoleIssuer},
-		Certificate: bytes.Repeat([]byte{byte(i)}, 500), CredentialTypes: []string{"x"}, Formats: []string{"HT1"},
-		Status: list.Granted, Since: 1, StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
+		ID:              fmt.Sprintf("a%04d", i),
+		Name:            "厅",
+		Authority:       "11310000000000000X",
+		Roles:           []list.Role{list.RoleIssuer},
+		Certificate:     bytes.Repeat([]byte{byte(i)}, 500),
+		CredentialTypes: []string{"x"},
+		Formats:         []string{"HT1"},
+		Status:          list.Granted,
+		Since:           1,
+		StatusSigner:    list.SignerSelf,
+		StatusCoverage:  list.Coverage{Kind: list.CoverageNone},
 	}
 }
 

@@ -18,7 +18,10 @@ type metrics struct {
 func newMetrics(registerer prometheus.Registerer) *metrics {
 	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
-			Namespace: "hutong", Subsystem: "federation", Name: name, Help: help,
+			Namespace: "hutong",
+			Subsystem: "federation",
+			Name:      name,
+			Help:      help,
 		}, labels)
 	}
 	return &metrics{

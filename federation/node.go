@@ -40,21 +40,41 @@ func New(cfg Config) (*Node, error) {
 	}
 	m, reg, log := newMetrics(cfg.Registerer), cfg.Registry, cfg.Logger
 	net, err := transport.Open(transport.Config{
-		Identity: cfg.Identity, Listen: cfg.Listen, Allow: cfg.Allow, TLCP: cfg.TLCP, Via: cfg.Via,
-		Logger: log, Registerer: cfg.Registerer, Rejected: m.reject, Network: cfg.Network, Host: cfg.host, LimitLoopback: cfg.limitLoopback,
+		Identity:      cfg.Identity,
+		Listen:        cfg.Listen,
+		Allow:         cfg.Allow,
+		TLCP:          cfg.TLCP,
+		Via:           cfg.Via,
+		Logger:        log,
+		Registerer:    cfg.Registerer,
+		Rejected:      m.reject,
+		Network:       cfg.Network,
+		Host:          cfg.host,
+		LimitLoopback: cfg.limitLoopback,
 	})
 	if err != nil {
 		return nil, err
 	}
 	report := &reporter{registry: reg, net: net, metrics: m, clock: cfg.Clock, log: log}
 	fetch := &fetcher{
-		registry: reg, net: net, report: report, log: log,
-		national: make(chan struct{}, 1), slots: make(chan struct{}, sharedSlots),
+		registry: reg,
+		net:      net,
+		report:   report,
+		log:      log,
+		national: make(chan struct{}, 1),
+		slots:    make(chan struct{}, sharedSlots),
 	}
 	receive := &receiver{registry: reg, net: net, fetcher: fetch, report: report, clock: cfg.Clock, log: log}
 	push := newPusher(reg, net, report, log)
 	exchange := &exchanger{
-		registry: reg, net: net, fetcher: fetch, receiver: receive, pusher: push, report: report, clock: cfg.Clock, log: log,
+		registry:    reg,
+		net:         net,
+		fetcher:     fetch,
+		receiver:    receive,
+		pusher:      push,
+		report:      report,
+		clock:       cfg.Clock,
+		log:         log,
 		mirrorsRead: cfg.MirrorsRead,
 	}
 	serve := &server{own: cfg.Own, registry: reg, net: net, keys: cfg.SubjectKeys, records: cfg.Records}

@@ -55,8 +55,12 @@ type arrival struct {
 
 func newPlan(from, size uint64, slots chan struct{}) *plan {
 	return &plan{
-		slots: slots, changed: make(chan struct{}), open: []span{{from, size}},
-		ready: make(map[uint64]*arrival), need: from, level: wire.MaxLevel,
+		slots:   slots,
+		changed: make(chan struct{}),
+		open:    []span{{from, size}},
+		ready:   make(map[uint64]*arrival),
+		need:    from,
+		level:   wire.MaxLevel,
 	}
 }
 

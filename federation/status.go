@@ -86,7 +86,11 @@ func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceS
 	for _, id := range a.ByProvince[code] {
 		p := n.net.State(id)
 		s.Peers = append(s.Peers, PeerStatus{
-			ID: id, Connected: n.responsive(id), LastOK: p.LastOK, LastError: p.LastError, Reads: p.Reads,
+			ID:         id,
+			Connected:  n.responsive(id),
+			LastOK:     p.LastOK,
+			LastError:  p.LastError,
+			Reads:      p.Reads,
 			Undialable: len(a.Peers[id].Addrs) == 0,
 		})
 	}

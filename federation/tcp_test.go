@@ -92,8 +92,11 @@ func TestOverTCP(t *testing.T) {
 func bareHost(t *testing.T, name string, c *cluster) host.Host {
 	t.Helper()
 	net := must(transport.Open(transport.Config{
-		Identity: identityOf(name), Listen: "127.0.0.1:0", Registerer: prometheus.NewRegistry(),
-		Logger: slog.New(slog.DiscardHandler), Rejected: func(string) {},
+		Identity:   identityOf(name),
+		Listen:     "127.0.0.1:0",
+		Registerer: prometheus.NewRegistry(),
+		Logger:     slog.New(slog.DiscardHandler),
+		Rejected:   func(string) {},
 	}))
 	t.Cleanup(func() { _ = net.Close() })
 	net.Admit(&admission.Set{Peers: map[peer.ID]*admission.Peer{c.id: {Provinces: []trust.Province{c.code}, Addrs: c.host.Addrs()}}})

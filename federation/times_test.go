@@ -26,7 +26,10 @@ func (w *world) know(at, of trust.Province) {
 	truth := w.at[of].reg
 	held := truth.View().Provinces[of]
 	update := registry.Update{
-		Province: of, Head: held.Head.Raw, List: held.List.Raw(), Leaves: must(truth.Leaves(of, 0, held.Log.Size, 64<<20)),
+		Province: of,
+		Head:     held.Head.Raw,
+		List:     held.List.Raw(),
+		Leaves:   must(truth.Leaves(of, 0, held.Log.Size, 64<<20)),
 	}
 	if err := w.at[at].reg.AcceptUpdate(w.t.Context(), update); err != nil {
 		w.t.Fatal(err)

@@ -29,8 +29,14 @@ func openClusterCertificate(cfg *config.Config, protector keyfile.Protector, log
 		c.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, t, protector, log), c.own, cfg.Node)
 	} else if t := cfg.Cluster.TLS; t != nil {
 		c.tls, err = clustertls.Open(clustertls.Config{
-			Province: c.own, Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA, Signed: cfg.Source.Signed,
-			Protector: protector, Logger: log.With("part", "consensus"),
+			Province:    c.own,
+			Node:        cfg.Node,
+			Certificate: t.Certificate,
+			Key:         t.Key,
+			CA:          t.CA,
+			Signed:      cfg.Source.Signed,
+			Protector:   protector,
+			Logger:      log.With("part", "consensus"),
 		})
 	}
 	return c, err

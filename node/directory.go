@@ -37,7 +37,11 @@ func (d *directory) follow(ctx context.Context) error {
 	r := d.host.Registry
 	for ctx.Err() == nil {
 		follower, err := files.NewFollower(files.FollowerConfig{
-			Sources: []files.Source{d.source}, Registry: r, Pin: d.host.Config.Pin(), Clock: d.host.Clock, Logger: d.log,
+			Sources:  []files.Source{d.source},
+			Registry: r,
+			Pin:      d.host.Config.Pin(),
+			Clock:    d.host.Clock,
+			Logger:   d.log,
 		})
 		if err != nil {
 			return err

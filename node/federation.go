@@ -28,9 +28,21 @@ func (n *Node) federationFeature(subjectKeys registry.SubjectKeys, records feder
 		Open: func(h *feature.Host) (err error) {
 			f := h.Config.Federation
 			c := federation.Config{
-				Listen: f.Listen, Own: h.Config.Code(), Pin: h.Config.Pin(), Registry: h.Published, SubjectKeys: subjectKeys, Records: records,
-				Identity: n.identity, Network: h.Network, Allow: f.Ranges(), Via: f.Gateways(), MirrorsRead: mirrorsRead,
-				Exchange: time.Duration(f.Exchange), Clock: h.Clock, Logger: h.Log.With("part", "federation"), Registerer: h.Metrics,
+				Listen:      f.Listen,
+				Own:         h.Config.Code(),
+				Pin:         h.Config.Pin(),
+				Registry:    h.Published,
+				SubjectKeys: subjectKeys,
+				Records:     records,
+				Identity:    n.identity,
+				Network:     h.Network,
+				Allow:       f.Ranges(),
+				Via:         f.Gateways(),
+				MirrorsRead: mirrorsRead,
+				Exchange:    time.Duration(f.Exchange),
+				Clock:       h.Clock,
+				Logger:      h.Log.With("part", "federation"),
+				Registerer:  h.Metrics,
 			}
 			if n.federationTLCP != nil {
 				c.TLCP = n.federationTLCP
@@ -59,8 +71,14 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 	var all []operate.ProvinceSync
 	for _, s := range p.Status() {
 		sync := operate.ProvinceSync{
-			Province: s.Province, LastError: s.LastError, LastErrorAt: s.LastErrorAt, HeadLag: s.Lag, LogLag: s.LogLag,
-			Refusals: map[string]uint64{}, LastPush: s.LastPush, LastPushError: s.LastPushError,
+			Province:      s.Province,
+			LastError:     s.LastError,
+			LastErrorAt:   s.LastErrorAt,
+			HeadLag:       s.Lag,
+			LogLag:        s.LogLag,
+			Refusals:      map[string]uint64{},
+			LastPush:      s.LastPush,
+			LastPushError: s.LastPushError,
 		}
 		for code, n := range s.Refused {
 			sync.Refusals[string(code)] = n

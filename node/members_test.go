@@ -20,7 +20,10 @@ func TestCallsAreForMembersOnly(t *testing.T) {
 	n.serving.Store(true)
 	table := feature.Table(n.features(), n.admit)
 	for kind, request := range map[string]any{
-		"uses-queries": []byte{}, "uses-leave": true, "subject-key": trust.Digest{}, "published": uint64(1),
+		"uses-queries": []byte{},
+		"uses-leave":   true,
+		"subject-key":  trust.Digest{},
+		"published":    uint64(1),
 	} {
 		_, err := table.Serve(t.Context(), "outsider", kind, trusttest.Must(transport.Marshal(request)))
 		if refusal, ok := trust.AsRefusal(err); !ok || refusal.Code != trust.UnknownMember {

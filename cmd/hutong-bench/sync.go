@@ -35,7 +35,12 @@ func syncCommand() *cobra.Command {
 
 // issuerProcess runs a child process of sync. It is `hutong issuer`.
 func issuerProcess() *cobra.Command {
-	return &cobra.Command{Use: "issuer", Hidden: true, DisableFlagParsing: true, Run: func(_ *cobra.Command, args []string) {
-		os.Exit(cli.Run(cli.Root(issuer.Command()), append([]string{"issuer"}, args...), os.Stdin, os.Stdout, os.Stderr))
-	}}
+	return &cobra.Command{
+		Use:                "issuer",
+		Hidden:             true,
+		DisableFlagParsing: true,
+		Run: func(_ *cobra.Command, args []string) {
+			os.Exit(cli.Run(cli.Root(issuer.Command()), append([]string{"issuer"}, args...), os.Stdin, os.Stdout, os.Stderr))
+		},
+	}
 }

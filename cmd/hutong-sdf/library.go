@@ -86,11 +86,17 @@ func (l *library) load(path string, short bool) error {
 		}
 	}
 	for name, function := range map[string]any{
-		"SDF_OpenDevice": &l.openDevice, "SDF_CloseDevice": &l.closeDevice, "SDF_GetDeviceInfo": &l.info,
-		"SDF_OpenSession": &l.openSession, "SDF_CloseSession": &l.closeSession,
-		"SDF_GetPrivateKeyAccessRight": &l.getRight, "SDF_ReleasePrivateKeyAccessRight": &l.releaseRight,
-		"SDF_ExportSignPublicKey_ECC": &l.signingKey, "SDF_ExportEncPublicKey_ECC": &l.encryptionKey,
-		"SDF_InternalSign_ECC": &l.sign, "SDF_InternalDecrypt_ECC": decrypt,
+		"SDF_OpenDevice":                   &l.openDevice,
+		"SDF_CloseDevice":                  &l.closeDevice,
+		"SDF_GetDeviceInfo":                &l.info,
+		"SDF_OpenSession":                  &l.openSession,
+		"SDF_CloseSession":                 &l.closeSession,
+		"SDF_GetPrivateKeyAccessRight":     &l.getRight,
+		"SDF_ReleasePrivateKeyAccessRight": &l.releaseRight,
+		"SDF_ExportSignPublicKey_ECC":      &l.signingKey,
+		"SDF_ExportEncPublicKey_ECC":       &l.encryptionKey,
+		"SDF_InternalSign_ECC":             &l.sign,
+		"SDF_InternalDecrypt_ECC":          decrypt,
 	} {
 		address, err := purego.Dlsym(handle, name)
 		if err != nil {

@@ -15,8 +15,15 @@ import (
 func main() {
 	var e engine
 	js.Global().Set("hutong", map[string]any{
-		"receive": export(receive), "reopen": export(e.reopen), "stage": export(e.stage), "commit": export(e.commit), "forget": export(e.forget),
-		"summary": export(e.summary), "judge": export(e.judge), "sight": export(sight), "show": export(e.show),
+		"receive": export(receive),
+		"reopen":  export(e.reopen),
+		"stage":   export(e.stage),
+		"commit":  export(e.commit),
+		"forget":  export(e.forget),
+		"summary": export(e.summary),
+		"judge":   export(e.judge),
+		"sight":   export(sight),
+		"show":    export(e.show),
 	})
 	select {}
 }

@@ -41,13 +41,18 @@ func TestExamples(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	testscript.Run(t, testscript.Params{Dir: dir, RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
-		for _, name := range []string{"SH", "ZJ"} {
-			base := freeBase(env.T().(testing.TB).Fatalf, 4)
-			env.Setenv(name, strconv.Itoa(base))
-			env.Setenv(name+"_API", fmt.Sprint("http://127.0.0.1:", base+1001))
-		}
-		env.Setenv("STORE", fmt.Sprint("127.0.0.1:", freeBase(env.T().(testing.TB).Fatalf, 1)+1))
-		return setup(env)
-	}})
+	testscript.Run(t, testscript.Params{
+		Dir:                 dir,
+		RequireExplicitExec: true,
+		Cmds:                scriptCommands(),
+		Setup: func(env *testscript.Env) error {
+			for _, name := range []string{"SH", "ZJ"} {
+				base := freeBase(env.T().(testing.TB).Fatalf, 4)
+				env.Setenv(name, strconv.Itoa(base))
+				env.Setenv(name+"_API", fmt.Sprint("http://127.0.0.1:", base+1001))
+			}
+			env.Setenv("STORE", fmt.Sprint("127.0.0.1:", freeBase(env.T().(testing.TB).Fatalf, 1)+1))
+			return setup(env)
+		},
+	})
 }

@@ -27,7 +27,9 @@ func existing(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(os.WriteFile(ts.MkAbs(name), []byte(ts.ReadFile(x.File)), 0o600))
 	}
 	for name, l := range map[string]pkitest.Licence{
-		"old.ofd": old, "new.ofd": {Signer: renewed, Serial: 2, Sealed: time.Now()}, "licences/forged.ofd": {Signer: company, Authority: office.Code},
+		"old.ofd":             old,
+		"new.ofd":             {Signer: renewed, Serial: 2, Sealed: time.Now()},
+		"licences/forged.ofd": {Signer: company, Authority: office.Code},
 	} {
 		ts.Check(os.WriteFile(ts.MkAbs(name), p.Seal(l).Zip(t), 0o600))
 	}

@@ -137,7 +137,8 @@ func (j *journey) firstDay() {
 	}
 	prepare("police", 0)
 	j.steps = map[string]func(string){
-		"running": j.awaitNodes, "excel": j.editInExcel,
+		"running": j.awaitNodes,
+		"excel":   j.editInExcel,
 		"others": func(string) {
 			for i, a := range j.pki.Authorities[1:] {
 				prepare(a.Code, i+1)

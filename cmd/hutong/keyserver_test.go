@@ -25,12 +25,16 @@ func TestScriptsWithAKeyServer(t *testing.T) {
 	} {
 		files = append(files, "testdata/script/"+name+".txtar")
 	}
-	testscript.Run(t, testscript.Params{Files: files, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
-		err := setup(env)
-		env.Setenv(keyfile.PassphraseVariable, "")
-		env.Setenv(keyfile.KeyServerVariable, keyservertest.Start(env.T().(testing.TB)).Socket)
-		return err
-	}})
+	testscript.Run(t, testscript.Params{
+		Files: files,
+		Cmds:  scriptCommands(),
+		Setup: func(env *testscript.Env) error {
+			err := setup(env)
+			env.Setenv(keyfile.PassphraseVariable, "")
+			env.Setenv(keyfile.KeyServerVariable, keyservertest.Start(env.T().(testing.TB)).Socket)
+			return err
+		},
+	})
 }
 
 func TestKeyServerProcess(t *testing.T) {

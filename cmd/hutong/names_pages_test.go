@@ -32,9 +32,16 @@ func TestPagesNameWhatExists(t *testing.T) {
 	}
 	for text, want := range map[string]int{
 		"`--dry-run`, `api.allow`, `dataDir`, `POST /v1/verify`, `/v1/verify/pages/2`, `no-code`, `node.yaml`": 0,
-		"`GET /v1/files/latest`, `hutong/v1/storage`, `log.size`":                                              0, "`log.weight`": 1,
-		"`--wet-run`": 1, "`api.disallow`": 1, "`api.dataDir`": 1, "`dataFolder`": 1, "`DELETE /v1/verify`": 1, "curl $NODE/v1/verity": 1,
-		"`credential-misplaced`": 1, "`hutong_nothing_total`": 1,
+		"`GET /v1/files/latest`, `hutong/v1/storage`, `log.size`":                                              0,
+		"`log.weight`":           1,
+		"`--wet-run`":            1,
+		"`api.disallow`":         1,
+		"`api.dataDir`":          1,
+		"`dataFolder`":           1,
+		"`DELETE /v1/verify`":    1,
+		"curl $NODE/v1/verity":   1,
+		"`credential-misplaced`": 1,
+		"`hutong_nothing_total`": 1,
 	} {
 		if got := known.faults(text); len(got) != want {
 			t.Errorf("faults(%q) = %q, want %d", text, got, want)

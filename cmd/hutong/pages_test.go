@@ -79,7 +79,11 @@ func withSetup(page string) string {
 func withExistingRoot(env *testscript.Env) error {
 	now := trust.TimeOf(time.Now())
 	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
-		CommonName: "ROOTCA", CA: true, PathLen: -1, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certs.MaxValidity / 2),
+		CommonName: "ROOTCA",
+		CA:         true,
+		PathLen:    -1,
+		NotBefore:  now.Add(-time.Hour),
+		NotAfter:   now.Add(certs.MaxValidity / 2),
 	}, trusttest.Must(sm2sig.Generate(rand.Reader))))
 	return errors.Join(keydir.WriteCertificate(filepath.Join(env.WorkDir, "root.pem"), root), english(env))
 }

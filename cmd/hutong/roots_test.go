@@ -20,8 +20,13 @@ func TestConformanceRoots(t *testing.T) {
 	if _, err := os.Stat(pki); err != nil {
 		tier.Lacks(t, "the real roots: "+err.Error())
 	}
-	testscript.Run(t, testscript.Params{Dir: "testdata/conformance", RequireExplicitExec: true, Cmds: scriptCommands(), Setup: func(env *testscript.Env) error {
-		env.Setenv("REAL", pki)
-		return setup(env)
-	}})
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata/conformance",
+		RequireExplicitExec: true,
+		Cmds:                scriptCommands(),
+		Setup: func(env *testscript.Env) error {
+			env.Setenv("REAL", pki)
+			return setup(env)
+		},
+	})
 }

@@ -82,9 +82,15 @@ func (s *stage) person(name string) *person {
 	if s.people[name] == nil {
 		dir := filepath.Join(s.dir, strings.ReplaceAll(name, " ", "-"))
 		s.must(os.MkdirAll(dir, 0o700))
-		s.people[name] = &person{name: name, dir: dir, passphrase: "the passphrase of " + name, files: map[string]string{}, env: []string{
-			"PATH=" + os.Getenv("PATH"), "HUTONG_LANG=en", "XDG_CONFIG_HOME=" + dir + "-config", "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
-		}}
+		s.people[name] = &person{
+			name:       name,
+			dir:        dir,
+			passphrase: "the passphrase of " + name,
+			files:      map[string]string{},
+			env: []string{
+				"PATH=" + os.Getenv("PATH"), "HUTONG_LANG=en", "XDG_CONFIG_HOME=" + dir + "-config", "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
+			},
+		}
 		if s.arrive != nil {
 			s.arrive(s.people[name])
 		}

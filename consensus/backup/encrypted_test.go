@@ -73,10 +73,13 @@ func TestRecordsInABackup(t *testing.T) {
 		s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
 		defer s.Close()
 		var out bytes.Buffer
-		trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, &Records{Missing: "n2", Write: func(w io.Writer) error {
-			_, err := w.Write(records)
-			return err
-		}}, log))
+		trusttest.Must(Write(&out, s, Label{Province: "310000", Made: 1_800_000_000}, &Records{
+			Missing: "n2",
+			Write: func(w io.Writer) error {
+				_, err := w.Write(records)
+				return err
+			},
+		}, log))
 		file := out.Bytes()
 		if label, err := Verify(bytes.NewReader(file)); err != nil || label.RecordsMissing != "n2" || bytes.Contains(file, records[:99]) != (keys == nil) {
 			t.Errorf("Verify = %+v, %v, want n2 missing, and readable records only without a key", label, err)

@@ -66,7 +66,9 @@ func New() *World {
 // Revoked returns an event that revokes the credential with the given handle just before Start.
 func Revoked(handle string) statuslog.Event {
 	return statuslog.Event{
-		Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject([]byte(fmt.Sprintf("%-16s", handle))),
-		Status: statuslog.StatusRevoked, Effective: Start - 1,
+		Kind:      statuslog.KindCredential,
+		Subject:   statuslog.HandleSubject([]byte(fmt.Sprintf("%-16s", handle))),
+		Status:    statuslog.StatusRevoked,
+		Effective: Start - 1,
 	}
 }

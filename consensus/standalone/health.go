@@ -82,7 +82,14 @@ func (r *Registry) Run(ctx context.Context) error {
 func (r *Registry) audit(ctx context.Context) {
 	view := func() (*store.View, error) { return r.store.Load().View() }
 	a := audit.New(audit.Config{
-		View: view, Pin: r.cfg.Pin, FS: r.cfg.FS, Dir: r.cfg.path(), Rate: 500, Share: 0.03, Every: 6 * time.Hour, Logger: r.cfg.Logger,
+		View:   view,
+		Pin:    r.cfg.Pin,
+		FS:     r.cfg.FS,
+		Dir:    r.cfg.path(),
+		Rate:   500,
+		Share:  0.03,
+		Every:  6 * time.Hour,
+		Logger: r.cfg.Logger,
 	})
 	if err := a.Run(ctx); err != nil {
 		r.stop(disk.Damaged(r.cfg.path(), fmt.Errorf("the state does not verify: %w", err)))

@@ -147,7 +147,12 @@ func PositionOf(r store.Reader, code trust.Province, digest trust.Digest) (posit
 
 func receipt(index uint64, leaf statuslog.Leaf, s *statuslog.SignedBatch) Receipt {
 	return Receipt{
-		Authority: s.Authority, Number: s.Number,
-		Position: leaf.Position, Recorded: leaf.Recorded, Digest: s.Digest, Leaf: index, Count: uint32(len(s.Events)),
+		Authority: s.Authority,
+		Number:    s.Number,
+		Position:  leaf.Position,
+		Recorded:  leaf.Recorded,
+		Digest:    s.Digest,
+		Leaf:      index,
+		Count:     uint32(len(s.Events)),
 	}
 }

@@ -38,7 +38,9 @@ func (f *fork) value() *statuslog.Fork {
 		return nil
 	}
 	return &statuslog.Fork{
-		Index: f.Index, A: statuslog.Inclusion{Leaf: f.LeafA, Path: f.PathA}, B: statuslog.Inclusion{Leaf: f.LeafB, Path: f.PathB},
+		Index: f.Index,
+		A:     statuslog.Inclusion{Leaf: f.LeafA, Path: f.PathA},
+		B:     statuslog.Inclusion{Leaf: f.LeafB, Path: f.PathB},
 	}
 }
 

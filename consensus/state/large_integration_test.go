@@ -51,8 +51,14 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 				p.Restart().Append(consensustest.Start, first)
 				entry, _ := r.world.National().Province(p.Code)
 				update := &AcceptUpdate{
-					Now: later, Basis: r.basis(), Province: p.Code, Head: p.NextHead(consensustest.Start+c.issued, nil).Raw, List: doc.Raw,
-					Leaves: p.Leaves, StagedList: doc.Digest, New: &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
+					Now:        later,
+					Basis:      r.basis(),
+					Province:   p.Code,
+					Head:       p.NextHead(consensustest.Start+c.issued, nil).Raw,
+					List:       doc.Raw,
+					Leaves:     p.Leaves,
+					StagedList: doc.Digest,
+					New:        &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
 				}
 				if c.issued > 0 {
 					update.Basis.Size = 1 // the first leaf is staged

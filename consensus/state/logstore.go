@@ -31,8 +31,13 @@ type leafMetadata struct {
 
 func metadataOf(s *statuslog.SignedBatch, position uint64, verified bool) leafMetadata {
 	return leafMetadata{
-		Province: s.Province, Authority: s.Authority, Number: s.Number, KeyID: s.KeyID, Operator: s.Operator,
-		Verified: verified, Position: position,
+		Province:  s.Province,
+		Authority: s.Authority,
+		Number:    s.Number,
+		KeyID:     s.KeyID,
+		Operator:  s.Operator,
+		Verified:  verified,
+		Position:  position,
 	}
 }
 
@@ -43,8 +48,12 @@ func StoredLeafMetadata(s *statuslog.SignedBatch, position uint64, verified bool
 
 func (k *leafMetadata) meta() statuslog.LeafMeta {
 	return statuslog.LeafMeta{
-		Position: k.Position, Province: k.Province, Authority: k.Authority, Number: k.Number,
-		KeyID: k.KeyID, Operator: k.Operator,
+		Position:  k.Position,
+		Province:  k.Province,
+		Authority: k.Authority,
+		Number:    k.Number,
+		KeyID:     k.KeyID,
+		Operator:  k.Operator,
 	}
 }
 

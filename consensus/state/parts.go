@@ -86,8 +86,12 @@ func (p *part) entry(ref statuslog.EventRef) (statuslog.Entry, error) {
 	}
 	event, _, err := statuslog.ReadEvent(p.piece[min(at, len(p.piece)):])
 	return statuslog.Entry{
-		Ref: ref, Event: event, Authority: string(p.authority), Operator: p.header[0]&partOperator != 0,
-		Recorded: trust.Time(binary.BigEndian.Uint64(p.header[2:])), Number: binary.BigEndian.Uint64(p.header[10:]),
+		Ref:       ref,
+		Event:     event,
+		Authority: string(p.authority),
+		Operator:  p.header[0]&partOperator != 0,
+		Recorded:  trust.Time(binary.BigEndian.Uint64(p.header[2:])),
+		Number:    binary.BigEndian.Uint64(p.header[10:]),
 	}, fault(err)
 }
 

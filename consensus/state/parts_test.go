@@ -100,7 +100,10 @@ func TestPartsKeepExtensions(t *testing.T) {
 	own := r.world.Provinces[consensustest.Own]
 	for _, size := range []int{1, partEvents, partEvents + 1} {
 		b := statuslog.Batch{
-			Province: own.Code, Authority: consensustest.Police, Number: r.all[0].View().Provinces[own.Code].Log.End + 1, Time: r.world.Now(),
+			Province:   own.Code,
+			Authority:  consensustest.Police,
+			Number:     r.all[0].View().Provinces[own.Code].Log.End + 1,
+			Time:       r.world.Now(),
 			Extensions: trust.Extensions{"x": bytes.Repeat([]byte{7}, trust.MaxExtensionBytes)},
 		}
 		for i := range size {

@@ -82,8 +82,15 @@ func (p *province) checkWritable() error {
 func (p *province) save(b *store.Batch) {
 	l := &p.log
 	r := record{
-		Epoch: p.epoch, Shrunk: p.shrunk, LastComplete: p.lastComplete, KeyDropped: p.keyDropped,
-		End: l.end, StagedEnd: l.stagedEnd, StagedList: l.stagedList, Diverged: l.diverged, Given: l.given,
+		Epoch:        p.epoch,
+		Shrunk:       p.shrunk,
+		LastComplete: p.lastComplete,
+		KeyDropped:   p.keyDropped,
+		End:          l.end,
+		StagedEnd:    l.stagedEnd,
+		StagedList:   l.stagedList,
+		Diverged:     l.diverged,
+		Given:        l.given,
 	}
 	r.Tree, _ = l.tree.MarshalBinary() // never fails
 	if l.staged != nil {
@@ -99,7 +106,12 @@ func (p *province) save(b *store.Batch) {
 func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
 	p.epoch, p.shrunk, p.lastComplete, p.keyDropped = r.Epoch, r.Shrunk, r.LastComplete, r.KeyDropped
 	p.log = statusLog{
-		code: p.code, end: r.End, stagedEnd: r.StagedEnd, stagedList: r.StagedList, diverged: r.Diverged, given: r.Given,
+		code:       p.code,
+		end:        r.End,
+		stagedEnd:  r.StagedEnd,
+		stagedList: r.StagedList,
+		diverged:   r.Diverged,
+		given:      r.Given,
 	}
 	if p.log.tree, p.log.staged, err = r.trees(); err != nil {
 		return err

@@ -58,7 +58,13 @@ func (r *recovery) load(v *store.View) error {
 	found, err := loadOptional(v, recoveryKey, &u)
 	if found {
 		r.status = &registry.Recovering{
-			Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Problem: u.Problem, Stuck: u.Stuck, From: u.From,
+			Since:           u.Since,
+			Why:             u.Why,
+			NoOtherProvince: u.NoOtherProvince,
+			Without:         u.Without,
+			Problem:         u.Problem,
+			Stuck:           u.Stuck,
+			From:            u.From,
 		}
 	}
 	if err != nil {
@@ -82,7 +88,13 @@ func (r *recovery) active() bool { return r.status != nil }
 func (r *recovery) set(b *store.Batch, u registry.Recovering) {
 	r.status = &u
 	b.Set(recoveryKey, encode(recoveryRecord{
-		Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, Problem: u.Problem, Stuck: u.Stuck, From: u.From,
+		Since:           u.Since,
+		Why:             u.Why,
+		NoOtherProvince: u.NoOtherProvince,
+		Without:         u.Without,
+		Problem:         u.Problem,
+		Stuck:           u.Stuck,
+		From:            u.From,
 	}))
 }
 
@@ -169,7 +181,8 @@ func (m *Machine) checkLost(b *store.Batch, c *StartRecovery) error {
 		}
 	}
 	return m.recovery.begin(b, registry.Recovering{
-		Since: c.Now, Why: fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
+		Since: c.Now,
+		Why:   fmt.Sprintf("a peer has head %d of %s, which this cluster signed and has lost", h.Sequence, h.Province),
 	}, m.ownView())
 }
 

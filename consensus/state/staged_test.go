@@ -18,8 +18,14 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	}
 	entry, _ := r.world.National().Province(p.Code)
 	r.apply(&AcceptUpdate{
-		Now: later, Basis: r.basis(), Province: p.Code, Head: p.NextHead(later, nil).Raw, List: doc.Raw, Leaves: p.Leaves, Unverified: []uint64{0, 1, 2},
-		New: &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
+		Now:        later,
+		Basis:      r.basis(),
+		Province:   p.Code,
+		Head:       p.NextHead(later, nil).Raw,
+		List:       doc.Raw,
+		Leaves:     p.Leaves,
+		Unverified: []uint64{0, 1, 2},
+		New:        &NewList{Facts: *NewFacts(doc, entry, r.world.National().Roots)},
 	})
 	var bad BadLeaves
 	for range 3 { // lists

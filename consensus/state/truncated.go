@@ -37,11 +37,19 @@ func (c *truncatedEvent) entry() statuslog.Entry {
 		licence = new(c.Licence)
 	}
 	return statuslog.Entry{
-		Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
-		Operator: c.Operator, Void: true,
+		Ref:       statuslog.EventRef{Position: c.Position, Index: c.Index},
+		Authority: c.Authority,
+		Recorded:  c.Recorded,
+		Number:    c.Number,
+		Operator:  c.Operator,
+		Void:      true,
 		Event: statuslog.Event{
-			Kind: statuslog.Kind(c.Kind), Subject: c.Subject, Status: statuslog.Status(c.Status), Effective: c.Effective, Expires: c.Expires,
-			Licence: licence,
+			Kind:      statuslog.Kind(c.Kind),
+			Subject:   c.Subject,
+			Status:    statuslog.Status(c.Status),
+			Effective: c.Effective,
+			Expires:   c.Expires,
+			Licence:   licence,
 		},
 	}
 }
@@ -53,9 +61,19 @@ func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, v
 		end = e.Expires
 	}
 	return store.TruncatedKey(lower, e.Ref.Position, e.Ref.Index, e.Recorded), encode(truncatedEvent{
-		Position: e.Ref.Position, Index: e.Ref.Index, Recorded: e.Recorded, Authority: e.Authority, Number: e.Number, Operator: e.Operator,
-		Kind: uint8(e.Kind), Subject: e.Subject, Status: uint8(e.Status), Effective: e.Effective, Expires: end, Settled: settled,
-		Licence: *cmp.Or(e.Licence, &trust.Subject{}),
+		Position:  e.Ref.Position,
+		Index:     e.Ref.Index,
+		Recorded:  e.Recorded,
+		Authority: e.Authority,
+		Number:    e.Number,
+		Operator:  e.Operator,
+		Kind:      uint8(e.Kind),
+		Subject:   e.Subject,
+		Status:    uint8(e.Status),
+		Effective: e.Effective,
+		Expires:   end,
+		Settled:   settled,
+		Licence:   *cmp.Or(e.Licence, &trust.Subject{}),
 	})
 }
 

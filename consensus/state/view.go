@@ -10,8 +10,15 @@ import (
 // View returns the current state. Unchanged provinces are shared with the previous view.
 func (m *Machine) View() *registry.View {
 	v := registry.View{
-		Own: m.own, National: m.national.list, Newest: m.newest, Applied: m.applied, Recovering: m.recovery.status, Loss: m.recovery.loss,
-		Forks: m.national.forks, Contested: m.national.contested(), Provinces: map[trust.Province]*registry.Province{},
+		Own:        m.own,
+		National:   m.national.list,
+		Newest:     m.newest,
+		Applied:    m.applied,
+		Recovering: m.recovery.status,
+		Loss:       m.recovery.loss,
+		Forks:      m.national.forks,
+		Contested:  m.national.contested(),
+		Provinces:  map[trust.Province]*registry.Province{},
 	}
 	if m.view != nil {
 		v.Provinces = maps.Clone(m.view.Provinces)

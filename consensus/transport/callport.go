@@ -56,18 +56,28 @@ type quota struct{ conns, bytes *semaphore.Weighted }
 // OpenCalls serves t on the connections given to ServeConn, and dials other members with connect. The CallPort sends only kinds that t has.
 func OpenCalls(t *Table, connect func(id string, timeout time.Duration) (net.Conn, error), log *slog.Logger) *CallPort {
 	p := &CallPort{
-		table: t, connect: connect, clients: map[string]*http.Transport{}, quotas: map[string]*quota{},
-		listener: connListener{conns: make(chan net.Conn), closed: make(chan struct{})}, ended: make(chan struct{}),
+		table:    t,
+		connect:  connect,
+		clients:  map[string]*http.Transport{},
+		quotas:   map[string]*quota{},
+		listener: connListener{conns: make(chan net.Conn), closed: make(chan struct{})},
+		ended:    make(chan struct{}),
 	}
 	for kind := range t.handlers {
 		p.clients[kind] = &http.Transport{
-			DialContext: p.dial, DisableCompression: true,
-			MaxConnsPerHost: MaxConnsPerKind, MaxIdleConnsPerHost: MaxConnsPerKind, IdleConnTimeout: idleTimeout,
+			DialContext:         p.dial,
+			DisableCompression:  true,
+			MaxConnsPerHost:     MaxConnsPerKind,
+			MaxIdleConnsPerHost: MaxConnsPerKind,
+			IdleConnTimeout:     idleTimeout,
 		}
 	}
 	p.server = http.Server{
-		Handler: p, ReadHeaderTimeout: StepTimeout, IdleTimeout: 2 * idleTimeout, MaxHeaderBytes: 4 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		Handler:           p,
+		ReadHeaderTimeout: StepTimeout,
+		IdleTimeout:       2 * idleTimeout,
+		MaxHeaderBytes:    4 << 10,
+		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, callerKey{}, c.(*callerConn))
 		},

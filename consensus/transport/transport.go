@@ -112,8 +112,15 @@ func Listen(c Config) (*Port, error) {
 		return Over(plain{Listener: l, network: c.Network, advertise: c.Advertise}), nil
 	}
 	return Over(&mutual{
-		Listener: l, network: c.Network, advertise: c.Advertise, own: c.Own, credentials: c.Credentials, channel: c.Channel,
-		members: c.Members, removed: c.Removed, recheck: memberRecheck,
+		Listener:    l,
+		network:     c.Network,
+		advertise:   c.Advertise,
+		own:         c.Own,
+		credentials: c.Credentials,
+		channel:     c.Channel,
+		members:     c.Members,
+		removed:     c.Removed,
+		recheck:     memberRecheck,
 	}), nil
 }
 

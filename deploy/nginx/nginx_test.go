@@ -47,13 +47,19 @@ const (
 )
 
 func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation {
-	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
-		Province: "310000", Nodes: nodes, Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
-		Configure: func(c *config.Config) {
-			c.API.TrustedProxies, c.API.Allow, c.API.Rate = []string{"127.0.0.1/32"}, []string{"127.0.0.0/30"}, rate
-			c.API.Followers = &[]string{"127.0.0.1/32"}
-		},
-	}}}))
+	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
+		Sockets: true,
+		Dir:     t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    "310000",
+			Nodes:       nodes,
+			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Configure: func(c *config.Config) {
+				c.API.TrustedProxies, c.API.Allow, c.API.Rate = []string{"127.0.0.1/32"}, []string{"127.0.0.0/30"}, rate
+				c.API.Followers = &[]string{"127.0.0.1/32"}
+			},
+		}},
+	}))
 	t.Cleanup(func() { _ = f.Close() })
 	return f
 }

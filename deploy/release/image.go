@@ -40,9 +40,11 @@ func (b build) image(w io.Writer) error {
 	}
 	type object = map[string]any
 	config, err := json.Marshal(object{
-		"os": "linux", "architecture": b.arch, "created": b.time,
-		"config": object{"User": fmt.Sprintf("%d:%[1]d", imageUser), "Entrypoint": []string{"/hutong"}, "Cmd": []string{"help"}},
-		"rootfs": object{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer.Bytes()))}},
+		"os":           "linux",
+		"architecture": b.arch,
+		"created":      b.time,
+		"config":       object{"User": fmt.Sprintf("%d:%[1]d", imageUser), "Entrypoint": []string{"/hutong"}, "Cmd": []string{"help"}},
+		"rootfs":       object{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer.Bytes()))}},
 	})
 	if err != nil {
 		return err

@@ -26,15 +26,25 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 		licences = append(licences, p.licences...)
 	}
 	info := &nfpm.Info{
-		Name: "hutong", Version: b.version, Release: "1", Arch: b.arch, MTime: b.time, Section: "net", License: conjunction(licences),
-		Maintainer: "The Hutong project", Homepage: "https://github.com/hutong-project/hutong",
+		Name:        "hutong",
+		Version:     b.version,
+		Release:     "1",
+		Arch:        b.arch,
+		MTime:       b.time,
+		Section:     "net",
+		License:     conjunction(licences),
+		Maintainer:  "The Hutong project",
+		Homepage:    "https://github.com/hutong-project/hutong",
 		Description: "互通：电子证照跨省核验节点 (verifies electronic credentials across provinces)",
 	}
 	info.Depends = depends
 	info.RPM.BuildHost = "hutong"
 	info.RPM.Compression, info.Deb.Compression = "gzip", "gzip" // every rpm and dpkg reads it
 	info.Scripts = nfpm.Scripts{
-		PreInstall: scripts + "preinstall", PostInstall: scripts + "postinstall", PreRemove: scripts + "preremove", PostRemove: scripts + "postremove",
+		PreInstall:  scripts + "preinstall",
+		PostInstall: scripts + "postinstall",
+		PreRemove:   scripts + "preremove",
+		PostRemove:  scripts + "postremove",
 	}
 	info.Contents = files.Contents{
 		{Source: b.binary, Destination: "/usr/bin/hutong"},

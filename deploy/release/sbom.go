@@ -24,7 +24,12 @@ func (b build) sbom(w io.Writer) error {
 			licence = cdx.LicenseChoice{License: &cdx.License{ID: licence.Expression}}
 		}
 		component := cdx.Component{
-			BOMRef: urls[p.path], Type: cdx.ComponentTypeLibrary, Name: p.path, Version: p.version, PackageURL: urls[p.path], Licenses: &cdx.Licenses{licence},
+			BOMRef:     urls[p.path],
+			Type:       cdx.ComponentTypeLibrary,
+			Name:       p.path,
+			Version:    p.version,
+			PackageURL: urls[p.path],
+			Licenses:   &cdx.Licenses{licence},
 		}
 		if p.sum != "" {
 			component.Properties = &[]cdx.Property{{Name: "go.sum", Value: p.sum}}

@@ -23,6 +23,9 @@ func Sleep(ctx context.Context, d time.Duration) error {
 func Backoff(first, longest time.Duration) backoff.BackOff {
 	// The library varies a pause in both directions: 8/9 of it, plus or minus an eighth, is between 7/9 and the whole.
 	return &backoff.ExponentialBackOff{
-		InitialInterval: min(first, longest) / 9 * 8, MaxInterval: longest / 9 * 8, Multiplier: 2, RandomizationFactor: 0.125,
+		InitialInterval:     min(first, longest) / 9 * 8,
+		MaxInterval:         longest / 9 * 8,
+		Multiplier:          2,
+		RandomizationFactor: 0.125,
 	}
 }

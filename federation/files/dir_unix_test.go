@@ -64,8 +64,13 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 	}
 	n := needs{gaps: []delta.Name{subtree("310000", 4, 1)}}
 	for name, want := range map[delta.Name]bool{
-		subtree("310000", 4, 1): true, subtree("310000", 0, 16): true, subtree("310000", 0, 31): true,
-		subtree("310000", 0, 15): false, subtree("310000", 0, 32): false, subtree("330000", 0, 16): false, {Kind: delta.KindDocument}: false,
+		subtree("310000", 4, 1):    true,
+		subtree("310000", 0, 16):   true,
+		subtree("310000", 0, 31):   true,
+		subtree("310000", 0, 15):   false,
+		subtree("310000", 0, 32):   false,
+		subtree("330000", 0, 16):   false,
+		{Kind: delta.KindDocument}: false,
 	} {
 		if got := n.has(name.String()); got != want {
 			t.Errorf("has(%s) = %v, want %v", name, got, want)

@@ -38,7 +38,9 @@ func (b *endlessBody) Read(p []byte) (int, error) {
 
 func TestEndlessResponsesEnd(t *testing.T) {
 	for name, body := range map[string]*endlessBody{
-		"fast": {size: 1 << 20}, "dripping": {size: 1, delay: time.Second}, "silent": {delay: time.Hour},
+		"fast":     {size: 1 << 20},
+		"dripping": {size: 1, delay: time.Second},
+		"silent":   {delay: time.Hour},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			client := &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {

@@ -121,21 +121,27 @@ func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
 // proveFork finds the first leaf in which the head's log differs from the held one, and has the registry accept the proof.
 func (j *job) proveFork(ctx context.Context, remote *remoteLog, held *registry.Province) error {
 	log := held.Head.Log
-	ours := statuslog.LogSide{Log: log, Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
-		s, err := j.cfg.Registry.Subtree(j.code, log.Size, 0, index, statuslog.MaxLeafBytes)
-		if err != nil || s == nil {
-			return none, errors.Join(fmt.Errorf("reading leaf %d", index), err)
-		}
-		return statuslog.Inclusion{Leaf: s.Leaves[0], Path: s.Path}, nil
-	}}
-	theirs := statuslog.LogSide{Log: j.head.Log, Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
-		leaves, err := remote.leavesFrom(ctx, index)
-		if err != nil {
-			return none, err
-		}
-		path, err := statuslog.SubtreePath(0, index, j.head.Log.Size, remote.nodes(ctx))
-		return statuslog.Inclusion{Leaf: leaves[0], Path: path}, err
-	}}
+	ours := statuslog.LogSide{
+		Log: log,
+		Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
+			s, err := j.cfg.Registry.Subtree(j.code, log.Size, 0, index, statuslog.MaxLeafBytes)
+			if err != nil || s == nil {
+				return none, errors.Join(fmt.Errorf("reading leaf %d", index), err)
+			}
+			return statuslog.Inclusion{Leaf: s.Leaves[0], Path: s.Path}, nil
+		},
+	}
+	theirs := statuslog.LogSide{
+		Log: j.head.Log,
+		Leaf: func(index uint64) (none statuslog.Inclusion, _ error) {
+			leaves, err := remote.leavesFrom(ctx, index)
+			if err != nil {
+				return none, err
+			}
+			path, err := statuslog.SubtreePath(0, index, j.head.Log.Size, remote.nodes(ctx))
+			return statuslog.Inclusion{Leaf: leaves[0], Path: path}, err
+		},
+	}
 	fork, err := statuslog.FindFork(ours, theirs)
 	if err != nil || fork == nil {
 		return err

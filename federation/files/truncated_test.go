@@ -65,9 +65,16 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 			for n, o := range offers {
 				events := make([]statuslog.Entry, o.events)
 				for i := range events {
-					events[i] = statuslog.Entry{Authority: "police", Recorded: trusttest.Day, Event: statuslog.Event{
-						Kind: statuslog.KindCredential, Subject: trust.Subject{1, byte(n), byte(i)}, Status: statuslog.StatusRevoked, Effective: statuslog.FirstEffective,
-					}}
+					events[i] = statuslog.Entry{
+						Authority: "police",
+						Recorded:  trusttest.Day,
+						Event: statuslog.Event{
+							Kind:      statuslog.KindCredential,
+							Subject:   trust.Subject{1, byte(n), byte(i)},
+							Status:    statuslog.StatusRevoked,
+							Effective: statuslog.FirstEffective,
+						},
+					}
 				}
 				j := &job{province: p, from: f.upstreams[o.from], step: &step{head: &head.Document{}}}
 				j.head.Log.Size = o.leaves

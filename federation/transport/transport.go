@@ -72,9 +72,13 @@ type Transport struct {
 // Open starts listening. It rejects all peers until Admit is called.
 func Open(cfg Config) (t *Transport, err error) {
 	t = &Transport{
-		host: cfg.Host, gate: admission.NewGater(cfg.Allow, cfg.Rejected), log: cfg.Logger, rejected: cfg.Rejected, via: cfg.Via,
-		peers:   make(map[peer.ID]PeerState),
-		queries: admission.Budgets{Streams: queryRate},
+		host:     cfg.Host,
+		gate:     admission.NewGater(cfg.Allow, cfg.Rejected),
+		log:      cfg.Logger,
+		rejected: cfg.Rejected,
+		via:      cfg.Via,
+		peers:    make(map[peer.ID]PeerState),
+		queries:  admission.Budgets{Streams: queryRate},
 	}
 	if t.host == nil {
 		if t.resources, err = admission.NewResources(cfg.LimitLoopback, cfg.Via, cfg.Rejected); err != nil {

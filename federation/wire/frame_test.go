@@ -320,8 +320,15 @@ func TestBadUseQueries(t *testing.T) {
 
 // sampleUse is the record that the page shows: 330000 found a credential of 310000 revoked.
 var sampleUse = Use{
-	ID: [16]byte{7}, Time: 1800000000, Verifier: "330000", Requester: "11330000002482365A", Home: "310000", Authority: "11310000002420084Y",
-	Subject: trust.Subject{9}, Result: UseInvalid, Reasons: []string{"credential-revoked"},
+	ID:        [16]byte{7},
+	Time:      1800000000,
+	Verifier:  "330000",
+	Requester: "11330000002482365A",
+	Home:      "310000",
+	Authority: "11310000002420084Y",
+	Subject:   trust.Subject{9},
+	Result:    UseInvalid,
+	Reasons:   []string{"credential-revoked"},
 }
 
 func changedUse(change func(*Use)) Use {

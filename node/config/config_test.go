@@ -84,9 +84,30 @@ func TestRefusals(t *testing.T) {
 // Announced hosts must be dialable.
 func TestHosts(t *testing.T) {
 	for host, good := range map[string]bool{
-		"10.0.0.1": true, "127.0.0.1": true, "::1": true, "2001:db8::3": true, "node-2.sh.example": true, "node2": true, "node_1.local.": true, "xn--fiqs8s.cn": true,
-		"": false, "0.0.0.0": false, "::": false, "[::1]": false, "10.0.0.1:7000": false, "node:7000": false, "10.0.0": false, "10.0.0.256": false, "224.0.0.1": false,
-		"fe80::1%eth0": false, "http://node": false, "a b": false, "-a.example": false, "a..b": false, "中.cn": false, "node/1": false,
+		"10.0.0.1":          true,
+		"127.0.0.1":         true,
+		"::1":               true,
+		"2001:db8::3":       true,
+		"node-2.sh.example": true,
+		"node2":             true,
+		"node_1.local.":     true,
+		"xn--fiqs8s.cn":     true,
+		"":                  false,
+		"0.0.0.0":           false,
+		"::":                false,
+		"[::1]":             false,
+		"10.0.0.1:7000":     false,
+		"node:7000":         false,
+		"10.0.0":            false,
+		"10.0.0.256":        false,
+		"224.0.0.1":         false,
+		"fe80::1%eth0":      false,
+		"http://node":       false,
+		"a b":               false,
+		"-a.example":        false,
+		"a..b":              false,
+		"中.cn":              false,
+		"node/1":            false,
 	} {
 		if why := CheckHost(host); (why == "") != good {
 			t.Errorf("CheckHost(%q) = %q, want good: %v", host, why, good)

@@ -135,8 +135,13 @@ func (k *Keys) findProtector(passphraseFile, socket string) {
 // numbered returns the paths of the numbered keys, oldest first.
 func (k *Keys) numbered() map[KeyKind][]string {
 	all := map[KeyKind][]string{
-		HeadKey: k.Head, SubjectKey: k.Subject, EncryptionKey: k.Encryption, StorageKey: slices.Clone(k.Storage),
-		SecretKey: append(slices.Clone(k.EarlierSecrets), k.Secret), AuditKey: {k.Audit}, OperatorKey: {k.Operator},
+		HeadKey:       k.Head,
+		SubjectKey:    k.Subject,
+		EncryptionKey: k.Encryption,
+		StorageKey:    slices.Clone(k.Storage),
+		SecretKey:     append(slices.Clone(k.EarlierSecrets), k.Secret),
+		AuditKey:      {k.Audit},
+		OperatorKey:   {k.Operator},
 	}
 	slices.Reverse(all[StorageKey])
 	for kind, paths := range all {

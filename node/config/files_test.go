@@ -32,9 +32,13 @@ func TestLoadFindsFiles(t *testing.T) {
 	}
 	c := trusttest.Must(loadWith(t, good(t), append(used, "audit-1.pem", "head-03.pem", "head-4.pem.old")...))
 	want := Keys{
-		Head: []string{c.Path("head-2.pem"), c.Path("head-10.pem")}, Storage: []string{c.Path("storage-3.pem"), c.Path("storage-1.pem")},
-		Secret: c.Path("secret-2.pem"), EarlierSecrets: []string{c.Path("secret-1.pem")}, Audit: c.Path("audit-2.pem"),
-		PassphraseFile: c.Keys.PassphraseFile, Server: c.Keys.Server, // those of this machine
+		Head:           []string{c.Path("head-2.pem"), c.Path("head-10.pem")},
+		Storage:        []string{c.Path("storage-3.pem"), c.Path("storage-1.pem")},
+		Secret:         c.Path("secret-2.pem"),
+		EarlierSecrets: []string{c.Path("secret-1.pem")},
+		Audit:          c.Path("audit-2.pem"),
+		PassphraseFile: c.Keys.PassphraseFile,
+		Server:         c.Keys.Server, // those of this machine
 	}
 	if !reflect.DeepEqual(c.Keys, want) {
 		t.Errorf("Keys = %+v, want %+v", c.Keys, want)
@@ -104,8 +108,10 @@ func TestSavedOnWindows(t *testing.T) {
 		return b
 	}
 	for name, data := range map[string][]byte{
-		"UTF-8": []byte("\ufeff" + text), "UTF-16LE": wide(binary.LittleEndian), "UTF-16BE": wide(binary.BigEndian),
-		"GBK": []byte(strings.Replace(text, "政务", "\xd5\xfe\xce\xf1", 1)),
+		"UTF-8":    []byte("\ufeff" + text),
+		"UTF-16LE": wide(binary.LittleEndian),
+		"UTF-16BE": wide(binary.BigEndian),
+		"GBK":      []byte(strings.Replace(text, "政务", "\xd5\xfe\xce\xf1", 1)),
 	} {
 		if s, err := ParseShared(data); err != nil || s.Services.Offices["11310000002420164J"] != "政务" || s.API.Allow[0] != "10.0.0.0/8" {
 			t.Errorf("ParseShared(%s) = %+v, %v", name, s, err)

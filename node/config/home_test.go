@@ -4,8 +4,15 @@ import "testing"
 
 func TestValidHome(t *testing.T) {
 	for address, want := range map[string]bool{
-		"https://node.example:8101": true, "https://portal.example/hutong/": true, "http://127.0.0.1:8101": true, "http://[::1]:1": true,
-		"http://10.0.0.1:8101": false, "http://localhost.example": false, "https://a:b@node.example": false, "node.example:8101": false, "": false,
+		"https://node.example:8101":      true,
+		"https://portal.example/hutong/": true,
+		"http://127.0.0.1:8101":          true,
+		"http://[::1]:1":                 true,
+		"http://10.0.0.1:8101":           false,
+		"http://localhost.example":       false,
+		"https://a:b@node.example":       false,
+		"node.example:8101":              false,
+		"":                               false,
 	} {
 		if got := ValidHome(address); got != want {
 			t.Errorf("ValidHome(%q) = %t, want %t", address, got, want)
@@ -16,7 +23,10 @@ func TestValidHome(t *testing.T) {
 func TestOwnTokenGoesOnlyHome(t *testing.T) {
 	m := Mirror{Home: []string{"https://node.example/"}, TokenFile: "own"}
 	for upstream, want := range map[string]string{
-		"https://node.example": "own", "http://node.example": "", "https://node.example/cache": "", "https://mirror.example": "",
+		"https://node.example":       "own",
+		"http://node.example":        "",
+		"https://node.example/cache": "",
+		"https://mirror.example":     "",
 	} {
 		if got := m.TokenFileFor(upstream); got != want {
 			t.Errorf("TokenFileFor(%q) = %q, want %q", upstream, got, want)

@@ -32,7 +32,11 @@ func (c *Config) CheckSignature() (err error) {
 		serials = ""
 	}
 	s.Signed, err = signedfile.Open(signedfile.Config{
-		Path: s.Path, Subject: c.Subject(), Text: s.Text, Pin: s.Pin, Serials: serials,
+		Path:    s.Path,
+		Subject: c.Subject(),
+		Text:    s.Text,
+		Pin:     s.Pin,
+		Serials: serials,
 	})
 	if err != nil {
 		return err

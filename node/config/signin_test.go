@@ -23,8 +23,10 @@ func TestCheckSignIn(t *testing.T) {
 		{"api.oidc.roles", func(a *API) { a.OIDC.Roles = append(a.OIDC.Roles, a.OIDC.Roles...) }},
 	} {
 		a := API{OIDC: &OIDC{
-			Issuer: "https://id.example", ClientID: "hutong", RedirectURL: "https://node.example/v1/session/oidc/callback",
-			Roles: []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+			Issuer:      "https://id.example",
+			ClientID:    "hutong",
+			RedirectURL: "https://node.example/v1/session/oidc/callback",
+			Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 		}}
 		c.change(&a)
 		var got problems

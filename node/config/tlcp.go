@@ -37,7 +37,9 @@ func (t *tlcpSection) add(c Connection, pair *TLCP, requireClient bool) bool {
 		return false
 	}
 	for list, on := range map[*[]Connection]bool{
-		&t.RequireClientCertificate: requireClient, &t.OneClientCertificate: pair.OneClientCertificate, &t.SignMessages: pair.SignMessages,
+		&t.RequireClientCertificate: requireClient,
+		&t.OneClientCertificate:     pair.OneClientCertificate,
+		&t.SignMessages:             pair.SignMessages,
 	} {
 		if on && !slices.Contains(*list, c) {
 			*list = append(*list, c)

@@ -32,10 +32,18 @@ func (c *Config) fillConstants() {
 func (c *Config) constants() map[string]any {
 	a := &c.Cluster.Autopilot
 	all := map[string]any{
-		"heartbeat": &c.Cluster.RaftHeartbeat, "exchange": &c.Federation.Exchange, "tablesMiB": &c.Verify.TablesMiB,
-		"lastContact": &a.LastContact, "stabilization": &a.Stabilization, "maxTrailing": &a.MaxTrailing,
-		"diskLimit": &c.Disk.Limit, "auditShare": &c.Disk.AuditShare, "reserveMiB": &c.Disk.ReserveMiB,
-		"anonymousMiB": &c.Audit.AnonymousMiB, "minFreeMiB": &c.Audit.MinFreeMiB, "reportEvery": new(Duration),
+		"heartbeat":     &c.Cluster.RaftHeartbeat,
+		"exchange":      &c.Federation.Exchange,
+		"tablesMiB":     &c.Verify.TablesMiB,
+		"lastContact":   &a.LastContact,
+		"stabilization": &a.Stabilization,
+		"maxTrailing":   &a.MaxTrailing,
+		"diskLimit":     &c.Disk.Limit,
+		"auditShare":    &c.Disk.AuditShare,
+		"reserveMiB":    &c.Disk.ReserveMiB,
+		"anonymousMiB":  &c.Audit.AnonymousMiB,
+		"minFreeMiB":    &c.Audit.MinFreeMiB,
+		"reportEvery":   new(Duration),
 	}
 	if c.Mirror != nil {
 		all["reportEvery"] = &c.Mirror.ReportEvery

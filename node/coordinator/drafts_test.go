@@ -39,7 +39,9 @@ func newNode(t *testing.T) *node {
 func (n *node) open() {
 	n.Manager = new(drafts.Manager)
 	err := n.Open(drafts.Config{
-		Dir: n.dir, Log: slog.New(slog.DiscardHandler), InForce: func() *national.Document {
+		Dir: n.dir,
+		Log: slog.New(slog.DiscardHandler),
+		InForce: func() *national.Document {
 			n.asked()
 			return n.inForce
 		},

@@ -48,8 +48,11 @@ func newScene() *scene {
 		d := p.NextList(nil)
 		source := list.Source{Read: func() ([]byte, error) { return d.Raw, nil }, Cache: list.NewCache(1)}
 		s.view.Provinces[code] = &registry.Province{
-			Code: code, Entry: entry, Local: code == own, Head: p.NextHead(start, nil),
-			List: list.NewIndexed(source, d.Summary(), new(list.FindLazily(d, entry, n.Roots)), n.Roots),
+			Code:  code,
+			Entry: entry,
+			Local: code == own,
+			Head:  p.NextHead(start, nil),
+			List:  list.NewIndexed(source, d.Summary(), new(list.FindLazily(d, entry, n.Roots)), n.Roots),
 		}
 	}
 	s.config.Node = s

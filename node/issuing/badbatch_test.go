@@ -24,8 +24,11 @@ func TestBadBatches(t *testing.T) {
 	_, one := apitest.Issue(t, w.Own)
 	_, two := apitest.Issue(t, w.Own)
 	number := apitest.WantProblem(t, f.Send(apitest.Request{
-		Method: http.MethodPost, Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken,
-		Body: string(w.Own.Batch(1<<40, apitest.Revoked(one)...)),
+		Method: http.MethodPost,
+		Path:   apitest.BatchesPath,
+		Kind:   api.BatchType,
+		Token:  w.OwnToken,
+		Body:   string(w.Own.Batch(1<<40, apitest.Revoked(one)...)),
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
 	signed := func(change func(*statuslog.Batch)) apitest.Request {
@@ -102,9 +105,12 @@ func TestRedundantEvents(t *testing.T) {
 			in := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath}
 			if is.Operated {
 				in.Kind, in.Token = route.JSONType, w.OperatedToken
-				in.Body = string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: is.Code, Events: []api.Event{
-					{Subject: &e.Subject, Status: status.String(), Effective: &effective},
-				}})))
+				in.Body = string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
+					Authority: is.Code,
+					Events: []api.Event{
+						{Subject: &e.Subject, Status: status.String(), Effective: &effective},
+					},
+				})))
 			} else {
 				probe := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}
 				probe.Body = string(is.Batch(1<<40, e))

@@ -120,8 +120,16 @@ func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
 		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
 	}
 	return api.Receipt{
-		Province: h.Province, Authority: r.Authority, Number: r.Number, Position: r.Position,
-		Recorded: r.Recorded, Index: r.Index, Digest: r.Digest, First: r.First, Count: r.Count, Envelope: string(envelope),
+		Province:  h.Province,
+		Authority: r.Authority,
+		Number:    r.Number,
+		Position:  r.Position,
+		Recorded:  r.Recorded,
+		Index:     r.Index,
+		Digest:    r.Digest,
+		First:     r.First,
+		Count:     r.Count,
+		Envelope:  string(envelope),
 	}
 }
 

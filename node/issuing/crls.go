@@ -49,10 +49,19 @@ func (h *Handler) importCRL(c *route.Call) error {
 		return err
 	}
 	resp := api.CRLImport{
-		Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
-		Content: crl.Content(), Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
-		New: p.New, Changed: p.Changed, Lifted: p.Lifted, Kept: p.Kept, Complete: p.Complete,
-		Receipts: []api.Receipt{},
+		Issuer:     crl.IssuerText,
+		Number:     crl.Number,
+		ThisUpdate: crl.ThisUpdate,
+		NextUpdate: crl.NextUpdate,
+		Content:    crl.Content(),
+		Entries:    crl.Len,
+		Defects:    append([]string{}, crl.Defects...),
+		New:        p.New,
+		Changed:    p.Changed,
+		Lifted:     p.Lifted,
+		Kept:       p.Kept,
+		Complete:   p.Complete,
+		Receipts:   []api.Receipt{},
 	}
 	for _, r := range receipts {
 		resp.Receipts = append(resp.Receipts, h.receiptOf(c.Log, r))

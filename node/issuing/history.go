@@ -61,7 +61,11 @@ func (h *Handler) history(c *route.Call) error {
 	for i := range entries {
 		e := &entries[i]
 		resp.Events = append(resp.Events, api.LoggedEvent{
-			Event: api.EventOf(&e.Event), Position: api.Position(e.Ref), Recorded: e.Recorded, InForce: e == current.Entry, Void: e.Void,
+			Event:    api.EventOf(&e.Event),
+			Position: api.Position(e.Ref),
+			Recorded: e.Recorded,
+			InForce:  e == current.Entry,
+			Void:     e.Void,
 		})
 	}
 	return c.WritePrivateJSON(resp)

@@ -154,8 +154,15 @@ func (h *Handler) writeProposal(c *route.Call, id trust.Digest, warnings ...stri
 
 func (h *Handler) proposalOf(c *route.Call, p *state.Proposal, events []statuslog.Event) api.Proposal {
 	out := api.Proposal{
-		ID: p.ID, Stage: string(p.StatusAt(h.Now())), Proposer: p.Proposer.Name, Proposed: p.Proposed, Own: p.Proposer.Is(OfficerOf(c.Principal)),
-		Decider: p.Decider, Decided: p.Decided, Count: p.Count, Events: []api.Event{api.EventOf(&p.First)},
+		ID:       p.ID,
+		Stage:    string(p.StatusAt(h.Now())),
+		Proposer: p.Proposer.Name,
+		Proposed: p.Proposed,
+		Own:      p.Proposer.Is(OfficerOf(c.Principal)),
+		Decider:  p.Decider,
+		Decided:  p.Decided,
+		Count:    p.Count,
+		Events:   []api.Event{api.EventOf(&p.First)},
 	}
 	for i := 1; i < len(events); i++ {
 		out.Events = append(out.Events, api.EventOf(&events[i]))

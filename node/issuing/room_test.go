@@ -34,8 +34,12 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 	_, other := w.Operated.Issue()
 	push := func(key string, events ...api.Event) (status int, p api.Problem) {
 		got := f.Send(apitest.Request{
-			Method: http.MethodPost, Path: "/v1/status-batches", Kind: route.JSONType, Token: w.OperatedToken, Header: http.Header{api.IdempotencyKey: {key}},
-			Body: string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: events}))),
+			Method: http.MethodPost,
+			Path:   "/v1/status-batches",
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Header: http.Header{api.IdempotencyKey: {key}},
+			Body:   string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: events}))),
 		})
 		_ = strictjson.Unmarshal(got.Body.Bytes(), &p) // fails for a receipt
 		return got.Code, p
@@ -67,8 +71,12 @@ func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 	push := func(key string, e api.Event, want int, answer any) {
 		t.Helper()
 		got := f.Send(apitest.Request{
-			Method: http.MethodPost, Path: "/v1/status-batches", Kind: route.JSONType, Token: w.OperatedToken, Header: http.Header{api.IdempotencyKey: {key}},
-			Body: string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: []api.Event{e}}))),
+			Method: http.MethodPost,
+			Path:   "/v1/status-batches",
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Header: http.Header{api.IdempotencyKey: {key}},
+			Body:   string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: []api.Event{e}}))),
 		})
 		if err := json.Unmarshal(got.Body.Bytes(), answer); err != nil || got.Code != want {
 			t.Fatalf("%s = %d %s, want %d", key, got.Code, got.Body, want)

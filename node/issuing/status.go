@@ -135,9 +135,17 @@ func statusesOf(log *registry.Log, only string, kind statuslog.Kind, subjects []
 		}
 		e := state.Entry
 		all = append(all, api.AuthorityStatus{
-			Authority: authority, Status: state.Status, StatusZH: state.Status.Chinese(), Since: state.Since, Expires: state.Expires, Licence: state.Licence,
-			Recorded: e.Recorded, Position: api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
-			Reason: e.Event.Reason, Source: e.Event.SourceCode, Operator: e.Operator,
+			Authority: authority,
+			Status:    state.Status,
+			StatusZH:  state.Status.Chinese(),
+			Since:     state.Since,
+			Expires:   state.Expires,
+			Licence:   state.Licence,
+			Recorded:  e.Recorded,
+			Position:  api.Position{Position: e.Ref.Position, Index: e.Ref.Index},
+			Reason:    e.Event.Reason,
+			Source:    e.Event.SourceCode,
+			Operator:  e.Operator,
 		})
 	}
 	return all, err

@@ -60,7 +60,10 @@ func TestEventsByIdentifier(t *testing.T) {
 	tx := k.Registry.ReadTx()
 	defer tx.Close()
 	for subject, want := range map[trust.Subject]int{
-		k.one.Subject(apitest.Licence): 3, k.two.Subject(apitest.Licence): 0, k.one.Subject(apitest.OtherLicence): 0, k.two.Subject(apitest.OtherLicence): 1,
+		k.one.Subject(apitest.Licence):      3,
+		k.two.Subject(apitest.Licence):      0,
+		k.one.Subject(apitest.OtherLicence): 0,
+		k.two.Subject(apitest.OtherLicence): 1,
 	} {
 		entries, err := tx.Events(sample.Code, "", statuslog.KindCredential, subject)
 		if err != nil || len(entries) != want {
@@ -98,9 +101,12 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	if got := lookUp(api.StatusRequest{Identifier: apitest.Licence}).Handle; got != "" {
 		t.Errorf("handle of a type without codes = %q, want none", got)
 	}
-	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: k.Operated.Code, Events: []api.Event{
-		{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"}, {Handle: handles[1], Status: "revoked"},
-	}}))
+	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
+		Authority: k.Operated.Code,
+		Events: []api.Event{
+			{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"}, {Handle: handles[1], Status: "revoked"},
+		},
+	}))
 	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: k.OperatedToken, Body: string(body)}), new(api.Receipt))
 	for _, other := range []api.StatusRequest{{Handle: handles[0]}, {Identifier: ids[1]}} {
 		if got := lookUp(other).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusRevoked {

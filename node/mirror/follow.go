@@ -53,7 +53,11 @@ func (m *Mirror) openFollower() error {
 	}
 	m.clock = newClockWatch(m.server.Clock, m.registry.View, func() files.Status { return m.follower.Status() })
 	m.follower, err = files.NewFollower(files.FollowerConfig{
-		Sources: sources, Registry: observedRegistry{m.registry, m.clock}, Pin: m.cfg.Pin(), Clock: m.server.Clock, Logger: m.server.Log.With("part", "follower"),
+		Sources:  sources,
+		Registry: observedRegistry{m.registry, m.clock},
+		Pin:      m.cfg.Pin(),
+		Clock:    m.server.Clock,
+		Logger:   m.server.Log.With("part", "follower"),
 	})
 	return err
 }
@@ -90,8 +94,10 @@ func (m *Mirror) token(file string) (string, error) {
 // client returns a client for an address, with the CA of the upstreams and the TLCP pair of the mirror.
 func (m *Mirror) client(address string) (*http.Client, error) {
 	c := connect.Config{
-		CAFile: m.cfg.Mirror.CA, Certificate: m.cfg.Mirror.TLCPCertificate, Verifier: m.cfg.Source.Signed,
-		Protector: func() (keyfile.Protector, error) { return m.server.Protector, nil },
+		CAFile:      m.cfg.Mirror.CA,
+		Certificate: m.cfg.Mirror.TLCPCertificate,
+		Verifier:    m.cfg.Source.Signed,
+		Protector:   func() (keyfile.Protector, error) { return m.server.Protector, nil },
 	}
 	if network := m.server.Network; network != nil {
 		c.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return network.Dial(ctx, address) }

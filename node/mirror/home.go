@@ -45,8 +45,13 @@ func (m *Mirror) homeFeature() feature.Feature {
 // homeConfig reads the files that the link needs. The result lacks Records.
 func (m *Mirror) homeConfig() (c home.Config, err error) {
 	c = home.Config{
-		Dir: m.cfg.DataDir, Protector: m.server.Protector, Registry: m.registry, Store: m.registry, Settings: m.server.Settings, Every: time.Duration(m.cfg.Mirror.ReportEvery),
-		Logger: m.server.Log.With("part", "home"),
+		Dir:       m.cfg.DataDir,
+		Protector: m.server.Protector,
+		Registry:  m.registry,
+		Store:     m.registry,
+		Settings:  m.server.Settings,
+		Every:     time.Duration(m.cfg.Mirror.ReportEvery),
+		Logger:    m.server.Log.With("part", "home"),
 	}
 	for _, address := range m.cfg.Mirror.Home {
 		client, err := m.client(address)

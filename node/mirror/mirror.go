@@ -65,9 +65,10 @@ func open(cfg Config, list func(*Mirror) []feature.Feature) (*Mirror, error) {
 	}
 	m := &Mirror{cfg: cfg.Settings}
 	m.server = server.New(cfg.Environment, m.cfg, cfg.Logger, server.Owner{
-		Close: m.Close, CloseLast: true, // a closed registry shows an empty view, which the follower does not expect
-		Probe:   func() { m.State() },
-		Details: func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
+		Close:     m.Close,
+		CloseLast: true, // a closed registry shows an empty view, which the follower does not expect
+		Probe:     func() { m.State() },
+		Details:   func() []any { return []any{"dir", m.cfg.DataDir, "upstreams", m.cfg.Mirror.Upstreams} },
 	})
 	if err := m.server.OpenSettings(); err != nil {
 		return nil, err

@@ -77,12 +77,16 @@ func (m *Mirror) deadlines() []expiry.Deadline {
 func nodeOnlyFeature() feature.Feature {
 	return feature.Feature{Routes: func(*route.Shared) []route.Route {
 		return []route.Route{{
-			Pattern: api.NodeOnly, Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint,
+			Pattern: api.NodeOnly,
+			Policy:  route.Anyone,
+			Audit:   route.AuditNone,
+			Class:   route.OtherEndpoint,
 			Match: func(r *http.Request) bool {
 				return strings.HasPrefix(r.URL.Path, "/v1/") || r.Method == http.MethodPost
 			},
 			Handle: func(*route.Call) error { return ErrNodeOnly },
-			ZH:     "只有节点才能办理的请求", EN: "What only a node can do",
+			ZH:     "只有节点才能办理的请求",
+			EN:     "What only a node can do",
 		}}
 	}}
 }

@@ -78,8 +78,11 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	state := c.m.State()
 	for condition, holds := range map[string]bool{
-		"catching-up": state.CatchingUp, "disconnected": state.LastError != "", "clock-in-doubt": c.m.Clock() != "", "disk-full": c.m.registry.Health().Disk != "",
-		"home-failing": c.m.home.Warnings() != nil,
+		"catching-up":    state.CatchingUp,
+		"disconnected":   state.LastError != "",
+		"clock-in-doubt": c.m.Clock() != "",
+		"disk-full":      c.m.registry.Health().Disk != "",
+		"home-failing":   c.m.home.Warnings() != nil,
 	} {
 		value := 0.0
 		if holds {

@@ -119,8 +119,12 @@ func TestFeedRejections(t *testing.T) {
 		c.Consistency = busyLeader{c.Consistency}
 	})
 	for path, want := range map[string]int{
-		"310000?limit=0": http.StatusBadRequest, "310000?limit=1001": http.StatusBadRequest, "310000?wait=31": http.StatusBadRequest,
-		"310000?after=7": http.StatusBadRequest, "x": http.StatusBadRequest, "650000": http.StatusForbidden,
+		"310000?limit=0":    http.StatusBadRequest,
+		"310000?limit=1001": http.StatusBadRequest,
+		"310000?wait=31":    http.StatusBadRequest,
+		"310000?after=7":    http.StatusBadRequest,
+		"x":                 http.StatusBadRequest,
+		"650000":            http.StatusForbidden,
 		// A node that may be behind must not reset a reader.
 		"310000?after=1.0.99999999.1.0000000000000001": http.StatusServiceUnavailable,
 	} {

@@ -100,7 +100,11 @@ func (b *border) revoke(n int) {
 		p.Append(now, p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
 	}
 	b.check(b.outer.AcceptUpdate(b.t.Context(), registry.Update{
-		Province: p.Code, Head: p.NextHead(now, nil).Raw, List: p.Lists[len(p.Lists)-1].Raw, From: uint64(from), Leaves: slices.Clone(p.Leaves[from:]),
+		Province: p.Code,
+		Head:     p.NextHead(now, nil).Raw,
+		List:     p.Lists[len(p.Lists)-1].Raw,
+		From:     uint64(from),
+		Leaves:   slices.Clone(p.Leaves[from:]),
 	}))
 }
 

@@ -118,11 +118,14 @@ func TestAStallingUpstreamDoesNotStarveAnother(t *testing.T) {
 			w.revoke(p)
 		}
 		never := trust.Digest{1}
-		liar := &stalling{name: delta.DocumentName(never), Source: new(tap).set(w.origin.publisher, forging(func(p *delta.Province) {
-			if slices.Contains(codes, p.Code) {
-				p.Proof = delta.Digests{never}
-			}
-		}))}
+		liar := &stalling{
+			name: delta.DocumentName(never),
+			Source: new(tap).set(w.origin.publisher, forging(func(p *delta.Province) {
+				if slices.Contains(codes, p.Code) {
+					p.Proof = delta.Digests{never}
+				}
+			})),
+		}
 		m := w.site()
 		m.follow(liar, w.origin.publisher)
 		pass(5 * time.Minute)

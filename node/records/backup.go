@@ -47,14 +47,17 @@ func (m *Manager) Backup(ctx context.Context) *backup.Records {
 	if len(missing) > 0 {
 		m.cfg.Logger.Warn("a backup lacks the records of queries of some nodes", "nodes", missing)
 	}
-	return &backup.Records{Missing: strings.Join(missing, ", "), Write: func(w io.Writer) error {
-		for _, id := range ids {
-			if err := m.writeQueries(ctx, id, cbor.NewEncoder(w)); err != nil {
-				return fmt.Errorf("copying the records of queries of %s: %w", id, err)
+	return &backup.Records{
+		Missing: strings.Join(missing, ", "),
+		Write: func(w io.Writer) error {
+			for _, id := range ids {
+				if err := m.writeQueries(ctx, id, cbor.NewEncoder(w)); err != nil {
+					return fmt.Errorf("copying the records of queries of %s: %w", id, err)
+				}
 			}
-		}
-		return nil
-	}}
+			return nil
+		},
+	}
 }
 
 func (m *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder) error {

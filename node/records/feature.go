@@ -26,7 +26,8 @@ type FeatureConfig struct {
 // Feature opens the zero Manager m, runs it and closes it. With records.off it deletes the old records instead, and m must not be used.
 func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
-		Step: "opening the records of use", Open: m.openAtNode,
+		Step:   "opening the records of use",
+		Open:   m.openAtNode,
 		Routes: func(s *route.Shared) []route.Route { return Routes(s, m) },
 		Calls: Calls(func() *Manager {
 			if m.store == nil {
@@ -43,9 +44,14 @@ func (m *Manager) Feature(cfg FeatureConfig) feature.Feature {
 // which would otherwise never expire.
 func ConfigOf(h *feature.Host) (Config, error) {
 	c := Config{
-		Dir: filepath.Join(h.Config.DataDir, Folder), MaxBytes: h.Config.Records.Bytes(),
-		Keep: time.Duration(h.Config.Records.Keep), KeepQueries: time.Duration(h.Config.Records.KeepQueries),
-		Logger: h.Log.With("part", "records"), Clock: h.Clock, FS: store.Disk, Keys: h.Keys.Storage,
+		Dir:         filepath.Join(h.Config.DataDir, Folder),
+		MaxBytes:    h.Config.Records.Bytes(),
+		Keep:        time.Duration(h.Config.Records.Keep),
+		KeepQueries: time.Duration(h.Config.Records.KeepQueries),
+		Logger:      h.Log.With("part", "records"),
+		Clock:       h.Clock,
+		FS:          store.Disk,
+		Keys:        h.Keys.Storage,
 	}
 	if h.Config.Records.Off {
 		local.Remove(c.FS, c.Dir, c.Logger)

@@ -59,8 +59,15 @@ func open(t *testing.T, own trust.Province, change func(*Config)) *testManager {
 	t.Helper()
 	d := &testManager{t: t, log: new(bytes.Buffer), stop: func() {}}
 	cfg := Config{
-		Dir: "records", Own: own, Keep: 180 * 24 * time.Hour, KeepQueries: 1096 * 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: 10 * time.Second,
-		Registry: noLists{}, Logger: slog.New(slog.NewTextHandler(d.log, nil)), FS: vfs.NewMem(),
+		Dir:         "records",
+		Own:         own,
+		Keep:        180 * 24 * time.Hour,
+		KeepQueries: 1096 * 24 * time.Hour,
+		MaxBytes:    1 << 30,
+		SendEvery:   10 * time.Second,
+		Registry:    noLists{},
+		Logger:      slog.New(slog.NewTextHandler(d.log, nil)),
+		FS:          vfs.NewMem(),
 	}
 	change(&cfg)
 	d.Manager = Open(cfg)
@@ -201,14 +208,20 @@ func (d *testManager) outgoing() (uses []wire.Use) {
 
 func about(home trust.Province, subject trust.Subject, limit uint64) wire.UseQuery {
 	return wire.UseQuery{
-		Home: home, Subjects: []trust.Subject{subject}, Limit: limit, Before: wire.UsesUntil(trust.TimeOf(time.Now())),
+		Home:     home,
+		Subjects: []trust.Subject{subject},
+		Limit:    limit,
+		Before:   wire.UsesUntil(trust.TimeOf(time.Now())),
 	}
 }
 
 // judged is a verdict about a credential of a province.
 func judged(home trust.Province, subject trust.Subject, result verdict.Result) *verdict.Verdict {
 	v := &verdict.Verdict{
-		Result: result, Issuer: &verdict.Issuer{Province: home, Authority: police}, Subject: subject, EvaluatedAt: trust.TimeOf(time.Now()),
+		Result:      result,
+		Issuer:      &verdict.Issuer{Province: home, Authority: police},
+		Subject:     subject,
+		EvaluatedAt: trust.TimeOf(time.Now()),
 	}
 	if result == verdict.Invalid {
 		v.Reasons = []verdict.Reason{{Code: "credential-revoked", Detail: "not to be repeated"}}
@@ -219,7 +232,13 @@ func judged(home trust.Province, subject trust.Subject, result verdict.Result) *
 // told is a record of another province.
 func told(verifier trust.Province, subject trust.Subject, id byte, at trust.Time) wire.Use {
 	return wire.Use{
-		ID: [16]byte{id}, Time: at, Verifier: verifier, Home: sh, Authority: police, Subject: subject, Result: wire.UseValid,
+		ID:        [16]byte{id},
+		Time:      at,
+		Verifier:  verifier,
+		Home:      sh,
+		Authority: police,
+		Subject:   subject,
+		Result:    wire.UseValid,
 	}
 }
 

@@ -65,8 +65,13 @@ func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (us
 
 func gapRecord(verifier, home trust.Province, p period, cause string) wire.Use {
 	return wire.Use{
-		Time: p.from, Verifier: verifier, Home: home, Authority: "-", Subject: row.GapSubject, Result: wire.UseIndeterminate,
-		Reasons: []string{cause, strconv.FormatInt(int64(p.until-p.from), 10)},
+		Time:      p.from,
+		Verifier:  verifier,
+		Home:      home,
+		Authority: "-",
+		Subject:   row.GapSubject,
+		Result:    wire.UseIndeterminate,
+		Reasons:   []string{cause, strconv.FormatInt(int64(p.until-p.from), 10)},
 	}
 }
 

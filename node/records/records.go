@@ -144,8 +144,14 @@ func (m *Manager) open(cfg Config) {
 		cfg.Members = alone{}
 	}
 	*m = Manager{
-		cfg: cfg, store: local.Open(cfg.Files(), cfg.Dir, cfg.Logger), metrics: newMetrics(), sendNow: make(chan struct{}, 1), moveNow: make(chan struct{}, 1),
-		losses: map[loss]period{}, gapCounts: map[gapSource]int{}, expired: map[row.Kind]trust.Time{},
+		cfg:       cfg,
+		store:     local.Open(cfg.Files(), cfg.Dir, cfg.Logger),
+		metrics:   newMetrics(),
+		sendNow:   make(chan struct{}, 1),
+		moveNow:   make(chan struct{}, 1),
+		losses:    map[loss]period{},
+		gapCounts: map[gapSource]int{},
+		expired:   map[row.Kind]trust.Time{},
 	}
 	m.closing, m.cancel = context.WithCancel(context.Background())
 	if cfg.MaxBytes == 0 {

@@ -24,15 +24,27 @@ func Routes(s *route.Shared, records Finder) []route.Route {
 	h := &handler{s, records}
 	return route.WithNote(noteBody, []route.Route{
 		{
-			Pattern: "POST /v1/credentials/uses", Policy: route.AuthorityOrHolders, Audit: route.AuditLookup, Class: route.OtherEndpoint,
-			Handle: h.find,
-			ZH:     "查询用证记录", EN: "Look up where a credential was verified", Token: "authority or holder platform",
-			In: api.UsesRequest{}, Out: api.Uses{},
+			Pattern: "POST /v1/credentials/uses",
+			Policy:  route.AuthorityOrHolders,
+			Audit:   route.AuditLookup,
+			Class:   route.OtherEndpoint,
+			Handle:  h.find,
+			ZH:      "查询用证记录",
+			EN:      "Look up where a credential was verified",
+			Token:   "authority or holder platform",
+			In:      api.UsesRequest{},
+			Out:     api.Uses{},
 		},
 		{
-			Pattern: "GET /v1/cluster/records", Policy: route.OperatorOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint,
-			Handle: func(c *route.Call) error { return c.WriteJSON(records.State()) },
-			ZH:     "用证记录的存储状况", EN: "The state of the records of use", Token: "operator", Out: api.RecordsState{},
+			Pattern: "GET /v1/cluster/records",
+			Policy:  route.OperatorOnly,
+			Audit:   route.AuditLookup,
+			Class:   route.OtherEndpoint,
+			Handle:  func(c *route.Call) error { return c.WriteJSON(records.State()) },
+			ZH:      "用证记录的存储状况",
+			EN:      "The state of the records of use",
+			Token:   "operator",
+			Out:     api.RecordsState{},
 		},
 	})
 }
@@ -48,7 +60,9 @@ func noteBody(c *route.Call, body any) {
 const defaultUses = 100
 
 var useResults = map[wire.UseResult]verdict.Result{
-	wire.UseValid: verdict.Valid, wire.UseInvalid: verdict.Invalid, wire.UseIndeterminate: verdict.Indeterminate,
+	wire.UseValid:         verdict.Valid,
+	wire.UseInvalid:       verdict.Invalid,
+	wire.UseIndeterminate: verdict.Indeterminate,
 }
 
 type handler struct {

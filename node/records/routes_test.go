@@ -153,10 +153,20 @@ func TestUsesAccess(t *testing.T) {
 // TestUsesResponse checks the fields of a record, paging, and missing nodes.
 func TestUsesResponse(t *testing.T) {
 	w := apitest.Open(t)
-	notes := &fakeRecords{missing: []string{"node-2"}, found: []wire.Use{{
-		ID: [16]byte{7}, Time: 1_800_000_100, Verifier: "330000", Requester: "A", Home: sample.Code, Authority: "B", Subject: trust.Subject{9},
-		Result: wire.UseInvalid, Reasons: []string{"credential-revoked", "of-a-later-version"},
-	}}}
+	notes := &fakeRecords{
+		missing: []string{"node-2"},
+		found: []wire.Use{{
+			ID:        [16]byte{7},
+			Time:      1_800_000_100,
+			Verifier:  "330000",
+			Requester: "A",
+			Home:      sample.Code,
+			Authority: "B",
+			Subject:   trust.Subject{9},
+			Result:    wire.UseInvalid,
+			Reasons:   []string{"credential-revoked", "of-a-later-version"},
+		}},
+	}
 	f := w.FrontWith(t, with(notes))
 	out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`})
 	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","queriesSince":"2023-11-14T22:13:20Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
@@ -175,7 +185,9 @@ func TestUsesBadRequests(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.FrontWith(t, with(&fakeRecords{}))
 	for body, status := range map[string]int{
-		`{}`: 400, `{"handle":"secret"}`: 400, `{"handle":"` + strings.Repeat("0", 32) + `","identifier":"` + apitest.Licence + `"}`: 400,
+		`{}`:                  400,
+		`{"handle":"secret"}`: 400,
+		`{"handle":"` + strings.Repeat("0", 32) + `","identifier":"` + apitest.Licence + `"}`:        400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","limit":1025}`:                                400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","before":"secret"}`:                           400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","before":"` + strings.Repeat("00", 25) + `"}`: 400,

@@ -27,8 +27,13 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 		return
 	}
 	u := wire.Use{
-		Time: v.EvaluatedAt, Verifier: m.cfg.Own, Requester: requester, Home: v.Issuer.Province, Authority: v.Issuer.Authority,
-		Subject: v.Subject, Result: results[v.Result],
+		Time:      v.EvaluatedAt,
+		Verifier:  m.cfg.Own,
+		Requester: requester,
+		Home:      v.Issuer.Province,
+		Authority: v.Issuer.Authority,
+		Subject:   v.Subject,
+		Result:    results[v.Result],
 	}
 	if u.Verifier == "" { // at a mirror: its home node sets the verifier, and would not believe a requester
 		u.Verifier, u.Requester = u.Home, ""
@@ -52,7 +57,9 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 const disclosureTag = "disclosed"
 
 var results = map[verdict.Result]wire.UseResult{
-	verdict.Valid: wire.UseValid, verdict.Invalid: wire.UseInvalid, verdict.Indeterminate: wire.UseIndeterminate,
+	verdict.Valid:         wire.UseValid,
+	verdict.Invalid:       wire.UseInvalid,
+	verdict.Indeterminate: wire.UseIndeterminate,
 }
 
 // lose notes that a record cannot be written, by widening the period of loss for its home province. That takes constant memory

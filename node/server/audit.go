@@ -40,9 +40,18 @@ func (s *Server) OpenAudit(r Audited) error {
 	}
 	a := s.Config.AuditSettings()
 	s.Audit, err = auditlog.Open(auditlog.Config{
-		Dir: a.Dir, Name: auditName(s.Config), Checkpoint: a.Checkpoint, HighWaterMark: mark, Key: s.Keys.Audit, Readers: a.ReaderKeys(),
-		Keep: time.Duration(a.KeepDays) * 24 * time.Hour, Anonymous: int64(a.AnonymousMiB) << 20, MinFree: uint64(a.MinFreeMiB) << 20,
-		Now: s.Now, ClockInDoubt: r.ClockInDoubt, Logger: s.Log.With("part", "auditlog"),
+		Dir:           a.Dir,
+		Name:          auditName(s.Config),
+		Checkpoint:    a.Checkpoint,
+		HighWaterMark: mark,
+		Key:           s.Keys.Audit,
+		Readers:       a.ReaderKeys(),
+		Keep:          time.Duration(a.KeepDays) * 24 * time.Hour,
+		Anonymous:     int64(a.AnonymousMiB) << 20,
+		MinFree:       uint64(a.MinFreeMiB) << 20,
+		Now:           s.Now,
+		ClockInDoubt:  r.ClockInDoubt,
+		Logger:        s.Log.With("part", "auditlog"),
 		Secret: func(kind, value string) bool {
 			codes := r.View().Patterns()
 			return codes.HoldsLive(value) || kind == "purpose" && codes.IsLiveNumber(value)

@@ -27,7 +27,11 @@ func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
 		common.Audit = s.Audit
 	}
 	c := httpapi.Config{
-		Tokens: s.Tokens, Logger: s.Log, TLCP: s.APITLCP(), Console: console.NewWithBuilder(os.Getenv(console.BuilderVariable)), Proxies: s.Config.API.Proxies(),
+		Tokens:  s.Tokens,
+		Logger:  s.Log,
+		TLCP:    s.APITLCP(),
+		Console: console.NewWithBuilder(os.Getenv(console.BuilderVariable)),
+		Proxies: s.Config.API.Proxies(),
 	}
 	if s.https != nil {
 		c.TLS = s.https.ServerConfig()

@@ -29,11 +29,17 @@ type keyServerWatch struct {
 }
 
 func newKeyServerWatch(log *slog.Logger, metrics prometheus.Registerer) *keyServerWatch {
-	w := &keyServerWatch{log: log, calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "hutong_key_server_seconds", Help: "Duration of calls to the key server.", Buckets: prometheus.ExponentialBuckets(0.0005, 4, 7),
-	}, []string{"operation", "outcome"})}
+	w := &keyServerWatch{
+		log: log,
+		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "hutong_key_server_seconds",
+			Help:    "Duration of calls to the key server.",
+			Buckets: prometheus.ExponentialBuckets(0.0005, 4, 7),
+		}, []string{"operation", "outcome"}),
+	}
 	metrics.MustRegister(w.calls, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "hutong_key_server_failing", Help: "1 while the key server is absent, too slow, answers wrongly or refuses a number.",
+		Name: "hutong_key_server_failing",
+		Help: "1 while the key server is absent, too slow, answers wrongly or refuses a number.",
 	}, func() float64 {
 		if w.failing.Load() {
 			return 1

@@ -35,15 +35,21 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 		}
 	}
 	pair.OneClientCertificate, pair.SignMessages = true, true // the key server must recognize this form too
-	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: pair, LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
-		return keyServer.Client.Open(trusttest.Must(os.ReadFile(path)))
-	}}))
+	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
+		Paths: pair,
+		LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
+			return keyServer.Client.Open(trusttest.Must(os.ReadFile(path)))
+		},
+	}))
 	l := trusttest.Must(net.Listen("tcp", "127.0.0.1:0"))
-	server := &http.Server{ConnContext: tlcp.NewContext, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if state, _ := tlcp.FromContext(r.Context()); state.Peer != nil && state.Peer.Encrypt == nil {
-			io.WriteString(w, state.Peer.Sign.SubjectText)
-		}
-	})}
+	server := &http.Server{
+		ConnContext: tlcp.NewContext,
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if state, _ := tlcp.FromContext(r.Context()); state.Peer != nil && state.Peer.Encrypt == nil {
+				io.WriteString(w, state.Peer.Sign.SubjectText)
+			}
+		}),
+	}
 	go server.Serve(tlcp.NewListener(l, held.ServerConfig(false)))
 	defer server.Close()
 	c := trusttest.Must(connect.TLCP("https://"+l.Addr().String(), held.ClientConfig()))

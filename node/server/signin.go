@@ -41,7 +41,8 @@ type SignIn struct {
 // Feature opens s, and exchanges sign-outs with the other nodes. It opens before the registry, which checks forwarded sessions with it.
 func (s *SignIn) Feature() feature.Feature {
 	return feature.Feature{
-		Step: "setting up sessions", Open: s.open,
+		Step:  "setting up sessions",
+		Open:  s.open,
 		Calls: []feature.Call{feature.Serve(callSignOut, s.serveSignOut), feature.Serve(callNonce, s.serveNonce)},
 		Run: func(ctx context.Context) error {
 			return feature.Poll(ctx, signOutInterval, func(ctx context.Context) bool {

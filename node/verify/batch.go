@@ -73,8 +73,10 @@ func (h *Handler) lineHandler(c *route.Call, defaults verdict.Request) *lineHand
 	authority, _ := requester(c) // a batch sends no code home
 	standing := c.AccessCheck()
 	return &lineHandler{
-		defaults: defaults, log: c.Log, route: c.R.Pattern,
-		admit: func(ctx context.Context, lines int) error { return h.AddressFilter.Wait(ctx, c.R, lines) },
+		defaults: defaults,
+		log:      c.Log,
+		route:    c.R.Pattern,
+		admit:    func(ctx context.Context, lines int) error { return h.AddressFilter.Wait(ctx, c.R, lines) },
 		open: func(ctx context.Context) (Verifier, func(), error) {
 			err := h.await(ctx, defaults.Consistency, defaults.Index) // may take seconds, so it must not occupy a core
 			h.cores <- struct{}{}

@@ -37,9 +37,14 @@ func (h *Handler) askHome(ctx context.Context, t *route.AuditEntry, authority st
 		return nil, errStrayScan
 	}
 	q := query.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.Query(query.Query{
-		Home: scan.Home.Province, Authority: identifier.USCC(authority), Purpose: strings.TrimSpace(in.Purpose), Clerk: in.Clerk,
-		Matter: query.Matter{Code: in.Matter, Name: in.MatterName}, Case: in.Case,
-		Type: in.Type, Holder: query.Holder{Name: in.HolderName, Number: in.HolderNumber, NumberType: in.NumberType},
+		Home:      scan.Home.Province,
+		Authority: identifier.USCC(authority),
+		Purpose:   strings.TrimSpace(in.Purpose),
+		Clerk:     in.Clerk,
+		Matter:    query.Matter{Code: in.Matter, Name: in.MatterName},
+		Case:      in.Case,
+		Type:      in.Type,
+		Holder:    query.Holder{Name: in.HolderName, Number: in.HolderNumber, NumberType: in.NumberType},
 	})
 	checked := q
 	checked.ID, checked.Time, checked.From = query.NewID(), h.Now(), q.Home

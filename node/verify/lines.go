@@ -24,9 +24,10 @@ import (
 // LineResponse per line to out. defaults applies to lines that do not override it. The error is that of writing to out.
 func (v Verifier) VerifyLines(ctx context.Context, defaults verdict.Request, in io.Reader, out io.Writer) error {
 	return ndjson.Process(ctx, in, out, &lineHandler{
-		defaults: defaults, log: slog.New(slog.DiscardHandler),
-		admit: func(context.Context, int) error { return nil },
-		open:  func(context.Context) (Verifier, func(), error) { return v, func() {}, nil },
+		defaults: defaults,
+		log:      slog.New(slog.DiscardHandler),
+		admit:    func(context.Context, int) error { return nil },
+		open:     func(context.Context) (Verifier, func(), error) { return v, func() {}, nil },
 	})
 }
 

@@ -51,7 +51,9 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 	var signed api.SignedVerdict
 	post("/v1/verify/receipt", "text/plain", "HT1:", &signed)
 	for kind, body := range map[string]string{
-		"application/json": signed.Envelope, "text/plain": receipt.Code([]byte(signed.Envelope)), "image/png": string(signed.PNG),
+		"application/json": signed.Envelope,
+		"text/plain":       receipt.Code([]byte(signed.Envelope)),
+		"image/png":        string(signed.PNG),
 	} {
 		var v verdict.Verdict
 		post("/v1/verify", kind, body, &v)

@@ -81,8 +81,12 @@ var errParameters = trust.Refuse(trust.Malformed, "query parameters are allowed 
 
 // declaredKinds maps the media types that matter to formats.ReadAs to its kinds of file.
 var declaredKinds = map[string]string{
-	"application/zip": formats.AsZip, "application/x-zip-compressed": formats.AsZip, "message/rfc822": formats.AsMail,
-	route.JSONType: formats.AsJSON, formats.PDFType: formats.AsPDF, "text/html": formats.AsHTML,
+	"application/zip":              formats.AsZip,
+	"application/x-zip-compressed": formats.AsZip,
+	"message/rfc822":               formats.AsMail,
+	route.JSONType:                 formats.AsJSON,
+	formats.PDFType:                formats.AsPDF,
+	"text/html":                    formats.AsHTML,
 }
 
 // readVerify parses a verification request: a form, a JSON object, or a bare credential with parameters in the query. It keeps no

@@ -85,7 +85,10 @@ func TestCertificateRevoked(t *testing.T) {
 		}
 	}
 	signed := is.Batch(1, statuslog.Event{
-		Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: trust.TimeOf(time.Now().Add(-24 * time.Hour)),
+		Kind:      statuslog.KindCertificate,
+		Subject:   subject,
+		Status:    statuslog.StatusRevoked,
+		Effective: trust.TimeOf(time.Now().Add(-24 * time.Hour)),
 	})
 	if _, err := p.Registry.AppendBatch(ctx, signed); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,8 @@ type SubjectKeys struct {
 // Feature opens k, fetches the keys that it lacks, and gives listed keys to the other nodes.
 func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 	return feature.Feature{
-		Step: "setting up the caches", Open: k.open,
+		Step:  "setting up the caches",
+		Open:  k.open,
 		Calls: []feature.Call{feature.Serve(callSubjectKey, k.Listed)},
 		Run:   func(ctx context.Context) error { return k.cache.Run(ctx, keySource{cfg.Federation, k.host.Members}) },
 	}
@@ -38,8 +39,11 @@ func (k *SubjectKeys) Feature(cfg SubjectKeysConfig) feature.Feature {
 func (k *SubjectKeys) open(h *feature.Host) (err error) {
 	k.host = h
 	k.cache, err = subjectkeys.Open(subjectkeys.Config{
-		Dir: filepath.Join(h.Config.DataDir, subjectkeys.Folder), Protector: h.Protector, Own: h.Keys.Subject,
-		Registry: h.Published, Logger: h.Log.With("part", "subjectkeys"),
+		Dir:       filepath.Join(h.Config.DataDir, subjectkeys.Folder),
+		Protector: h.Protector,
+		Own:       h.Keys.Subject,
+		Registry:  h.Published,
+		Logger:    h.Log.With("part", "subjectkeys"),
 	})
 	if err != nil {
 		return err

@@ -126,7 +126,10 @@ func TestEveryPageIsMarked(t *testing.T) {
 	p := must(ofd.Open(must(Make(must(files.Zip()), order, s)), nil))
 	page := []string{"证照", authority, "入学登记", "2026-01-31 00:00:00"}
 	for path, texts := range map[string][]string{
-		ofdbuild.PageFile: page, "Doc_0/2.xml": page, "CopyRes.xml": {"宋体"}, "Doc_0/Signs/Sign_0/Signature.xml": {stamp},
+		ofdbuild.PageFile:                  page,
+		"Doc_0/2.xml":                      page,
+		"CopyRes.xml":                      {"宋体"},
+		"Doc_0/Signs/Sign_0/Signature.xml": {stamp},
 	} {
 		for _, text := range texts {
 			if data, _ := p.File("/" + path); !bytes.Contains(data, []byte(text)) {

@@ -25,8 +25,11 @@ type Gaps struct {
 // makePDF returns the sealed PDF of the original's pages, followed by the annotations. items are all of the copy's metadata.
 func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s Sealer) ([]byte, error) {
 	signature := pdfbuild.Signature{
-		SubFilter: "GM.sm2seal", Time: o.Now, Entries: pdf.CopyEntry(items), Room: len(s.Seal) + len(s.Certificate) + 256,
-		Sign: func(signed []byte) ([]byte, error) { return s.sealValue(signed, o.Now) },
+		SubFilter: "GM.sm2seal",
+		Time:      o.Now,
+		Entries:   pdf.CopyEntry(items),
+		Room:      len(s.Seal) + len(s.Certificate) + 256,
+		Sign:      func(signed []byte) ([]byte, error) { return s.sealValue(signed, o.Now) },
 	}
 	claims, err := claimsOf(items, o.Now, s)
 	if err != nil {

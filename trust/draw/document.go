@@ -92,7 +92,12 @@ func openSigned(c *credential.Credential, b *budget.Budget) (*Document, error) {
 
 func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
 	d := &Document{
-		files: files, budget: b, shared: resources{}, trees: map[string]*node{}, fonts: map[string]*font{}, images: map[string]*Image{},
+		files:  files,
+		budget: b,
+		shared: resources{},
+		trees:  map[string]*node{},
+		fonts:  map[string]*font{},
+		images: map[string]*Image{},
 	}
 	for _, s := range files.Stamps {
 		d.stamps = append(d.stamps, &stamp{Stamp: s, places: parse("", s.XML, b).all("SignedInfo", "StampAnnot")})

@@ -56,12 +56,17 @@ func newProvince(t *testing.T) *province {
 // signing covers all but the list of signatures and the files named.
 func (x *province) signing(by, maker ofdtest.Holder, picture []byte, except ...string) ofdtest.Signing {
 	seal := ofdtest.Seal{
-		Version: 4, Maker: maker, Signers: [][]byte{by.Certificate.Raw}, Created: now - 60, From: now - 60,
+		Version: 4,
+		Maker:   maker,
+		Signers: [][]byte{by.Certificate.Raw},
+		Created: now - 60,
+		From:    now - 60,
 		Picture: ofdbuild.Picture{Type: "PNG", Data: picture},
 	}
 	return ofdtest.Signing{
-		Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(x), Time: now}, Stamps: []string{stamp},
-		Cover: func(name string) bool { return name != ofdbuild.ListFile && !slices.Contains(except, name) },
+		Value:  ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(x), Time: now},
+		Stamps: []string{stamp},
+		Cover:  func(name string) bool { return name != ofdbuild.ListFile && !slices.Contains(except, name) },
 	}
 }
 
@@ -184,7 +189,12 @@ func TestReasonsAboutSeals(t *testing.T) {
 	x := newProvince(t)
 	c, v := x.judge(x.issue(document("", "")))
 	for code, want := range map[verdict.Finding]int{
-		verdict.SealLost: 0, verdict.SealSuspended: 0, verdict.SealNotInForce: 0, verdict.SealMakerRevoked: 0, verdict.TimeStampInvalid: 0, verdict.StatusMayHaveChanged: 1,
+		verdict.SealLost:             0,
+		verdict.SealSuspended:        0,
+		verdict.SealNotInForce:       0,
+		verdict.SealMakerRevoked:     0,
+		verdict.TimeStampInvalid:     0,
+		verdict.StatusMayHaveChanged: 1,
 	} {
 		v.Reasons = []verdict.Reason{code.Reason()}
 		if got := seals(must(must(draw.Open(c, v, nil)).Page(1))); got != want {
@@ -207,8 +217,11 @@ func TestSealsDoNotNest(t *testing.T) {
 func TestPlaceOfASeal(t *testing.T) {
 	x := newProvince(t)
 	for attributes, want := range map[string]string{
-		``: "40 0 0 40 50 50 ", `CTM="1 0 0 1 0 0"`: "40 0 0 40 50 50 ", `CTM="0 40 -40 0 40 0"`: "0 40 -40 0 90 50 ",
-		`CTM="0 1 -1 0 40 0"`: "0 40 -40 0 90 50 ", `Clip="8 0 8 40"`: "40 0 0 40 50 50 66 90 ",
+		``:                      "40 0 0 40 50 50 ",
+		`CTM="1 0 0 1 0 0"`:     "40 0 0 40 50 50 ",
+		`CTM="0 40 -40 0 40 0"`: "0 40 -40 0 90 50 ",
+		`CTM="0 1 -1 0 40 0"`:   "0 40 -40 0 90 50 ",
+		`Clip="8 0 8 40"`:       "40 0 0 40 50 50 66 90 ",
 	} {
 		s := x.signing(x.issuer, x.maker, grey(2, 2))
 		s.Stamps = []string{strings.Replace(stamp, "/>", " "+attributes+"/>", 1), strings.Replace(stamp, `PageRef="1"`, `PageRef="2"`, 1)}

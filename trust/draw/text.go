@@ -13,8 +13,12 @@ import (
 
 // familyWords lists words in the names of fonts.
 var familyWords = [...][]string{
-	FangSong: {"仿宋", "fangsong"}, Kai: {"楷", "kai"}, Hei: {"黑", "hei", "圆"},
-	Courier: {"courier"}, Times: {"times"}, Arial: {"arial", "helvetica", "calibri", "tahoma"},
+	FangSong: {"仿宋", "fangsong"},
+	Kai:      {"楷", "kai"},
+	Hei:      {"黑", "hei", "圆"},
+	Courier:  {"courier"},
+	Times:    {"times"},
+	Arial:    {"arial", "helvetica", "calibri", "tahoma"},
 }
 
 func familyOf(font *node) Family {
@@ -59,8 +63,11 @@ type typesetter struct {
 func (d *drawing) text(n *node, at place) []Element {
 	entry, style, size := d.resource("Font", n.attr("Font")), d.style(n, at), number(n.attr("Size"), 0)
 	run := &Text{
-		Matrix: at.matrix, Paint: style.line(), Family: familyOf(entry),
-		Bold: number(n.attr("Weight"), 400) > 500 || entry.flag("Bold", false), Italic: n.flag("Italic", false),
+		Matrix: at.matrix,
+		Paint:  style.line(),
+		Family: familyOf(entry),
+		Bold:   number(n.attr("Weight"), 400) > 500 || entry.flag("Bold", false),
+		Italic: n.flag("Italic", false),
 	}
 	if n.flag("Fill", true) {
 		run.Paint.Fill = d.plain(style.child("FillColor"), black, at)

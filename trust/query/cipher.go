@@ -46,8 +46,11 @@ type sendingKey struct {
 // NewCipher returns a Cipher that signs with an operator key and decrypts with any of the encryption keys.
 func NewCipher(own trust.Province, operator *sm2sig.PrivateKey, encryption ...*sm2sig.PrivateKey) *Cipher {
 	return &Cipher{
-		own: own, signer: operator, decrypters: encryption,
-		sending: map[trust.Province]*sendingKey{}, unwrapped: map[wrappedKey]*sm4.Cipher{},
+		own:        own,
+		signer:     operator,
+		decrypters: encryption,
+		sending:    map[trust.Province]*sendingKey{},
+		unwrapped:  map[wrappedKey]*sm4.Cipher{},
 	}
 }
 

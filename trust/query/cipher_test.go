@@ -23,7 +23,9 @@ type party struct {
 func newParty(code trust.Province) party {
 	operator, encryption := trusttest.NewKey(), trusttest.NewKey()
 	return party{NewCipher(code, operator, encryption), &list.List{
-		Province: code, OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}}, EncryptionKey: encryption.Public(),
+		Province:           code,
+		OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}},
+		EncryptionKey:      encryption.Public(),
 	}}
 }
 
@@ -31,8 +33,14 @@ var requester, home, third = newParty("310000"), newParty("820000"), newParty("4
 
 func sample() *Query {
 	return &Query{
-		ID: NewID(), Time: 1800000000, From: "310000", Home: "820000", Operation: Identity, Purpose: "示例事项",
-		Holder: Holder{Name: "示例\ue863", Number: "990000199001010017"}, Body: []byte(`{"a":1}`),
+		ID:        NewID(),
+		Time:      1800000000,
+		From:      "310000",
+		Home:      "820000",
+		Operation: Identity,
+		Purpose:   "示例事项",
+		Holder:    Holder{Name: "示例\ue863", Number: "990000199001010017"},
+		Body:      []byte(`{"a":1}`),
 	}
 }
 

@@ -52,9 +52,16 @@ func TestExtensions(t *testing.T) {
 			return trusttest.Must(head.ReadCompact(trusttest.Must(head.Read(raw)).Compact())).Extensions, nil
 		},
 		"status batch": func(e trust.Extensions) (trust.Extensions, error) {
-			b := statuslog.Batch{Province: p.Code, Authority: "A", Number: 1, Time: w.Now(), Extensions: e, Events: []statuslog.Event{
-				{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: w.Now()},
-			}}
+			b := statuslog.Batch{
+				Province:   p.Code,
+				Authority:  "A",
+				Number:     1,
+				Time:       w.Now(),
+				Extensions: e,
+				Events: []statuslog.Event{
+					{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: w.Now()},
+				},
+			}
 			raw, err := b.Sign(p.OperatorKey())
 			if err != nil {
 				return nil, err
@@ -76,8 +83,14 @@ func TestExtensions(t *testing.T) {
 			}
 		}
 		for name, e := range map[string]trust.Extensions{
-			"no member": {}, "nine members": full(9), "no name": {"": {1}}, "a long name": {strings.Repeat("a", 65): {1}},
-			"upper case": {"A": {1}}, "an underscore": {"a_b": {1}}, "no value": {"a": {}}, "a long value": {"a": make([]byte, 513)},
+			"no member":     {},
+			"nine members":  full(9),
+			"no name":       {"": {1}},
+			"a long name":   {strings.Repeat("a", 65): {1}},
+			"upper case":    {"A": {1}},
+			"an underscore": {"a_b": {1}},
+			"no value":      {"a": {}},
+			"a long value":  {"a": make([]byte, 513)},
 		} {
 			_, err := carry(e)
 			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.Malformed {

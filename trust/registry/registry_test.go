@@ -318,8 +318,14 @@ func TestReadHead(t *testing.T) {
 		t.Fatal(err)
 	}
 	h := head.Head{
-		Version: 1, Province: they, Epoch: 1, Sequence: 1, Issued: now, Log: national.LogState{Root: statuslog.EmptyRoot()},
-		TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}}, NationalList: head.NationalRef{Sequence: 1, Digest: trust.Digest{1}},
+		Version:      1,
+		Province:     they,
+		Epoch:        1,
+		Sequence:     1,
+		Issued:       now,
+		Log:          national.LogState{Root: statuslog.EmptyRoot()},
+		TrustList:    head.ListRef{Number: 1, Digest: trust.Digest{1}},
+		NationalList: head.NationalRef{Sequence: 1, Digest: trust.Digest{1}},
 	}
 	var u registry.Update
 	if u.Head, err = h.Sign(key); err != nil {

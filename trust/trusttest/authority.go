@@ -61,9 +61,15 @@ func AuthorityCode(p trust.Province, n int) string {
 // BareAnchor returns an issuer anchor that has been granted since 2000. It has no credential types, formats or status coverage.
 func BareAnchor(id string, certificate []byte) list.Anchor {
 	return list.Anchor{
-		ID: id, Name: "示例签发机构", Authority: id, Roles: []list.Role{list.RoleIssuer}, Certificate: certificate,
-		Status: list.Granted, Since: trust.TimeOf(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)),
-		StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
+		ID:             id,
+		Name:           "示例签发机构",
+		Authority:      id,
+		Roles:          []list.Role{list.RoleIssuer},
+		Certificate:    certificate,
+		Status:         list.Granted,
+		Since:          trust.TimeOf(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)),
+		StatusSigner:   list.SignerSelf,
+		StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 	}
 }
 
@@ -82,8 +88,13 @@ type Handle = [qrcode.HandleSize]byte
 func (a *Authority) Claims() qrcode.Claims {
 	now := a.world.Now()
 	c := qrcode.Claims{
-		Province: a.Province, Anchor: a.ID, Type: a.Types[0], Authority: a.Code, Issued: now.Add(-time.Hour), Expires: now + 365*Day,
-		Face: []credential.Claim{{Name: "姓名", Value: "张三"}, {Name: "证照号码", Value: "310***********0011"}, {Name: "住址", Value: "上海市黄浦区"}},
+		Province:  a.Province,
+		Anchor:    a.ID,
+		Type:      a.Types[0],
+		Authority: a.Code,
+		Issued:    now.Add(-time.Hour),
+		Expires:   now + 365*Day,
+		Face:      []credential.Claim{{Name: "姓名", Value: "张三"}, {Name: "证照号码", Value: "310***********0011"}, {Name: "住址", Value: "上海市黄浦区"}},
 	}
 	Must(rand.Read(c.Handle[:]))
 	return c

@@ -97,7 +97,11 @@ func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Do
 	l, n := p.Lists[len(p.Lists)-1], p.world.National()
 	entry, _ := n.Province(p.Code)
 	h := head.Head{
-		Version: head.FormatVersion, Province: p.Code, Epoch: entry.Epoch, Sequence: 1, Issued: issued,
+		Version:      head.FormatVersion,
+		Province:     p.Code,
+		Epoch:        entry.Epoch,
+		Sequence:     1,
+		Issued:       issued,
 		TrustList:    head.ListRef{Number: l.Number, Digest: l.Digest},
 		Log:          national.LogState{Size: p.Tree.Size(), Root: p.Tree.Root()},
 		NationalList: head.NationalRef{Sequence: n.Sequence, Digest: n.Digest},

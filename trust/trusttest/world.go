@@ -100,10 +100,17 @@ func (w *World) Admit(code trust.Province) *Province {
 	p := &Province{Code: code, CA: w.Root, ListLifetime: 7 * Day, Tree: statuslog.NewTree(), world: w}
 	zh, en, _ := identifier.ProvinceName(code)
 	p.Entry = national.Province{
-		Code: code, NameZH: cmp.Or(zh, string(code)), NameEN: cmp.Or(en, string(code)), Status: national.Admitted, Since: w.Now() - 365*Day,
-		ListKeys: []national.Key{Must(national.NewKey(p.ListKey(), national.RoleList, code))}, ListThreshold: 1,
-		HeadKeys: []national.Key{Must(national.NewKey(p.HeadKey(), national.RoleHead, code))}, Epoch: 1,
-		Algorithms: []string{"SM2"}, Types: []string{"*"},
+		Code:          code,
+		NameZH:        cmp.Or(zh, string(code)),
+		NameEN:        cmp.Or(en, string(code)),
+		Status:        national.Admitted,
+		Since:         w.Now() - 365*Day,
+		ListKeys:      []national.Key{Must(national.NewKey(p.ListKey(), national.RoleList, code))},
+		ListThreshold: 1,
+		HeadKeys:      []national.Key{Must(national.NewKey(p.HeadKey(), national.RoleHead, code))},
+		Epoch:         1,
+		Algorithms:    []string{"SM2"},
+		Types:         []string{"*"},
 	}
 	w.Provinces[code], w.admitted = p, append(w.admitted, p)
 	return p

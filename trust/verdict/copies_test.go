@@ -35,8 +35,14 @@ func newCopying(t *testing.T, format string) *copying {
 	held := []*statuslog.SubjectKey{subjectKey(1)}
 	identified(held, held)(w)
 	q := query.Query{
-		ID: query.NewID(), From: "440000", Home: shanghai, Authority: identifier.USCC(cityHall), Purpose: "入学 <&> 登记",
-		Identifier: w.c.Identifier, Format: format, Until: w.q.Now + 3*86400,
+		ID:         query.NewID(),
+		From:       "440000",
+		Home:       shanghai,
+		Authority:  identifier.USCC(cityHall),
+		Purpose:    "入学 <&> 登记",
+		Identifier: w.c.Identifier,
+		Format:     format,
+		Until:      w.q.Now + 3*86400,
 	}
 	order := copies.Order{Cause: copies.CauseOf(&q), Format: format, Now: w.q.Now, Until: q.Until}
 	return &copying{w, q, must(copies.Make(w.file, order, copies.Sealer{Key: keys().policeKey}))}
@@ -140,8 +146,12 @@ func TestCopyDisclosesItsCauseOnRequest(t *testing.T) {
 func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 	k := keys()
 	seal := ofdtest.Seal{
-		Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.police, k.leaf},
-		Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		Version: 4,
+		Created: grant,
+		From:    grant,
+		Until:   end,
+		Signers: [][]byte{k.police, k.leaf},
+		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
 	}.Make(t)
 	originals := []*certs.Certificate{holderOf(k.police), holderOf(k.leaf)}
 	for name, row := range map[string]struct {

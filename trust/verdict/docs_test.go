@@ -47,8 +47,10 @@ func TestDocs(t *testing.T) {
 // codeTables returns one table for each outcome, in the language that pick chooses.
 func codeTables(pick func(zh, en string) string) string {
 	titles := map[verdict.Outcome]string{
-		verdict.Failed: pick("无效", "Invalid"), verdict.Unread: pick("没有读到证照", "Not read"),
-		verdict.Unknown: pick("无法判定", "Indeterminate"), verdict.Passed: pick("附注", "Notes"),
+		verdict.Failed:  pick("无效", "Invalid"),
+		verdict.Unread:  pick("没有读到证照", "Not read"),
+		verdict.Unknown: pick("无法判定", "Indeterminate"),
+		verdict.Passed:  pick("附注", "Notes"),
 	}
 	var b strings.Builder
 	var outcome verdict.Outcome

@@ -81,7 +81,9 @@ var fileStatusRows = func() []row {
 		{"revoked and never affirmed", asFile(revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
 		{"the first revision is revoked", asFile(states(police, firstRange, statuslog.StatusRevoked), affirmed), verdict.Invalid, codes{verdict.CredentialRevoked}},
 		{"revoked under the earlier key", asFile(affirmed, fileEvent(police, lastRange, statuslog.Event{
-			Kind: statuslog.KindFile, Status: statuslog.StatusRevoked, Subject: oldFileKey.File(lastRange),
+			Kind:    statuslog.KindFile,
+			Status:  statuslog.StatusRevoked,
+			Subject: oldFileKey.File(lastRange),
 		})), verdict.Invalid, codes{verdict.CredentialRevoked}},
 		{"an affirmation lifts nothing", asFile(suspended, affirmed), verdict.Invalid, codes{verdict.CredentialSuspended}},
 		{"reinstated", asFile(affirmed, suspended, lifted), verdict.Valid, nil},

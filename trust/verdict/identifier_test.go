@@ -142,8 +142,13 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 		w.lists[shanghai].SubjectKeyDigest, w.lists[shanghai].EarlierSubjectKeys = two.Digest(), []trust.Digest{one.Digest()}
 		w.q.SubjectKeys = test.held
 		w.c = must(qrcode.Decode(must(qrcode.Encode(qrcode.Claims{
-			Province: shanghai, Anchor: w.police().ID, Type: residence, Authority: police, Handle: test.handle, Issued: issued,
-			Face: []credential.Claim{{Name: "zzbs", Value: id}},
+			Province:  shanghai,
+			Anchor:    w.police().ID,
+			Type:      residence,
+			Authority: police,
+			Handle:    test.handle,
+			Issued:    issued,
+			Face:      []credential.Claim{{Name: "zzbs", Value: id}},
 		}, keys().policeKey, nil))))
 		if test.revoked != nil {
 			w.say(shanghai, police, 3, statuslog.Event{Subject: test.revoked.Subject(id), Status: statuslog.StatusRevoked, Effective: issued})

@@ -201,9 +201,14 @@ func fromSoleIssuer(p *registry.Province, credentialType string, entries []statu
 
 // statusCodes has the findings for the statuses that need no further rule.
 var statusCodes = map[statuslog.Status]Finding{
-	statuslog.StatusSuspended: CredentialSuspended, statuslog.StatusRescinded: CredentialRescinded, statuslog.StatusCancelled: CredentialCancelled,
-	statuslog.StatusLapsed: CredentialLapsed, statuslog.StatusRevoked: CredentialRevoked, statuslog.StatusSuperseded: CredentialSuperseded,
-	statuslog.StatusTransferred: CredentialTransferred, statuslog.StatusNotActive: CredentialNotActive,
+	statuslog.StatusSuspended:   CredentialSuspended,
+	statuslog.StatusRescinded:   CredentialRescinded,
+	statuslog.StatusCancelled:   CredentialCancelled,
+	statuslog.StatusLapsed:      CredentialLapsed,
+	statuslog.StatusRevoked:     CredentialRevoked,
+	statuslog.StatusSuperseded:  CredentialSuperseded,
+	statuslog.StatusTransferred: CredentialTransferred,
+	statuslog.StatusNotActive:   CredentialNotActive,
 }
 
 // judgeState judges a status that the authority has stated.

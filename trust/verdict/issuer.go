@@ -23,8 +23,13 @@ func (j *judgement) judgeSigner(v *Verdict, s *signer) {
 		v.report(IssueTimeAbsent, "")
 	}
 	use := keyUse{
-		signing: j.issuersSigning(s), role: list.RoleIssuer, entry: &s.anchor.Anchor, path: s.path, carried: s.carried,
-		authorities: []string{s.anchor.Authority}, granted: j.issued,
+		signing:     j.issuersSigning(s),
+		role:        list.RoleIssuer,
+		entry:       &s.anchor.Anchor,
+		path:        s.path,
+		carried:     s.carried,
+		authorities: []string{s.anchor.Authority},
+		granted:     j.issued,
 	}
 	if j.proved && j.cred.Issued < j.issued {
 		use.stated = j.cred.Issued

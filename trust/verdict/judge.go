@@ -157,8 +157,13 @@ func (j *judgement) assess(s *signer) *Verdict {
 	v.Credential = describe(j.cred)
 	a := s.anchor
 	v.Issuer = &Issuer{
-		Province: a.Province, ProvinceZH: s.province.Entry.NameZH, ProvinceEN: s.province.Entry.NameEN,
-		Anchor: a.ID, Name: a.Name, Authority: a.Authority, Status: string(a.Status),
+		Province:   a.Province,
+		ProvinceZH: s.province.Entry.NameZH,
+		ProvinceEN: s.province.Entry.NameEN,
+		Anchor:     a.ID,
+		Name:       a.Name,
+		Authority:  a.Authority,
+		Status:     string(a.Status),
 	}
 	j.cite(v, s.province)
 

@@ -146,7 +146,12 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 func TestOrdersOfSignatures(t *testing.T) {
 	rsa := ofdtest.NewRSA(t, "university", 2048)
 	for order, want := range map[string]verdict.Result{
-		"SSRRR": verdict.Valid, "SRS": verdict.Valid, "RS": verdict.Valid, "SxR": verdict.Valid, "SRx": verdict.Indeterminate, "xS": verdict.Indeterminate,
+		"SSRRR": verdict.Valid,
+		"SRS":   verdict.Valid,
+		"RS":    verdict.Valid,
+		"SxR":   verdict.Valid,
+		"SRx":   verdict.Indeterminate,
+		"xS":    verdict.Indeterminate,
 	} {
 		w := newWorld(t)
 		w.pdfWorld()

@@ -107,7 +107,9 @@ func flip(b []byte, at int) []byte {
 // leave transfers the credential to Zhejiang; arrive confirms the transfer.
 func leave(w *world, f *column) {
 	w.say(shanghai, police, 0, statuslog.Event{
-		Status: statuslog.StatusTransferred, Effective: moment, Successor: &statuslog.Link{Province: zhejiang, Subject: successorSubject},
+		Status:    statuslog.StatusTransferred,
+		Effective: moment,
+		Successor: &statuslog.Link{Province: zhejiang, Subject: successorSubject},
 	})
 }
 
@@ -136,23 +138,35 @@ func defects() []defect {
 		{name: "a signed byte is altered", after: func(w *world, _ *column) { w.c.Message = flip(w.c.Message, 40) }},
 		{name: "a byte of the signature is altered", after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},
 		{name: "another algorithm is claimed", after: func(w *world, _ *column) { w.c.Algorithm = "EdDSA" }},
-		{name: "the issuer is not listed", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			drop(w, "police")
-		}},
-		{name: "the issuer is not listed, in a list that is stale", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			drop(w, "police")
-			older(301)(w, f)
-		}},
-		{name: "the issuer's entry asks for more than its province may grant", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			w.province(shanghai).Types = []string{"other"}
-		}},
-		{name: "no list of the province was ever received", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			delete(w.lists, shanghai)
-		}},
+		{
+			name: "the issuer is not listed",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				drop(w, "police")
+			},
+		},
+		{
+			name: "the issuer is not listed, in a list that is stale",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				drop(w, "police")
+				older(301)(w, f)
+			},
+		},
+		{
+			name: "the issuer's entry asks for more than its province may grant",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				w.province(shanghai).Types = []string{"other"}
+			},
+		},
+		{
+			name: "no list of the province was ever received",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				delete(w.lists, shanghai)
+			},
+		},
 		{name: "no national list was ever received", before: func(w *world, _ *column) { w.noNational = true }},
 
 		{name: "#Chain"},
@@ -168,42 +182,69 @@ func defects() []defect {
 		{name: "issuer granted", timed: true, before: anchorIs(func(a *list.Anchor, t at) { a.Since = t })},
 		{name: "issuer withdrawn", timed: true, before: anchorIs(withdraw)},
 		{name: "issuer suspended", timed: true, before: anchorIs(suspend)},
-		{name: "issuer suspended five days before, then reinstated", timed: true, before: anchorIs(func(a *list.Anchor, t at) {
-			suspend(a, t-5*day)
-			reinstate(a, t)
-		})},
+		{
+			name:  "issuer suspended five days before, then reinstated",
+			timed: true,
+			before: anchorIs(func(a *list.Anchor, t at) {
+				suspend(a, t-5*day)
+				reinstate(a, t)
+			}),
+		},
 		{name: "province withdrawn", timed: true, before: provinceIs(national.Withdrawn)},
 		{name: "province suspended", timed: true, before: provinceIs(national.Suspended)},
-		{name: "issuer's key stolen, nothing shows that the credential is older", timed: true, before: anchorIs(func(a *list.Anchor, t at) {
-			a.CompromisedSince, a.LastTrustedIndex = t, new(uint64)
-		})},
-		{name: "issuer's key stolen, the log shows that the credential is older", timed: true, after: func(w *world, f *column) {
-			four := uint64(4)
-			w.police().CompromisedSince, w.police().LastTrustedIndex = moment, &four
-			w.say(shanghai, police, 4, w.issuance(issued))
-		}},
+		{
+			name:  "issuer's key stolen, nothing shows that the credential is older",
+			timed: true,
+			before: anchorIs(func(a *list.Anchor, t at) {
+				a.CompromisedSince, a.LastTrustedIndex = t, new(uint64)
+			}),
+		},
+		{
+			name:  "issuer's key stolen, the log shows that the credential is older",
+			timed: true,
+			after: func(w *world, f *column) {
+				four := uint64(4)
+				w.police().CompromisedSince, w.police().LastTrustedIndex = moment, &four
+				w.say(shanghai, police, 4, w.issuance(issued))
+			},
+		},
 
 		{name: "#What the issuer may issue"},
-		{name: "type not granted", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			w.c.Type = "another"
-		}},
-		{name: "format not granted", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			w.police().Formats = []string{"another"}
-		}},
-		{name: "no role as an issuer", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			w.police().Roles = []list.Role{list.RoleTimeStamp}
-		}},
-		{name: "another authority named", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			w.c.Authority = stranger
-		}},
-		{name: "an authority named with a malformed code", make: func(w *world, f *column, t at) {
-			f.make(w, t)
-			w.c.Authority = "old-code"
-		}},
+		{
+			name: "type not granted",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				w.c.Type = "another"
+			},
+		},
+		{
+			name: "format not granted",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				w.police().Formats = []string{"another"}
+			},
+		},
+		{
+			name: "no role as an issuer",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				w.police().Roles = []list.Role{list.RoleTimeStamp}
+			},
+		},
+		{
+			name: "another authority named",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				w.c.Authority = stranger
+			},
+		},
+		{
+			name: "an authority named with a malformed code",
+			make: func(w *world, f *column, t at) {
+				f.make(w, t)
+				w.c.Authority = "old-code"
+			},
+		},
 
 		{name: "#Rules of the format"},
 		{name: "presentation code without expiry", not: onlyHT1, after: func(w *world, _ *column) { w.c.Presentation, w.c.Expires = true, 0 }},
@@ -246,28 +287,45 @@ func defects() []defect {
 
 		{name: "#Status"},
 		{name: "suspended (暂扣)", timed: true, not: logless, before: says(statuslog.StatusSuspended)},
-		{name: "suspended five days before, then lifted", timed: true, not: logless, before: func(w *world, f *column) {
-			w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusSuspended, Effective: moment - 5*day})
-			w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment})
-		}},
+		{
+			name:  "suspended five days before, then lifted",
+			timed: true,
+			not:   logless,
+			before: func(w *world, f *column) {
+				w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusSuspended, Effective: moment - 5*day})
+				w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment})
+			},
+		},
 		{name: "rescinded (撤销)", timed: true, not: logless, before: says(statuslog.StatusRescinded)},
 		{name: "cancelled (注销)", timed: true, not: logless, before: says(statuslog.StatusCancelled)},
 		{name: "lapsed (失效)", timed: true, not: logless, before: says(statuslog.StatusLapsed)},
 		{name: "revoked (吊销)", timed: true, not: logless, before: says(statuslog.StatusRevoked)},
-		{name: "superseded", timed: true, not: logless, before: func(w *world, f *column) {
-			w.say(shanghai, police, 0, statuslog.Event{
-				Status: statuslog.StatusSuperseded, Effective: moment, Successor: &statuslog.Link{Province: shanghai, Subject: successorSubject},
-			})
-		}},
+		{
+			name:  "superseded",
+			timed: true,
+			not:   logless,
+			before: func(w *world, f *column) {
+				w.say(shanghai, police, 0, statuslog.Event{
+					Status:    statuslog.StatusSuperseded,
+					Effective: moment,
+					Successor: &statuslog.Link{Province: shanghai, Subject: successorSubject},
+				})
+			},
+		},
 		{name: "not active", timed: true, not: logless, before: says(statuslog.StatusNotActive)},
 		{name: "of another status (其他)", timed: true, not: logless, before: says(statuslog.StatusOther)},
 		{name: "transferred (转出), the other province is silent", timed: true, not: logless, before: leave},
 		{name: "transferred (转出), received (转入) by the other province", timed: true, not: logless, before: together(leave, arrive)},
 		{name: "received (转入) by another province, not transferred", timed: true, not: logless, before: arrive},
-		{name: "revoked by mistake five days before, then corrected", timed: true, not: logless, before: func(w *world, f *column) {
-			w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: moment - 5*day})
-			w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment, Corrects: &statuslog.EventRef{}})
-		}},
+		{
+			name:  "revoked by mistake five days before, then corrected",
+			timed: true,
+			not:   logless,
+			before: func(w *world, f *column) {
+				w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: moment - 5*day})
+				w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment, Corrects: &statuslog.EventRef{}})
+			},
+		},
 		{name: "issuer's certificate revoked", timed: true, before: certificateSays(statuslog.StatusRevoked)},
 		{name: "issuer's certificate suspended", timed: true, before: certificateSays(statuslog.StatusSuspended)},
 		sealSays("seal lost (挂失)", sealIs(sealLost, moment)),
@@ -282,9 +340,12 @@ func defects() []defect {
 		{name: "status history starts", timed: true, before: func(w *world, _ *column) { w.historyFrom = moment }},
 		{name: "no statuses are published", before: func(w *world, f *column) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }},
 		{name: "there is no status log", before: func(w *world, _ *column) { w.noReader = true }},
-		{name: "the status log cannot be read", before: func(w *world, f *column) {
-			w.breakLog(shanghai, statuslog.KindCertificate, certificateSubject(w.police().Certificate))
-		}},
+		{
+			name: "the status log cannot be read",
+			before: func(w *world, f *column) {
+				w.breakLog(shanghai, statuslog.KindCertificate, certificateSubject(w.police().Certificate))
+			},
+		},
 
 		{name: "#Freshness"},
 		{name: "head stale", before: older(301)},

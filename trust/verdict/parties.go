@@ -70,8 +70,13 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 func (j *judgement) statusUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.KeyStatus, detail string) {
 	s, found := s.at(j.view.National, use.at), newVerdict(j.in)
 	j.couldSign(found, &keyUse{
-		signing: use, role: role, entry: &s.anchor.Anchor, path: s.path, carried: s.carried,
-		authorities: slices.Compact([]string{s.anchor.Authority, issuer.anchor.Authority}), granted: granted,
+		signing:     use,
+		role:        role,
+		entry:       &s.anchor.Anchor,
+		path:        s.path,
+		carried:     s.carried,
+		authorities: slices.Compact([]string{s.anchor.Authority, issuer.anchor.Authority}),
+		granted:     granted,
 	})
 	for _, r := range found.Reasons {
 		status := credential.Good

@@ -148,8 +148,12 @@ var pdfRows = func() []row {
 		{"the same, with a seal that has ended", shownPDF(0, func(w *world, _ pdfbuild.File) []byte {
 			s := asPatent(w)
 			s.Value.Seal = ofdtest.Seal{
-				Version: 4, Maker: ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey},
-				Signers: [][]byte{keys().police}, Created: grant, From: grant, Until: issued - day,
+				Version: 4,
+				Maker:   ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey},
+				Signers: [][]byte{keys().police},
+				Created: grant,
+				From:    grant,
+				Until:   issued - day,
 			}.Make(w.t)
 			return pdftest.Seal(w.t, pdftest.Document(), s).Data
 		}), bad, codes{verdict.SealNotInForce}},

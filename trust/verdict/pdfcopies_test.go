@@ -78,13 +78,20 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 	c := newCopying(t, copies.PDF)
 	entry, k := entryOf(c.copy), keys()
 	seal := ofdtest.Seal{
-		Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.police},
-		Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		Version: 4,
+		Created: grant,
+		From:    grant,
+		Until:   end,
+		Signers: [][]byte{k.police},
+		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
 	}.Make(t)
 	sealed := func(entry, property string) []byte {
-		return must(pdftest.Document().Seal(pdfbuild.Signature{Entries: entry, Sign: func(signed []byte) ([]byte, error) {
-			return ofdbuild.Sign(ofdbuild.ToSign(seal, c.q.Now, signed, property), k.policeKey, k.police)
-		}})).Data
+		return must(pdftest.Document().Seal(pdfbuild.Signature{
+			Entries: entry,
+			Sign: func(signed []byte) ([]byte, error) {
+				return ofdbuild.Sign(ofdbuild.ToSign(seal, c.q.Now, signed, property), k.policeKey, k.police)
+			},
+		})).Data
 	}
 	for name, row := range map[string]struct {
 		file    []byte
@@ -109,10 +116,19 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 // The copy maker is the anchor "ca" with the key leafKey.
 func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 	k := keys()
-	maker := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Originals: []*certs.Certificate{holderOf(k.police)}, Seal: ofdtest.Seal{
-		Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf},
-		Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
-	}.Make(t)}
+	maker := copies.Sealer{
+		Key:         k.leafKey,
+		Certificate: k.leaf,
+		Originals:   []*certs.Certificate{holderOf(k.police)},
+		Seal: ofdtest.Seal{
+			Version: 4,
+			Created: grant,
+			From:    grant,
+			Until:   end,
+			Signers: [][]byte{k.leaf},
+			Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		}.Make(t),
+	}
 	newMaking := func() *copying {
 		c := newCopying(t, copies.OFD)
 		c.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}

@@ -105,7 +105,10 @@ func TestPDFTools(t *testing.T) {
 
 	t.Run("saved by PDFBox", func(t *testing.T) {
 		for name, want := range map[string]verdict.Finding{
-			"saved.pdf": verdict.FileRewritten, "updated.pdf": verdict.ChangedAfterSealing, "encrypted.pdf": verdict.FileEncrypted, "unsigned.pdf": verdict.Unsigned,
+			"saved.pdf":     verdict.FileRewritten,
+			"updated.pdf":   verdict.ChangedAfterSealing,
+			"encrypted.pdf": verdict.FileEncrypted,
+			"unsigned.pdf":  verdict.Unsigned,
 		} {
 			wantUndecided(t, name, dir.world(t, "SM2", "SM2-plain.pdf").judgePDF(dir.read(name)), want)
 		}

@@ -81,8 +81,14 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	var names []string
 	for _, c := range found.Candidates {
 		is := Candidate{
-			Province: c.Province, ProvinceZH: "国家部委", ProvinceEN: "a ministry",
-			Pattern: c.Pattern.ID, Name: c.Pattern.Name, Kind: c.Pattern.Kind, Served: c.Served, App: c.App,
+			Province:   c.Province,
+			ProvinceZH: "国家部委",
+			ProvinceEN: "a ministry",
+			Pattern:    c.Pattern.ID,
+			Name:       c.Pattern.Name,
+			Kind:       c.Pattern.Kind,
+			Served:     c.Served,
+			App:        c.App,
 		}
 		if entry, listed := view.National.Province(c.Province); listed && c.App == "" {
 			is.ProvinceZH, is.ProvinceEN = entry.NameZH, entry.NameEN

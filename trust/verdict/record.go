@@ -29,8 +29,11 @@ type RecordStatus struct {
 
 // statusOfFinding translates the findings that fail into the statuses of query.Answer.
 var statusOfFinding = map[Finding]string{
-	NotYetValid: query.NotYetValid, CredentialNotActive: query.NotYetValid, CredentialSuspended: query.Suspended,
-	Expired: query.Expired, CredentialLapsed: query.Expired,
+	NotYetValid:         query.NotYetValid,
+	CredentialNotActive: query.NotYetValid,
+	CredentialSuspended: query.Suspended,
+	Expired:             query.Expired,
+	CredentialLapsed:    query.Expired,
 }
 
 // InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps 7 and 8. p must have a trust list
@@ -41,8 +44,12 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 		return RecordStatus{}, err
 	}
 	l := &licence{
-		credentialType: r.Name.Type, authority: r.Name.Issuer, unlisted: !p.HasAuthority(r.Name.Issuer), identifier: r.Name.Text(),
-		localNumber: r.LocalNumber, coverage: list.Coverage{Kind: list.CoverageLog}, // the store answers for what the log does not cover
+		credentialType: r.Name.Type,
+		authority:      r.Name.Issuer,
+		unlisted:       !p.HasAuthority(r.Name.Issuer),
+		identifier:     r.Name.Text(),
+		localNumber:    r.LocalNumber,
+		coverage:       list.Coverage{Kind: list.CoverageLog}, // the store answers for what the log does not cover
 	}
 	for name, value := range r.Fields {
 		l.face = append(l.face, credential.Claim{Name: name, Value: value})

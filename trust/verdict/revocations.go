@@ -14,17 +14,29 @@ import (
 // This file reads the statements about a certificate for couldSign.
 
 var certificateCodes = signingCodes{
-	stolenBefore: CertificateRevoked, stolenLaterProven: CertificateRevokedLater, stolenLaterUnproven: CertificateRevokedUnproven,
-	suspendedBefore: CertificateSuspended, suspendedLaterProven: CertificateSuspendedLater, suspendedLaterUnproven: CertificateSuspendedLater,
-	endedBefore: CertificateRevoked, endedLater: CertificateRevokedLater,
-	suspendedPastGrace: CertificateSuspendedPastGrace, other: CertificateStatusOther,
+	stolenBefore:           CertificateRevoked,
+	stolenLaterProven:      CertificateRevokedLater,
+	stolenLaterUnproven:    CertificateRevokedUnproven,
+	suspendedBefore:        CertificateSuspended,
+	suspendedLaterProven:   CertificateSuspendedLater,
+	suspendedLaterUnproven: CertificateSuspendedLater,
+	endedBefore:            CertificateRevoked,
+	endedLater:             CertificateRevokedLater,
+	suspendedPastGrace:     CertificateSuspendedPastGrace,
+	other:                  CertificateStatusOther,
 }
 
 var sameKeyCodes = signingCodes{
-	stolenBefore: KeyInDoubt, stolenLaterProven: CertificateRevokedLater, stolenLaterUnproven: KeyInDoubt,
-	suspendedBefore: KeyInDoubt, suspendedLaterProven: KeyInDoubt, suspendedLaterUnproven: KeyInDoubt,
-	endedBefore: KeyInDoubt, endedLater: CertificateRevokedLater,
-	suspendedPastGrace: KeyInDoubt, other: KeyInDoubt,
+	stolenBefore:           KeyInDoubt,
+	stolenLaterProven:      CertificateRevokedLater,
+	stolenLaterUnproven:    KeyInDoubt,
+	suspendedBefore:        KeyInDoubt,
+	suspendedLaterProven:   KeyInDoubt,
+	suspendedLaterUnproven: KeyInDoubt,
+	endedBefore:            KeyInDoubt,
+	endedLater:             CertificateRevokedLater,
+	suspendedPastGrace:     KeyInDoubt,
+	other:                  KeyInDoubt,
 }
 
 // statements yields the states of c, with their events, according to the national list, the authorities of use and the CRLs. Each source is

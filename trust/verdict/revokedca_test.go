@@ -13,8 +13,10 @@ import (
 // rootRevokes puts c into the national list.
 func (w *world) rootRevokes(c *certs.Certificate, reason certs.Reason, since trust.Time) {
 	w.national.RevokedCertificates = append(w.national.RevokedCertificates, national.RootCRL{
-		Issuer: c.RawIssuer, Series: trust.Digest{1, byte(len(w.national.RevokedCertificates))}, ThisUpdate: now,
-		Entries: []national.Revocation{{Serial: national.SerialOf(c.SerialDER), Since: since, Reason: reason}},
+		Issuer:     c.RawIssuer,
+		Series:     trust.Digest{1, byte(len(w.national.RevokedCertificates))},
+		ThisUpdate: now,
+		Entries:    []national.Revocation{{Serial: national.SerialOf(c.SerialDER), Since: since, Reason: reason}},
 	})
 }
 

@@ -41,7 +41,10 @@ func (j *judgement) stamped(s *signer) *judgement {
 // sealTrust lets the checks of a document ask about the other keys in it. The anchors of the issuer's province decide.
 func (j *judgement) sealTrust(s *signer) credential.SealTrust {
 	return credential.SealTrust{
-		Now: j.in.Now, Skew: j.skew, Checks: s.province.Checks(), RSA: s.province.Entry.MayUse(certs.RS256),
+		Now:       j.in.Now,
+		Skew:      j.skew,
+		Checks:    s.province.Checks(),
+		RSA:       s.province.Entry.MayUse(certs.RS256),
 		KeyStatus: func(k credential.KeyUse) (credential.KeyStatus, string) { return j.partyStatus(s, k) },
 		TimeStamper: func(at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 			return j.timeStamper(s, at, named)

@@ -66,7 +66,12 @@ func (w *world) sealed(change func(*sealing)) {
 		x.seal.Signers = [][]byte{by.Certificate.Raw}
 	}
 	x.signing.Value = ofdtest.Value{
-		Stamp: x.signing.Value.Stamp, Form: cmp.Or(x.form, ofdtest.V4), Signer: by, Seal: x.seal.Make(w.t), Time: cmp.Or(x.at, issued), Algorithm: x.algorithm,
+		Stamp:     x.signing.Value.Stamp,
+		Form:      cmp.Or(x.form, ofdtest.V4),
+		Signer:    by,
+		Seal:      x.seal.Make(w.t),
+		Time:      cmp.Or(x.at, issued),
+		Algorithm: x.algorithm,
 	}
 	files := ofdtest.Document(x.metadata...)
 	if x.before != nil {

@@ -13,10 +13,16 @@ import (
 )
 
 var sealCodes = signingCodes{
-	stolenBefore: SealLost, stolenLaterProven: SealLostLater, stolenLaterUnproven: SealLostUnproven,
-	suspendedBefore: SealSuspended, suspendedLaterProven: SealSuspendedLater, suspendedLaterUnproven: SealSuspendedUnproven,
-	endedBefore: SealEnded, endedLater: SealRetiredLater,
-	suspendedPastGrace: SealSuspendedPastGrace, other: SealStatusOther,
+	stolenBefore:           SealLost,
+	stolenLaterProven:      SealLostLater,
+	stolenLaterUnproven:    SealLostUnproven,
+	suspendedBefore:        SealSuspended,
+	suspendedLaterProven:   SealSuspendedLater,
+	suspendedLaterUnproven: SealSuspendedUnproven,
+	endedBefore:            SealEnded,
+	endedLater:             SealRetiredLater,
+	suspendedPastGrace:     SealSuspendedPastGrace,
+	other:                  SealStatusOther,
 }
 
 // judgeSealStatuses checks the status of each seal of the document. own is the issuer's signing. Each authority's events are folded alone,

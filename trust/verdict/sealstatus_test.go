@@ -115,8 +115,13 @@ func printed(w *world) {
 func copyOf(w *world, format string) []byte {
 	k := keys()
 	seal := ofdtest.Seal{
-		Version: 4, ID: "31010100000002", Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}, Signers: [][]byte{k.police},
-		Created: grant, From: grant, Until: end,
+		Version: 4,
+		ID:      "31010100000002",
+		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		Signers: [][]byte{k.police},
+		Created: grant,
+		From:    grant,
+		Until:   end,
 	}
 	return must(copies.Make(w.file, copies.Order{Cause: "入学", Format: format, Now: now}, copies.Sealer{Key: k.policeKey, Seal: seal.Make(w.t)}))
 }

@@ -170,7 +170,11 @@ func (w *world) void() {
 // crl logs the import of a CRL issued a day before its next update.
 func (w *world) crl(ca *certs.Certificate, nextUpdate trust.Time) {
 	w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
-		Kind: statuslog.KindCRL, Subject: statuslog.CRLSubject(ca, nil), Status: statuslog.StatusValid, Effective: nextUpdate - day, Expires: nextUpdate,
+		Kind:      statuslog.KindCRL,
+		Subject:   statuslog.CRLSubject(ca, nil),
+		Status:    statuslog.StatusValid,
+		Effective: nextUpdate - day,
+		Expires:   nextUpdate,
 	})
 }
 
@@ -179,7 +183,11 @@ func deltaUntil(nextUpdate trust.Time) func(*world) {
 	return func(w *world) {
 		w.crl(keys().root, now+day-3600)
 		w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
-			Kind: statuslog.KindCRL, Subject: statuslog.DeltaSubject(statuslog.CRLSubject(keys().root, nil)), Status: statuslog.StatusValid, Effective: nextUpdate - 60, Expires: nextUpdate,
+			Kind:      statuslog.KindCRL,
+			Subject:   statuslog.DeltaSubject(statuslog.CRLSubject(keys().root, nil)),
+			Status:    statuslog.StatusValid,
+			Effective: nextUpdate - 60,
+			Expires:   nextUpdate,
 		})
 	}
 }
@@ -190,7 +198,11 @@ const crlAddress, crlPoint = "ldap://ca.example/cn=crl1", "cn=crl1"
 func (w *world) partition(a *list.Anchor, ca *certs.Certificate, nextUpdate trust.Time) {
 	a.CRLs = []string{crlAddress}
 	w.say(shanghai, statuslog.CRLAuthority, 0, statuslog.Event{
-		Kind: statuslog.KindCRL, Subject: statuslog.CRLPartitionSubject(ca, crlPoint), Status: statuslog.StatusValid, Effective: nextUpdate - day, Expires: nextUpdate,
+		Kind:      statuslog.KindCRL,
+		Subject:   statuslog.CRLPartitionSubject(ca, crlPoint),
+		Status:    statuslog.StatusValid,
+		Effective: nextUpdate - day,
+		Expires:   nextUpdate,
 	})
 }
 

@@ -343,8 +343,14 @@ func (v *Verdict) Outcome(step Step) Outcome {
 
 func describe(c *credential.Credential) *Credential {
 	d := &Credential{
-		Format: c.Format, Type: c.Type, Province: c.Province, Digest: c.Digest,
-		Issued: c.Issued, NotBefore: c.NotBefore, Expires: c.Expires, Presentation: c.Presentation,
+		Format:       c.Format,
+		Type:         c.Type,
+		Province:     c.Province,
+		Digest:       c.Digest,
+		Issued:       c.Issued,
+		NotBefore:    c.NotBefore,
+		Expires:      c.Expires,
+		Presentation: c.Presentation,
 	}
 	if c.IsCopy() {
 		d.Copy = &Copy{Until: c.CopyUntil}

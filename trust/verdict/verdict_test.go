@@ -181,9 +181,19 @@ func FuzzJudge(f *testing.F) {
 	f.Add("330000", "harbour", health, "x", []byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40], []byte{}, []byte{}, int64(-1)<<62)
 	f.Fuzz(func(t *testing.T, province, anchor, kind, authority string, kid []byte, from, until int64, chain, message, signature []byte, validAt int64) {
 		c := &credential.Credential{
-			Format: "HT1", Province: trust.Province(province), Anchor: anchor, Type: kind, Authority: authority, Handle: handle[:],
-			KID: kid, Issued: trust.Time(from), Expires: trust.Time(until), Algorithm: "SM2",
-			Chain: [][]byte{chain}, Message: message, Signature: signature,
+			Format:    "HT1",
+			Province:  trust.Province(province),
+			Anchor:    anchor,
+			Type:      kind,
+			Authority: authority,
+			Handle:    handle[:],
+			KID:       kid,
+			Issued:    trust.Time(from),
+			Expires:   trust.Time(until),
+			Algorithm: "SM2",
+			Chain:     [][]byte{chain},
+			Message:   message,
+			Signature: signature,
 		}
 		v := verdict.Judge(view, &w.log, c, verdict.Input{Now: now, Request: verdict.Request{ValidAt: trust.Time(validAt)}})
 		checkConsistent(t, v)

@@ -130,31 +130,61 @@ type world struct {
 func newWorld(t testing.TB) *world {
 	k := keys()
 	w := &world{
-		t: t, q: verdict.Input{Now: now}, newest: now,
-		lists: map[trust.Province]*list.List{}, heads: map[trust.Province]*head.Head{}, equivocating: map[trust.Province]bool{},
-		log: logs{entries: map[subjectOf][]statuslog.Entry{}},
+		t:            t,
+		q:            verdict.Input{Now: now},
+		newest:       now,
+		lists:        map[trust.Province]*list.List{},
+		heads:        map[trust.Province]*head.Head{},
+		equivocating: map[trust.Province]bool{},
+		log:          logs{entries: map[subjectOf][]statuslog.Entry{}},
 	}
 	w.national = national.List{
-		Version: national.FormatVersion, Sequence: 1, Issued: now - day, NextUpdate: now + 30*day, Operator: "coordinator",
-		Keys: []national.Key{must(national.NewKey(k.national[3], national.RoleNational, ""))}, Threshold: 1,
-		Roots: [][]byte{k.root.Raw}, Policy: national.DefaultPolicy(),
+		Version:    national.FormatVersion,
+		Sequence:   1,
+		Issued:     now - day,
+		NextUpdate: now + 30*day,
+		Operator:   "coordinator",
+		Keys:       []national.Key{must(national.NewKey(k.national[3], national.RoleNational, ""))},
+		Threshold:  1,
+		Roots:      [][]byte{k.root.Raw},
+		Policy:     national.DefaultPolicy(),
 	}
 	for i, code := range []trust.Province{shanghai, zhejiang, hainan} {
 		p := national.Province{
-			Code: code, NameZH: "省", NameEN: "province", Status: national.Admitted, Since: grant, History: []national.Period{},
+			Code:          code,
+			NameZH:        "省",
+			NameEN:        "province",
+			Status:        national.Admitted,
+			Since:         grant,
+			History:       []national.Period{},
 			ListKeys:      []national.Key{must(national.NewKey(k.listKey[i], national.RoleList, code))},
 			ListThreshold: 1,
 			HeadKeys:      []national.Key{must(national.NewKey(k.headKey[i], national.RoleHead, code))},
-			Epoch:         1, Peers: []national.Peer{}, Algorithms: []string{"SM2"}, Types: []string{"*"},
+			Epoch:         1,
+			Peers:         []national.Peer{},
+			Algorithms:    []string{"SM2"},
+			Types:         []string{"*"},
 		}
 		w.national.Provinces = append(w.national.Provinces, p)
 		w.lists[code] = &list.List{
-			Version: list.FormatVersion, Province: code, Epoch: 1, Number: 1, Issued: now - day, NextUpdate: now + 7*day,
-			OperatorStatusKeys: []list.StatusKey{}, SupplyPoints: []string{}, Peers: []national.Peer{},
+			Version:            list.FormatVersion,
+			Province:           code,
+			Epoch:              1,
+			Number:             1,
+			Issued:             now - day,
+			NextUpdate:         now + 7*day,
+			OperatorStatusKeys: []list.StatusKey{},
+			SupplyPoints:       []string{},
+			Peers:              []national.Peer{},
 		}
 		w.heads[code] = &head.Head{
-			Version: head.FormatVersion, Province: code, Epoch: 1, Sequence: 5, Issued: now - 10,
-			NationalList: national1(), Log: national.LogState{Size: 9},
+			Version:      head.FormatVersion,
+			Province:     code,
+			Epoch:        1,
+			Sequence:     5,
+			Issued:       now - 10,
+			NationalList: national1(),
+			Log:          national.LogState{Size: 9},
 		}
 	}
 	ca := anchor("ca", police, k.ca.Raw)
@@ -170,10 +200,20 @@ func national1() head.NationalRef { return head.NationalRef{Sequence: 1} }
 
 func anchor(id, authority string, certificate []byte) list.Anchor {
 	return list.Anchor{
-		ID: id, Name: "签发机构 " + id, Authority: authority, Roles: []list.Role{list.RoleIssuer}, Certificate: certificate,
-		Subjects: []string{}, CredentialTypes: []string{residence}, Formats: []string{"HT1"},
-		Status: list.Granted, Since: grant, StatusKeys: []list.StatusKey{}, StatusSigner: list.SignerSelf,
-		StatusCoverage: list.Coverage{Kind: list.CoverageLog, Since: grant}, History: []list.Period{},
+		ID:              id,
+		Name:            "签发机构 " + id,
+		Authority:       authority,
+		Roles:           []list.Role{list.RoleIssuer},
+		Certificate:     certificate,
+		Subjects:        []string{},
+		CredentialTypes: []string{residence},
+		Formats:         []string{"HT1"},
+		Status:          list.Granted,
+		Since:           grant,
+		StatusKeys:      []list.StatusKey{},
+		StatusSigner:    list.SignerSelf,
+		StatusCoverage:  list.Coverage{Kind: list.CoverageLog, Since: grant},
+		History:         []list.Period{},
 	}
 }
 
@@ -181,8 +221,14 @@ var handle = [16]byte{1, 2, 3, 4, 5, 6, 7, 8}
 
 func claims() qrcode.Claims {
 	return qrcode.Claims{
-		Province: shanghai, Anchor: "police", Type: residence, Authority: police, Handle: handle,
-		Issued: issued, Expires: now + 365*day, Face: []credential.Claim{{Name: "姓名", Value: "张三"}},
+		Province:  shanghai,
+		Anchor:    "police",
+		Type:      residence,
+		Authority: police,
+		Handle:    handle,
+		Issued:    issued,
+		Expires:   now + 365*day,
+		Face:      []credential.Claim{{Name: "姓名", Value: "张三"}},
 	}
 }
 
@@ -325,7 +371,11 @@ func (w *world) say(p trust.Province, authority string, position uint64, e statu
 	}
 	at := subjectOf{p, e.Kind, e.Subject}
 	w.log.entries[at] = append(w.log.entries[at], statuslog.Entry{
-		Ref: statuslog.EventRef{Position: position}, Authority: authority, Recorded: e.Effective, Number: position + 1, Event: e,
+		Ref:       statuslog.EventRef{Position: position},
+		Authority: authority,
+		Recorded:  e.Effective,
+		Number:    position + 1,
+		Event:     e,
 	})
 }
 

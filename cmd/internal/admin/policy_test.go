@@ -63,9 +63,17 @@ func samples() (all []sample) {
 	add("list", "", must(national.NewKey(key, national.RoleList, "310000")))
 	add("head", "", must(national.NewKey(key, national.RoleHead, "310000")))
 	for payloadType, roles := range map[string]string{
-		receipt.PayloadType: "head", pack.MediaType: "head", "application/vnd.hutong.feed+json": "head",
-		province.RequestType: "list head ca", authority.RequestType: "credential status", "application/vnd.hutong.signed-file+json": "config",
-		bundle.PayloadType: "config", "application/vnd.hutong.settings+json": "config", head.PayloadType: "", national.PayloadType: "", "text/plain": "",
+		receipt.PayloadType:                       "head",
+		pack.MediaType:                            "head",
+		"application/vnd.hutong.feed+json":        "head",
+		province.RequestType:                      "list head ca",
+		authority.RequestType:                     "credential status",
+		"application/vnd.hutong.signed-file+json": "config",
+		bundle.PayloadType:                        "config",
+		"application/vnd.hutong.settings+json":    "config",
+		head.PayloadType:                          "",
+		national.PayloadType:                      "",
+		"text/plain":                              "",
 	} {
 		add(roles, "", envelope(payloadType, "{ }"))
 	}

@@ -40,9 +40,12 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 	array := encode([]any{2, "unknown"})
 	sum := sm3.Sum(array)
 	summed := slices.Concat(array, sum[:])
-	batch := encode(cbor.Tag{Number: 18, Content: []any{
-		encode(map[int]any{1: statuslog.Algorithm, 4: sum[:], 16: statuslog.PayloadType}), struct{}{}, encode(map[int]int{1: 2, 99: 0}), make([]byte, 64),
-	}})
+	batch := encode(cbor.Tag{
+		Number: 18,
+		Content: []any{
+			encode(map[int]any{1: statuslog.Algorithm, 4: sum[:], 16: statuslog.PayloadType}), struct{}{}, encode(map[int]int{1: 2, 99: 0}), make([]byte, 64),
+		},
+	})
 	dir := t.TempDir()
 	file := filepath.Join(dir, "province.json")
 	if err := os.WriteFile(file, text, 0o600); err != nil {

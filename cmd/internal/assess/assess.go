@@ -61,10 +61,21 @@ func Collect(ctx context.Context, cfg *config.Config, o Options) (*Report, error
 	defer os.RemoveAll(scratch)
 	protector, _ := server.Protector(cfg) // each check that needs a key reports its absence
 	defer protector.Close()
-	c := &collector{cfg: cfg, settings: settings, protector: protector, scratch: scratch, report: &Report{
-		Notice: notice, Province: cfg.Province, Node: cfg.Node, Time: trust.TimeOf(time.Now()), Version: release.Version,
-		Configuration: sm3.Sum(cfg.Source.Text), Algorithms: algorithms(cfg),
-	}}
+	c := &collector{
+		cfg:       cfg,
+		settings:  settings,
+		protector: protector,
+		scratch:   scratch,
+		report: &Report{
+			Notice:        notice,
+			Province:      cfg.Province,
+			Node:          cfg.Node,
+			Time:          trust.TimeOf(time.Now()),
+			Version:       release.Version,
+			Configuration: sm3.Sum(cfg.Source.Text),
+			Algorithms:    algorithms(cfg),
+		},
+	}
 	c.knownAnswers()
 	c.program(o)
 	c.signedFiles()

@@ -51,15 +51,24 @@ func TestPlainNode(t *testing.T) {
 		return r.Checks[slices.IndexFunc(r.Checks, func(c Check) bool { return c.ID == id })]
 	}
 	for id, detail := range map[string]string{
-		"http/api": "明文 HTTP", "nodes/cluster": "TLS 握手", "nodes/federation": "libp2p",
-		"storage/headers": "明文", "keys/held": ".pem", "device/keys": "", "login/certificates-only": "",
+		"http/api":                "明文 HTTP",
+		"nodes/cluster":           "TLS 握手",
+		"nodes/federation":        "libp2p",
+		"storage/headers":         "明文",
+		"keys/held":               ".pem",
+		"device/keys":             "",
+		"login/certificates-only": "",
 	} {
 		if c := find(id); !c.HighRisk || !strings.Contains(c.Detail, detail) || !strings.Contains(c.Remedy, "hutong ") {
 			t.Errorf("got %+v, want a high risk with %q and a command", c, detail)
 		}
 	}
 	for id, want := range map[string]Result{
-		"files/signed": Gap, "audit/on": Gap, "program/signature": NotChecked, "capture/suites": NotChecked, "lists/national": Observed,
+		"files/signed":      Gap,
+		"audit/on":          Gap,
+		"program/signature": NotChecked,
+		"capture/suites":    NotChecked,
+		"lists/national":    Observed,
 	} {
 		if c := find(id); c.Result != want || c.HighRisk {
 			t.Errorf("got %+v, want %s", c, want)

@@ -137,7 +137,9 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 	changed, third := slices.Clone(text), len(lines[0])+len(lines[1])
 	changed[third-2] ^= 1
 	damages := map[auditlog.Code][]byte{
-		auditlog.LineRemoved: slices.Concat(lines[0], text[third:]), auditlog.LineChanged: changed, auditlog.EndTruncated: lines[0],
+		auditlog.LineRemoved:  slices.Concat(lines[0], text[third:]),
+		auditlog.LineChanged:  changed,
+		auditlog.EndTruncated: lines[0],
 	}
 	found := slices.DeleteFunc(slices.Sorted(maps.Keys(damages)), func(code auditlog.Code) bool { return finds(code, text) || !finds(code, damages[code]) })
 	if err != nil {

@@ -175,7 +175,11 @@ func sendTLS(conn net.Conn) {
 
 func protocolOf(reply string) string {
 	for prefix, name := range map[string]string{
-		tlcpAlert: " TLCP 报警", "\x16\x03": " TLS 握手", "\x15\x03": " TLS 报警", "HTTP/": "明文 HTTP ", "\x13/multi": " libp2p 协商",
+		tlcpAlert:    " TLCP 报警",
+		"\x16\x03":   " TLS 握手",
+		"\x15\x03":   " TLS 报警",
+		"HTTP/":      "明文 HTTP ",
+		"\x13/multi": " libp2p 协商",
 	} {
 		if strings.HasPrefix(reply, prefix) {
 			return name

@@ -165,16 +165,31 @@ func (r *Report) link() {
 }
 
 var labels = map[any]string{
-	Gap: "差距", NotChecked: "未检查", Manual: "须人工核查", Observed: "实测", Configured: "仅配置",
-	keyfile.InClear: "明文", keyfile.ByPassphrase: "口令加密", keyfile.ByKeyServer: "密钥服务器",
-	capture.TLCP: "TLCP", capture.TLS: "TLS", capture.Other: "明文或其他协议", capture.Refused: "被服务端拒绝", capture.Unknown: "无法判断",
-	"0xe053": "ECC_SM4_GCM_SM3", "0xe013": "ECC_SM4_CBC_SM3", "0xe051": "ECDHE_SM4_GCM_SM3", "0xe011": "ECDHE_SM4_CBC_SM3",
-	"1.2.156.10197.1.501": "SM2-with-SM3", "1.2.840.10045.2.1": "椭圆曲线公钥",
+	Gap:                   "差距",
+	NotChecked:            "未检查",
+	Manual:                "须人工核查",
+	Observed:              "实测",
+	Configured:            "仅配置",
+	keyfile.InClear:       "明文",
+	keyfile.ByPassphrase:  "口令加密",
+	keyfile.ByKeyServer:   "密钥服务器",
+	capture.TLCP:          "TLCP",
+	capture.TLS:           "TLS",
+	capture.Other:         "明文或其他协议",
+	capture.Refused:       "被服务端拒绝",
+	capture.Unknown:       "无法判断",
+	"0xe053":              "ECC_SM4_GCM_SM3",
+	"0xe013":              "ECC_SM4_CBC_SM3",
+	"0xe051":              "ECDHE_SM4_GCM_SM3",
+	"0xe011":              "ECDHE_SM4_CBC_SM3",
+	"1.2.156.10197.1.501": "SM2-with-SM3",
+	"1.2.840.10045.2.1":   "椭圆曲线公钥",
 }
 
 // WriteHTML writes a page for A4 paper that loads nothing and has no scripts.
 func (r *Report) WriteHTML(w io.Writer) error {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"label": func(v any) string { return labels[v] }, "results": func() []Result { return results },
+		"label":   func(v any) string { return labels[v] },
+		"results": func() []Result { return results },
 	}).Parse(page)).Execute(w, r)
 }

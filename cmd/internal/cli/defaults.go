@@ -28,8 +28,13 @@ const (
 
 // variables maps a flag to the environment variable that supplies it. The order is always flag, environment, profile.
 var variables = map[string]string{
-	"node": NodeVariable, "cacert": nodeclient.CAVariable, "tlcp-cert": nodeclient.CertificateVariable, "region": nodeclient.RegionVariable,
-	"discover": nodeclient.DiscoverVariable, "login": "HUTONG_LOGIN", "login-province": "HUTONG_LOGIN_PROVINCE",
+	"node":           NodeVariable,
+	"cacert":         nodeclient.CAVariable,
+	"tlcp-cert":      nodeclient.CertificateVariable,
+	"region":         nodeclient.RegionVariable,
+	"discover":       nodeclient.DiscoverVariable,
+	"login":          "HUTONG_LOGIN",
+	"login-province": "HUTONG_LOGIN_PROVINCE",
 }
 
 // given returns the value of a flag on the command line, or else that of its variable. c need not have the flag.
@@ -131,8 +136,11 @@ func begin(c *cobra.Command) error {
 	})
 	running.Store(in)
 	nodeclient.Set(connect.Config{
-		CAFile: given(c, "cacert"), Certificate: given(c, "tlcp-cert"), Region: given(c, "region"), Discover: SplitList(given(c, "discover")),
-		Protector: sync.OnceValues(func() (keyfile.Protector, error) { return ReadProtector(c) }),
+		CAFile:      given(c, "cacert"),
+		Certificate: given(c, "tlcp-cert"),
+		Region:      given(c, "region"),
+		Discover:    SplitList(given(c, "discover")),
+		Protector:   sync.OnceValues(func() (keyfile.Protector, error) { return ReadProtector(c) }),
 	}, in.usable)
 
 	node := c.Flags().Lookup("node")

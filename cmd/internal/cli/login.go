@@ -33,8 +33,9 @@ type identity struct {
 func (in *invocation) identity() identity {
 	c, p := in.c, cmp.Or(in.ownProfile(), new(profile.Profile))
 	id := identity{
-		login: given(c, "login"), audience: cmp.Or(given(c, "login-province"), string(p.Province)),
-		tlcp: cmp.Or(given(c, "tlcp-cert"), p.TLCPCertificate) != "",
+		login:    given(c, "login"),
+		audience: cmp.Or(given(c, "login-province"), string(p.Province)),
+		tlcp:     cmp.Or(given(c, "tlcp-cert"), p.TLCPCertificate) != "",
 	}
 	if !c.Flags().Changed("login") {
 		id.token = os.Getenv(TokenVariable)

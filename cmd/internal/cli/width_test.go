@@ -9,7 +9,18 @@ import (
 
 func TestColumns(t *testing.T) {
 	for s, want := range map[string]int{
-		"": 0, "abc": 3, "上海市": 6, "A上,": 4, "A上，": 5, "é": 1, "e\u0301": 1, "…": 1, "→": 1, "ｆ": 2, "\u3000": 2, "𠀀": 2,
+		"":        0,
+		"abc":     3,
+		"上海市":     6,
+		"A上,":     4,
+		"A上，":     5,
+		"é":       1,
+		"e\u0301": 1,
+		"…":       1,
+		"→":       1,
+		"ｆ":       2,
+		"\u3000":  2,
+		"𠀀":       2,
 	} {
 		if got := Columns(s); got != want {
 			t.Errorf("columns(%q) = %d, want %d", s, got, want)

@@ -27,8 +27,13 @@ var samples = []phone.Sample{
 func (s *story) openPhone() (*phone.Server, error) {
 	v := &s.visit
 	return phone.Open(phone.Config{
-		Holder: holder, Licences: []phone.Licence{{Title: drivingTitle, Identifier: v.driving}, {Title: v.home.kind, Identifier: v.kept}},
-		Counter: v.away.consoleURL(), ClerkToken: v.clerk.token, Samples: samples, SampleDir: s.keep, Platform: app{v},
+		Holder:     holder,
+		Licences:   []phone.Licence{{Title: drivingTitle, Identifier: v.driving}, {Title: v.home.kind, Identifier: v.kept}},
+		Counter:    v.away.consoleURL(),
+		ClerkToken: v.clerk.token,
+		Samples:    samples,
+		SampleDir:  s.keep,
+		Platform:   app{v},
 	})
 }
 

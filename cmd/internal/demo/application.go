@@ -20,7 +20,8 @@ func (s *story) applied(ctx context.Context) error {
 	const serial = "第 0001 号"
 	var signedRange []byte
 	file, err := pdfbuild.New(pdfbuild.Page{Lines: []string{from.kind + "（演示）", serial, holder}}).Seal(pdfbuild.Signature{
-		SubFilter: "GM.sm2seal", Time: now(),
+		SubFilter: "GM.sm2seal",
+		Time:      now(),
 		Sign: func(signed []byte) ([]byte, error) {
 			signedRange = signed
 			return from.sealValue(signed)

@@ -132,7 +132,10 @@ func (r *recording) checkConnections(t *testing.T) {
 	for _, n := range r.Nodes() {
 		c := &n.Config
 		maps.Copy(connections, map[string]string{
-			c.Self().Address: "cluster", c.Federation.Listen: "federation", c.API.Listen: "api", c.API.Console.Listen: "console",
+			c.Self().Address:     "cluster",
+			c.Federation.Listen:  "federation",
+			c.API.Listen:         "api",
+			c.API.Console.Listen: "console",
 		})
 	}
 	counts := map[string]int{}

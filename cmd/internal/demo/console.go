@@ -54,8 +54,14 @@ func (s *story) showSharing(tokens string) error {
 	url := v.away.cluster.Nodes[0].Client.Base()
 	if s.form == JSON {
 		return json.NewEncoder(s.out.Out).Encode(Sharing{
-			Line: Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.away.Code)}, URL: url, Home: v.home.cluster.Nodes[0].Client.Base(),
-			Identifier: v.kept, Revoked: v.revoked, Type: typeTitle, Name: holder, Number: holderNumber,
+			Line:       Line{Step: phrase.Word("sharing"), From: string(v.home.Code), At: string(v.away.Code)},
+			URL:        url,
+			Home:       v.home.cluster.Nodes[0].Client.Base(),
+			Identifier: v.kept,
+			Revoked:    v.revoked,
+			Type:       typeTitle,
+			Name:       holder,
+			Number:     holderNumber,
 		})
 	}
 	if s.form == Short {
@@ -82,7 +88,11 @@ func (s *story) inLanguage(page string) string { return page + "?lang=" + string
 func (s *story) showConsole(m *member, tokens, phone string) error {
 	if s.form == JSON {
 		return json.NewEncoder(s.out.Out).Encode(Console{
-			Line: Line{Step: phrase.Word("console"), At: string(m.Code)}, URL: m.consoleURL(), Phone: phone, Documents: s.keep, Tokens: tokens,
+			Line:      Line{Step: phrase.Word("console"), At: string(m.Code)},
+			URL:       m.consoleURL(),
+			Phone:     phone,
+			Documents: s.keep,
+			Tokens:    tokens,
 		})
 	}
 	if s.form == Table {

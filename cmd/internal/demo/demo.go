@@ -155,7 +155,10 @@ type Address struct {
 func (s *story) summary(took time.Duration) error {
 	sum := Summary{
 		Line:  Line{Step: phrase.Word("summary"), MS: ms(took)},
-		Lines: s.lines, Wrong: len(s.wrongs), P50: s.percentile(0.5), Worst: s.percentile(1),
+		Lines: s.lines,
+		Wrong: len(s.wrongs),
+		P50:   s.percentile(0.5),
+		Worst: s.percentile(1),
 	}
 	switch s.form {
 	case JSON:

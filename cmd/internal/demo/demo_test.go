@@ -116,8 +116,13 @@ func TestForgedCredentialReadsAndDoesNotVerify(t *testing.T) {
 	}
 	expiry := now() - 1
 	text, err := qrcode.Encode(qrcode.Claims{
-		Province: "310000", Anchor: "issuer-1", Type: typeIdentity, Authority: "11310000000000003L", Handle: [16]byte{1},
-		Issued: expiry - 60, Expires: expiry,
+		Province:  "310000",
+		Anchor:    "issuer-1",
+		Type:      typeIdentity,
+		Authority: "11310000000000003L",
+		Handle:    [16]byte{1},
+		Issued:    expiry - 60,
+		Expires:   expiry,
 	}, key, nil)
 	if err != nil {
 		t.Fatal(err)

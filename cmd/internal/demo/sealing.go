@@ -24,7 +24,13 @@ func (m *member) makeSeal(owner *issuer) ([]byte, error) {
 	}
 	start := now().Add(-time.Minute)
 	info := ofdbuild.SealInfo{
-		Version: 4, Name: "样本专用章", Picture: picture, Signers: [][]byte{owner.certificate}, Created: start, From: start, Until: start.Add(year),
+		Version: 4,
+		Name:    "样本专用章",
+		Picture: picture,
+		Signers: [][]byte{owner.certificate},
+		Created: start,
+		From:    start,
+		Until:   start.Add(year),
 	}
 	return ofdbuild.Sign(info.DER(), maker, m.sealMaker.certificate)
 }

@@ -77,9 +77,15 @@ func (w *world) createVisit() (err error) {
 	}
 	v.storeDir, v.storeAddress = filepath.Join(v.home.Dir(), "store"), fmt.Sprint("127.0.0.1:", ports[0])
 	node := v.home.cluster.Nodes[0]
-	v.store = localnet.Node{Name: "store", ConfigFile: v.storeDir, Binary: node.Binary, Env: v.home.users.env, Args: append([]string{
-		"store", "run", "--dir", v.storeDir, "--listen", v.storeAddress,
-	}, sealers...)}
+	v.store = localnet.Node{
+		Name:       "store",
+		ConfigFile: v.storeDir,
+		Binary:     node.Binary,
+		Env:        v.home.users.env,
+		Args: append([]string{
+			"store", "run", "--dir", v.storeDir, "--listen", v.storeAddress,
+		}, sealers...),
+	}
 	return licencestore.Create(v.storeDir, v.home.users.protector)
 }
 
@@ -94,11 +100,20 @@ func (v *visit) configure(m *member, cfg *config.Config) error {
 	}
 	cfg.Stores = licencestore.NodeConfig(v.storeDir, "http://"+v.storeAddress, config.AdapterDialect)
 	cfg.Stores[0].Patterns = []string{appCode.ID, bareCode.ID}
-	cfg.Services = config.Services{IdentityType: typeIdentity, Rights: []config.Right{{
-		Province: string(v.away.Code), Authority: v.away.authority.Request.Authority, Operations: []string{"search", "info", "copy"}, Law: "演示 demo",
-	}, {
-		Province: string(v.away.Code), Authority: "*", Operations: []string{"identity", "compare"}, Law: "演示 demo",
-	}}}
+	cfg.Services = config.Services{
+		IdentityType: typeIdentity,
+		Rights: []config.Right{{
+			Province:   string(v.away.Code),
+			Authority:  v.away.authority.Request.Authority,
+			Operations: []string{"search", "info", "copy"},
+			Law:        "演示 demo",
+		}, {
+			Province:   string(v.away.Code),
+			Authority:  "*",
+			Operations: []string{"identity", "compare"},
+			Law:        "演示 demo",
+		}},
+	}
 	return m.receive(cfg.Stores[0].TokenFile, cfg.Stores[0].File(0, ".token"))
 }
 

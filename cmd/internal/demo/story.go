@@ -157,7 +157,10 @@ func prolong(text string, expiry trust.Time) (string, error) {
 // acknowledgement.
 func (s *story) change(ctx context.Context, step phrase.Text, p issued, status statuslog.Status, expected expect) error {
 	event := statuslog.Event{
-		Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: status, Effective: now(),
+		Kind:      statuslog.KindCredential,
+		Subject:   statuslog.HandleSubject(p.handle),
+		Status:    status,
+		Effective: now(),
 	}
 	return s.spread(ctx, step, p, expected, func() error { return s.push(ctx, p.from, event) })
 }

@@ -38,8 +38,12 @@ func (s *story) used(ctx context.Context) error {
 	}
 	for _, at := range s.members[1:] {
 		s.add(Line{
-			Step: phrase.New("used in %s", at.short), From: string(m.Code), At: string(at.Code), Verdict: verdicts[string(at.Code)],
-			Expected: "valid", MS: ms(time.Since(start)),
+			Step:     phrase.New("used in %s", at.short),
+			From:     string(m.Code),
+			At:       string(at.Code),
+			Verdict:  verdicts[string(at.Code)],
+			Expected: "valid",
+			MS:       ms(time.Since(start)),
 		})
 	}
 	return nil

@@ -93,8 +93,14 @@ func (t *sequence) step(name phrase.Text, at *member, want expect, action func()
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		t.add(Line{
-			Step: name, From: string(t.visit.home.Code), At: string(at.Code), Verdict: got.verdict, Reason: got.reason,
-			Expected: want.verdict, ExpectedReason: want.reason, MS: ms(time.Since(start)),
+			Step:           name,
+			From:           string(t.visit.home.Code),
+			At:             string(at.Code),
+			Verdict:        got.verdict,
+			Reason:         got.reason,
+			Expected:       want.verdict,
+			ExpectedReason: want.reason,
+			MS:             ms(time.Since(start)),
 		})
 		return nil
 	})

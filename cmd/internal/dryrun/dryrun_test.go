@@ -76,7 +76,10 @@ func (w *world) try(change func(*list.List)) *dryrun.Report {
 	slices.SortFunc(draft.Anchors, func(a, b list.Anchor) int { return strings.Compare(a.ID, b.ID) })
 	done := 0
 	r, err := dryrun.Run(w.t.Context(), dryrun.Config{
-		National: w.National(), InForce: w.inForce, Draft: trusttest.Must(list.Read(trusttest.Must(draft.Sign()))), Now: w.Now() + 200*trusttest.Day,
+		National: w.National(),
+		InForce:  w.inForce,
+		Draft:    trusttest.Must(list.Read(trusttest.Must(draft.Sign()))),
+		Now:      w.Now() + 200*trusttest.Day,
 		Read: func(file string) (string, error) {
 			content, err := os.ReadFile(file)
 			return string(content), err
@@ -176,7 +179,11 @@ func TestSealedLicence(t *testing.T) {
 	seal := ofdtest.Seal{Version: 4, Created: at, From: at, Until: ofdtest.End, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}}
 	id := trusttest.Must(identifier.NewLicence(licence, authority, number, 1)).Text()
 	w.sample("licence.ofd", string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.Signing{Value: ofdtest.Value{
-		Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: at, Stamp: &ofdtest.Stamp{By: stamper, Time: at},
+		Form:   ofdtest.V4,
+		Signer: signer,
+		Seal:   seal.Make(t),
+		Time:   at,
+		Stamp:  &ofdtest.Stamp{By: stamper, Time: at},
 	}}).Zip(t)))
 	issuer := w.anchor("signer", list.RoleIssuer, signer.Certificate)
 	issuer.CredentialTypes, issuer.Formats = []string{licence}, []string{ofd.Format}

@@ -165,8 +165,12 @@ func groups(samples []sample) []Group {
 // group returns the empty group to which s belongs.
 func (s sample) group() Group {
 	g := Group{
-		Before: s.before.outcome, After: s.after.outcome, Reasons: s.after.reasons, Example: s.file,
-		Authority: cmp.Or(s.after.authority, s.before.authority), Anchor: cmp.Or(s.after.anchor, s.before.anchor),
+		Before:    s.before.outcome,
+		After:     s.after.outcome,
+		Reasons:   s.after.reasons,
+		Example:   s.file,
+		Authority: cmp.Or(s.after.authority, s.before.authority),
+		Anchor:    cmp.Or(s.after.anchor, s.before.anchor),
 	}
 	switch {
 	case g.Before == Passes && g.After == Passes:

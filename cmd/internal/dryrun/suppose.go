@@ -48,8 +48,10 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 			s.list = evaluated
 		}
 		provinces[entry.Code] = &registry.Province{
-			Code: entry.Code, Entry: entry, List: evaluated.Indexed(),
-			Head: &head.Document{Head: head.Head{Province: entry.Code, Epoch: entry.Epoch, Issued: now}},
+			Code:  entry.Code,
+			Entry: entry,
+			List:  evaluated.Indexed(),
+			Head:  &head.Document{Head: head.Head{Province: entry.Code, Epoch: entry.Epoch, Issued: now}},
 		}
 	}
 	s.view = registry.New(registry.View{National: &fresh, Provinces: provinces})

@@ -44,9 +44,12 @@ func loadReach(t *testing.T, root string, beyond ...string) *reach {
 	}
 	exports := map[string]string{}
 	r := &reach{
-		files: token.NewFileSet(), packages: map[string]*types.Package{}, bodies: map[types.Object]ast.Node{}, methods: map[string][]*types.Func{},
-		from: map[types.Object]types.Object{},
-		info: &types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{}},
+		files:    token.NewFileSet(),
+		packages: map[string]*types.Package{},
+		bodies:   map[types.Object]ast.Node{},
+		methods:  map[string][]*types.Func{},
+		from:     map[types.Object]types.Object{},
+		info:     &types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{}},
 	}
 	compiled := importer.ForCompiler(r.files, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
 	config := types.Config{Importer: importerFunc(func(path string) (*types.Package, error) {

@@ -36,17 +36,30 @@ var provisional = strings.Fields(`verdict.home verdict.candidates credential.cop
 
 // stableFormats names the Go type of each core format.
 var stableFormats = map[string]string{
-	"envelope": "trust/encoding/dsse.Envelope", "national-list": "trust/registry/national.List", "trust-list": "trust/registry/list.List",
-	"head": "trust/registry/head.Head", "compact-head": "trust/registry/head.compact", "evidence": "trust/registry/evidence.File",
-	"batch": "trust/status/statuslog.sign1", "batch-header": "trust/status/statuslog.protectedMap", "batch-payload": "trust/status/statuslog.batchMap",
-	"leaf": "trust/status/statuslog.leafTriple", "receipt": "trust/verdict/receipt.Receipt", "batch-receipt": "trust/verdict/receipt.Batch",
+	"envelope":      "trust/encoding/dsse.Envelope",
+	"national-list": "trust/registry/national.List",
+	"trust-list":    "trust/registry/list.List",
+	"head":          "trust/registry/head.Head",
+	"compact-head":  "trust/registry/head.compact",
+	"evidence":      "trust/registry/evidence.File",
+	"batch":         "trust/status/statuslog.sign1",
+	"batch-header":  "trust/status/statuslog.protectedMap",
+	"batch-payload": "trust/status/statuslog.batchMap",
+	"leaf":          "trust/status/statuslog.leafTriple",
+	"receipt":       "trust/verdict/receipt.Receipt",
+	"batch-receipt": "trust/verdict/receipt.Batch",
 }
 
 // stableProtocols names the messages of each protocol in federation/wire.
 var stableProtocols = map[string]string{
-	"HeadProtocol": "Push PushResponse", "ExchangeProtocol": "Summary ExchangeResponse ExchangeRest", "OfferProtocol": "Offer",
-	"NationalProtocol": "NationalRequest NationalResponse", "ListProtocol": "ListRequest ListResponse", "LogProtocol": "LogRequest LogResponse",
-	"EvidenceProtocol": "EvidenceRequest EvidenceResponse", "SubjectKeyProtocol": "SubjectKeyRequest SubjectKeyResponse",
+	"HeadProtocol":       "Push PushResponse",
+	"ExchangeProtocol":   "Summary ExchangeResponse ExchangeRest",
+	"OfferProtocol":      "Offer",
+	"NationalProtocol":   "NationalRequest NationalResponse",
+	"ListProtocol":       "ListRequest ListResponse",
+	"LogProtocol":        "LogRequest LogResponse",
+	"EvidenceProtocol":   "EvidenceRequest EvidenceResponse",
+	"SubjectKeyProtocol": "SubjectKeyRequest SubjectKeyResponse",
 }
 
 func isProvisional(owner, member string) bool {

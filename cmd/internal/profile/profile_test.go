@@ -25,8 +25,14 @@ func put(t *testing.T, path, text string, mode os.FileMode) string {
 func TestRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	want := &Profile{
-		Name: "公安", Province: "310000", Nodes: []string{"https://a:1", "mirror:https://b:1"}, Token: "secret", Login: "me.pem",
-		CA: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", Region: "310100", Discover: []string{"sh.example"},
+		Name:     "公安",
+		Province: "310000",
+		Nodes:    []string{"https://a:1", "mirror:https://b:1"},
+		Token:    "secret",
+		Login:    "me.pem",
+		CA:       "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+		Region:   "310100",
+		Discover: []string{"sh.example"},
 	}
 	path := put(t, filepath.Join(dir, File), "old", 0o666)
 	if err := Write(path, want); err != nil {
@@ -59,8 +65,14 @@ func TestReadRejects(t *testing.T) {
 func TestOwns(t *testing.T) {
 	p := &Profile{Nodes: []string{"https://a:1/", "mirror:https://m:1"}}
 	for addresses, want := range map[string]bool{
-		"https://a:1": true, "https://m:1, https://a:1/": true, "": false, "http://a:1": false, "https://a:10": false,
-		"https://a:1,https://b:1": false, "https://a:1@b": false, "https://a:1/other": false,
+		"https://a:1":               true,
+		"https://m:1, https://a:1/": true,
+		"":                          false,
+		"http://a:1":                false,
+		"https://a:10":              false,
+		"https://a:1,https://b:1":   false,
+		"https://a:1@b":             false,
+		"https://a:1/other":         false,
 	} {
 		if got := p.Owns(addresses); got != want {
 			t.Errorf("Owns(%q) = %v, want %v", addresses, got, want)

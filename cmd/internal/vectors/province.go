@@ -70,8 +70,13 @@ func (p *province) signHead(edits ...edit) document {
 	}
 	n := p.w.National()
 	h := head.Head{
-		Version: head.FormatVersion, Province: p.Code, Epoch: p.epoch(), Sequence: 1, Issued: p.w.clock,
-		Log: p.logState(), NationalList: head.NationalRef{Sequence: n.Sequence, Digest: n.Digest},
+		Version:      head.FormatVersion,
+		Province:     p.Code,
+		Epoch:        p.epoch(),
+		Sequence:     1,
+		Issued:       p.w.clock,
+		Log:          p.logState(),
+		NationalList: head.NationalRef{Sequence: n.Sequence, Digest: n.Digest},
 	}
 	if p.pending != nil {
 		h.TrustList = head.ListRef{Number: p.pending.number, Digest: p.pending.digest}
@@ -162,7 +167,9 @@ func (b *batchDraft) event(i int) map[any]any { return b.payload[uint64(7)].([]a
 func signBatch(batch *statuslog.Batch, key *sm2sig.PrivateKey, f func(*batchDraft)) []byte {
 	parts := decodeCBOR[cbor.Tag](must(batch.Sign(key))).Content.([]any)
 	b := batchDraft{
-		protected: decodeCBOR[map[any]any](parts[0].([]byte)), unprotected: map[any]any{}, payload: decodeCBOR[map[any]any](parts[2].([]byte)),
+		protected:   decodeCBOR[map[any]any](parts[0].([]byte)),
+		unprotected: map[any]any{},
+		payload:     decodeCBOR[map[any]any](parts[2].([]byte)),
 		externalAAD: statuslog.PayloadType,
 	}
 	f(&b)

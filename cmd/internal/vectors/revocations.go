@@ -17,8 +17,10 @@ func certificateEvent(c *certs.Certificate, status statuslog.Status, effective t
 // rootRevokes puts a certificate of the root into the first national list's revokedCertificates.
 func (s *showing) rootRevokes(c *certs.Certificate, reason certs.Reason, since trust.Time) {
 	s.nationalEdits = append(s.nationalEdits, set("revokedCertificates", []national.RootCRL{{
-		Issuer: s.Root.Certificate.RawSubject, Series: trust.Digest(subjectOfCRL(s.Root.Certificate)), ThisUpdate: start,
-		Entries: []national.Revocation{{Serial: hex.EncodeToString(c.SerialDER[2:]), Since: since, Reason: reason}},
+		Issuer:     s.Root.Certificate.RawSubject,
+		Series:     trust.Digest(subjectOfCRL(s.Root.Certificate)),
+		ThisUpdate: start,
+		Entries:    []national.Revocation{{Serial: hex.EncodeToString(c.SerialDER[2:]), Since: since, Reason: reason}},
 	}}))
 }
 

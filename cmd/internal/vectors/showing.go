@@ -57,10 +57,21 @@ type codeDraft struct {
 // shown expects a result and a first reason for the credential that steps prepares. The vector's clock is where steps leaves it.
 func shown(result, reason string, steps func(*showing)) func(*world) {
 	return func(w *world) {
-		s := &showing{world: w, code: codeDraft{
-			province: shanghai, issued: timeOfIssue, version: 1, anchor: anchorID, licenceType: credentialType, claimed: usualAuthority,
-			handle: handle, face: [][2]string{}, key: w.authority.Key, externalAAD: codeMediaType,
-		}}
+		s := &showing{
+			world: w,
+			code: codeDraft{
+				province:    shanghai,
+				issued:      timeOfIssue,
+				version:     1,
+				anchor:      anchorID,
+				licenceType: credentialType,
+				claimed:     usualAuthority,
+				handle:      handle,
+				face:        [][2]string{},
+				key:         w.authority.Key,
+				externalAAD: codeMediaType,
+			},
+		}
 		steps(s)
 		if !s.published {
 			s.publish()

@@ -127,7 +127,10 @@ func (w *world) want(q vector.Query, result, reason string) {
 // statusQuery asks the first authority about the credential with the usual handle.
 func (p *province) statusQuery() vector.Query {
 	return vector.Query{Status: &vector.Status{
-		Province: p.Code, Authority: p.authority.Code, Kind: statuslog.KindCredential, Handle: hex.EncodeToString(handle[:]),
+		Province:  p.Code,
+		Authority: p.authority.Code,
+		Kind:      statuslog.KindCredential,
+		Handle:    hex.EncodeToString(handle[:]),
 	}}
 }
 

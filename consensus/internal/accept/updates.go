@@ -120,8 +120,14 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 	}
 	verified = append(verified, staged...)
 	c := &state.AcceptUpdate{
-		Now: a.cfg.Now(), Basis: basis, Province: u.Province, Head: u.Head,
-		From: t.from, Leaves: t.leaves, Unverified: unverified, StagedList: t.stage.StagedList,
+		Now:        a.cfg.Now(),
+		Basis:      basis,
+		Province:   u.Province,
+		Head:       u.Head,
+		From:       t.from,
+		Leaves:     t.leaves,
+		Unverified: unverified,
+		StagedList: t.stage.StagedList,
 	}
 	if l != nil {
 		c.List = state.CompressList(u.List)
@@ -156,7 +162,11 @@ func (a *Verifier) verifyHead(tx *state.ReadTx, u *parsedUpdate) (*registry.Prov
 	if p.Head != nil && p.Equivocation == nil && !p.Local && h.Epoch == entry.Epoch {
 		if _, yes := head.Contradicts(p.Head, h); yes {
 			return p, &state.RecordEquivocation{
-				Now: now, Basis: state.BasisOf(tx.View), Province: u.Province, A: p.Head.Raw, B: u.Head,
+				Now:      now,
+				Basis:    state.BasisOf(tx.View),
+				Province: u.Province,
+				A:        p.Head.Raw,
+				B:        u.Head,
 			}, nil
 		}
 	}

@@ -57,6 +57,7 @@ type Verifier struct {
 // New returns a verifier.
 func New(cfg Config) *Verifier {
 	return &Verifier{
-		cfg: cfg, evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
+		cfg:       cfg,
+		evaluator: evaluator{turn: make(chan struct{}, 1), known: map[findingsKey]list.Findings{}},
 	}
 }

@@ -32,7 +32,9 @@ type source struct {
 // NewForwardLimiter returns a ForwardLimiter.
 func NewForwardLimiter() *ForwardLimiter {
 	return &ForwardLimiter{
-		shared: make(chan struct{}, sharedSlots), first: make(chan struct{}, firstSlots), urgent: make(chan struct{}, urgentSlots),
+		shared: make(chan struct{}, sharedSlots),
+		first:  make(chan struct{}, firstSlots),
+		urgent: make(chan struct{}, urgentSlots),
 		writes: map[source]int{},
 	}
 }

@@ -34,8 +34,14 @@ func New(cfg replica.Config, core *replica.Replica, limiter *backlog.Limiter) *L
 	clocks := newClocks(cfg, core)
 	p := newProposer(cfg, core, clocks)
 	return &Leader{
-		Clocks: clocks, Proposer: p, Operator: newOperator(cfg, p, limiter), Recoverer: NewRecoverer(cfg, core.Source(), p),
-		Barrier: core.Barrier, cfg: cfg, core: core, backlog: limiter,
+		Clocks:    clocks,
+		Proposer:  p,
+		Operator:  newOperator(cfg, p, limiter),
+		Recoverer: NewRecoverer(cfg, core.Source(), p),
+		Barrier:   core.Barrier,
+		cfg:       cfg,
+		core:      core,
+		backlog:   limiter,
 	}
 }
 

@@ -78,8 +78,11 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 		w.size += 128 + len(e.Reason) + len(e.SourceCode)
 	}
 	l := mergeGroup{
-		name: "operator " + authority, width: 1, maxItems: statuslog.MaxEvents, maxBytes: maxMergedBytes / 2,
-		flush: func(all []*write) { o.flush(authority, partsOf(all)) },
+		name:     "operator " + authority,
+		width:    1,
+		maxItems: statuslog.MaxEvents,
+		maxBytes: maxMergedBytes / 2,
+		flush:    func(all []*write) { o.flush(authority, partsOf(all)) },
 	}
 	if q.Number != 0 {
 		l.name, l.flush = fmt.Sprint(l.name, " ", q.Number), func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }

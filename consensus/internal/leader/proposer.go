@@ -41,8 +41,11 @@ type Proposer struct {
 // newProposer returns the Proposer of a replica.
 func newProposer(cfg replica.Config, core *replica.Replica, c *Clocks) *Proposer {
 	return &Proposer{
-		core: core, clocks: c, timeout: max(cfg.Timeout(), flushTimeout), large: semaphore.NewWeighted(1),
-		queue: queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, groups: map[string]*mergeGroup{}},
+		core:    core,
+		clocks:  c,
+		timeout: max(cfg.Timeout(), flushTimeout),
+		large:   semaphore.NewWeighted(1),
+		queue:   queue{supervisor: core.Supervisor(), limit: cfg.MaxQueued, groups: map[string]*mergeGroup{}},
 	}
 }
 

@@ -25,8 +25,17 @@ import (
 func (n *Peers) hello(p purpose) hello {
 	id := n.cfg.Data.Identity()
 	h := hello{
-		Version: protocolVersion, Purpose: p, Cluster: id.Cluster, ID: id.Node, Address: n.cfg.Address(id.Node), Incarnation: id.Incarnation,
-		Process: n.process, Founding: id.Founding, Admitted: id.Admitted, Origin: id.Origin, Nonce: newNonce(),
+		Version:     protocolVersion,
+		Purpose:     p,
+		Cluster:     id.Cluster,
+		ID:          id.Node,
+		Address:     n.cfg.Address(id.Node),
+		Incarnation: id.Incarnation,
+		Process:     n.process,
+		Founding:    id.Founding,
+		Admitted:    id.Admitted,
+		Origin:      id.Origin,
+		Nonce:       newNonce(),
 	}
 	if s, err := replica.Find(n.agreed(), h.ID); err == nil && string(s.Address) == h.Address {
 		h.Agreed = n.agreedIndex()

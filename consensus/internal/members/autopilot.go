@@ -95,7 +95,11 @@ func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 	known := map[raft.ServerID]*autopilot.Server{}
 	for _, s := range d.core.Servers() {
 		known[s.ID] = &autopilot.Server{
-			ID: s.ID, Name: string(s.ID), Address: s.Address, NodeStatus: autopilot.NodeAlive, IsLeader: string(s.ID) == d.cfg.NodeID,
+			ID:         s.ID,
+			Name:       string(s.ID),
+			Address:    s.Address,
+			NodeStatus: autopilot.NodeAlive,
+			IsLeader:   string(s.ID) == d.cfg.NodeID,
 		}
 	}
 	return known

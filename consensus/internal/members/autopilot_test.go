@@ -46,8 +46,10 @@ func TestPromoter(t *testing.T) {
 func TestAutopilotOnlyPromotes(t *testing.T) {
 	var p promoteOnly
 	for name, err := range map[string]error{
-		"AddNonvoter": p.AddNonvoter("n2", "n2", 0, 0).Error(), "DemoteVoter": p.DemoteVoter("n2", 0, 0).Error(),
-		"RemoveServer": p.RemoveServer("n2", 0, 0).Error(), "LeadershipTransferToServer": p.LeadershipTransferToServer("n2", "n2").Error(),
+		"AddNonvoter":                p.AddNonvoter("n2", "n2", 0, 0).Error(),
+		"DemoteVoter":                p.DemoteVoter("n2", 0, 0).Error(),
+		"RemoveServer":               p.RemoveServer("n2", 0, 0).Error(),
+		"LeadershipTransferToServer": p.LeadershipTransferToServer("n2", "n2").Error(),
 	} {
 		if !errors.Is(err, errOnlyPromotes) {
 			t.Errorf("%s() = %v, want it refused", name, err)

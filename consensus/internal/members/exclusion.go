@@ -16,7 +16,10 @@ import (
 
 // exitCodes lists the statuses that exclude a node.
 var exitCodes = map[status]int{
-	statusRemoved: replica.ExitRemoved, statusDuplicate: replica.ExitDuplicate, statusElsewhere: replica.ExitDuplicate, statusWiped: replica.ExitWiped,
+	statusRemoved:   replica.ExitRemoved,
+	statusDuplicate: replica.ExitDuplicate,
+	statusElsewhere: replica.ExitDuplicate,
+	statusWiped:     replica.ExitWiped,
 }
 
 var remedies = map[int]string{

@@ -134,8 +134,13 @@ func (m *Monitor) Members(ctx context.Context) (all []Info) {
 		id := string(s.ID)
 		r, reachable := reports[id]
 		info := Info{
-			ID: id, Address: string(s.Address), Voter: s.Suffrage == raft.Voter, Leader: id == leader,
-			Reachable: reachable, Applied: r.Applied, ReadOnly: registrations[id].Reader,
+			ID:        id,
+			Address:   string(s.Address),
+			Voter:     s.Suffrage == raft.Voter,
+			Leader:    id == leader,
+			Reachable: reachable,
+			Applied:   r.Applied,
+			ReadOnly:  registrations[id].Reader,
 		}
 		if i := slices.IndexFunc(health, func(h NodeHealth) bool { return h.ID == id }); i >= 0 {
 			info.Health = &health[i]

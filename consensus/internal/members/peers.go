@@ -48,8 +48,11 @@ type Peers struct {
 // OpenPeers returns the Peers of a replica and loads the stored addresses.
 func OpenPeers(core *replica.Replica, c PeersConfig) *Peers {
 	n := &Peers{
-		cfg: c, core: core, records: NewRecords(core.Source(), c.Logger),
-		process: newNonce(), wake: make(chan struct{}, 1),
+		cfg:     c,
+		core:    core,
+		records: NewRecords(core.Source(), c.Logger),
+		process: newNonce(),
+		wake:    make(chan struct{}, 1),
 	}
 	n.objections.Store(&objections{})
 	n.addresses.load(c.Data, c.Logger)
@@ -66,8 +69,14 @@ func (n *Peers) Listen() (_ raft.Transport, err error) {
 		return c.Transport, nil
 	}
 	n.port, err = transport.Listen(transport.Config{
-		Bind: c.Bind, Advertise: c.Advertise, Own: c.Own, Credentials: c.TLS, Channel: c.TLCP, Members: n.Servers, Removed: n.records.Removed,
-		Network: c.Network,
+		Bind:        c.Bind,
+		Advertise:   c.Advertise,
+		Own:         c.Own,
+		Credentials: c.TLS,
+		Channel:     c.TLCP,
+		Members:     n.Servers,
+		Removed:     n.records.Removed,
+		Network:     c.Network,
 	})
 	if err != nil {
 		return nil, err

@@ -43,7 +43,11 @@ func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials
 	open := func(self int, c transport.Credentials, known []raft.Server) *transport.Port {
 		at := string(members[self].Address)
 		port := consensustest.Must(transport.Listen(transport.Config{
-			Bind: at, Advertise: at, Own: consensustest.Own, Credentials: c, Members: func() []raft.Server { return known },
+			Bind:        at,
+			Advertise:   at,
+			Own:         consensustest.Own,
+			Credentials: c,
+			Members:     func() []raft.Server { return known },
 		}))
 		t.Cleanup(func() { port.Close() })
 		return port

@@ -233,7 +233,12 @@ func (c Config) Timeout() time.Duration { return 4 * c.ElectionTimeout }
 // Store returns the configuration of the state's database.
 func (c Config) Store() store.Config {
 	return store.Config{
-		FS: c.Disk(), Dir: c.Disk().PathJoin(c.Dir, "state"), Cluster: c.ClusterID(), Logger: c.Logger, Cache: c.Cache, Keys: c.Storage,
+		FS:              c.Disk(),
+		Dir:             c.Disk().PathJoin(c.Dir, "state"),
+		Cluster:         c.ClusterID(),
+		Logger:          c.Logger,
+		Cache:           c.Cache,
+		Keys:            c.Storage,
 		CompactionDelay: c.CompactionDelay,
 	}
 }

@@ -37,10 +37,14 @@ func TestLogFileStaysSmall(t *testing.T) {
 	}
 	for i := range 8 * retentionSteps {
 		if i%20 == 0 {
-			r = &retention{log: log, limit: limit, sync: func() error {
-				durable = last
-				return nil
-			}}
+			r = &retention{
+				log:   log,
+				limit: limit,
+				sync: func() error {
+					durable = last
+					return nil
+				},
+			}
 		}
 		if err := write(); err != nil {
 			t.Fatal(err)

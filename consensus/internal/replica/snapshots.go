@@ -51,8 +51,13 @@ func stateMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, 
 		}
 	}()
 	return &raft.SnapshotMeta{
-		Version: raft.SnapshotVersionMax, ID: stateSnapshot, Index: index, Term: term, Size: int64(size),
-		Configuration: raft.DecodeConfiguration(members[8:]), ConfigurationIndex: binary.BigEndian.Uint64(members),
+		Version:            raft.SnapshotVersionMax,
+		ID:                 stateSnapshot,
+		Index:              index,
+		Term:               term,
+		Size:               int64(size),
+		Configuration:      raft.DecodeConfiguration(members[8:]),
+		ConfigurationIndex: binary.BigEndian.Uint64(members),
 	}, nil
 }
 
@@ -120,7 +125,12 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c r
 		return nil, fmt.Errorf("beginning a snapshot: version %d, want %d", version, raft.SnapshotVersionMax)
 	}
 	meta := raft.SnapshotMeta{
-		Version: version, ID: fmt.Sprintf("received-%d-%d", term, index), Index: index, Term: term, Configuration: c, ConfigurationIndex: at,
+		Version:            version,
+		ID:                 fmt.Sprintf("received-%d-%d", term, index),
+		Index:              index,
+		Term:               term,
+		Configuration:      c,
+		ConfigurationIndex: at,
 	}
 	return &sink{of: s, transfer: transfer{meta: meta}}, nil
 }

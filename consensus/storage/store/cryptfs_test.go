@@ -45,8 +45,12 @@ func (quiet) Errorf(string, ...any) {}
 
 func open(d cryptfs.Database) (*pebble.DB, error) {
 	return pebble.Open("/db", &pebble.Options{
-		FS: d.FS(), Logger: quiet{pebble.DefaultLogger}, FormatMajorVersion: pebble.FormatTableFormatV6, DisableAutomaticCompactions: true,
-		DisableTableStats: true, EventListener: &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}},
+		FS:                          d.FS(),
+		Logger:                      quiet{pebble.DefaultLogger},
+		FormatMajorVersion:          pebble.FormatTableFormatV6,
+		DisableAutomaticCompactions: true,
+		DisableTableStats:           true,
+		EventListener:               &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}},
 	})
 }
 
@@ -87,17 +91,21 @@ func read(d cryptfs.Database, n int) error {
 
 // crashing calls f before each write, with disks that have lost all or half of the unsynced data.
 func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Database {
-	return cryptfs.Database{Disk: errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		for _, percent := range []int{0, 50} {
-			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-				f(func() cryptfs.Database {
-					clone := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(rand.Uint64(), 0))})
-					return cryptfs.Database{Disk: clone, Keys: keys, Name: "test"}
-				})
+	return cryptfs.Database{
+		Disk: errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			for _, percent := range []int{0, 50} {
+				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+					f(func() cryptfs.Database {
+						clone := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(rand.Uint64(), 0))})
+						return cryptfs.Database{Disk: clone, Keys: keys, Name: "test"}
+					})
+				}
 			}
-		}
-		return nil
-	})), Keys: keys, Name: "test"}
+			return nil
+		})),
+		Keys: keys,
+		Name: "test",
+	}
 }
 
 func TestACrashLosesNoSyncedWrite(t *testing.T) {

@@ -61,12 +61,18 @@ func TestDamagedBlock(t *testing.T) {
 	}
 	f.Close()
 	told := make(chan error, 100)
-	s, err = Open(Config{FS: fs, Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler), Damaged: func(err error) {
-		select {
-		case told <- err:
-		default:
-		}
-	}})
+	s, err = Open(Config{
+		FS:      fs,
+		Dir:     "state",
+		Cluster: trust.Digest{7},
+		Logger:  slog.New(slog.DiscardHandler),
+		Damaged: func(err error) {
+			select {
+			case told <- err:
+			default:
+			}
+		},
+	})
 	if err != nil {
 		t.Fatalf("Open(a table with a damaged block) = %v, want it open until the block is read", err)
 	}

@@ -116,7 +116,9 @@ func (s *Store) Size() Size {
 	defer db.release()
 	m := dbOf(db).Metrics()
 	return Size{
-		DiskBytes: m.DiskSpaceUsage(), MemTableBytes: m.MemTable.Size,
-		L0Files: m.Levels[0].TablesCount, CompactionDebt: m.Compact.EstimatedDebt,
+		DiskBytes:      m.DiskSpaceUsage(),
+		MemTableBytes:  m.MemTable.Size,
+		L0Files:        m.Levels[0].TablesCount,
+		CompactionDebt: m.Compact.EstimatedDebt,
 	}
 }

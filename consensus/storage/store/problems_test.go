@@ -25,7 +25,9 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	}))
 	causes := make(chan error, 64)
 	s, err := Open(Config{
-		FS: fs, Dir: "state", Logger: slog.New(slog.DiscardHandler),
+		FS:     fs,
+		Dir:    "state",
+		Logger: slog.New(slog.DiscardHandler),
 		Background: func(err error) {
 			select {
 			case causes <- err:

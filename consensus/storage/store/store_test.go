@@ -253,10 +253,14 @@ func TestCrashDuringRestore(t *testing.T) {
 	}
 	seen := map[uint64]int{}
 	for cut := 0; cut <= len(archive); cut += 1 + len(archive)/20 {
-		r := &crashingReader{r: bytes.NewReader(archive), left: cut, crash: func() {
-			clone := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: newRNG(cut)})
-			seen[appliedOf(t, openAt(t, clone))]++
-		}}
+		r := &crashingReader{
+			r:    bytes.NewReader(archive),
+			left: cut,
+			crash: func() {
+				clone := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: newRNG(cut)})
+				seen[appliedOf(t, openAt(t, clone))]++
+			},
+		}
 		if cut < len(archive)-40 {
 			to.Restore(r)
 		}

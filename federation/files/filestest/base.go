@@ -40,8 +40,12 @@ func NewBase(p Province) *Base {
 		entry.Edge = append(entry.Edge, b.addSubtree(p, n))
 	}
 	b.Manifest = delta.Manifest{
-		Version: delta.FormatVersion, Number: p.Head.Sequence, Base: true, Written: p.Head.Issued, Provinces: []delta.Province{entry},
-		National: &delta.National{First: p.National.Sequence, Lists: delta.Digests{b.addDocument(p.National.Raw)}, Payloads: delta.Digests{p.National.Digest}},
+		Version:   delta.FormatVersion,
+		Number:    p.Head.Sequence,
+		Base:      true,
+		Written:   p.Head.Issued,
+		Provinces: []delta.Province{entry},
+		National:  &delta.National{First: p.National.Sequence, Lists: delta.Digests{b.addDocument(p.National.Raw)}, Payloads: delta.Digests{p.National.Digest}},
 	}
 	return b
 }

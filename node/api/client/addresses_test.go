@@ -18,8 +18,13 @@ var loopback = []string{"127.0.0.1"}
 
 func TestNewRefuses(t *testing.T) {
 	for addresses, cfg := range map[string]Config{
-		"https://a,http://b": {}, "https://a,": {}, "mirror:": {}, "https://a": {Region: "33"}, "https://b": {Discover: []string{"*.example"}},
-		"https://c": {Discover: []string{""}}, "https://d": {Discover: []string{"0.1"}},
+		"https://a,http://b": {},
+		"https://a,":         {},
+		"mirror:":            {},
+		"https://a":          {Region: "33"},
+		"https://b":          {Discover: []string{"*.example"}},
+		"https://c":          {Discover: []string{""}},
+		"https://d":          {Discover: []string{"0.1"}},
 	} {
 		if _, err := New(addresses, cfg); err == nil {
 			t.Errorf("New(%q, %+v) = nil, want an error", addresses, cfg)
@@ -28,11 +33,24 @@ func TestNewRefuses(t *testing.T) {
 }
 
 var fenceCases = map[string]bool{
-	"https://zj.example": true, "https://m1.zj.example:8101/hutong": true, "https://10.33.1.2:1": true, "https://[fd00::1]:1": true,
-	"http://m1.zj.example": false, "https://evilzj.example": false, "https://zj.example.evil.example": false, "https://10.34.0.1": false,
-	"https://zj.example@evil.example": false, "https://evil.example/.zj.example": false, "https://evil.example#.zj.example": false,
-	`https://evil.example\.zj.example`: false, "https://zj.example/a?b": false, "https://zj.example/a/../b": false, "https://zj.example\n": false,
-	"https://10.33.1.2.evil.example": false, "https://010.33.1.2": false, "mirror:https://zj.example": false,
+	"https://zj.example":                true,
+	"https://m1.zj.example:8101/hutong": true,
+	"https://10.33.1.2:1":               true,
+	"https://[fd00::1]:1":               true,
+	"http://m1.zj.example":              false,
+	"https://evilzj.example":            false,
+	"https://zj.example.evil.example":   false,
+	"https://10.34.0.1":                 false,
+	"https://zj.example@evil.example":   false,
+	"https://evil.example/.zj.example":  false,
+	"https://evil.example#.zj.example":  false,
+	`https://evil.example\.zj.example`:  false,
+	"https://zj.example/a?b":            false,
+	"https://zj.example/a/../b":         false,
+	"https://zj.example\n":              false,
+	"https://10.33.1.2.evil.example":    false,
+	"https://010.33.1.2":                false,
+	"mirror:https://zj.example":         false,
 }
 
 func FuzzFence(f *testing.F) {

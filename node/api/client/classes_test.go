@@ -92,8 +92,10 @@ func TestEveryCallIsClassified(t *testing.T) {
 		first.does(refuses(503, "no-leader"))
 		_, moved := reaches(name)
 		class := map[[3]bool]string{
-			{true, true, true}: "any address, repeated", {false, true, true}: "any node, repeated",
-			{false, false, true}: "any node, only if unsent", {false, false, false}: "the first node",
+			{true, true, true}:    "any address, repeated",
+			{false, true, true}:   "any node, repeated",
+			{false, false, true}:  "any node, only if unsent",
+			{false, false, false}: "the first node",
 		}[[3]bool{toMirror, repeated, moved}]
 		if !slices.Contains(strings.Fields(classes[class]), name) {
 			t.Errorf("%s behaves as %q, and classes does not list it there", name, class)

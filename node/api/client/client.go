@@ -106,8 +106,14 @@ func New(addresses string, cfg Config) (*Client, error) {
 	c := &Client{http: *cfg.HTTP, signer: cfg.Signer}
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // it could lead to a stranger
 	c.book = &book{
-		given: given, all: given, region: cfg.Region, fence: fence, probeTimeout: cmp.Or(max(cfg.ProbeTimeout, 0), defaultProbeTimeout), fetch: c.fetchList,
-		probes: map[*address]context.CancelFunc{}, changed: make(chan struct{}),
+		given:        given,
+		all:          given,
+		region:       cfg.Region,
+		fence:        fence,
+		probeTimeout: cmp.Or(max(cfg.ProbeTimeout, 0), defaultProbeTimeout),
+		fetch:        c.fetchList,
+		probes:       map[*address]context.CancelFunc{},
+		changed:      make(chan struct{}),
 	}
 	return c, nil
 }

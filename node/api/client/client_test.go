@@ -247,7 +247,9 @@ func TestUnknownStatus(t *testing.T) {
 	node := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(trusttest.Must(strictjson.Marshal(api.CredentialStatus{
-			Province: sample.Code, Standing: "fresh", Statuses: []api.AuthorityStatus{{Status: statuslog.StatusValid, Since: 1, Recorded: 1}},
+			Province: sample.Code,
+			Standing: "fresh",
+			Statuses: []api.AuthorityStatus{{Status: statuslog.StatusValid, Since: 1, Recorded: 1}},
 		})))
 	})
 	server := httptest.NewServer(apitest.Later(node, map[string]any{"status": "probation", "standing": "resting"}))

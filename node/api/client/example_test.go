@@ -98,8 +98,11 @@ func startNode() exampleNode {
 	issuer, tokens := p.Issuers[0], filepath.Join(dir, "access.yaml")
 	credential, handle := issuer.Issue()
 	n := exampleNode{
-		credential: credential, handle: fmt.Sprintf("%x", handle), authority: issuer.Code,
-		token: trusttest.Must(access.AddToken(tokens, issuer.ID, issuer.Code)), operatorToken: trusttest.Must(access.AddOperatorToken(tokens, "operator")),
+		credential:    credential,
+		handle:        fmt.Sprintf("%x", handle),
+		authority:     issuer.Code,
+		token:         trusttest.Must(access.AddToken(tokens, issuer.ID, issuer.Code)),
+		operatorToken: trusttest.Must(access.AddOperatorToken(tokens, "operator")),
 	}
 	server := httptest.NewServer(apitest.ServerOf(p, trusttest.Must(access.OpenTokens(tokens))))
 	n.address, n.stop = server.URL, func() {

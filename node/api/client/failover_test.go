@@ -26,10 +26,18 @@ func TestVerifyFailsOver(t *testing.T) {
 		"black hole": func(s *site) { s.with(func() { s.hung = true }) },
 	}
 	for name, h := range map[string]http.HandlerFunc{
-		"reset": resets, "not ready": refuses(503, "not-ready"), "busy": refuses(503, "busy"), "node only": refuses(421, "node-only"),
-		"not allowed": refuses(403, "forbidden"), "a gateway's page": http.NotFound,
-		"a gateway's JSON": says(200, "{}"), "null": says(200, "null"), "a gateway's error": says(404, "{}"), "a gateway's result": says(200, `{"result":"fail"}`),
-		"stale": judges(verdict.Indeterminate, verdict.StaleHead), "no subject key": judges(verdict.Indeterminate, verdict.SubjectKeyMissing),
+		"reset":              resets,
+		"not ready":          refuses(503, "not-ready"),
+		"busy":               refuses(503, "busy"),
+		"node only":          refuses(421, "node-only"),
+		"not allowed":        refuses(403, "forbidden"),
+		"a gateway's page":   http.NotFound,
+		"a gateway's JSON":   says(200, "{}"),
+		"null":               says(200, "null"),
+		"a gateway's error":  says(404, "{}"),
+		"a gateway's result": says(200, `{"result":"fail"}`),
+		"stale":              judges(verdict.Indeterminate, verdict.StaleHead),
+		"no subject key":     judges(verdict.Indeterminate, verdict.SubjectKeyMissing),
 	} {
 		failures[name] = func(s *site) { s.does(h) }
 	}

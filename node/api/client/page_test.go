@@ -59,9 +59,14 @@ func TestProgramsOfThePage(t *testing.T) {
 	run("go", "build", "-buildvcs=false", "-o", "bin/", "./...")
 
 	ctx, folder := t.Context(), t.TempDir()
-	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{
-		Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
-	}}}))
+	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{
+		Sockets: true,
+		Dir:     t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    "310000",
+			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+		}},
+	}))
 	defer f.Close()
 	address := f.Nodes()[0].URL()
 	if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {

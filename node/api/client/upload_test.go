@@ -85,7 +85,9 @@ func TestStalledUpload(t *testing.T) {
 			return line, nil
 		}
 		for name, address := range map[string]string{
-			"no byte moves": dead.URL, "the node's 408": newNode(t).does(refuses(408, api.UploadStalled)).URL, "a proxy's 408": newNode(t).does(says(408, "<html>")).URL,
+			"no byte moves":  dead.URL,
+			"the node's 408": newNode(t).does(refuses(408, api.UploadStalled)).URL,
+			"a proxy's 408":  newNode(t).does(says(408, "<html>")).URL,
 		} {
 			if v, err := openWith(t, dial, address).Verify(t.Context(), fileOf(1<<20)); !errors.Is(err, api.ErrStalled) || v.Result != "" {
 				t.Errorf("%s: Verify() = %q, %v, want %v", name, v.Result, err, api.ErrStalled)

@@ -75,7 +75,10 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	}
 	n := &v.National.List
 	all := []Deadline{{
-		Kind: NationalList, Name: fmt.Sprintf("national list %d", n.Sequence), From: n.Issued, Until: n.NextUpdate,
+		Kind:   NationalList,
+		Name:   fmt.Sprintf("national list %d", n.Sequence),
+		From:   n.Issued,
+		Until:  n.NextUpdate,
 		Remedy: "the coordinator signs the next one (`hutong national sign`)",
 	}}
 	p := v.Provinces[v.Own]
@@ -85,14 +88,22 @@ func Of(v *registry.View, now trust.Time) []Deadline {
 	if h := p.Head; h != nil {
 		maxAge := trust.Time(p.Entry.ClocksOf(n.Policy).MaxHeadAge)
 		all = append(all, Deadline{
-			Kind: Head, Province: p.Code, Name: fmt.Sprintf("head %d of %s", h.Head.Sequence, p.Code), From: h.Head.Issued, Until: h.Head.Issued + maxAge,
-			Remedy: "the cluster signs none: see `/readyz?verbose` and the leader's log",
+			Kind:     Head,
+			Province: p.Code,
+			Name:     fmt.Sprintf("head %d of %s", h.Head.Sequence, p.Code),
+			From:     h.Head.Issued,
+			Until:    h.Head.Issued + maxAge,
+			Remedy:   "the cluster signs none: see `/readyz?verbose` and the leader's log",
 		})
 	}
 	if l := p.List; l != nil {
 		all = append(all, Deadline{
-			Kind: TrustList, Province: p.Code, Name: fmt.Sprintf("trust list %d of %s", l.Number, p.Code), From: l.Issued, Until: l.NextUpdate,
-			Remedy: "without a new one every credential of the province becomes indeterminate everywhere: `hutong province publish`",
+			Kind:     TrustList,
+			Province: p.Code,
+			Name:     fmt.Sprintf("trust list %d of %s", l.Number, p.Code),
+			From:     l.Issued,
+			Until:    l.NextUpdate,
+			Remedy:   "without a new one every credential of the province becomes indeterminate everywhere: `hutong province publish`",
 		})
 		if first := firstAnchor(l, now); first != nil {
 			all = append(all, *first)
@@ -119,7 +130,11 @@ func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 	}
 	first := slices.MinFunc(a.Path, func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) })
 	return &Deadline{
-		Kind: Anchor, Province: a.Province, Name: fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province), From: first.NotBefore, Until: first.NotAfter,
-		Remedy: "list the renewed certificate (`hutong province anchor import --renews`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor import`)",
+		Kind:     Anchor,
+		Province: a.Province,
+		Name:     fmt.Sprintf("certificate of anchor %s of %s", a.ID, a.Province),
+		From:     first.NotBefore,
+		Until:    first.NotAfter,
+		Remedy:   "list the renewed certificate (`hutong province anchor import --renews`), or the authority asks for a new anchor (`hutong issuer init`, `hutong province anchor import`)",
 	}
 }

@@ -12,9 +12,17 @@ import (
 
 func TestChoose(t *testing.T) {
 	for env, want := range map[string]Language{
-		"": ZH, "LANG=zh_CN.UTF-8": ZH, "LANG=tr_TR.UTF-8": ZH, "LANG=\xff": ZH, "LANG=ca_ES": ZH,
-		"LANG=en_US.UTF-8": EN, "LANG=C.UTF-8": EN, "LANG=zh_CN LC_MESSAGES=POSIX": EN, "LC_MESSAGES=en LC_ALL=zh_CN": ZH,
-		"LC_ALL=C HUTONG_LANG=zh": ZH, "LC_ALL=zh_CN HUTONG_LANG=en": EN,
+		"":                             ZH,
+		"LANG=zh_CN.UTF-8":             ZH,
+		"LANG=tr_TR.UTF-8":             ZH,
+		"LANG=\xff":                    ZH,
+		"LANG=ca_ES":                   ZH,
+		"LANG=en_US.UTF-8":             EN,
+		"LANG=C.UTF-8":                 EN,
+		"LANG=zh_CN LC_MESSAGES=POSIX": EN,
+		"LC_MESSAGES=en LC_ALL=zh_CN":  ZH,
+		"LC_ALL=C HUTONG_LANG=zh":      ZH,
+		"LC_ALL=zh_CN HUTONG_LANG=en":  EN,
 	} {
 		values := map[string]string{}
 		for pair := range strings.FieldsSeq(env) {

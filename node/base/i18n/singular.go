@@ -8,10 +8,30 @@ import (
 
 // singular maps the nouns that the program counts to their singular. Add a noun when a text starts to count it.
 var singular = map[string]string{
-	"anchors": "anchor", "authorities": "authority", "batches": "batch", "bytes": "byte", "certificates": "certificate", "changes": "change",
-	"credentials": "credential", "days": "day", "entries": "entry", "events": "event", "files": "file", "heads": "head", "keys": "key",
-	"leaves": "leaf", "lines": "line", "nodes": "node", "objections": "objection", "peers": "peer", "proofs": "proof", "results": "result",
-	"rows": "row", "segments": "segment", "signatures": "signature", "statuses": "status",
+	"anchors":      "anchor",
+	"authorities":  "authority",
+	"batches":      "batch",
+	"bytes":        "byte",
+	"certificates": "certificate",
+	"changes":      "change",
+	"credentials":  "credential",
+	"days":         "day",
+	"entries":      "entry",
+	"events":       "event",
+	"files":        "file",
+	"heads":        "head",
+	"keys":         "key",
+	"leaves":       "leaf",
+	"lines":        "line",
+	"nodes":        "node",
+	"objections":   "objection",
+	"peers":        "peer",
+	"proofs":       "proof",
+	"results":      "result",
+	"rows":         "row",
+	"segments":     "segment",
+	"signatures":   "signature",
+	"statuses":     "status",
 }
 
 var singularVerb = map[string]string{" are": " is", " have": " has", " were": " was"}

@@ -34,10 +34,16 @@ var kindsInEnglish = [len(national.Nationwide)]string{
 func Feature() feature.Feature {
 	return feature.Feature{Routes: func(s *route.Shared) []route.Route {
 		return []route.Route{{
-			Pattern: "GET /v1/credential-types", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
-			Handle: (&handler{Shared: s}).types,
-			ZH:     "全国证照类型目录及各省签发情况", EN: "The catalogue of credential types, and who issues each",
-			URLQuery: "issuers", Header: "If-None-Match", Out: api.CredentialTypes{},
+			Pattern:  "GET /v1/credential-types",
+			Policy:   route.Anyone,
+			Audit:    route.AuditLookup,
+			Class:    route.OtherEndpoint,
+			Handle:   (&handler{Shared: s}).types,
+			ZH:       "全国证照类型目录及各省签发情况",
+			EN:       "The catalogue of credential types, and who issues each",
+			URLQuery: "issuers",
+			Header:   "If-None-Match",
+			Out:      api.CredentialTypes{},
 		}}
 	}}
 }
@@ -116,12 +122,20 @@ func (h *handler) read(v *registry.View, editions map[trust.Province]listVersion
 // namesOf returns the catalogue without issuers.
 func namesOf(n *national.Document) api.CredentialTypes {
 	out := api.CredentialTypes{
-		NationalList: n.Sequence, Members: []api.TypeMember{}, Nationwide: []api.NationwideKind{},
-		Types: make([]api.CredentialType, len(n.Catalogue)), Uncatalogued: []api.CredentialType{},
+		NationalList: n.Sequence,
+		Members:      []api.TypeMember{},
+		Nationwide:   []api.NationwideKind{},
+		Types:        make([]api.CredentialType, len(n.Catalogue)),
+		Uncatalogued: []api.CredentialType{},
 	}
 	for i, t := range n.Catalogue {
 		out.Types[i] = api.CredentialType{
-			Code: t.Code, NameZH: t.NameZH, NameEN: t.NameEN, DefinedBy: t.DefinedBy, Sensitive: t.Sensitive, Nationwide: t.NationwideKind(),
+			Code:       t.Code,
+			NameZH:     t.NameZH,
+			NameEN:     t.NameEN,
+			DefinedBy:  t.DefinedBy,
+			Sensitive:  t.Sensitive,
+			Nationwide: t.NationwideKind(),
 		}
 	}
 	return out

@@ -35,10 +35,13 @@ type country struct {
 }
 
 func start(t *testing.T, ctx context.Context) *country {
-	f := nodetest.Started(t, ctx, nodetest.Plan{StandIns: []trust.Province{centre}, Clusters: []nodetest.ClusterPlan{
-		{Province: shanghai, Authorities: []trusttest.Grant{{ID: "police", Types: types}}},
-		{Province: zhejiang},
-	}})
+	f := nodetest.Started(t, ctx, nodetest.Plan{
+		StandIns: []trust.Province{centre},
+		Clusters: []nodetest.ClusterPlan{
+			{Province: shanghai, Authorities: []trusttest.Grant{{ID: "police", Types: types}}},
+			{Province: zhejiang},
+		},
+	})
 	c := &country{f, t, ctx, f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[shanghai]}
 	name(f.Provinces[centre], "mps", "公安部")
 	c.check(f.PublishAll(ctx))

@@ -19,10 +19,15 @@ const lastEntries = 3
 
 func (w *Watcher) routes(*route.Shared) []route.Route {
 	return []route.Route{{
-		Pattern: "GET /v1/country/changes", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
-		Handle: w.serve,
-		ZH:     "各成员信任清单的变更及可疑之处", EN: "What the members have changed in their trust lists, and what looks wrong",
-		URLQuery: "province", Out: api.CountryChanges{},
+		Pattern:  "GET /v1/country/changes",
+		Policy:   route.Anyone,
+		Audit:    route.AuditLookup,
+		Class:    route.OtherEndpoint,
+		Handle:   w.serve,
+		ZH:       "各成员信任清单的变更及可疑之处",
+		EN:       "What the members have changed in their trust lists, and what looks wrong",
+		URLQuery: "province",
+		Out:      api.CountryChanges{},
 	}}
 }
 

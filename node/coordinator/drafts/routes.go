@@ -19,7 +19,9 @@ func (m *Manager) Feature() feature.Feature {
 		Step: "opening the drafts of the national list",
 		Open: func(h *feature.Host) error {
 			return m.Open(Config{
-				Dir: filepath.Join(h.Config.DataDir, "drafts"), Accept: h.Registry.AcceptNational, Log: h.Log.With("part", "drafts"),
+				Dir:     filepath.Join(h.Config.DataDir, "drafts"),
+				Accept:  h.Registry.AcceptNational,
+				Log:     h.Log.With("part", "drafts"),
 				InForce: func() *national.Document { return h.Source.View().National },
 			})
 		},
@@ -33,16 +35,35 @@ func (m *Manager) Routes(s *route.Shared) []route.Route {
 	h := handler{s, m}
 	return []route.Route{
 		{
-			Pattern: "GET /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.list,
-			ZH: "等待签名的国家清单", EN: "The national lists that wait for signatures", Out: api.NationalDrafts{},
+			Pattern: "GET /v1/national-drafts",
+			Policy:  route.Anyone,
+			Audit:   route.AuditLookup,
+			Class:   route.OtherEndpoint,
+			Handle:  h.list,
+			ZH:      "等待签名的国家清单",
+			EN:      "The national lists that wait for signatures",
+			Out:     api.NationalDrafts{},
 		},
 		{
-			Pattern: "GET /v1/national-drafts/{digest}", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.read,
-			ZH: "读取一份等待签名的国家清单", EN: "Read a national list that waits for signatures", Answer: "application/json",
+			Pattern: "GET /v1/national-drafts/{digest}",
+			Policy:  route.Anyone,
+			Audit:   route.AuditLookup,
+			Class:   route.OtherEndpoint,
+			Handle:  h.read,
+			ZH:      "读取一份等待签名的国家清单",
+			EN:      "Read a national list that waits for signatures",
+			Answer:  "application/json",
 		},
 		{
-			Pattern: "POST /v1/national-drafts", Policy: route.Anyone, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.post,
-			ZH: "提交国家清单的签名", EN: "Add signatures to a national list", Media: "application/json", Out: api.NationalDrafts{},
+			Pattern: "POST /v1/national-drafts",
+			Policy:  route.Anyone,
+			Audit:   route.AuditChange,
+			Class:   route.OtherEndpoint,
+			Handle:  h.post,
+			ZH:      "提交国家清单的签名",
+			EN:      "Add signatures to a national list",
+			Media:   "application/json",
+			Out:     api.NationalDrafts{},
 		},
 	}
 }
@@ -81,9 +102,16 @@ func (h handler) post(c *route.Call) error {
 
 func describe(d *draft.Draft) api.NationalDraft {
 	return api.NationalDraft{
-		Number: d.Sequence, Digest: d.Digest, Previous: d.Previous, Issued: d.Issued, Emergency: d.Emergency(),
-		Changes: sentences(d.Changes()), Warnings: sentences(national.DangerousChanges(d.Before, d.Document)),
-		Signed: d.Signed, Unsigned: append([]trust.KeyID{}, d.Unsigned...), Missing: d.Missing(),
+		Number:    d.Sequence,
+		Digest:    d.Digest,
+		Previous:  d.Previous,
+		Issued:    d.Issued,
+		Emergency: d.Emergency(),
+		Changes:   sentences(d.Changes()),
+		Warnings:  sentences(national.DangerousChanges(d.Before, d.Document)),
+		Signed:    d.Signed,
+		Unsigned:  append([]trust.KeyID{}, d.Unsigned...),
+		Missing:   d.Missing(),
 	}
 }
 

@@ -90,8 +90,15 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 	for i, named := range l.read(p, page) {
 		a, heartbeat := &page[i], v.Heartbeat(p, named.code)
 		d.Authorities = append(d.Authorities, api.MemberAuthority{
-			Authority: named.code, Name: named.name, Anchors: a.Anchors, Coverage: a.coverage(), Until: a.Until, Ending: a.ending,
-			Interval: heartbeat.Interval, Overdue: a.overdue, AsOf: heartbeat.Latest,
+			Authority: named.code,
+			Name:      named.name,
+			Anchors:   a.Anchors,
+			Coverage:  a.coverage(),
+			Until:     a.Until,
+			Ending:    a.ending,
+			Interval:  heartbeat.Interval,
+			Overdue:   a.overdue,
+			AsOf:      heartbeat.Latest,
 		})
 	}
 	refused := p.List.Refusals()

@@ -74,8 +74,13 @@ func provinceOf(v *registry.View, code trust.Province) *registry.Province {
 func listOf(v *registry.View) *api.CountryList {
 	n := v.National
 	l := &api.CountryList{
-		Sequence: n.Sequence, Digest: n.Digest, Issued: n.Issued, NextUpdate: n.NextUpdate, FormatVersion: n.Policy.FormatVersion,
-		Contested: v.Contested, Roots: []api.RootEnd{},
+		Sequence:      n.Sequence,
+		Digest:        n.Digest,
+		Issued:        n.Issued,
+		NextUpdate:    n.NextUpdate,
+		FormatVersion: n.Policy.FormatVersion,
+		Contested:     v.Contested,
+		Roots:         []api.RootEnd{},
 	}
 	for _, f := range v.Forks {
 		l.Forks = append(l.Forks, f.Sequence)

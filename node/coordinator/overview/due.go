@@ -67,9 +67,12 @@ func forkDue(v *registry.View) []api.Due {
 		return nil
 	}
 	return []api.Due{{
-		Kind: "fork", Level: api.LevelUrgent, Who: both(signers), Command: saveProof,
-		Title: i18n.Sentence("The national list has forked"),
-		Text:  i18n.Sentence("Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
+		Kind:    "fork",
+		Level:   api.LevelUrgent,
+		Who:     both(signers),
+		Command: saveProof,
+		Title:   i18n.Sentence("The national list has forked"),
+		Text:    i18n.Sentence("Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
 	}}
 }
 
@@ -80,9 +83,13 @@ const rootNotice = 180 * day
 func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 	if level := renewal(l.Issued, l.NextUpdate, now); level != api.LevelOK {
 		d := api.Due{
-			Kind: "national-list", Level: level, Who: both(signers), Command: "hutong national sign", Until: l.NextUpdate,
-			Title: i18n.Sentence("National list %d expires soon", l.Sequence),
-			Text:  i18n.Sentence("After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
+			Kind:    "national-list",
+			Level:   level,
+			Who:     both(signers),
+			Command: "hutong national sign",
+			Until:   l.NextUpdate,
+			Title:   i18n.Sentence("National list %d expires soon", l.Sequence),
+			Text:    i18n.Sentence("After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
 		}
 		if now > l.NextUpdate {
 			d.Title = i18n.Sentence("National list %d has expired", l.Sequence)
@@ -92,7 +99,10 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 	for _, root := range l.Roots {
 		if now <= root.Until && root.Until < now+rootNotice {
 			all = append(all, api.Due{
-				Kind: "root", Level: api.LevelNotice, Who: both(coordinator), Until: root.Until,
+				Kind:  "root",
+				Level: api.LevelNotice,
+				Who:   both(coordinator),
+				Until: root.Until,
 				Title: i18n.Sentence("The root %s expires soon", api.Sentence{ZH: "“" + root.Name + "”", EN: strconv.Quote(root.Name)}),
 				Text:  i18n.Sentence("The authorities below it cannot issue afterwards. List its successor before that."),
 			})
@@ -107,9 +117,13 @@ func (c Config) draftsDue() (all []api.Due) {
 	}
 	for _, draft := range c.Drafts() {
 		d := api.Due{
-			Kind: "draft", Level: api.LevelWarning, Who: both(signers), Command: "hutong national sign --node URL", Since: draft.Issued,
-			Title: i18n.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
-			Text:  i18n.Sentence("It changes nothing."),
+			Kind:    "draft",
+			Level:   api.LevelWarning,
+			Who:     both(signers),
+			Command: "hutong national sign --node URL",
+			Since:   draft.Issued,
+			Title:   i18n.Sentence("National list %d waits for %d signatures", draft.Number, draft.Missing),
+			Text:    i18n.Sentence("It changes nothing."),
 		}
 		if draft.Emergency {
 			d.Kind, d.Level, d.Title = "emergency", api.LevelUrgent, i18n.Sentence("Emergency. %s", d.Title)

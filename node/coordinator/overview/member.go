@@ -31,8 +31,11 @@ func (m *member) find(t *problem, since, until trust.Time) {
 
 func examine(v *registry.View, p *registry.Province, format uint64, now trust.Time) *member {
 	m := &member{Member: api.Member{
-		Province: p.Code, Name: api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN},
-		Local: p.Local, Standing: v.Standing(p.Code, now), FormatVersion: format,
+		Province:      p.Code,
+		Name:          api.Sentence{ZH: p.Entry.NameZH, EN: p.Entry.NameEN},
+		Local:         p.Local,
+		Standing:      v.Standing(p.Code, now),
+		FormatVersion: format,
 	}}
 	m.NationalList, m.Holds = v.CompareNationalList(p)
 	if p.Head != nil {

@@ -74,7 +74,11 @@ func TestDeltaCRLs(t *testing.T) {
 	}
 	fetch()
 	for id, remedy := range map[string]string{
-		"two-points": "Mend", "freshest": "Mend", "copies": "Mend", "by-the-crl": "Add " + web.URL + "/3-delta", "directory": "Ask the CA",
+		"two-points": "Mend",
+		"freshest":   "Mend",
+		"copies":     "Mend",
+		"by-the-crl": "Add " + web.URL + "/3-delta",
+		"directory":  "Ask the CA",
 	} {
 		want(id, api.CRLPartial, remedy, verdict.Valid, verdict.CRLNotChecked)
 	}

@@ -62,17 +62,20 @@ type restrictedDialer struct {
 
 // Dial is like net.Dialer.DialContext.
 func (g restrictedDialer) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := net.Dialer{Timeout: dialTimeout, Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		if err != nil {
-			return err
-		}
-		a := to.Addr().Unmap().WithZone("")
-		if !public(a) && !slices.ContainsFunc(g.Allow, func(p netip.Prefix) bool { return p.Contains(a) }) {
-			return fmt.Errorf("%w; add the range of %s to crls.allow", errNotPublic, a)
-		}
-		return nil
-	}}
+	dialer := net.Dialer{
+		Timeout: dialTimeout,
+		Control: func(_, address string, _ syscall.RawConn) error {
+			to, err := netip.ParseAddrPort(address)
+			if err != nil {
+				return err
+			}
+			a := to.Addr().Unmap().WithZone("")
+			if !public(a) && !slices.ContainsFunc(g.Allow, func(p netip.Prefix) bool { return p.Contains(a) }) {
+				return fmt.Errorf("%w; add the range of %s to crls.allow", errNotPublic, a)
+			}
+			return nil
+		},
+	}
 	conn, err := dialer.DialContext(ctx, network, address)
 	var failed *net.OpError
 	switch {

@@ -56,7 +56,12 @@ func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, 
 // read follows neither aliases nor referrals.
 func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error) {
 	result, err := conn.Search(&ldap.SearchRequest{
-		BaseDN: dn, Scope: scope, Filter: filter, Attributes: attributes, SizeLimit: maxEntries, EnforceSizeLimit: true,
+		BaseDN:           dn,
+		Scope:            scope,
+		Filter:           filter,
+		Attributes:       attributes,
+		SizeLimit:        maxEntries,
+		EnforceSizeLimit: true,
 	})
 	var refusal *ldap.Error
 	switch {

@@ -42,8 +42,13 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 	}
 	for t, a := range s.attempts {
 		results[t] = result{
-			At: int64(a.at), Success: int64(a.success), Fault: a.fault, Pending: a.round < s.round,
-			Complete: a.complete, Delta: a.delta, DeltaAddresses: a.deltaAddresses,
+			At:             int64(a.at),
+			Success:        int64(a.success),
+			Fault:          a.fault,
+			Pending:        a.round < s.round,
+			Complete:       a.complete,
+			Delta:          a.delta,
+			DeltaAddresses: a.deltaAddresses,
 		}
 	}
 	s.mu.Unlock()
@@ -95,8 +100,13 @@ func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartit
 	for _, address := range p.Addresses {
 		r, tried := results[targetOf(p, address)]
 		state.Addresses = append(state.Addresses, api.CRLAddress{
-			Address: address, LastSuccess: trust.Time(r.Success), LastAttempt: trust.Time(r.At), Error: r.Fault,
-			Pending: r.Pending || !tried && results != nil, Complete: r.Complete, Delta: r.Delta,
+			Address:     address,
+			LastSuccess: trust.Time(r.Success),
+			LastAttempt: trust.Time(r.At),
+			Error:       r.Fault,
+			Pending:     r.Pending || !tried && results != nil,
+			Complete:    r.Complete,
+			Delta:       r.Delta,
 		})
 		named = append(named, r.DeltaAddresses...)
 	}

@@ -68,14 +68,25 @@ func guardOf(cfg *config.Config) restrictedDialer {
 func (s *scheduler) routes() []route.Route {
 	return []route.Route{
 		{
-			Pattern: "GET /v1/crls", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint,
-			Handle: func(c *route.Call) error { return s.report(c, false) },
-			ZH:     "本省获取的证书吊销列表的状态", EN: "State of the CRLs that the province fetches", Out: api.CRLs{},
+			Pattern: "GET /v1/crls",
+			Policy:  route.Anyone,
+			Audit:   route.AuditLookup,
+			Class:   route.OtherEndpoint,
+			Handle:  func(c *route.Call) error { return s.report(c, false) },
+			ZH:      "本省获取的证书吊销列表的状态",
+			EN:      "State of the CRLs that the province fetches",
+			Out:     api.CRLs{},
 		},
 		{
-			Pattern: "POST /v1/crls/fetch", Policy: route.OperatorOnly, Audit: route.AuditChange, Class: route.OtherEndpoint,
-			Handle: func(c *route.Call) error { return s.report(c, true) },
-			ZH:     "立即获取全部证书吊销列表", EN: "Fetch all CRLs now", Token: "operator", Out: api.CRLs{},
+			Pattern: "POST /v1/crls/fetch",
+			Policy:  route.OperatorOnly,
+			Audit:   route.AuditChange,
+			Class:   route.OtherEndpoint,
+			Handle:  func(c *route.Call) error { return s.report(c, true) },
+			ZH:      "立即获取全部证书吊销列表",
+			EN:      "Fetch all CRLs now",
+			Token:   "operator",
+			Out:     api.CRLs{},
 		},
 	}
 }

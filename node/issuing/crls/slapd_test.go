@@ -58,9 +58,13 @@ func start(t *testing.T, nodes int, interval time.Duration) *world {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	w := &world{T: t, ctx: ctx, slapd: servers.ForTest(t, servers.StartLDAP), certificates: map[string]*certs.Certificate{}, licences: map[string]string{}}
-	w.f = trusttest.Must(nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: nodes, Configure: func(c *config.Config) { c.CRLs.Interval = config.Duration(interval) }}, {Province: away},
-	}}))
+	w.f = trusttest.Must(nodetest.Start(ctx, nodetest.Plan{
+		Sockets: true,
+		Dir:     t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{
+			{Province: home, Nodes: nodes, Configure: func(c *config.Config) { c.CRLs.Interval = config.Duration(interval) }}, {Province: away},
+		},
+	}))
 	t.Cleanup(func() { w.must(w.f.Close()) })
 	p := w.f.Provinces[home]
 	w.ca = newOpenSSLCA(t, w.f.Root)

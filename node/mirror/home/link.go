@@ -126,8 +126,10 @@ func (l *Link) keepInTouch(ctx context.Context) error {
 func (l *Link) report(ctx context.Context) (grant api.MirrorGrant, err error) {
 	v := l.cfg.Registry.View()
 	r := api.MirrorReport{
-		Release: release.Version, FormatVersion: uint64(cmp.Or(v.Reads, national.NewestFormat)),
-		Heads: tracker.Heads(v), Settings: l.cfg.Settings.Current().Stamp,
+		Release:       release.Version,
+		FormatVersion: uint64(cmp.Or(v.Reads, national.NewestFormat)),
+		Heads:         tracker.Heads(v),
+		Settings:      l.cfg.Settings.Current().Stamp,
 	}
 	if v.National != nil {
 		r.NationalList = v.National.Sequence

@@ -63,10 +63,16 @@ func check(t *testing.T, errs ...error) {
 }
 
 func startCity(t *testing.T, ctx context.Context) *city {
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{
-		Province: province, Store: config.AdapterDialect, Codes: true, Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
-		Configure: func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
-	}}})
+	f := nodetest.Ready(t, ctx, nodetest.Plan{
+		Queries: true,
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    province,
+			Store:       config.AdapterDialect,
+			Codes:       true,
+			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Configure:   func(c *config.Config) { c.Services.OpenTypes = []string{nodetest.LicenceType} },
+		}},
+	})
 	c := &city{Federation: f, ctx: ctx, node: f.Nodes()[0], logs: t.TempDir()}
 	var err error
 	c.id, c.file, err = f.Stores[province].Issue(holder, number)

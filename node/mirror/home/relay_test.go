@@ -93,8 +93,12 @@ func want(t *testing.T, what string, w *httptest.ResponseRecorder, status int, t
 func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 	node := startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range map[string]string{
-			"Authorization": "", api.SessionHeader: "user", "Cookie": "__Host-hutong-session-320000=ticket",
-			"X-Forwarded-For": "192.0.2.1", access.RelayHeader: "192.0.2.1", "X-Forwarded-Proto": "",
+			"Authorization":     "",
+			api.SessionHeader:   "user",
+			"Cookie":            "__Host-hutong-session-320000=ticket",
+			"X-Forwarded-For":   "192.0.2.1",
+			access.RelayHeader:  "192.0.2.1",
+			"X-Forwarded-Proto": "",
 		} {
 			if got := strings.Join(r.Header.Values(name), ","); got != value {
 				t.Errorf("the node got %s: %q, want %q", name, got, value)

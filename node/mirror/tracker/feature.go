@@ -29,7 +29,11 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 		Step: "reading the reports of the mirrors",
 		Open: func(h *feature.Host) error {
 			t.open(Config{
-				File: filepath.Join(h.Config.DataDir, "mirrors.json"), Admitted: h.Tokens.Mirrors, View: h.Published.View, Now: h.Now, Logger: h.Log,
+				File:     filepath.Join(h.Config.DataDir, "mirrors.json"),
+				Admitted: h.Tokens.Mirrors,
+				View:     h.Published.View,
+				Now:      h.Now,
+				Logger:   h.Log,
 				Registry: h.Registry,
 				Others:   func(ctx context.Context) [][]byte { return reportsOf(ctx, h.Members) },
 				Every:    min(time.Duration(h.Config.Federation.Exchange), 5*time.Second),

@@ -48,7 +48,9 @@ func TestLag(t *testing.T) {
 
 func config(t *testing.T) Config {
 	return Config{
-		File: filepath.Join(t.TempDir(), "mirrors.json"), Every: time.Second, Logger: slog.New(slog.DiscardHandler),
+		File:     filepath.Join(t.TempDir(), "mirrors.json"),
+		Every:    time.Second,
+		Logger:   slog.New(slog.DiscardHandler),
 		Admitted: func() []access.Principal { return []access.Principal{{Name: "suzhou"}, {Name: "wuxi"}} },
 		View:     func() *registry.View { return new(registry.View) },
 		Now:      func() trust.Time { return trust.TimeOf(time.Now()) },

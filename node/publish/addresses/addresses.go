@@ -24,7 +24,13 @@ func routes(shared *route.Shared, list func() api.AddressList) []route.Route {
 		return c.WriteJSON(out)
 	}
 	return []route.Route{{
-		Pattern: "GET /v1/addresses", Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint, Handle: serve,
-		ZH: "本省的地址列表", EN: "The province's nodes and mirrors", Out: api.AddressList{},
+		Pattern: "GET /v1/addresses",
+		Policy:  route.Anyone,
+		Audit:   route.AuditNone,
+		Class:   route.OtherEndpoint,
+		Handle:  serve,
+		ZH:      "本省的地址列表",
+		EN:      "The province's nodes and mirrors",
+		Out:     api.AddressList{},
 	}}
 }

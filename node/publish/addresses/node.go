@@ -97,7 +97,8 @@ func (n *node) list() api.AddressList {
 		}
 	}
 	return api.AddressList{
-		Self:    api.Responder{Region: n.own.Region},
-		Expires: trust.TimeOf(n.host.Clock().Add(api.AddressListLifetime)), Addresses: all,
+		Self:      api.Responder{Region: n.own.Region},
+		Expires:   trust.TimeOf(n.host.Clock().Add(api.AddressListLifetime)),
+		Addresses: all,
 	}
 }

@@ -64,8 +64,13 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 		next.position = truncated
 	}
 	return &api.Page{
-		Province: l.province.Code, Standing: l.standing, Overdue: l.overdue, Reset: reset, Changes: w.changes,
-		Next: next.String(), More: index < l.province.Log.Size || truncated < l.province.Truncated,
+		Province: l.province.Code,
+		Standing: l.standing,
+		Overdue:  l.overdue,
+		Reset:    reset,
+		Changes:  w.changes,
+		Next:     next.String(),
+		More:     index < l.province.Log.Size || truncated < l.province.Truncated,
 	}, nil
 }
 
@@ -146,11 +151,25 @@ func (w *walk) add(e *statuslog.Entry, after statuslog.State) {
 		voidEnd = after.VoidEnd.Expires
 	}
 	w.changes = append(w.changes, api.Change{
-		Province: w.log.province.Code, Position: e.Ref.Position, Index: e.Ref.Index,
-		Authority: e.Authority, Kind: e.Kind.String(), Subject: e.Subject,
-		Event: e.Status, Void: e.Void, Reason: e.Reason, SourceCode: e.SourceCode, Effective: e.Effective, Recorded: e.Recorded,
-		Status: after.Status, Since: after.Since, Expires: after.Expires, Successor: (*api.Replacement)(after.Successor), Licence: after.Licence,
-		InDoubtAfter: voidEnd, LinkInDoubt: after.VoidLink != nil,
+		Province:     w.log.province.Code,
+		Position:     e.Ref.Position,
+		Index:        e.Ref.Index,
+		Authority:    e.Authority,
+		Kind:         e.Kind.String(),
+		Subject:      e.Subject,
+		Event:        e.Status,
+		Void:         e.Void,
+		Reason:       e.Reason,
+		SourceCode:   e.SourceCode,
+		Effective:    e.Effective,
+		Recorded:     e.Recorded,
+		Status:       after.Status,
+		Since:        after.Since,
+		Expires:      after.Expires,
+		Successor:    (*api.Replacement)(after.Successor),
+		Licence:      after.Licence,
+		InDoubtAfter: voidEnd,
+		LinkInDoubt:  after.VoidLink != nil,
 	})
 }
 

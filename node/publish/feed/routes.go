@@ -31,8 +31,16 @@ func MirrorFeature(readers route.Policy) feature.Feature {
 
 func (h *handler) pageRoute() route.Route {
 	return route.Route{
-		Pattern: "GET /v1/feed/{province}", Policy: route.AnyToken, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.page,
-		ZH: "订阅状态变更", EN: "Read a page of status changes", Token: "any", URLQuery: "after limit wait", Out: api.Page{},
+		Pattern:  "GET /v1/feed/{province}",
+		Policy:   route.AnyToken,
+		Audit:    route.AuditLookup,
+		Class:    route.StatusEndpoint,
+		Handle:   h.page,
+		ZH:       "订阅状态变更",
+		EN:       "Read a page of status changes",
+		Token:    "any",
+		URLQuery: "after limit wait",
+		Out:      api.Page{},
 	}
 }
 
@@ -41,8 +49,16 @@ func routes(s *route.Shared) []route.Route {
 	return []route.Route{
 		h.pageRoute(),
 		{
-			Pattern: "GET /v1/authority/batches", Policy: route.AuthorityOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.own,
-			ZH: "读取本机关的状态批次", EN: "Read a page of the calling authority's batches", Token: "authority", URLQuery: "after", Out: api.OwnBatches{},
+			Pattern:  "GET /v1/authority/batches",
+			Policy:   route.AuthorityOnly,
+			Audit:    route.AuditLookup,
+			Class:    route.StatusEndpoint,
+			Handle:   h.own,
+			ZH:       "读取本机关的状态批次",
+			EN:       "Read a page of the calling authority's batches",
+			Token:    "authority",
+			URLQuery: "after",
+			Out:      api.OwnBatches{},
 		},
 	}
 }

@@ -60,12 +60,26 @@ func (s *Service) routes(shared *route.Shared) []route.Route {
 	// The audit log records who starts to follow. Each follower then reads a delta every few seconds.
 	return []route.Route{
 		{
-			Pattern: "GET " + files.Path + delta.PointerName, Policy: s.Admit, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.serve,
-			ZH: "读取最新基线的名称", EN: "Read the name of the newest base for mirrors", Token: token, Answer: files.MediaType,
+			Pattern: "GET " + files.Path + delta.PointerName,
+			Policy:  s.Admit,
+			Audit:   route.AuditLookup,
+			Class:   route.OtherEndpoint,
+			Handle:  h.serve,
+			ZH:      "读取最新基线的名称",
+			EN:      "Read the name of the newest base for mirrors",
+			Token:   token,
+			Answer:  files.MediaType,
 		},
 		{
-			Pattern: "GET " + files.Path + "{name}", Policy: s.Admit, Audit: route.AuditNone, Class: route.OtherEndpoint, Handle: h.serve,
-			ZH: "读取基线、增量或其引用的文件", EN: "Read a base, a delta or one of their parts", Token: token, Answer: files.MediaType,
+			Pattern: "GET " + files.Path + "{name}",
+			Policy:  s.Admit,
+			Audit:   route.AuditNone,
+			Class:   route.OtherEndpoint,
+			Handle:  h.serve,
+			ZH:      "读取基线、增量或其引用的文件",
+			EN:      "Read a base, a delta or one of their parts",
+			Token:   token,
+			Answer:  files.MediaType,
 		},
 	}
 }

@@ -59,9 +59,12 @@ type Maker struct {
 // New returns a Maker. It does no work until the first request.
 func New(cfg Config) *Maker {
 	return &Maker{
-		cfg: cfg, turn: make(chan struct{}, 1),
-		scans: map[trust.Province]*scan{}, unfinished: map[trust.Province]*scan{}, listCache: map[trust.Province]cachedList{},
-		stolen: map[trust.Province]stolenKeys{},
+		cfg:        cfg,
+		turn:       make(chan struct{}, 1),
+		scans:      map[trust.Province]*scan{},
+		unfinished: map[trust.Province]*scan{},
+		listCache:  map[trust.Province]cachedList{},
+		stolen:     map[trust.Province]stolenKeys{},
 	}
 }
 
@@ -208,8 +211,12 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 		}
 	}
 	out := &pack.Province{
-		Code: code, Head: s.head, List: m.partCollector.offer(trustList), Equivocating: p.Equivocation != nil,
-		Authorities: authorities, Subjects: uint64(status.subjects),
+		Code:         code,
+		Head:         s.head,
+		List:         m.partCollector.offer(trustList),
+		Equivocating: p.Equivocation != nil,
+		Authorities:  authorities,
+		Subjects:     uint64(status.subjects),
 	}
 	for _, layer := range status.parts {
 		out.Layers = append(out.Layers, m.partCollector.offer(layer))

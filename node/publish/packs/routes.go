@@ -30,8 +30,12 @@ func Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			m = New(Config{
-				Own: host.Config.Code(), Source: host.Registry, HeadKeys: host.Keys.Head, Clock: host.Clock,
-				Dir: filepath.Join(host.Config.DataDir, "packs"), Logger: host.Log,
+				Own:      host.Config.Code(),
+				Source:   host.Registry,
+				HeadKeys: host.Keys.Head,
+				Clock:    host.Clock,
+				Dir:      filepath.Join(host.Config.DataDir, "packs"),
+				Logger:   host.Log,
 			})
 			return nil
 		},
@@ -47,8 +51,15 @@ func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
 	h := &handler{Shared: s, makePack: makePack, making: limit.NewQueue(maxMaking), sending: limit.NewSlots(maxPacks, maxPacks/4)}
 	return []route.Route{
 		{
-			Pattern: "POST /v1/offline-pack", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.download,
-			ZH: "下载离线数据", EN: "Download an offline pack", In: api.PackRequest{}, Answer: "application/vnd.hutong.offline-pack+cbor",
+			Pattern: "POST /v1/offline-pack",
+			Policy:  route.Anyone,
+			Audit:   route.AuditLookup,
+			Class:   route.StatusEndpoint,
+			Handle:  h.download,
+			ZH:      "下载离线数据",
+			EN:      "Download an offline pack",
+			In:      api.PackRequest{},
+			Answer:  "application/vnd.hutong.offline-pack+cbor",
 		},
 	}
 }

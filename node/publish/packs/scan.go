@@ -67,9 +67,12 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 	if s == nil || s.lists != lists || m.cfg.Clock().Sub(s.advanced) > maxScanPause {
 		clocks := p.Entry.ClocksOf(r.View.National.Policy)
 		s = &scan{
-			lifetime: trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxScanPause/time.Second),
-			lists:    lists, log: p.Log, head: published.Head.Raw, credentials: state.NewCredentialScan(p),
-			kinds: append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
+			lifetime:    trust.Time(clocks.MaxHeadAge+clocks.Grace) + trust.Time(maxScanPause/time.Second),
+			lists:       lists,
+			log:         p.Log,
+			head:        published.Head.Raw,
+			credentials: state.NewCredentialScan(p),
+			kinds:       append(slices.Clone(pack.SetKinds), statuslog.KindCRL),
 		}
 	}
 	for s.advanced = m.cfg.Clock(); len(s.kinds) > 0; {

@@ -22,8 +22,12 @@ func (l *Licence) AllFields() map[string]string {
 	all := map[string]string{}
 	maps.Copy(all, l.Fields)
 	for name, value := range map[string]string{
-		dialect.Identifier: identifier.Canonical(strings.TrimSpace(l.Identifier)), "localNumber": strings.TrimSpace(l.LocalNumber), dialect.TypeCode: l.Type,
-		dialect.Issuer: l.Authority, dialect.HolderName: strings.Join(holders, ","), dialect.HolderNumber: strings.Join(numbers, ","),
+		dialect.Identifier:   identifier.Canonical(strings.TrimSpace(l.Identifier)),
+		"localNumber":        strings.TrimSpace(l.LocalNumber),
+		dialect.TypeCode:     l.Type,
+		dialect.Issuer:       l.Authority,
+		dialect.HolderName:   strings.Join(holders, ","),
+		dialect.HolderNumber: strings.Join(numbers, ","),
 	} {
 		if strings.Trim(value, ",") != "" {
 			all[name] = value

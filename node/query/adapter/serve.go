@@ -67,8 +67,13 @@ func serving[R, A any](call func(context.Context, R) (A, error), log *slog.Logge
 // Serve serves h on l until ctx ends, and waits for the requests in progress. It closes l.
 func Serve(ctx context.Context, l net.Listener, h http.Handler, log *slog.Logger) (err error) {
 	server := &http.Server{
-		Handler: h, ReadTimeout: httpTimeout, WriteTimeout: httpTimeout, IdleTimeout: 5 * time.Minute, MaxHeaderBytes: 16 << 10,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn), ConnContext: tlcp.NewContext,
+		Handler:        h,
+		ReadTimeout:    httpTimeout,
+		WriteTimeout:   httpTimeout,
+		IdleTimeout:    5 * time.Minute,
+		MaxHeaderBytes: 16 << 10,
+		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		ConnContext:    tlcp.NewContext,
 	}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	log.Info("serving", "address", l.Addr().String())

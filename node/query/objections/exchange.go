@@ -53,7 +53,9 @@ func (s *Service) newRecord(from trust.Province, filer string, f filing) (*recor
 	issuer, err := checkComplaint(f.Claim)
 	now := s.cfg.Now()
 	return &record{
-		id: sm3.Sum([]byte("hutong/v1/objection/"+string(from)+"/"+filer+"/"), f.Nonce[:]), from: from, filer: filer,
+		id:       sm3.Sum([]byte("hutong/v1/objection/"+string(from)+"/"+filer+"/"), f.Nonce[:]),
+		from:     from,
+		filer:    filer,
 		envelope: envelope{Home: s.cfg.Own, Issuer: issuer, Created: now, Changed: now},
 		content:  content{Filing: f, Steps: []api.ObjectionStep{{State: api.ObjectionSending, Time: now}}},
 	}, err
@@ -101,8 +103,13 @@ func (s *Service) admit(ctx context.Context, r *record) query.Answer {
 		return query.Answer{Outcome: query.NotProvided, Reason: "wrong-home"}
 	}
 	a := s.cfg.AskOwn(ctx, query.Query{
-		ID: query.NewID(), Time: s.cfg.Now(), From: r.from, Home: s.cfg.Own, Operation: query.Status,
-		Authority: identifier.USCC(r.filer), Identifier: r.Filing.Claim.Identifier,
+		ID:         query.NewID(),
+		Time:       s.cfg.Now(),
+		From:       r.from,
+		Home:       s.cfg.Own,
+		Operation:  query.Status,
+		Authority:  identifier.USCC(r.filer),
+		Identifier: r.Filing.Claim.Identifier,
 	})
 	if a.Outcome == query.Answered || a.Outcome == query.NotProvided || a.Outcome == query.NotAllowed {
 		return query.Answer{Outcome: query.Answered}

@@ -24,9 +24,17 @@ func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 				return err
 			}
 			s.open(Config{
-				Settings: func() *config.Objections { return &h.Settings.Config().Objections },
-				Own:      h.Config.Code(), Keys: keys, RaftState: h.Published, StatusLog: h.Published, Registry: h.Published,
-				SubjectKeys: cfg.SubjectKeys, Send: cfg.Queries.Ask, AskOwn: cfg.Queries.AskOwn, Now: h.Now, Logger: h.Log.With("part", "objections"),
+				Settings:    func() *config.Objections { return &h.Settings.Config().Objections },
+				Own:         h.Config.Code(),
+				Keys:        keys,
+				RaftState:   h.Published,
+				StatusLog:   h.Published,
+				Registry:    h.Published,
+				SubjectKeys: cfg.SubjectKeys,
+				Send:        cfg.Queries.Ask,
+				AskOwn:      cfg.Queries.AskOwn,
+				Now:         h.Now,
+				Logger:      h.Log.With("part", "objections"),
 			})
 			return h.Metrics.Register(s.Collector())
 		},

@@ -65,9 +65,13 @@ func newWorld(t testing.TB) *world {
 	p := nation.Admit(guangdong)
 	code := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}}).Code
 	n, l := nation.NextNational(nil), p.NextList(func(l *list.List) { l.SubjectKeyDigest = w.key.Digest() })
-	w.view = registry.New(registry.View{Own: guangdong, National: n, Provinces: map[trust.Province]*registry.Province{
-		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(w.now, nil)},
-	}})
+	w.view = registry.New(registry.View{
+		Own:      guangdong,
+		National: n,
+		Provinces: map[trust.Province]*registry.Province{
+			guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(w.now, nil)},
+		},
+	})
 	w.police, w.home, w.away = Caller{code, code}, w.newProvince(guangdong), w.newProvince(shanghai)
 	w.claim = api.Complaint{Identifier: w.version(1), Item: "certificateHolderName", Ground: "姓名应为示例甲"}
 	return w
@@ -89,9 +93,16 @@ func (w *world) newProvince(code trust.Province) *province {
 	})
 	settings := new(config.Objections)
 	p.Service = New(Config{
-		Settings: func() *config.Objections { return settings },
-		Own:      code, Keys: [][32]byte{{1}}, RaftState: p, StatusLog: p, Registry: p, SubjectKeys: p, Logger: log, Now: func() trust.Time { return w.now },
-		AskOwn: func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.stored} },
+		Settings:    func() *config.Objections { return settings },
+		Own:         code,
+		Keys:        [][32]byte{{1}},
+		RaftState:   p,
+		StatusLog:   p,
+		Registry:    p,
+		SubjectKeys: p,
+		Logger:      log,
+		Now:         func() trust.Time { return w.now },
+		AskOwn:      func(context.Context, query.Query) query.Answer { return query.Answer{Outcome: w.stored} },
 		Send: func(ctx context.Context, q query.Query) query.Answer {
 			q.From = code
 			return *cmp.Or(w.forged, new(w.home.Ask(ctx, q)))

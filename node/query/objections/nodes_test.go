@@ -26,9 +26,12 @@ func TestAcrossProvinces(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
-			{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
-		}})
+		f := nodetest.Ready(t, ctx, nodetest.Plan{
+			Queries: true,
+			Clusters: []nodetest.ClusterPlan{
+				{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
+			},
+		})
 		home, counter, store := f.Clusters[0], f.Clusters[1].Nodes[0], f.Stores["440000"]
 		id, file, err := store.Issue("示例甲", "990000199001010017")
 		check(err)

@@ -78,7 +78,8 @@ func (s *Service) open(cfg Config) {
 		s.storage.keys = append(s.storage.keys, sm4.New([sm4.KeySize]byte(key[:])))
 	}
 	s.counts = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "hutong_objections", Help: "Objections by side and condition. Only the leader counts them.",
+		Name: "hutong_objections",
+		Help: "Objections by side and condition. Only the leader counts them.",
 	}, []string{"side", "condition"})
 	s.publish(nil)
 }
@@ -231,8 +232,20 @@ func (s *Service) overdue(r *record) bool { return isOpen(r.state()) && s.cfg.No
 func (s *Service) show(who Caller, r *record) api.Objection {
 	current := states[r.state()]
 	o := api.Objection{
-		ID: r.id, From: r.from, Filer: r.filer, Home: r.Home, Issuer: r.Issuer, Claim: r.Filing.Claim, State: r.state(), ZH: current.zh, EN: current.en,
-		Steps: r.Steps, Due: s.due(r), Overdue: s.overdue(r), Reason: r.Reason, FlagPending: r.FlagPending,
+		ID:              r.id,
+		From:            r.from,
+		Filer:           r.filer,
+		Home:            r.Home,
+		Issuer:          r.Issuer,
+		Claim:           r.Filing.Claim,
+		State:           r.state(),
+		ZH:              current.zh,
+		EN:              current.en,
+		Steps:           r.Steps,
+		Due:             s.due(r),
+		Overdue:         s.overdue(r),
+		Reason:          r.Reason,
+		FlagPending:     r.FlagPending,
 		HolidaysUnknown: s.holidaysUnknown(r),
 	}
 	if zh, en := queries.Explain(query.Answer{Reason: r.Reason}); zh != "" {

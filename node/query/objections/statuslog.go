@@ -101,10 +101,15 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	case !d.Supersede:
 		return trust.Refuse(state.Conflict, "set supersede, or first log the status superseded with the successor's subject %s", successors[0])
 	}
-	events, _, err := statement.Expand([]statement.Statement{{Name: id, Event: statuslog.Event{
-		Kind: statuslog.KindCredential, Subject: old[0], Status: statuslog.StatusSuperseded,
-		Successor: &statuslog.Link{Province: s.cfg.Own, Subject: successors[0]},
-	}}}, namedStates{s, r.Issuer}, s.cfg.Now())
+	events, _, err := statement.Expand([]statement.Statement{{
+		Name: id,
+		Event: statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Subject:   old[0],
+			Status:    statuslog.StatusSuperseded,
+			Successor: &statuslog.Link{Province: s.cfg.Own, Subject: successors[0]},
+		},
+	}}, namedStates{s, r.Issuer}, s.cfg.Now())
 	if err == nil {
 		_, err = s.cfg.StatusLog.AppendOnce(ctx, r.Issuer, r.id.String(), events)
 	}

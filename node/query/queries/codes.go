@@ -40,8 +40,14 @@ func needsCode(op query.Operation) bool { return op == "" || op == query.Info ||
 
 func (h *Home) checkPermission(p *Permission) error {
 	q := query.Query{
-		ID: query.NewID(), Time: h.cfg.Now(), From: p.Province, Home: h.cfg.Own, Operation: query.Copy,
-		Authority: p.Authority, Purpose: p.Purpose, Identifier: p.Identifier,
+		ID:         query.NewID(),
+		Time:       h.cfg.Now(),
+		From:       p.Province,
+		Home:       h.cfg.Own,
+		Operation:  query.Copy,
+		Authority:  p.Authority,
+		Purpose:    p.Purpose,
+		Identifier: p.Identifier,
 	}
 	if r, ok := errors.AsType[*refusal](checkQuery(&q)); ok {
 		return trust.Refuse(trust.Malformed, "%s", messages[r.reason].en)

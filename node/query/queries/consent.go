@@ -46,8 +46,13 @@ func (h *Home) consent(ctx context.Context, q *query.Query) (a query.Answer, _ e
 	return h.guesses.limit(ctx, q, func(ctx context.Context) (query.Answer, error) {
 		key := state.NoteKey{Space: state.ConsentRequests, Expires: h.cfg.Now() + codeLifetime, Name: random()}
 		p := api.PendingConsent{
-			ID: fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name), Expires: key.Expires, Province: q.From, Authority: q.Authority,
-			Purpose: q.Purpose, Operation: r.Operation, Identifier: q.Identifier,
+			ID:         fmt.Sprintf("%08x%x", uint32(key.Expires), key.Name),
+			Expires:    key.Expires,
+			Province:   q.From,
+			Authority:  q.Authority,
+			Purpose:    q.Purpose,
+			Operation:  r.Operation,
+			Identifier: q.Identifier,
 		}
 		if err := h.saveEncrypted(ctx, key, p); err != nil {
 			return a, err

@@ -38,7 +38,8 @@ type Service struct {
 // Feature opens s and serves its routes. The federation and the stores must open before it.
 func (s *Service) Feature(cfg FeatureConfig) feature.Feature {
 	return feature.Feature{
-		Step: "setting up the services", Open: func(h *feature.Host) error { return s.open(h, cfg) },
+		Step:   "setting up the services",
+		Open:   func(h *feature.Host) error { return s.open(h, cfg) },
 		Routes: func(shared *route.Shared) []route.Route { return Routes(shared, s.sender, s.home) },
 	}
 }
@@ -49,9 +50,17 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 		return err
 	}
 	c := Config{
-		Own: h.Config.Code(), Registry: h.Published, SubjectKeys: cfg.SubjectKeys, Now: h.Now, Logger: h.Log.With("part", "services"),
-		Settings: func() *config.Services { return &h.Settings.Config().Services },
-		Key:      key, RaftState: h.Published, Records: cfg.Records, Stores: cfg.Stores(), Objections: cfg.Objections,
+		Own:         h.Config.Code(),
+		Registry:    h.Published,
+		SubjectKeys: cfg.SubjectKeys,
+		Now:         h.Now,
+		Logger:      h.Log.With("part", "services"),
+		Settings:    func() *config.Services { return &h.Settings.Config().Services },
+		Key:         key,
+		RaftState:   h.Published,
+		Records:     cfg.Records,
+		Stores:      cfg.Stores(),
+		Objections:  cfg.Objections,
 	}
 	s.home = NewHome(c)
 	var home relay.Home = s.home
@@ -59,8 +68,13 @@ func (s *Service) open(h *feature.Host, cfg FeatureConfig) error {
 		home = auditedHome{home, h.Audit}
 	}
 	remote := relay.New(relay.Config{
-		Own: c.Own, Cipher: query.NewCipher(c.Own, h.Keys.Operator, h.Keys.Encryption...), View: h.Published.View, Network: cfg.Federation, Home: home,
-		Clock: h.Clock, Logger: h.Log.With("part", "relay"),
+		Own:     c.Own,
+		Cipher:  query.NewCipher(c.Own, h.Keys.Operator, h.Keys.Encryption...),
+		View:    h.Published.View,
+		Network: cfg.Federation,
+		Home:    home,
+		Clock:   h.Clock,
+		Logger:  h.Log.With("part", "relay"),
 	})
 	s.sender = NewSender(c, s.home, remote)
 	cfg.Federation.ServeQueries(remote.Receive)

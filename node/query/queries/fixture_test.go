@@ -68,9 +68,13 @@ func newFixture(t testing.TB) *fixture {
 		l.SubjectKeyDigest, l.Anchors[0].Formats = f.key.Digest(), []string{"OFD"}
 		l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 	})
-	f.view = registry.New(registry.View{Own: guangdong, National: n, Provinces: map[trust.Province]*registry.Province{
-		guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(f.now, nil)},
-	}})
+	f.view = registry.New(registry.View{
+		Own:      guangdong,
+		National: n,
+		Provinces: map[trust.Province]*registry.Province{
+			guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(f.now, nil)},
+		},
+	})
 	f.id = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A1", 1)).Text()
 	f.other = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A2", 1)).Text()
 
@@ -85,9 +89,16 @@ func newFixture(t testing.TB) *fixture {
 	})
 	services := &config.Services{IdentityType: cardType, OpenTypes: []string{cardType, "11990000000000001G002"}, Rights: []config.Right{rightTo("identity")}}
 	f.cfg = Config{
-		Own: guangdong, Registry: f, SubjectKeys: f, Now: func() trust.Time { return f.now }, Logger: log, Key: [32]byte{1}, RaftState: f, Records: f,
-		Settings: func() *config.Services { return services },
-		Stores:   []Store{{Dialect: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
+		Own:         guangdong,
+		Registry:    f,
+		SubjectKeys: f,
+		Now:         func() trust.Time { return f.now },
+		Logger:      log,
+		Key:         [32]byte{1},
+		RaftState:   f,
+		Records:     f,
+		Settings:    func() *config.Services { return services },
+		Stores:      []Store{{Dialect: answerFunc(func(q query.Query) query.Answer { return f.store(q) })}},
 	}
 	f.restart()
 	return f
@@ -105,8 +116,11 @@ func (f *fixture) honest(q query.Query) query.Answer {
 		return query.Answer{Outcome: query.NotFound}
 	}
 	a := query.Answer{
-		Outcome: query.Answered, Status: active, Match: query.Same, Found: []query.Found{{Identifier: f.id}},
-		Fields: map[string]string{fieldIdentifier: f.id, fieldName: name, fieldNumber: number},
+		Outcome: query.Answered,
+		Status:  active,
+		Match:   query.Same,
+		Found:   []query.Found{{Identifier: f.id}},
+		Fields:  map[string]string{fieldIdentifier: f.id, fieldName: name, fieldNumber: number},
 	}
 	for field, value := range q.Fields {
 		if a.Fields[field] != value {
@@ -118,8 +132,16 @@ func (f *fixture) honest(q query.Query) query.Answer {
 
 func (f *fixture) query(op query.Operation) query.Query {
 	return query.Query{
-		ID: query.NewID(), Time: f.now, From: shanghai, Home: guangdong, Operation: op, Authority: hall, Purpose: purpose,
-		Identifier: f.id, Type: cardType, Holder: query.Holder{Name: name, Number: number},
+		ID:         query.NewID(),
+		Time:       f.now,
+		From:       shanghai,
+		Home:       guangdong,
+		Operation:  op,
+		Authority:  hall,
+		Purpose:    purpose,
+		Identifier: f.id,
+		Type:       cardType,
+		Holder:     query.Holder{Name: name, Number: number},
 	}
 }
 

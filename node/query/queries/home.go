@@ -32,10 +32,15 @@ type Home struct {
 func NewHome(cfg Config) *Home {
 	key := cfg.digest("note-encryption")
 	return &Home{
-		cfg: cfg, guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}}, copies: newCopyChecker(&cfg), cipher: sm4.New([16]byte(key[:])),
-		files: semaphore.NewWeighted(maxFiles), stores: limited(cfg.Stores),
+		cfg:     cfg,
+		guesses: guesses{cfg: &cfg, open: map[state.NoteKey]int{}},
+		copies:  newCopyChecker(&cfg),
+		cipher:  sm4.New([16]byte(key[:])),
+		files:   semaphore.NewWeighted(maxFiles),
+		stores:  limited(cfg.Stores),
 		answered: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_services_answers_total", Help: "Answers about this province's credentials, by requesting province, operation and outcome.",
+			Name: "hutong_services_answers_total",
+			Help: "Answers about this province's credentials, by requesting province, operation and outcome.",
 		}, []string{"province", "operation", "outcome"}),
 	}
 }

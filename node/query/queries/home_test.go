@@ -362,9 +362,13 @@ func TestOverduePossibleIssuer(t *testing.T) {
 func TestOverdueRefusedAuthority(t *testing.T) {
 	f := newFixture(t)
 	p := f.view.Provinces[guangdong]
-	f.view = registry.New(registry.View{Own: guangdong, National: f.view.National, Provinces: map[trust.Province]*registry.Province{
-		guangdong: {Code: guangdong, Entry: p.Entry, List: list.Evaluate(p.List.Evaluated().Document, p.Entry, nil).Indexed(), Head: p.Head},
-	}})
+	f.view = registry.New(registry.View{
+		Own:      guangdong,
+		National: f.view.National,
+		Provinces: map[trust.Province]*registry.Province{
+			guangdong: {Code: guangdong, Entry: p.Entry, List: list.Evaluate(p.List.Evaluated().Document, p.Entry, nil).Indexed(), Head: p.Head},
+		},
+	})
 	if f.view.Provinces[guangdong].HasAuthority(f.police.Code) {
 		t.Fatal("the anchor is accepted without a root, want it refused")
 	}

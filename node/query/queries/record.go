@@ -37,9 +37,16 @@ func (in *inquiry) record(a *query.Answer) error {
 	q, uses := &in.q, []wire.Use(nil)
 	for _, c := range in.concerns {
 		use := wire.Use{
-			Time: in.cfg.Now(), Verifier: q.From, Requester: string(q.Authority), Home: q.Home, Authority: c.Issuer,
-			Result: wire.UseIndeterminate, Purpose: q.Purpose, Matter: clipped(cmp.Or(q.Matter.Code, q.Matter.Name)), Case: clipped(q.Case),
-			Reasons: []string{queryTag, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.legalBasis, basisNone)},
+			Time:      in.cfg.Now(),
+			Verifier:  q.From,
+			Requester: string(q.Authority),
+			Home:      q.Home,
+			Authority: c.Issuer,
+			Result:    wire.UseIndeterminate,
+			Purpose:   q.Purpose,
+			Matter:    clipped(cmp.Or(q.Matter.Code, q.Matter.Name)),
+			Case:      clipped(q.Case),
+			Reasons:   []string{queryTag, q.ID, string(q.Operation), outcomeOf(a), cmp.Or(in.legalBasis, basisNone)},
 		}
 		for _, use.Subject = range c.subjects { // the holder finds it under either name
 			use.ID = random() // with the query's ID, a requester could replace an earlier record

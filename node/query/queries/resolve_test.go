@@ -56,8 +56,12 @@ func newCodeFixture(t *testing.T) *codeFixture {
 
 func (d *codeFixture) card() adapter.Licence {
 	return adapter.Licence{
-		Identifier: d.id, Authority: d.police.Code, Type: cardType, Status: active, Holders: []query.Holder{{Name: name, Number: number}},
-		Fields: map[string]string{"certificateName": "示例证", "certificateNumber": "粤A123456789", "certificateExpiringDate": "2036-01-01", "address": "某路"},
+		Identifier: d.id,
+		Authority:  d.police.Code,
+		Type:       cardType,
+		Status:     active,
+		Holders:    []query.Holder{{Name: name, Number: number}},
+		Fields:     map[string]string{"certificateName": "示例证", "certificateNumber": "粤A123456789", "certificateExpiringDate": "2036-01-01", "address": "某路"},
 	}
 }
 

@@ -16,8 +16,16 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 	byHolder.Identifier = ""
 	queries := map[string]query.Query{"status": f.query(query.Status), "compare": f.query(query.Compare), "by-holder": byHolder, "identity": f.query(query.Identity)}
 	for granted, want := range map[string]string{
-		"": "", "search": "", "open": "status compare", "status": "status", "compare": "status compare", "info": "status compare", "copy": "status compare",
-		"identity": "identity", "open search": "status compare by-holder", "compare search": "status compare by-holder",
+		"":               "",
+		"search":         "",
+		"open":           "status compare",
+		"status":         "status",
+		"compare":        "status compare",
+		"info":           "status compare",
+		"copy":           "status compare",
+		"identity":       "identity",
+		"open search":    "status compare by-holder",
+		"compare search": "status compare by-holder",
 	} {
 		*f.cfg.Settings() = config.Services{IdentityType: cardType, Rights: []config.Right{rightTo(strings.Fields(granted)...)}}
 		if strings.Contains(granted, "open") {

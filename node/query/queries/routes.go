@@ -19,29 +19,64 @@ func Routes(s *route.Shared, sender Answerer, home *Home) []route.Route {
 	h := &handler{s, sender, home}
 	return route.WithNote(noteBody, []route.Route{
 		{ // a request for consent is a change
-			Pattern: "POST /v1/queries", Policy: route.RequestersOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.ask,
-			ZH: "向发证省调用证照", EN: "Ask a credential's home province", Token: "authority or requester", In: api.Query{},
-			Out: api.Answer{},
+			Pattern: "POST /v1/queries",
+			Policy:  route.RequestersOnly,
+			Audit:   route.AuditLookup,
+			Class:   route.StatusEndpoint,
+			Handle:  h.ask,
+			ZH:      "向发证省调用证照",
+			EN:      "Ask a credential's home province",
+			Token:   "authority or requester",
+			In:      api.Query{},
+			Out:     api.Answer{},
 		},
 		{
-			Pattern: "POST /v1/identity-checks", Policy: route.RequestersOnly, Audit: route.AuditLookup, Class: route.StatusEndpoint, Handle: h.checkIdentity,
-			ZH: "身份核验", EN: "Check that a name and a number belong together", Token: "authority or requester", In: api.IdentityCheck{},
-			Out: api.Answer{},
+			Pattern: "POST /v1/identity-checks",
+			Policy:  route.RequestersOnly,
+			Audit:   route.AuditLookup,
+			Class:   route.StatusEndpoint,
+			Handle:  h.checkIdentity,
+			ZH:      "身份核验",
+			EN:      "Check that a name and a number belong together",
+			Token:   "authority or requester",
+			In:      api.IdentityCheck{},
+			Out:     api.Answer{},
 		},
 		{
-			Pattern: "POST /v1/holder-codes", Policy: route.HoldersOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.issueCode,
-			ZH: "签发持证人授权码", EN: "Issue a holder's code", Token: "holder platform", In: api.HolderCodeRequest{},
-			Out: api.HolderCode{},
+			Pattern: "POST /v1/holder-codes",
+			Policy:  route.HoldersOnly,
+			Audit:   route.AuditChange,
+			Class:   route.OtherEndpoint,
+			Handle:  h.issueCode,
+			ZH:      "签发持证人授权码",
+			EN:      "Issue a holder's code",
+			Token:   "holder platform",
+			In:      api.HolderCodeRequest{},
+			Out:     api.HolderCode{},
 		},
 		{
-			Pattern: "GET /v1/consents", Policy: route.HoldersOnly, Audit: route.AuditLookup, Class: route.OtherEndpoint, Handle: h.listConsents,
-			ZH: "待持证人确认的请求", EN: "List the requests that wait for a holder", Token: "holder platform", URLQuery: "after",
-			Out: api.Consents{},
+			Pattern:  "GET /v1/consents",
+			Policy:   route.HoldersOnly,
+			Audit:    route.AuditLookup,
+			Class:    route.OtherEndpoint,
+			Handle:   h.listConsents,
+			ZH:       "待持证人确认的请求",
+			EN:       "List the requests that wait for a holder",
+			Token:    "holder platform",
+			URLQuery: "after",
+			Out:      api.Consents{},
 		},
 		{
-			Pattern: "POST /v1/consents/{id}", Policy: route.HoldersOnly, Audit: route.AuditChange, Class: route.OtherEndpoint, Handle: h.decideConsent,
-			ZH: "提交持证人的决定", EN: "Store a holder's decision", Token: "holder platform", In: api.ConsentDecision{},
-			Out: api.ConsentDecision{},
+			Pattern: "POST /v1/consents/{id}",
+			Policy:  route.HoldersOnly,
+			Audit:   route.AuditChange,
+			Class:   route.OtherEndpoint,
+			Handle:  h.decideConsent,
+			ZH:      "提交持证人的决定",
+			EN:      "Store a holder's decision",
+			Token:   "holder platform",
+			In:      api.ConsentDecision{},
+			Out:     api.ConsentDecision{},
 		},
 	})
 }
@@ -83,8 +118,20 @@ func (h *handler) ask(c *route.Call) (err error) {
 		return err
 	}
 	q := query.Query{
-		Operation: in.Operation, Home: in.Province, Purpose: in.Purpose, Clerk: in.Clerk, HolderCode: in.HolderCode, Identifier: in.Identifier,
-		Type: in.Type, Holder: in.Holder, Wanted: in.Wanted, Fields: in.Fields, Format: in.Format, Until: in.Until, Matter: in.Matter, Case: in.Case,
+		Operation:  in.Operation,
+		Home:       in.Province,
+		Purpose:    in.Purpose,
+		Clerk:      in.Clerk,
+		HolderCode: in.HolderCode,
+		Identifier: in.Identifier,
+		Type:       in.Type,
+		Holder:     in.Holder,
+		Wanted:     in.Wanted,
+		Fields:     in.Fields,
+		Format:     in.Format,
+		Until:      in.Until,
+		Matter:     in.Matter,
+		Case:       in.Case,
 	}
 	if in.LocalNumber != "" {
 		if in.Identifier != "" || in.Type == "" {
@@ -150,8 +197,18 @@ func (h *handler) send(c *route.Call, q query.Query) error {
 	}
 	zh, en := Explain(a)
 	return c.WritePrivateJSON(api.Answer{
-		ID: a.ID, Outcome: a.Outcome, Reason: a.Reason, ZH: zh, EN: en, Status: a.Status, Match: a.Match,
-		Found: a.Found, Fields: a.Fields, Format: a.Format, File: a.File, Consent: consent,
+		ID:      a.ID,
+		Outcome: a.Outcome,
+		Reason:  a.Reason,
+		ZH:      zh,
+		EN:      en,
+		Status:  a.Status,
+		Match:   a.Match,
+		Found:   a.Found,
+		Fields:  a.Fields,
+		Format:  a.Format,
+		File:    a.File,
+		Consent: consent,
 	})
 }
 
@@ -161,8 +218,12 @@ func (h *handler) issueCode(c *route.Call) error {
 		return err
 	}
 	code, expires, err := h.home.IssueCode(Permission{
-		Identifier: in.Identifier, Province: in.Province, Authority: identifier.USCC(in.Authority), Purpose: in.Purpose,
-		Operation: in.Operation, CopyDays: in.CopyDays,
+		Identifier: in.Identifier,
+		Province:   in.Province,
+		Authority:  identifier.USCC(in.Authority),
+		Purpose:    in.Purpose,
+		Operation:  in.Operation,
+		CopyDays:   in.CopyDays,
 	})
 	if err != nil {
 		return err

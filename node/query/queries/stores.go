@@ -204,8 +204,11 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 		}
 		err = in.call(ctx, s, func() error {
 			f, err := s.Adapter.Copy(ctx, adapter.CopyRequest{
-				Use: adapter.UseOf(&in.q), Identifier: c.Text(),
-				Format: q.Format, Cause: copies.CauseOf(&in.q), Until: q.Until,
+				Use:        adapter.UseOf(&in.q),
+				Identifier: c.Text(),
+				Format:     q.Format,
+				Cause:      copies.CauseOf(&in.q),
+				Until:      q.Until,
 			})
 			a.File = f.File
 			return err

@@ -114,7 +114,9 @@ func TestFieldsOfADialectBearOnEveryAnswer(t *testing.T) {
 	f.cfg.Settings().Rights = []config.Right{rightTo("info")}
 	f.restart()
 	for field, status := range map[[2]string]string{
-		{"certificateNumber", localNumber}: revoked, {"certificateNumber", "OTHER"}: active, {"certificateExpiringDate", "2020-01-31"}: query.Expired,
+		{"certificateNumber", localNumber}:        revoked,
+		{"certificateNumber", "OTHER"}:            active,
+		{"certificateExpiringDate", "2020-01-31"}: query.Expired,
 	} {
 		f.store = func(q query.Query) query.Answer {
 			a := f.honest(q)

@@ -82,9 +82,12 @@ type Relay struct {
 // New returns a Relay.
 func New(cfg Config) *Relay {
 	return &Relay{
-		cfg: cfg, homes: slots.New(homeLimits),
-		turns: map[trust.Province]*atomic.Uint32{}, queries: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_relay_queries_total", Help: "Encrypted queries, by direction, other province and result.",
+		cfg:   cfg,
+		homes: slots.New(homeLimits),
+		turns: map[trust.Province]*atomic.Uint32{},
+		queries: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "hutong_relay_queries_total",
+			Help: "Encrypted queries, by direction, other province and result.",
 		}, []string{"direction", "province", "result"}),
 	}
 }

@@ -38,11 +38,20 @@ func newWorld() *world {
 		l := p.NextList(func(l *list.List) { l.EncryptionKey = p.EncryptionKey().Public() })
 		h := p.NextHead(keys.Now(), nil)
 		view.Provinces[code] = &registry.Province{
-			Code: code, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, nil).Indexed(), Head: h, Log: registry.LogInfo{Root: h.Log.Root},
+			Code:  code,
+			Entry: &p.Entry,
+			List:  list.Evaluate(l, &p.Entry, nil).Indexed(),
+			Head:  h,
+			Log:   registry.LogInfo{Root: h.Log.Root},
 		}
 		w.relays[code] = New(Config{
-			Own: code, Cipher: query.NewCipher(code, p.OperatorKey(), p.EncryptionKey()), View: func() *registry.View { return w.view },
-			Network: w, Home: w, Clock: time.Now, Logger: slog.New(slog.DiscardHandler),
+			Own:     code,
+			Cipher:  query.NewCipher(code, p.OperatorKey(), p.EncryptionKey()),
+			View:    func() *registry.View { return w.view },
+			Network: w,
+			Home:    w,
+			Clock:   time.Now,
+			Logger:  slog.New(slog.DiscardHandler),
 		})
 	}
 	w.view = registry.New(view)

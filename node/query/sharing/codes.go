@@ -42,8 +42,16 @@ var codeRefusals = map[verdict.Finding]*refusal{
 // verdict if there is one. q has the members that all operations accept.
 func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inForce []query.Shown, err error) {
 	request := x.demands(verdict.Request{
-		Credential: code, Disclose: true, Purpose: q.Purpose, Province: string(q.Home), Pattern: x.text("pattern"), Clerk: q.Clerk, Type: q.Type,
-		Matter: q.Matter.Code, MatterName: q.Matter.Name, Case: q.Case,
+		Credential: code,
+		Disclose:   true,
+		Purpose:    q.Purpose,
+		Province:   string(q.Home),
+		Pattern:    x.text("pattern"),
+		Clerk:      q.Clerk,
+		Type:       q.Type,
+		Matter:     q.Matter.Code,
+		MatterName: q.Matter.Name,
+		Case:       q.Case,
 	})
 	if err := x.check(); err != nil || x.resources.Verify == nil {
 		return nil, nil, cmp.Or(err, refuse(query.NotProvided, ""))
@@ -98,8 +106,13 @@ func infoByQRCode(x *exchange) (any, error) {
 	var list []any
 	for _, l := range inForce {
 		fields := map[string]string{
-			dialect.TypeCode: l.Type, dialect.Title: l.TypeName, dialect.HolderName: l.Holder, dialect.Identifier: l.Identifier,
-			"certificateIssuingAuthorityCode": l.Authority, "certificateIssuingAuthorityName": l.AuthorityName, "authCode": l.HolderCode,
+			dialect.TypeCode:                  l.Type,
+			dialect.Title:                     l.TypeName,
+			dialect.HolderName:                l.Holder,
+			dialect.Identifier:                l.Identifier,
+			"certificateIssuingAuthorityCode": l.Authority,
+			"certificateIssuingAuthorityName": l.AuthorityName,
+			"authCode":                        l.HolderCode,
 		}
 		maps.Copy(fields, l.Fields)
 		if v.Home.Printed {

@@ -177,9 +177,13 @@ func (x *exchange) check() error {
 // query starts a query from the members that all operations accept.
 func (x *exchange) query(op query.Operation) query.Query {
 	q := query.Query{
-		Operation: op, Home: trust.Province(x.text("province")), HolderCode: x.text("authCode"), Clerk: x.text("clerk"),
-		Matter: query.Matter{Code: x.text("itemCode"), Name: x.text("itemName")}, Case: x.text("businessCode"),
-		Purpose: cmp.Or(x.in.Cause(x.take("certificateCopyCause")), x.in.Cause(x.take("useCause"))),
+		Operation:  op,
+		Home:       trust.Province(x.text("province")),
+		HolderCode: x.text("authCode"),
+		Clerk:      x.text("clerk"),
+		Matter:     query.Matter{Code: x.text("itemCode"), Name: x.text("itemName")},
+		Case:       x.text("businessCode"),
+		Purpose:    cmp.Or(x.in.Cause(x.take("certificateCopyCause")), x.in.Cause(x.take("useCause"))),
 	}
 	if op == query.Copy || op == query.Consent || op == query.Code {
 		q.Purpose = x.purposeOrDefault(q)
@@ -195,7 +199,10 @@ func (x *exchange) purposeOrDefault(q query.Query) string {
 // so a client that adds one to a check would otherwise take the result for a comparison.
 func (x *exchange) demands(r verdict.Request) verdict.Request {
 	targets := map[fields.Field]*string{
-		fields.TypeCode: &r.Type, fields.HolderName: &r.HolderName, fields.HolderNumber: &r.HolderNumber, fields.HolderType: &r.NumberType,
+		fields.TypeCode:     &r.Type,
+		fields.HolderName:   &r.HolderName,
+		fields.HolderNumber: &r.HolderNumber,
+		fields.HolderType:   &r.NumberType,
 	}
 	for name := range x.data {
 		target := targets[fields.Of(name)]

@@ -48,8 +48,13 @@ func open(host *feature.Host, cfg FeatureConfig) (*Handler, error) {
 		return nil, err
 	}
 	h := New(Config{
-		Sender: cfg.Queries, Settings: *host.Config.API.Sharing, Now: host.Now, Explain: queries.Explain,
-		LinkKey: [16]byte(key[:]), Spend: clusterLinks{host.Registry}.spend, HomeOf: cfg.Queries.Destination,
+		Sender:   cfg.Queries,
+		Settings: *host.Config.API.Sharing,
+		Now:      host.Now,
+		Explain:  queries.Explain,
+		LinkKey:  [16]byte(key[:]),
+		Spend:    clusterLinks{host.Registry}.spend,
+		HomeOf:   cfg.Queries.Destination,
 		Authenticate: func(token string) (Client, bool) {
 			p, err := cfg.Tokens.Direct(token)
 			return Client{Name: p.Name, Authority: p.Requester()}, err == nil && p.Requester() != ""

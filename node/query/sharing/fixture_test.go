@@ -34,7 +34,9 @@ type fixture struct {
 func newFixture(settings config.Sharing) *fixture {
 	f := &fixture{now: 1_800_000_000, token: "T0", answer: "{}"}
 	f.Handler = New(Config{
-		Sender: f, Settings: settings, Now: func() trust.Time { return f.now },
+		Sender:       f,
+		Settings:     settings,
+		Now:          func() trust.Time { return f.now },
 		Authenticate: func(token string) (Client, bool) { return Client{"hall", "HALL"}, token == f.token },
 	})
 	return f
@@ -43,9 +45,13 @@ func newFixture(settings config.Sharing) *fixture {
 func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 	f.asked = append(f.asked, q)
 	a := query.Answer{
-		Outcome: query.Answered, Status: "active", Match: query.Same, File: []byte("copy"), Found: []query.Found{{Identifier: testID, Name: "示例证"}},
-		Fields: map[string]string{dialect.Identifier: testID, dialect.Title: "示例证", dialect.Number: "1"},
-		Body:   []byte(`{"id":"c1","state":"granted","purpose":"已确认","grants":[{"identifier":"` + testID + `","holderCode":"K"}]}`),
+		Outcome: query.Answered,
+		Status:  "active",
+		Match:   query.Same,
+		File:    []byte("copy"),
+		Found:   []query.Found{{Identifier: testID, Name: "示例证"}},
+		Fields:  map[string]string{dialect.Identifier: testID, dialect.Title: "示例证", dialect.Number: "1"},
+		Body:    []byte(`{"id":"c1","state":"granted","purpose":"已确认","grants":[{"identifier":"` + testID + `","holderCode":"K"}]}`),
 	}
 	if err := json.Unmarshal([]byte(f.answer), &a); err != nil {
 		panic(err)

@@ -52,8 +52,17 @@ func (x *exchange) checkedLink(q query.Query) (any, error) {
 
 func (x *exchange) link(q query.Query) (any, error) {
 	plain, err := json.Marshal(ticket{
-		Token: x.token, Expires: x.cfg.Now().Add(linkLifetime), Home: string(q.Home), Identifier: q.Identifier,
-		Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Format: q.Format, Until: q.Until, Matter: q.Matter, Case: q.Case,
+		Token:      x.token,
+		Expires:    x.cfg.Now().Add(linkLifetime),
+		Home:       string(q.Home),
+		Identifier: q.Identifier,
+		Purpose:    q.Purpose,
+		Clerk:      q.Clerk,
+		HolderCode: q.HolderCode,
+		Format:     q.Format,
+		Until:      q.Until,
+		Matter:     q.Matter,
+		Case:       q.Case,
 	})
 	base := "http://" + x.r.Host
 	if access.HTTPS(x.r) {
@@ -105,8 +114,16 @@ func (x *exchange) redeem(id string) (query.Query, error) {
 		return query.Query{}, cmp.Or(err, errLink)
 	}
 	return query.Query{
-		Operation: query.Copy, Home: trust.Province(t.Home), Identifier: t.Identifier,
-		Purpose: t.Purpose, Clerk: t.Clerk, HolderCode: t.HolderCode, Format: t.Format, Until: t.Until, Matter: t.Matter, Case: t.Case,
+		Operation:  query.Copy,
+		Home:       trust.Province(t.Home),
+		Identifier: t.Identifier,
+		Purpose:    t.Purpose,
+		Clerk:      t.Clerk,
+		HolderCode: t.HolderCode,
+		Format:     t.Format,
+		Until:      t.Until,
+		Matter:     t.Matter,
+		Case:       t.Case,
 	}, nil
 }
 

@@ -15,12 +15,18 @@ import (
 func Routes(h *Handler, verifier *verify.Handler) []route.Route {
 	return []route.Route{{
 		// Each operation checks the token in its body, and says itself whether it is a status endpoint; see StatusEndpoints.
-		Pattern: "sharing", Policy: route.Anyone, Audit: route.AuditLookup, Class: route.OtherEndpoint, Match: h.Serves, Throttle: h.Throttle,
+		Pattern:  "sharing",
+		Policy:   route.Anyone,
+		Audit:    route.AuditLookup,
+		Class:    route.OtherEndpoint,
+		Match:    h.Serves,
+		Throttle: h.Throttle,
 		Handle: func(c *route.Call) error {
 			h.Serve(c.W, c.R, resourcesOf(c, verifier))
 			return nil
 		},
-		ZH: "现有共享接口", EN: "GB/T 36906 and CertShare",
+		ZH: "现有共享接口",
+		EN: "GB/T 36906 and CertShare",
 	}}
 }
 

@@ -33,7 +33,9 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 	f := w.FrontWith(t, withSharing)
 	good, _ := apitest.Issue(t, w.Own)
 	for file, results := range map[string]string{
-		good: "00", "<html>": "24", string(ofdtest.Document().With("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
+		good:     "00",
+		"<html>": "24",
+		string(ofdtest.Document().With("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
 	} {
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: file}), &v)

@@ -93,12 +93,15 @@ func New(cfg Config) *Handler {
 		cfg.Spend = (&spentLinks{now: cfg.Now, expiries: map[[16]byte]trust.Time{}}).spend
 	}
 	return &Handler{
-		cfg: cfg, links: sm4.New(cfg.LinkKey),
+		cfg:   cfg,
+		links: sm4.New(cfg.LinkKey),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_sharing_requests_total", Help: "Requests in GB/T 36906 and CertShare, by the status in the answer's head.",
+			Name: "hutong_sharing_requests_total",
+			Help: "Requests in GB/T 36906 and CertShare, by the status in the answer's head.",
 		}, []string{"client", "operation", "status"}),
 		oddities: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "hutong_sharing_oddities_total", Help: "Requests that deviated from their dialect, by the name of the client's token.",
+			Name: "hutong_sharing_oddities_total",
+			Help: "Requests that deviated from their dialect, by the name of the client's token.",
 		}, []string{"client", "oddity"}),
 	}
 }

@@ -18,7 +18,8 @@ type Stores struct {
 // Feature opens and closes the connections.
 func (s *Stores) Feature() feature.Feature {
 	return feature.Feature{
-		Step: "setting up the licence store", Open: s.open,
+		Step: "setting up the licence store",
+		Open: s.open,
 		Close: func() error {
 			for _, u := range s.upstreams {
 				u.Close()

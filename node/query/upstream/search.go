@@ -15,14 +15,20 @@ import (
 func (s *Store) search(ctx context.Context, q *query.Query) query.Answer {
 	if s.dialect == dialect.CertShare { // takes no name
 		return s.call(ctx, "queryCertInfoByHolderCode", map[string]string{
-			"holderCode": q.Holder.Number, "holderTypeCode": numberType(q.Holder), "certTypeCode": q.Type, "useCause": cmp.Or(q.Purpose, defaultCause),
+			"holderCode":     q.Holder.Number,
+			"holderTypeCode": numberType(q.Holder),
+			"certTypeCode":   q.Type,
+			"useCause":       cmp.Or(q.Purpose, defaultCause),
 		}, func(r *dialect.Reader, data any) query.Answer {
 			return s.found(r, r.Decrypt(s.key, r.Object(data)["certData"]), q.Holder)
 		})
 	}
 	h := q.Holder
 	return s.call(ctx, "query", map[string]string{
-		"certificateHolder": h.Name, dialect.HolderNumber: h.Number, dialect.HolderType: h.NumberType, dialect.TypeCode: q.Type,
+		"certificateHolder":  h.Name,
+		dialect.HolderNumber: h.Number,
+		dialect.HolderType:   h.NumberType,
+		dialect.TypeCode:     q.Type,
 	}, func(r *dialect.Reader, data any) query.Answer { return s.found(r, data, h) })
 }
 

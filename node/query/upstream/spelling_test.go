@@ -19,8 +19,10 @@ type byteStore string
 func (name byteStore) Ask(_ context.Context, q query.Query) query.Answer {
 	if q.Holder.Name == "" || q.Holder.Name == string(name) {
 		return query.Answer{
-			Outcome: query.Answered, Status: "active", Match: query.Same,
-			Fields: map[string]string{dialect.Identifier: "ID", dialect.HolderName: string(name)},
+			Outcome: query.Answered,
+			Status:  "active",
+			Match:   query.Same,
+			Fields:  map[string]string{dialect.Identifier: "ID", dialect.HolderName: string(name)},
 		}
 	}
 	return query.Answer{Outcome: query.Answered, Match: query.Different}
@@ -38,7 +40,8 @@ func TestStoreThatComparesBytes(t *testing.T) {
 		{"刘\u4dae", "刘龑", "answered different"},
 	} {
 		s := open(t, "gbt36906", sharing.New(sharing.Config{
-			Sender: byteStore(c.stored), Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
+			Sender:       byteStore(c.stored),
+			Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 		}).ServeHTTP)
 		q := newQuery(query.Compare)
 		q.Holder.Name, q.Fields[dialect.HolderName] = c.stated, c.stated

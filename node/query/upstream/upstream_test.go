@@ -26,8 +26,10 @@ func open(t testing.TB, name string, h http.HandlerFunc) *Store {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	cfg := config.Store{
-		Dialect: name, Address: server.URL + map[string]string{"gbt36906": sharing.DefaultPrefix, "certshare": "/CertShare"}[name],
-		TokenFile: filepath.Join(t.TempDir(), "token"), Fields: map[string]string{"xm": dialect.HolderName},
+		Dialect:   name,
+		Address:   server.URL + map[string]string{"gbt36906": sharing.DefaultPrefix, "certshare": "/CertShare"}[name],
+		TokenFile: filepath.Join(t.TempDir(), "token"),
+		Fields:    map[string]string{"xm": dialect.HolderName},
 	}
 	if err := os.WriteFile(cfg.TokenFile, []byte("T0\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -41,8 +43,14 @@ func open(t testing.TB, name string, h http.HandlerFunc) *Store {
 
 func newQuery(op query.Operation) query.Query {
 	return query.Query{
-		Operation: op, Identifier: "ID", Type: "T", Holder: query.Holder{Number: "99"}, Fields: map[string]string{dialect.HolderName: "甲"},
-		Purpose: "事项", Format: "pdf", Until: 1_800_000_000,
+		Operation:  op,
+		Identifier: "ID",
+		Type:       "T",
+		Holder:     query.Holder{Number: "99"},
+		Fields:     map[string]string{dialect.HolderName: "甲"},
+		Purpose:    "事项",
+		Format:     "pdf",
+		Until:      1_800_000_000,
 	}
 }
 
@@ -55,8 +63,12 @@ type oneLicence string
 
 func (status oneLicence) Ask(_ context.Context, q query.Query) query.Answer {
 	return query.Answer{
-		Outcome: query.Answered, Status: string(status), Match: query.Same, Found: []query.Found{{Identifier: "ID"}},
-		Fields: map[string]string{dialect.Identifier: "ID", dialect.HolderName: "甲"}, File: []byte(q.Format + " " + q.Until.String()),
+		Outcome: query.Answered,
+		Status:  string(status),
+		Match:   query.Same,
+		Found:   []query.Found{{Identifier: "ID"}},
+		Fields:  map[string]string{dialect.Identifier: "ID", dialect.HolderName: "甲"},
+		File:    []byte(q.Format + " " + q.Until.String()),
 	}
 }
 
@@ -65,8 +77,9 @@ func TestRoundTrip(t *testing.T) {
 	for _, name := range []string{"gbt36906", "certshare"} {
 		for status := range dialect.Same {
 			s := open(t, name, sharing.New(sharing.Config{
-				Sender: oneLicence(status), Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
-				Settings: config.Sharing{PublicKey: config.RecipientKey(hex.EncodeToString(key.Public().Point()))},
+				Sender:       oneLicence(status),
+				Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
+				Settings:     config.Sharing{PublicKey: config.RecipientKey(hex.EncodeToString(key.Public().Point()))},
 			}).ServeHTTP)
 			s.key = key
 			want := map[query.Operation]string{query.Status: "answered " + status, query.Info: "answered " + status, query.Copy: "not-allowed not-in-force " + status}

@@ -89,10 +89,16 @@ func (s *database) open() (err error) {
 			}
 		}()
 		s.db, err = pebbledb.Open(s.dir, &pebble.Options{
-			FS: s.tables, CacheSize: pebbledb.LeastCache(memTableSize), FormatMajorVersion: pebbledb.Format, Logger: logger{s},
-			MemTableSize: memTableSize, L0CompactionThreshold: mergeFrom, L0StopWritesThreshold: stopWritesFrom, LBaseMaxBytes: baseSize,
-			Cleaner:       cleaner{},
-			EventListener: &pebble.EventListener{DataCorruption: s.corrupted},
+			FS:                    s.tables,
+			CacheSize:             pebbledb.LeastCache(memTableSize),
+			FormatMajorVersion:    pebbledb.Format,
+			Logger:                logger{s},
+			MemTableSize:          memTableSize,
+			L0CompactionThreshold: mergeFrom,
+			L0StopWritesThreshold: stopWritesFrom,
+			LBaseMaxBytes:         baseSize,
+			Cleaner:               cleaner{},
+			EventListener:         &pebble.EventListener{DataCorruption: s.corrupted},
 		}, 0)
 	}()
 	<-ended

@@ -62,8 +62,17 @@ func Parse(key Key, value []byte) (wire.Use, error) {
 		p[8-timeSize+i] = ^b
 	}
 	u := wire.Use{
-		ID: [16]byte(p[8:]), Time: p.Time(), Result: wire.UseResult(value[0]), Requester: texts[0], Authority: texts[1],
-		Verifier: trust.Province(texts[2]), Home: trust.Province(texts[3]), Reasons: strings.Fields(texts[4]), Matter: texts[5], Case: texts[6], Purpose: texts[7],
+		ID:        [16]byte(p[8:]),
+		Time:      p.Time(),
+		Result:    wire.UseResult(value[0]),
+		Requester: texts[0],
+		Authority: texts[1],
+		Verifier:  trust.Province(texts[2]),
+		Home:      trust.Province(texts[3]),
+		Reasons:   strings.Fields(texts[4]),
+		Matter:    texts[5],
+		Case:      texts[6],
+		Purpose:   texts[7],
 	}
 	copy(u.Subject[:], key[:SubjectSize])
 	return u, nil

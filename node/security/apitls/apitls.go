@@ -51,7 +51,8 @@ func Open(cfg Config) (*Files, error) {
 // HTTP/2, because the API's limits assume one request per connection at a time.
 func (f *Files) ServerConfig() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
+		MinVersion:     tls.VersionTLS12,
+		NextProtos:     []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return f.current(), nil },
 	}
 }
@@ -60,8 +61,12 @@ func (f *Files) ServerConfig() *tls.Config {
 func (f *Files) Deadline(own trust.Province) expiry.Deadline {
 	leaf := f.current().Leaf
 	return expiry.Deadline{
-		Kind: expiry.APICertificate, Province: own, Name: "HTTPS certificate", From: trust.TimeOf(leaf.NotBefore), Until: trust.TimeOf(leaf.NotAfter),
-		Remedy: "replace https.pem and https-key.pem, which the node loads without a restart",
+		Kind:     expiry.APICertificate,
+		Province: own,
+		Name:     "HTTPS certificate",
+		From:     trust.TimeOf(leaf.NotBefore),
+		Until:    trust.TimeOf(leaf.NotAfter),
+		Remedy:   "replace https.pem and https-key.pem, which the node loads without a restart",
 	}
 }
 

@@ -89,8 +89,14 @@ func Open(cfg Config) (*Log, error) {
 	}
 	daily := func(bytes int64) *rate.Limiter { return rate.NewLimiter(rate.Limit(bytes)/(24*3600), int(bytes/2)) }
 	l := &Log{
-		cfg: cfg, lookups: daily(cfg.Anonymous * 3 / 4), refusals: daily(cfg.Anonymous / 4), free: cfg.Free(),
-		wake: make(chan struct{}, 1), done: make(chan struct{}), next: &group{done: make(chan struct{})}, omitted: map[source]uint64{},
+		cfg:      cfg,
+		lookups:  daily(cfg.Anonymous * 3 / 4),
+		refusals: daily(cfg.Anonymous / 4),
+		free:     cfg.Free(),
+		wake:     make(chan struct{}, 1),
+		done:     make(chan struct{}),
+		next:     &group{done: make(chan struct{})},
+		omitted:  map[source]uint64{},
 	}
 	f := &flusher{Log: l, w: writer{cfg: &l.cfg}}
 	found, err := f.w.resume()

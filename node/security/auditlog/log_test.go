@@ -51,9 +51,17 @@ func newSite(t *testing.T) *site {
 	s.mark.Store(&Witness{})
 	s.free.Store(1000)
 	s.cfg = Config{
-		Dir: filepath.Join(dir, "audit"), Checkpoint: filepath.Join(dir, "checkpoint"), Name: "310000/a", Keep: MinKeep, Anonymous: 1 << 20, MinFree: 100,
-		Readers: []*sm2sig.PublicKey{s.reader.Public()}, Logger: slog.New(slog.DiscardHandler), ClockInDoubt: s.doubt.Load,
-		Free: func() uint64 { return uint64(s.free.Load()) }, Now: func() trust.Time { return trust.Time(1800000000 + s.days.Load()*86400) },
+		Dir:          filepath.Join(dir, "audit"),
+		Checkpoint:   filepath.Join(dir, "checkpoint"),
+		Name:         "310000/a",
+		Keep:         MinKeep,
+		Anonymous:    1 << 20,
+		MinFree:      100,
+		Readers:      []*sm2sig.PublicKey{s.reader.Public()},
+		Logger:       slog.New(slog.DiscardHandler),
+		ClockInDoubt: s.doubt.Load,
+		Free:         func() uint64 { return uint64(s.free.Load()) },
+		Now:          func() trust.Time { return trust.Time(1800000000 + s.days.Load()*86400) },
 		sync: func(f *os.File) error {
 			if s.full.Load() {
 				return errors.Join(syscall.ENOSPC, f.Truncate(must(f.Stat()).Size()-9))

@@ -39,8 +39,13 @@ func newFiles(t *testing.T) *files {
 	}
 	f := &files{t: t, ca: ca}
 	f.cfg = Config{
-		Province: province, Node: id, Certificate: filepath.Join(dir, "cluster.pem"), Key: filepath.Join(dir, "cluster-key.pem"), CA: filepath.Join(dir, "cluster-ca.pem"),
-		Protector: protector, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
+		Province:    province,
+		Node:        id,
+		Certificate: filepath.Join(dir, "cluster.pem"),
+		Key:         filepath.Join(dir, "cluster-key.pem"),
+		CA:          filepath.Join(dir, "cluster-ca.pem"),
+		Protector:   protector,
+		Logger:      slog.New(slog.NewTextHandler(&f.log, nil)),
 	}
 	f.write(f.cfg.CA, ca.PEM())
 	f.certify(id, time.Now().Add(time.Hour))

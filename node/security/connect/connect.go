@@ -139,7 +139,10 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 		return nil, nil // crypto/x509 reads the file by its own rules
 	}
 	files, err := tlcpcert.Open(tlcpcert.Config{
-		Paths: tlcpcert.Beside(cfg.Certificate, cfg.CAFile), Trusted: trusted, LoadKey: cfg.loadKey, Signed: cfg.Verifier,
+		Paths:   tlcpcert.Beside(cfg.Certificate, cfg.CAFile),
+		Trusted: trusted,
+		LoadKey: cfg.loadKey,
+		Signed:  cfg.Verifier,
 	})
 	if err != nil {
 		return nil, err

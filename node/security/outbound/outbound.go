@@ -45,10 +45,15 @@ func NewTransport(cfg Config) *http.Transport {
 		cfg.Dial = (&net.Dialer{Timeout: timeout}).DialContext
 	}
 	t := &http.Transport{
-		DialContext: cfg.Dial, TLSClientConfig: &tls.Config{RootCAs: cfg.Roots}, TLSHandshakeTimeout: timeout,
-		MaxConnsPerHost: cfg.MaxConns, MaxIdleConnsPerHost: cmp.Or(cfg.MaxConns, defaultIdleConns),
-		IdleConnTimeout: cfg.IdleTimeout, DisableKeepAlives: cfg.IdleTimeout == 0,
-		MaxResponseHeaderBytes: maxHeader, DisableCompression: true,
+		DialContext:            cfg.Dial,
+		TLSClientConfig:        &tls.Config{RootCAs: cfg.Roots},
+		TLSHandshakeTimeout:    timeout,
+		MaxConnsPerHost:        cfg.MaxConns,
+		MaxIdleConnsPerHost:    cmp.Or(cfg.MaxConns, defaultIdleConns),
+		IdleConnTimeout:        cfg.IdleTimeout,
+		DisableKeepAlives:      cfg.IdleTimeout == 0,
+		MaxResponseHeaderBytes: maxHeader,
+		DisableCompression:     true,
 	}
 	if cfg.TLCP != nil {
 		tlcp.ConfigureTransport(t, cfg.TLCP)

@@ -18,8 +18,11 @@ func TestVerify(t *testing.T) {
 	key := trusttest.NewKey()
 	raw := trusttest.Must(Sign(sample(), key))
 	for pin, want := range map[Pin]bool{
-		{key.Public(), "310000", "c"}: true, {key.Public(), "310000", ""}: true,
-		{key.Public(), "310000", "d"}: false, {key.Public(), "330000", "c"}: false, {trusttest.NewKey().Public(), "310000", "c"}: false,
+		{key.Public(), "310000", "c"}:                true,
+		{key.Public(), "310000", ""}:                 true,
+		{key.Public(), "310000", "d"}:                false,
+		{key.Public(), "330000", "c"}:                false,
+		{trusttest.NewKey().Public(), "310000", "c"}: false,
 	} {
 		if _, err := Verify(raw, pin); (err == nil) != want {
 			t.Errorf("Verify(%v) = %v, want success: %t", pin, err, want)

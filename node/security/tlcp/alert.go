@@ -24,9 +24,16 @@ const (
 )
 
 var alertNames = map[Alert]string{
-	unexpectedMessage: "unexpected_message", badRecordMAC: "bad_record_mac", recordOverflow: "record_overflow",
-	handshakeFailure: "handshake_failure", badCertificate: "bad_certificate", illegalParameter: "illegal_parameter",
-	decodeError: "decode_error", decryptError: "decrypt_error", protocolVersion: "protocol_version", internalError: "internal_error",
+	unexpectedMessage:  "unexpected_message",
+	badRecordMAC:       "bad_record_mac",
+	recordOverflow:     "record_overflow",
+	handshakeFailure:   "handshake_failure",
+	badCertificate:     "bad_certificate",
+	illegalParameter:   "illegal_parameter",
+	decodeError:        "decode_error",
+	decryptError:       "decrypt_error",
+	protocolVersion:    "protocol_version",
+	internalError:      "internal_error",
 	certificateRevoked: "certificate_revoked",
 }
 

@@ -21,8 +21,13 @@ func tlsConfig() *tls.Config {
 	pool.AddCert(must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)))))
 	leaf := must(x509.CreateCertificate(rand.Reader, &x509.Certificate{DNSNames: []string{"server"}, NotAfter: ca.NotAfter}, ca, key.Public(), caKey))
 	return &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{leaf}, PrivateKey: key}}, RootCAs: pool, ClientCAs: pool, ServerName: "server",
-		ClientAuth: tls.RequireAndVerifyClientCert, SessionTicketsDisabled: true, CurvePreferences: []tls.CurveID{tls.CurveP256},
+		Certificates:           []tls.Certificate{{Certificate: [][]byte{leaf}, PrivateKey: key}},
+		RootCAs:                pool,
+		ClientCAs:              pool,
+		ServerName:             "server",
+		ClientAuth:             tls.RequireAndVerifyClientCert,
+		SessionTicketsDisabled: true,
+		CurvePreferences:       []tls.CurveID{tls.CurveP256},
 	}
 }
 

@@ -34,9 +34,14 @@ type edit = func(*smx509.Certificate)
 // certify issues a certificate. If ca has only a key, the certificate is self-signed.
 func (ca keyPair) certify(name string, usage smx509.KeyUsage, public any, edits ...edit) *certs.Certificate {
 	t := &smx509.Certificate{
-		SerialNumber: must(rand.Int(rand.Reader, big.NewInt(1<<62))), Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
-		NotBefore: time.Unix(9e8, 0), NotAfter: time.Unix(4e9, 0),
-		KeyUsage: usage, BasicConstraintsValid: true, IsCA: usage == smx509.KeyUsageCertSign,
+		SerialNumber:          must(rand.Int(rand.Reader, big.NewInt(1<<62))),
+		Subject:               pkix.Name{CommonName: name},
+		DNSNames:              []string{name},
+		NotBefore:             time.Unix(9e8, 0),
+		NotAfter:              time.Unix(4e9, 0),
+		KeyUsage:              usage,
+		BasicConstraintsValid: true,
+		IsCA:                  usage == smx509.KeyUsageCertSign,
 	}
 	for _, e := range edits {
 		e(t)

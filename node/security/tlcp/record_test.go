@@ -36,8 +36,12 @@ func TestKnownAnswers(t *testing.T) {
 		}
 	}
 	for _, suite := range bothSuites {
-		h := &handshake{Conn: &Conn{state: State{Suite: suite}}, transcript: known("plain"),
-			clientRandom: known("client random"), serverRandom: known("server random")}
+		h := &handshake{
+			Conn:         &Conn{state: State{Suite: suite}},
+			transcript:   known("plain"),
+			clientRandom: known("client random"),
+			serverRandom: known("server random"),
+		}
 		h.deriveKeys(known("premaster"))
 		check("master", h.master)
 		for side, p := range map[string]protection{"client ": h.nextIn, "server ": h.nextOut} {

@@ -58,8 +58,12 @@ func (a *Authority) Issue(s Subject, sign, encrypt *sm2sig.PublicKey, now time.T
 		return nil, fmt.Errorf("the name of a TLCP pair has %d bytes, want at most %d", len(s.Name), certs.MaxName)
 	}
 	t := certs.Template{
-		CommonName: s.Name, Hosts: s.Hosts, KeyUsage: certs.DigitalSignature, ExtendedKeyUsage: []string{ServerAuth, ClientAuth},
-		NotBefore: trust.TimeOf(now.Add(-slack)), NotAfter: trust.TimeOf(now.AddDate(0, 0, pairDays)),
+		CommonName:       s.Name,
+		Hosts:            s.Hosts,
+		KeyUsage:         certs.DigitalSignature,
+		ExtendedKeyUsage: []string{ServerAuth, ClientAuth},
+		NotBefore:        trust.TimeOf(now.Add(-slack)),
+		NotAfter:         trust.TimeOf(now.AddDate(0, 0, pairDays)),
 	}
 	if s.Client {
 		t.ExtendedKeyUsage = []string{ClientAuth}

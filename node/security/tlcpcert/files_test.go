@@ -84,12 +84,15 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca, s, away := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server"}, false
 		paths := ca.Issue(t, s)
-		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: paths, LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
-			if away {
-				return nil, sm2sig.ErrUnavailable
-			}
-			return tlcpcerttest.LoadKey(path)
-		}}))
+		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
+			Paths: paths,
+			LoadKey: func(path string) (*sm2sig.PrivateKey, error) {
+				if away {
+					return nil, sm2sig.ErrUnavailable
+				}
+				return tlcpcerttest.LoadKey(path)
+			},
+		}))
 		first := f.Identity()
 		time.Sleep(time.Second) // fake time
 		renewed := trusttest.Must(ca.Authority.Issue(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))

@@ -22,8 +22,11 @@ func (f *Files) ClientConfig() *tlcp.Config {
 		return nil
 	}
 	return &tlcp.Config{
-		Identity: f.Identity, Authorities: f.Authorities, AcquireKey: f.acquireKey,
-		OneClientCertificate: f.cfg.OneClientCertificate, SignMessages: f.cfg.SignMessages,
+		Identity:             f.Identity,
+		Authorities:          f.Authorities,
+		AcquireKey:           f.acquireKey,
+		OneClientCertificate: f.cfg.OneClientCertificate,
+		SignMessages:         f.cfg.SignMessages,
 	}
 }
 

@@ -116,9 +116,13 @@ func gateway(t *testing.T, to string, channel admission.Channel, seen io.Writer)
 }
 
 func TestFederation(t *testing.T) {
-	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", TLCP: true}, {Province: "330000", TLCP: true}, {Province: "340000", TLCP: true},
-	}}))
+	f := trusttest.Must(nodetest.New(nodetest.Plan{
+		Sockets: true,
+		Dir:     t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{
+			{Province: "310000", TLCP: true}, {Province: "330000", TLCP: true}, {Province: "340000", TLCP: true},
+		},
+	}))
 	second := f.Nodes()[1].Config.Federation.Listen
 	open := func(t *testing.T, i int, change func(*transport.Config)) (*nodetest.FederationPort, *transcript) {
 		log := new(transcript)

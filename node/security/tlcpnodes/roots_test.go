@@ -39,8 +39,12 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	pair := issue(chained, Subject("330000", "n1"))
 	check("a pair under the root", pair, true)
 	list = w.NextNational(func(l *national.List) {
-		l.RevokedCertificates = []national.RootCRL{{Issuer: w.Root.Certificate.RawSubject, Series: trust.Digest{1}, ThisUpdate: l.Issued,
-			Entries: []national.Revocation{{Serial: national.SerialOf(chained.Certificate.SerialDER), Since: l.Issued - 60, Reason: certs.Superseded}}}}
+		l.RevokedCertificates = []national.RootCRL{{
+			Issuer:     w.Root.Certificate.RawSubject,
+			Series:     trust.Digest{1},
+			ThisUpdate: l.Issued,
+			Entries:    []national.Revocation{{Serial: national.SerialOf(chained.Certificate.SerialDER), Since: l.Issued - 60, Reason: certs.Superseded}},
+		}}
 	})
 	check("a pair of a revoked CA", pair, false)
 }

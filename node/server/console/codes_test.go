@@ -29,9 +29,12 @@ func wantFormInSight(p *browsertest.Page) {
 }
 
 func TestAProvincesOwnCode(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
-		{Province: "310000"}, {Province: "330000", Codes: true}, {Province: "440000", Store: "gbt36906", Codes: true},
-	}})
+	f := browsertest.Start(t, nodetest.Plan{
+		Queries: true,
+		Clusters: []nodetest.ClusterPlan{
+			{Province: "310000"}, {Province: "330000", Codes: true}, {Province: "440000", Store: "gbt36906", Codes: true},
+		},
+	})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
 	v.must(f.WaitLists(t.Context(), v.here))
 	id, _, err := v.store.Issue(citizen, citizenNumber)

@@ -131,7 +131,9 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
 		e.Status, e.Since = national.Suspended, c.Now()
 		e.Compromised = &national.Compromise{
-			Head: national.HeadRef{Epoch: honest.Epoch, Sequence: honest.Sequence, Digest: honest.Digest}, TrustList: honest.TrustList.Digest, Log: honest.Log,
+			Head:      national.HeadRef{Epoch: honest.Epoch, Sequence: honest.Sequence, Digest: honest.Digest},
+			TrustList: honest.TrustList.Digest,
+			Log:       honest.Log,
 		}
 	})
 	c.publishNational(t, guangdong)

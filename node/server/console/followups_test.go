@@ -26,11 +26,14 @@ func TestFollowUps(t *testing.T) {
 		c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"search"}, Law: "test"}}
 		c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"copy"}}}
 	}
-	f := browsertest.Start(t, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence", localType}}}},
-		{Province: "440000", Store: "certshare", Codes: true, Configure: open}, // CertShare searches without the name
-		{Province: "330000", Store: "gbt36906", Configure: func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} }},
-	}})
+	f := browsertest.Start(t, nodetest.Plan{
+		Queries: true,
+		Clusters: []nodetest.ClusterPlan{
+			{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence", localType}}}},
+			{Province: "440000", Store: "certshare", Codes: true, Configure: open}, // CertShare searches without the name
+			{Province: "330000", Store: "gbt36906", Configure: func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} }},
+		},
+	})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], home: f.Clusters[1].Nodes[0], store: f.Stores["440000"]}
 	v.must(f.WaitLists(t.Context(), v.here))
 	var err error

@@ -49,9 +49,13 @@ type issueOffice struct {
 func TestIssue(t *testing.T) {
 	types := []string{"11100000000013127D001"}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Nodes: 3, Authorities: []trusttest.Grant{
-			{ID: "police", Types: types, Operated: true}, {ID: "signer", Types: types},
-		}},
+		{
+			Province: "310000",
+			Nodes:    3,
+			Authorities: []trusttest.Grant{
+				{ID: "police", Types: types, Operated: true}, {ID: "signer", Types: types},
+			},
+		},
 		{Province: "520000"},
 	}})
 	home, nodes := f.Provinces["310000"], f.Clusters[0].Nodes

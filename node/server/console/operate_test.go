@@ -140,8 +140,14 @@ func TestOperateStates(t *testing.T) {
 	p.Keys(kb.ArrowRight + kb.Enter)
 	p.WaitText("tbody", "年")
 	for standing, want := range map[string]string{
-		"fresh": "数据及时", "stale": "滞后 47 分钟", "expired": "数据过期", "unavailable": "从未收到",
-		"suspended": "已暂停", "withdrawn": "已退出", "equivocating": "声明矛盾", "diverged": "日志分叉",
+		"fresh":        "数据及时",
+		"stale":        "滞后 47 分钟",
+		"expired":      "数据过期",
+		"unavailable":  "从未收到",
+		"suspended":    "已暂停",
+		"withdrawn":    "已退出",
+		"equivocating": "声明矛盾",
+		"diverged":     "日志分叉",
 	} {
 		province(`ageSeconds: 2820, standing: "` + standing + `"`)
 		operateShows(p, "province-"+standing, want)

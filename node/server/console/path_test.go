@@ -28,13 +28,17 @@ func TestUnderAPath(t *testing.T) {
 	provider, port := openidtest.Start(t), trusttest.Must(freeports.Take(1))[0]
 	base := fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, port)
 	oidc := &config.OIDC{
-		Issuer: provider.URL, ClientID: openidtest.ClientID, ClientSecretFile: signinFile(t, openidtest.ClientSecret),
-		CA:          signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
-		RedirectURL: base + "/v1/session/oidc/callback", Roles: []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+		Issuer:           provider.URL,
+		ClientID:         openidtest.ClientID,
+		ClientSecretFile: signinFile(t, openidtest.ClientSecret),
+		CA:               signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
+		RedirectURL:      base + "/v1/session/oidc/callback",
+		Roles:            []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 	}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
-		Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
-		Configure: func(c *config.Config) { c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"} },
+		Province:    "310000",
+		Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+		Configure:   func(c *config.Config) { c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"} },
 	}}})
 	n, police := f.Nodes()[0], f.Provinces["310000"].Authorities[0]
 	nginx := servers.ForTest(t, servers.NginxSite{File: "../../../deploy/nginx/hutong.conf", Nodes: []string{n.API()}, Path: "/hutong", Port: port}.Start)

@@ -115,13 +115,20 @@ func TestSignInWithOIDC(t *testing.T) {
 	t.Cleanup(proxy.Close)
 	base := "https://" + signinRemote(proxy.Listener.Addr().String())
 	oidc := &config.OIDC{
-		Issuer: provider.URL, ClientID: openidtest.ClientID, ClientSecretFile: signinFile(t, openidtest.ClientSecret+"\n"),
-		CA:          signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
-		RedirectURL: base + "/v1/session/oidc/callback", Roles: []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+		Issuer:           provider.URL,
+		ClientID:         openidtest.ClientID,
+		ClientSecretFile: signinFile(t, openidtest.ClientSecret+"\n"),
+		CA:               signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
+		RedirectURL:      base + "/v1/session/oidc/callback",
+		Roles:            []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 	}
-	nodes := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000", Nodes: 2, Configure: func(c *config.Config) {
-		c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"}
-	}}}}).Nodes()
+	nodes := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+		Province: "440000",
+		Nodes:    2,
+		Configure: func(c *config.Config) {
+			c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"}
+		},
+	}}}).Nodes()
 	var turn atomic.Int64
 	proxy.Config.Handler = &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: nodes[turn.Add(1)%2].API()})

@@ -59,8 +59,13 @@ func newGallery(t testing.TB) *gallery {
 	}
 	now, signer := f.Now(), ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}
 	seal := ofdtest.Seal{
-		Version: 4, Maker: ofdtest.Holder{Certificate: maker.Certificate, Key: maker.Key}, Signers: [][]byte{signer.Certificate.Raw},
-		Created: now, From: now, Until: now + 86400, Picture: trusttest.Must(specimen.Seal("上海市公安局")),
+		Version: 4,
+		Maker:   ofdtest.Holder{Certificate: maker.Certificate, Key: maker.Key},
+		Signers: [][]byte{signer.Certificate.Raw},
+		Created: now,
+		From:    now,
+		Until:   now + 86400,
+		Picture: trusttest.Must(specimen.Seal("上海市公安局")),
 	}
 	g, dir := &gallery{node: f.Nodes()[0], police: police}, t.TempDir()
 	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {

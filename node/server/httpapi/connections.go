@@ -40,8 +40,12 @@ type connection struct {
 
 func newConnections(limit, limitPerAddress int) *connections {
 	return &connections{
-		limit: limit, limitPerAddress: limitPerAddress,
-		open: map[net.Conn]*connection{}, counts: map[netip.Prefix]int{}, idle: list.New(), busy: list.New(),
+		limit:           limit,
+		limitPerAddress: limitPerAddress,
+		open:            map[net.Conn]*connection{},
+		counts:          map[netip.Prefix]int{},
+		idle:            list.New(),
+		busy:            list.New(),
 	}
 }
 

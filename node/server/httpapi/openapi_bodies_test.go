@@ -23,7 +23,9 @@ func untyped(kind string) object {
 		return object{"schema": object{}}
 	case "multipart/form-data": // only verifications take a form
 		return object{"schema": object{
-			"type": "object", "required": []string{"credential"}, "properties": object{"credential": binary},
+			"type":        "object",
+			"required":    []string{"credential"},
+			"properties":  object{"credential": binary},
 			"description": "Further parts may have the parameters of the query.",
 		}}
 	}

@@ -57,9 +57,12 @@ func record(t *testing.T) exchanges {
 	}
 	text, handle := w.Operated.Issue()
 	name := hex.EncodeToString(handle[:])
-	events := api.Events{Authority: w.Operated.Code, Events: []api.Event{
-		{Handle: name, Status: "suspended", Reason: "暂扣六个月"}, {Seal: &api.SealName{ID: "31010100000001"}, Status: "lost"},
-	}}
+	events := api.Events{
+		Authority: w.Operated.Code,
+		Events: []api.Event{
+			{Handle: name, Status: "suspended", Reason: "暂扣六个月"}, {Seal: &api.SealName{ID: "31010100000001"}, Status: "lost"},
+		},
+	}
 	for _, c := range []struct {
 		pattern, path string // the default path is that of the pattern
 		body          any

@@ -68,7 +68,9 @@ func membersOf(members string) object {
 func sharingPaths() object {
 	message := func(head string, data object) object {
 		return object{route.JSONType: object{"schema": object{
-			"type": "object", "required": []string{"head", "data"}, "properties": object{"head": membersOf(head), "data": data},
+			"type":       "object",
+			"required":   []string{"head", "data"},
+			"properties": object{"head": membersOf(head), "data": data},
 		}}}
 	}
 	paths := object{}
@@ -80,10 +82,13 @@ func sharingPaths() object {
 		add("post", d.path, d.zh, d.en, object{
 			"description": "需要 Needs api.sharing (docs/integrate/sharing.md). 访问令牌 Access token: authority or requester, in head.accessToken",
 			"requestBody": object{"required": true, "content": message("accessToken! accessId", membersOf(d.members))},
-			"responses": object{"200": object{
-				"description": "Success if head.status is 0, otherwise a refusal",
-				"content":     message("status! message!", object{"description": "Unless refused or encrypted: " + d.returns}),
-			}, "408": object{"description": "The upload has stalled", "content": message("status! message!", object{})}},
+			"responses": object{
+				"200": object{
+					"description": "Success if head.status is 0, otherwise a refusal",
+					"content":     message("status! message!", object{"description": "Unless refused or encrypted: " + d.returns}),
+				},
+				"408": object{"description": "The upload has stalled", "content": message("status! message!", object{})},
+			},
 		})
 	}
 	add("get", "/CertShare/zzgxpt/download", "凭链接下载加注件", "Fetch a copy through a single-use link", object{

@@ -21,8 +21,15 @@ func (onePeer) Connected() int { return 1 }
 
 func (onePeer) Provinces() []operate.ProvinceSync {
 	return []operate.ProvinceSync{{
-		Province: sample.Code, Source: "12D3KooWsource", LastError: "rollback: head 3, below 4", LastErrorAt: 1000, HeadLag: 2, LogLag: 5,
-		Refusals: map[string]uint64{"rollback": 1}, LastPush: "accepted", Peers: []api.PeerState{{ID: "12D3KooWpeer", Undialable: true}},
+		Province:    sample.Code,
+		Source:      "12D3KooWsource",
+		LastError:   "rollback: head 3, below 4",
+		LastErrorAt: 1000,
+		HeadLag:     2,
+		LogLag:      5,
+		Refusals:    map[string]uint64{"rollback": 1},
+		LastPush:    "accepted",
+		Peers:       []api.PeerState{{ID: "12D3KooWpeer", Undialable: true}},
 	}}
 }
 

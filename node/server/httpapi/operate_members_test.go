@@ -139,7 +139,9 @@ func TestMembers(t *testing.T) {
 		}
 	}
 	for code, status := range map[trust.RefusalCode]int{
-		trust.UnknownMember: http.StatusNotFound, trust.NoQuorum: http.StatusConflict, trust.Behind: http.StatusConflict,
+		trust.UnknownMember: http.StatusNotFound,
+		trust.NoQuorum:      http.StatusConflict,
+		trust.Behind:        http.StatusConflict,
 	} {
 		c.err = trust.Refuse(code, "because")
 		apitest.WantProblem(t, f.Send(post("remove", operator, `{"id":"n2"}`)).Result(), status, string(code))

@@ -39,7 +39,11 @@ func TestSnapshot(t *testing.T) {
 		apitest.WantProblem(t, f.Send(get).Result(), status, code)
 	}
 	apitest.WantProblem(t, f.Send(apitest.Request{
-		Method: http.MethodPost, Path: "/v1/status-batches", Kind: "application/json", Token: operator, Body: `{"authority":"","events":[]}`,
+		Method: http.MethodPost,
+		Path:   "/v1/status-batches",
+		Kind:   "application/json",
+		Token:  operator,
+		Body:   `{"authority":"","events":[]}`,
 	}).Result(), http.StatusForbidden, "forbidden")
 
 	get.Token = operator

@@ -73,8 +73,14 @@ func New(cfg Config) *Server {
 	}
 	s := &Server{
 		connections: newConnections(cmp.Or(cfg.Connections, maxConnections), cmp.Or(cfg.PerAddress, maxPerAddress)),
-		shared:      cfg.Shared, proxies: cfg.Proxies, tls: cfg.TLS, tlcp: cfg.TLCP, mux: http.NewServeMux(), log: cfg.Logger,
-		session: newSessionHandler(cfg), guard: route.NewGuard(cfg.Shared, tokens, cfg.Logger),
+		shared:      cfg.Shared,
+		proxies:     cfg.Proxies,
+		tls:         cfg.TLS,
+		tlcp:        cfg.TLCP,
+		mux:         http.NewServeMux(),
+		log:         cfg.Logger,
+		session:     newSessionHandler(cfg),
+		guard:       route.NewGuard(cfg.Shared, tokens, cfg.Logger),
 	}
 	s.connections.proxies = cfg.Proxies
 	for _, rt := range append(ownRoutes(s.session), cfg.Routes...) {

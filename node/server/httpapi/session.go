@@ -33,8 +33,12 @@ type sessionHandler struct {
 
 func newSessionHandler(cfg Config) *sessionHandler {
 	return &sessionHandler{
-		province: cfg.Shared.Province, sessions: cfg.Sessions, oidc: cfg.OIDC, provider: limit.NewQueue(openid.MaxCalls),
-		signatures: cfg.Signatures, challenge: cfg.Challenge,
+		province:   cfg.Shared.Province,
+		sessions:   cfg.Sessions,
+		oidc:       cfg.OIDC,
+		provider:   limit.NewQueue(openid.MaxCalls),
+		signatures: cfg.Signatures,
+		challenge:  cfg.Challenge,
 	}
 }
 
@@ -145,7 +149,11 @@ func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
 	state := api.SessionState{Secure: access.SecureContext(c.R), OIDC: h.oidc != nil, Certificate: clientCertificate(c.R) != nil}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &api.SessionUser{
-			ID: s.User, Name: p.Name, DisplayName: s.DisplayName, Role: cmp.Or(p.Role, access.RoleAuthority), Authority: p.Requester(),
+			ID:          s.User,
+			Name:        p.Name,
+			DisplayName: s.DisplayName,
+			Role:        cmp.Or(p.Role, access.RoleAuthority),
+			Authority:   p.Requester(),
 			SecondsLeft: int(s.Left.Seconds()),
 		}
 	}

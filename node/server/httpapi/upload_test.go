@@ -57,7 +57,12 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 // largeResponse is a route that responds like that of a file's pages.
 func largeResponse(f *apitest.Front) route.Route {
 	return route.Route{
-		Pattern: "GET /v1/large", Policy: route.Anyone, Audit: route.AuditNone, Class: route.OtherEndpoint, ZH: "大", EN: "large",
+		Pattern: "GET /v1/large",
+		Policy:  route.Anyone,
+		Audit:   route.AuditNone,
+		Class:   route.OtherEndpoint,
+		ZH:      "大",
+		EN:      "large",
 		Handle: func(c *route.Call) error {
 			c.Claim = f.Shared.VerifyBodies.Claim(c.R)
 			return c.Claim.Send(c.W, zeros)
@@ -151,7 +156,9 @@ func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 func TestStalledUpload(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		for path, want := range map[string]string{
-			"/v1/verify": api.UploadStalled, "/v1/verify/receipt": api.UploadStalled, "/v1/trust-lists": api.UploadStalled,
+			"/v1/verify":                   api.UploadStalled,
+			"/v1/verify/receipt":           api.UploadStalled,
+			"/v1/trust-lists":              api.UploadStalled,
 			"/license/national/verifyfile": `"status":"2","message":"服务超时：上传停滞`,
 		} {
 			for _, piece := range []int{0, api.UploadChunk / 4} {

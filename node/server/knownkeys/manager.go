@@ -185,7 +185,8 @@ func (m *Manager) Register(r prometheus.Registerer) error {
 		gauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 { return float64(s.Bytes) }),
 		gauge("hutong_known_key_table_budget_bytes", "Memory limit of the tables in bytes.", func(s sm2sig.TablesStats) float64 { return float64(s.Budget) }),
 		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "hutong_known_key_misses_total", Help: "Verifications under known keys without a table.",
+			Name: "hutong_known_key_misses_total",
+			Help: "Verifications under known keys without a table.",
 		}, func() float64 { return float64(m.Stats().Missed) })),
 	)
 }

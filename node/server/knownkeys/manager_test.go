@@ -81,8 +81,15 @@ func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Indexed {
 		der := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now, NotAfter: now + 1000}, key))
 		roots = append(roots, must(certs.Parse(der)))
 		l.Anchors = append(l.Anchors, list.Anchor{
-			ID: name, Name: name, Authority: "x", Roles: []list.Role{list.RoleIssuer}, Certificate: der, Status: list.Granted, Since: 1,
-			StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
+			ID:             name,
+			Name:           name,
+			Authority:      "x",
+			Roles:          []list.Role{list.RoleIssuer},
+			Certificate:    der,
+			Status:         list.Granted,
+			Since:          1,
+			StatusSigner:   list.SignerSelf,
+			StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 		})
 	}
 	entry := &national.Province{Code: code, Status: national.Admitted, Since: 1, Algorithms: []string{"SM2"}}
@@ -236,7 +243,9 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]float64{
-		"hutong_known_keys": 3, "hutong_known_key_tables": 2, "hutong_known_key_table_bytes": float64(2 * sm2sig.TableSize),
+		"hutong_known_keys":                   3,
+		"hutong_known_key_tables":             2,
+		"hutong_known_key_table_bytes":        float64(2 * sm2sig.TableSize),
 		"hutong_known_key_table_budget_bytes": float64(2 * sm2sig.TableSize),
 		"hutong_known_key_misses_total":       0,
 	}

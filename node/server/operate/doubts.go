@@ -47,7 +47,8 @@ type doubtCause struct {
 
 func newDoubtWatch(source *state.Source, f promauto.Factory, log *slog.Logger) *doubtWatch {
 	gauge := f.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "hutong_statuses_in_doubt", Help: "Subjects with an adverse event that no longer counts and that the authority has not settled.",
+		Name: "hutong_statuses_in_doubt",
+		Help: "Subjects with an adverse event that no longer counts and that the authority has not settled.",
 	}, []string{"province"})
 	return &doubtWatch{source: source, gauge: gauge, log: log, counts: map[trust.Province]doubtCount{}}
 }

@@ -67,8 +67,14 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 	nodes := []api.ClusterNode{}
 	for _, s := range m.Members(ctx) {
 		n := api.ClusterNode{
-			ID: s.ID, Address: s.Address,
-			Voter: s.Voter, Leader: s.Leader, Reachable: s.Reachable, Applied: s.Applied, ReadOnly: s.ReadOnly, Health: api.HealthUnknown,
+			ID:        s.ID,
+			Address:   s.Address,
+			Voter:     s.Voter,
+			Leader:    s.Leader,
+			Reachable: s.Reachable,
+			Applied:   s.Applied,
+			ReadOnly:  s.ReadOnly,
+			Health:    api.HealthUnknown,
 		}
 		if s.Health != nil {
 			n.Health, n.HealthSince = api.HealthBad, trust.TimeOf(s.Health.Since)

@@ -28,7 +28,10 @@ type ProvinceSync struct {
 func (h *Handler) federation(c *route.Call) error {
 	v, now, sync := h.Source.View(), h.Now(), h.syncStates()
 	state := api.FederationState{
-		Province: h.Province, Reads: cmp.Or(v.Reads, national.NewestFormat), National: nationalState(v, now), Contested: v.Contested,
+		Province:  h.Province,
+		Reads:     cmp.Or(v.Reads, national.NewestFormat),
+		National:  nationalState(v, now),
+		Contested: v.Contested,
 		Provinces: []api.FederationProvince{},
 	}
 	for _, fork := range v.Forks {
@@ -49,12 +52,30 @@ func (h *Handler) federation(c *route.Call) error {
 func (h *Handler) federationProvince(v *registry.View, p *registry.Province, sync ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
 	known := provinceState(v, p, now)
 	f := api.FederationProvince{
-		Province: p.Code, NameZH: known.NameZH, Local: p.Local, Status: known.Status, Standing: v.Standing(p.Code, now),
-		Oldest: known.Oldest, Epoch: known.Epoch, Sequence: known.Sequence, AgeSeconds: known.AgeSeconds, Log: known.Log,
-		HeadLag: sync.HeadLag, LogLag: sync.LogLag, Equivocation: known.Evidence, Diverged: p.Diverged, Shrunk: p.Shrunk,
-		NationalList: known.NationalList, Holds: known.Holds, FormatVersion: h.formatVersion(v, p, sync.Peers),
-		Refused: known.Refused, Ending: endingAnchors(p, now), NotCovered: p.List.Flagged(list.Uncovered).Count(0),
-		Refusals: sync.Refusals, LastError: sync.LastError, LastErrorAt: sync.LastErrorAt,
+		Province:      p.Code,
+		NameZH:        known.NameZH,
+		Local:         p.Local,
+		Status:        known.Status,
+		Standing:      v.Standing(p.Code, now),
+		Oldest:        known.Oldest,
+		Epoch:         known.Epoch,
+		Sequence:      known.Sequence,
+		AgeSeconds:    known.AgeSeconds,
+		Log:           known.Log,
+		HeadLag:       sync.HeadLag,
+		LogLag:        sync.LogLag,
+		Equivocation:  known.Evidence,
+		Diverged:      p.Diverged,
+		Shrunk:        p.Shrunk,
+		NationalList:  known.NationalList,
+		Holds:         known.Holds,
+		FormatVersion: h.formatVersion(v, p, sync.Peers),
+		Refused:       known.Refused,
+		Ending:        endingAnchors(p, now),
+		NotCovered:    p.List.Flagged(list.Uncovered).Count(0),
+		Refusals:      sync.Refusals,
+		LastError:     sync.LastError,
+		LastErrorAt:   sync.LastErrorAt,
 	}
 	if operator {
 		f.Source, f.LastPush, f.LastPushError, f.Peers = sync.Source, sync.LastPush, sync.LastPushError, sync.Peers

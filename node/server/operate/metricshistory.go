@@ -99,8 +99,12 @@ func (h *history) read() reading {
 
 func (r reading) since(old reading) Sample {
 	return Sample{
-		From: old.at, Seconds: max(1, int64(r.at-old.at)), Verdicts: r.verdicts.count - old.verdicts.count, DiskFree: r.diskFree,
-		VerdictMicros: r.verdicts.p99(old.verdicts), PublishMicros: r.publications.p99(old.publications),
+		From:          old.at,
+		Seconds:       max(1, int64(r.at-old.at)),
+		Verdicts:      r.verdicts.count - old.verdicts.count,
+		DiskFree:      r.diskFree,
+		VerdictMicros: r.verdicts.p99(old.verdicts),
+		PublishMicros: r.publications.p99(old.publications),
 	}
 }
 

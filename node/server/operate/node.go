@@ -42,9 +42,21 @@ func (h *Handler) state(c *route.Call) error {
 	v := h.Source.View()
 	leader, _, leading := h.Source.Leader()
 	state := api.NodeState{
-		Kind: api.KindNode, Node: h.Node, Province: h.Province, Leader: leader, Leading: leading, Applied: v.Applied, Recovering: recoveryReason(v), Split: v.Split,
-		National: nationalState(v, h.Now()), Installing: h.installing(), Provinces: h.provinceStates(v), Deadlines: h.deadlines(v),
-		Clock: h.clockDoubt(v), Warnings: h.warnings(v), Keys: h.keys,
+		Kind:       api.KindNode,
+		Node:       h.Node,
+		Province:   h.Province,
+		Leader:     leader,
+		Leading:    leading,
+		Applied:    v.Applied,
+		Recovering: recoveryReason(v),
+		Split:      v.Split,
+		National:   nationalState(v, h.Now()),
+		Installing: h.installing(),
+		Provinces:  h.provinceStates(v),
+		Deadlines:  h.deadlines(v),
+		Clock:      h.clockDoubt(v),
+		Warnings:   h.warnings(v),
+		Keys:       h.keys,
 	}
 	if l := v.Loss; l != nil && l.Acknowledged.IsZero() {
 		state.Loss = &api.LossPeriod{Since: min(l.Since, l.UnpublishedSince), Until: l.Finished}
@@ -80,8 +92,11 @@ func nationalState(v *registry.View, now trust.Time) *api.NationalState {
 		return nil
 	}
 	return &api.NationalState{
-		Sequence: n.List.Sequence, FormatVersion: n.Policy.FormatVersion, Digest: n.Digest, NextUpdate: n.List.NextUpdate,
-		Freshness: v.NationalAge(now).Freshness.String(),
+		Sequence:      n.List.Sequence,
+		FormatVersion: n.Policy.FormatVersion,
+		Digest:        n.Digest,
+		NextUpdate:    n.List.NextUpdate,
+		Freshness:     v.NationalAge(now).Freshness.String(),
 	}
 }
 
@@ -170,9 +185,14 @@ func (h *Handler) missing(ctx context.Context) []api.MissingNode {
 func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.ProvinceState {
 	age := v.Age(p.Code, now)
 	state := api.ProvinceState{
-		Province: p.Code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Status: string(p.Entry.Status),
-		Local: p.Local, Freshness: age.Freshness.String(), Epoch: p.Entry.Epoch,
-		Log: route.LogState(p),
+		Province:  p.Code,
+		NameZH:    p.Entry.NameZH,
+		NameEN:    p.Entry.NameEN,
+		Status:    string(p.Entry.Status),
+		Local:     p.Local,
+		Freshness: age.Freshness.String(),
+		Epoch:     p.Entry.Epoch,
+		Log:       route.LogState(p),
 	}
 	if !state.Admitted() {
 		state.StatusSince, state.StatusReason, state.Compromised = p.Entry.Since, p.Entry.Reason, p.Entry.InCompromisedEpoch()
@@ -238,8 +258,10 @@ func (h *Handler) heads(c *route.Call) error {
 			continue
 		}
 		heads = append(heads, api.HeadState{
-			Province: code, AgeSeconds: max(0, int64(now-p.Head.Head.Issued)),
-			Freshness: view.Age(code, now).Freshness.String(), Envelope: p.Head.Raw,
+			Province:   code,
+			AgeSeconds: max(0, int64(now-p.Head.Head.Issued)),
+			Freshness:  view.Age(code, now).Freshness.String(),
+			Envelope:   p.Head.Raw,
 		})
 	}
 	return c.WriteJSON(heads)

@@ -57,7 +57,8 @@ type Reporter struct {
 func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 	r.cfg = cfg
 	return feature.Feature{
-		Step: "setting up the reports", Open: r.open,
+		Step:  "setting up the reports",
+		Open:  r.open,
 		Calls: []feature.Call{feature.Serve(callNodeReport, r.serveReport), feature.Serve(callTicket, r.serveTicket)},
 		Run: func(ctx context.Context) error {
 			return feature.Together(ctx, r.history.Run, r.timePublications, r.doubts.run)
@@ -71,7 +72,8 @@ func (r *Reporter) open(h *feature.Host) error {
 	r.backupWriter = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), r.writeBackup, h.Now, h.Log)
 	r.doubts = newDoubtWatch(h.Source, f, h.Log)
 	r.publications = f.NewHistogram(prometheus.HistogramOpts{
-		Name: "hutong_publication_seconds", Help: "Time from applying a status change until another province confirmed it.",
+		Name:    "hutong_publication_seconds",
+		Help:    "Time from applying a status change until another province confirmed it.",
 		Buckets: prometheus.ExponentialBuckets(0.025, 2, 13),
 	})
 	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
@@ -128,7 +130,11 @@ func (r *Reporter) serveReport(context.Context, bool) ([]byte, error) {
 
 func (r *Reporter) report() Report {
 	own := Report{
-		ID: r.host.Config.Node, Version: release.Version, DiskSize: r.diskSize(), Backup: r.backupWriter.State(), Samples: r.history.Samples(),
+		ID:       r.host.Config.Node,
+		Version:  release.Version,
+		DiskSize: r.diskSize(),
+		Backup:   r.backupWriter.State(),
+		Samples:  r.history.Samples(),
 	}
 	if all := r.cfg.Deadlines(); len(all) > 0 {
 		own.Deadlines = deadlineStates(all, r.host.Now())

@@ -26,10 +26,14 @@ func NewUsage(r prometheus.Registerer) *Usage {
 		errors:   f.NewCounterVec(prometheus.CounterOpts{Name: "hutong_http_errors_total", Help: "Problem responses, by HTTP status."}, []string{"status"}),
 		inFlight: f.NewGauge(prometheus.GaugeOpts{Name: "hutong_http_requests_in_flight", Help: "API requests being served."}),
 		judging: f.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "hutong_verdict_seconds", Help: "Time to judge a parsed credential.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 17),
+			Name:    "hutong_verdict_seconds",
+			Help:    "Time to judge a parsed credential.",
+			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 17),
 		}, []string{"result", "format"}),
 		serving: f.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "hutong_http_request_seconds", Help: "Time to serve an API request.", Buckets: prometheus.ExponentialBuckets(0.001, 3, 10),
+			Name:    "hutong_http_request_seconds",
+			Help:    "Time to serve an API request.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 3, 10),
 		}, []string{"route"}),
 	}
 	// Alerts need these series to exist before their first increase.

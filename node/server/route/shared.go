@@ -61,11 +61,19 @@ const freshnessLifetime = 100 * time.Millisecond
 // NewShared returns the Shared of a new server.
 func NewShared(cfg Config) *Shared {
 	s := &Shared{
-		Node: cfg.Node, Province: cfg.Province, Source: Source{cfg.Reader, cfg.Consistency}, Keys: Keyring{cfg.SubjectKeys},
-		HeadKeys: cfg.HeadKeys, AddressFilter: cfg.AddressFilter, Usage: cfg.Usage, Audit: cfg.Audit, clock: cfg.Clock, isFresh: cfg.Fresh,
-		TokenBodies:  NewBodyQuota(maxTokenBodies, maxTokenBodies/4),
-		ListBodies:   NewBodyQuota(maxListBodies, maxListBodies/4),
-		VerifyBodies: QuotaWithinMemory(maxVerifyBodies),
+		Node:          cfg.Node,
+		Province:      cfg.Province,
+		Source:        Source{cfg.Reader, cfg.Consistency},
+		Keys:          Keyring{cfg.SubjectKeys},
+		HeadKeys:      cfg.HeadKeys,
+		AddressFilter: cfg.AddressFilter,
+		Usage:         cfg.Usage,
+		Audit:         cfg.Audit,
+		clock:         cfg.Clock,
+		isFresh:       cfg.Fresh,
+		TokenBodies:   NewBodyQuota(maxTokenBodies, maxTokenBodies/4),
+		ListBodies:    NewBodyQuota(maxListBodies, maxListBodies/4),
+		VerifyBodies:  QuotaWithinMemory(maxVerifyBodies),
 	}
 	s.Stopping, s.stop = context.WithCancel(context.Background())
 	return s

@@ -119,7 +119,9 @@ func (s Source) View() *registry.View {
 // LogState describes the status log of a province in a response.
 func LogState(p *registry.Province) api.LogState {
 	return api.LogState{
-		Size: p.Log.Size, Root: p.Log.Root, Next: p.Log.End,
+		Size:        p.Log.Size,
+		Root:        p.Log.Root,
+		Next:        p.Log.End,
 		NotCounting: len(p.NotCounting),
 	}
 }

@@ -60,7 +60,13 @@ func configOf(p *sample.Province, tokens *access.Tokens, log *slog.Logger) Confi
 	everybody := trusttest.Must(access.NewAddressFilter([]string{"0.0.0.0/0", "::/0"}, 0, 0))
 	return Config{
 		sharedConfig: route.Config{
-			Node: "sample", Province: sample.Code, Reader: p.Registry, Consistency: p.Registry, AddressFilter: everybody, Usage: route.NewUsage(nil), Clock: time.Now,
+			Node:          "sample",
+			Province:      sample.Code,
+			Reader:        p.Registry,
+			Consistency:   p.Registry,
+			AddressFilter: everybody,
+			Usage:         route.NewUsage(nil),
+			Clock:         time.Now,
 		},
 		serverConfig: httpapi.Config{Tokens: tokens, Logger: log},
 		Issuing:      issuing.Config{StatusLog: p.Registry, Heartbeats: p.Registry},
@@ -105,8 +111,12 @@ func (w *World) FrontWith(t testing.TB, change func(*Config)) *Front {
 // Host returns what a node of the world would offer to a feature.
 func (w *World) Host() *feature.Host {
 	h := &feature.Host{
-		Config: &config.Config{Province: string(sample.Code)}, Keys: feature.Keys{Head: []*sm2sig.PrivateKey{w.HeadKey()}}, Tokens: w.Tokens,
-		Clock: time.Now, Log: slog.New(slog.DiscardHandler), Metrics: prometheus.NewRegistry(),
+		Config:  &config.Config{Province: string(sample.Code)},
+		Keys:    feature.Keys{Head: []*sm2sig.PrivateKey{w.HeadKey()}},
+		Tokens:  w.Tokens,
+		Clock:   time.Now,
+		Log:     slog.New(slog.DiscardHandler),
+		Metrics: prometheus.NewRegistry(),
 	}
 	h.Settings = trusttest.Must(livesettings.Open(h.Config, nil, nil))
 	h.SetRegistry(w.Registry)

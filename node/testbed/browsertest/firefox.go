@@ -140,9 +140,25 @@ func (w *firefoxWindow) evaluate(ctx context.Context, script string) (object, er
 
 // webDriverKeys has the characters that stand for special keys (WebDriver, "Keyboard actions").
 var webDriverKeys = map[string]rune{
-	"Backspace": 0xE003, "Tab": 0xE004, "Enter": 0xE006, "Escape": 0xE00C, "PageUp": 0xE00E, "PageDown": 0xE00F, "End": 0xE010, "Home": 0xE011,
-	"ArrowLeft": 0xE012, "ArrowUp": 0xE013, "ArrowRight": 0xE014, "ArrowDown": 0xE015,
-	"F2": 0xE032, "F3": 0xE033, "F4": 0xE034, "F6": 0xE036, "F7": 0xE037, "F8": 0xE038, "F9": 0xE039,
+	"Backspace":  0xE003,
+	"Tab":        0xE004,
+	"Enter":      0xE006,
+	"Escape":     0xE00C,
+	"PageUp":     0xE00E,
+	"PageDown":   0xE00F,
+	"End":        0xE010,
+	"Home":       0xE011,
+	"ArrowLeft":  0xE012,
+	"ArrowUp":    0xE013,
+	"ArrowRight": 0xE014,
+	"ArrowDown":  0xE015,
+	"F2":         0xE032,
+	"F3":         0xE033,
+	"F4":         0xE034,
+	"F6":         0xE036,
+	"F7":         0xE037,
+	"F8":         0xE038,
+	"F9":         0xE039,
 }
 
 func (w *firefoxWindow) press(ctx context.Context, e *input.DispatchKeyEventParams) error {

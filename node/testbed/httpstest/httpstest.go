@@ -29,8 +29,11 @@ func Write(certificateFile, keyFile, host string) error {
 func New(host string, now time.Time) (certificatePEM, keyPEM []byte) {
 	key := trusttest.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "test " + rand.Text()[:8]}, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(Lifetime),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		Subject:     pkix.Name{CommonName: "test " + rand.Text()[:8]},
+		NotBefore:   now.Add(-time.Hour),
+		NotAfter:    now.Add(Lifetime),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	if ip := net.ParseIP(host); ip != nil {
 		template.IPAddresses = []net.IP{ip}

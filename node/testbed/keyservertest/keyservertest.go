@@ -103,9 +103,14 @@ func (h *KeyServer) Key(role keyclient.Role) (*sm2sig.PrivateKey, []byte) {
 // SignHead signs a head whose payload depends on variant.
 func SignHead(key *sm2sig.PrivateKey, province trust.Province, epoch, number uint64, variant int) error {
 	h := head.Head{
-		Version: 1, Province: province, Epoch: epoch, Sequence: number, Issued: trust.Time(1 + variant),
-		TrustList: head.ListRef{Number: 1, Digest: sm3.Sum()}, NationalList: head.NationalRef{Sequence: 1, Digest: sm3.Sum()},
-		Log: national.LogState{Root: sm3.Sum()},
+		Version:      1,
+		Province:     province,
+		Epoch:        epoch,
+		Sequence:     number,
+		Issued:       trust.Time(1 + variant),
+		TrustList:    head.ListRef{Number: 1, Digest: sm3.Sum()},
+		NationalList: head.NationalRef{Sequence: 1, Digest: sm3.Sum()},
+		Log:          national.LogState{Root: sm3.Sum()},
 	}
 	_, err := h.Sign(key)
 	return err

@@ -21,10 +21,14 @@ type KeyServer struct {
 // through a pipe. The log is dir + ".log". Both paths must be absolute, and socket at most 103 bytes long.
 func NewKeyServer(binary, dir, socket, roles string, passphrase []byte) *KeyServer {
 	return &KeyServer{
-		Socket: socket, Protector: keyfile.Protector{KeyServer: keyclient.New(keyclient.Config{Socket: socket, Timeout: time.Minute})},
+		Socket:    socket,
+		Protector: keyfile.Protector{KeyServer: keyclient.New(keyclient.Config{Socket: socket, Timeout: time.Minute})},
 		process: Node{
-			Name: dir, ConfigFile: dir, Binary: binary, input: string(passphrase) + "\n",
-			Args: []string{"keys", "serve", "--dir", dir, "--socket", socket, "--roles", roles},
+			Name:       dir,
+			ConfigFile: dir,
+			Binary:     binary,
+			input:      string(passphrase) + "\n",
+			Args:       []string{"keys", "serve", "--dir", dir, "--socket", socket, "--roles", roles},
 		},
 	}
 }

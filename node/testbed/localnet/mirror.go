@@ -12,9 +12,15 @@ import (
 // The caller may change it, and then calls Configure and Start. It logs nothing unless it gets another Logger.
 func NewMirror(dir, name, listen string, pin trust.Digest, upstreams ...string) *Node {
 	return &Node{
-		Name: name, ConfigFile: filepath.Join(dir, name+"-config", config.File), Logger: slog.New(slog.DiscardHandler),
+		Name:       name,
+		ConfigFile: filepath.Join(dir, name+"-config", config.File),
+		Logger:     slog.New(slog.DiscardHandler),
 		Config: config.Config{
-			Node: name, DataDir: filepath.Join("..", name), NationalPin: pin.String(), Mirror: &config.Mirror{Upstreams: upstreams}, API: config.API{Listen: listen},
+			Node:        name,
+			DataDir:     filepath.Join("..", name),
+			NationalPin: pin.String(),
+			Mirror:      &config.Mirror{Upstreams: upstreams},
+			API:         config.API{Listen: listen},
 		},
 	}
 }

@@ -159,8 +159,11 @@ func (d *draft) json(reason string) object {
 // event returns the event for the authority to sign.
 func (d *draft) event(reason string) statuslog.Event {
 	e := statuslog.Event{
-		Kind: statuslog.KindCredential, Status: must(statuslog.ParseStatus(d.fact.Status)), Reason: reason,
-		Effective: trust.Time(d.fact.Since), Expires: trust.Time(d.fact.Expires),
+		Kind:      statuslog.KindCredential,
+		Status:    must(statuslog.ParseStatus(d.fact.Status)),
+		Reason:    reason,
+		Effective: trust.Time(d.fact.Since),
+		Expires:   trust.Time(d.fact.Expires),
 	}
 	if d.target != nil {
 		e.Corrects = &statuslog.EventRef{Position: d.target.Position, Index: d.target.Index}
@@ -310,7 +313,8 @@ func (w *world) usedAnchor(keep func(*anchor) bool) *anchor {
 func (w *world) certificateDraft(by *authority, about *anchor, status string) *draft {
 	since := now() - trust.Time(w.number("hours ago", 2)*hour)
 	return &draft{
-		by: by, fact: model.Fact{Kind: model.Certificate, Province: by.home.name(), About: about.id, Status: status, Since: int64(since)},
+		by:   by,
+		fact: model.Fact{Kind: model.Certificate, Province: by.home.name(), About: about.id, Status: status, Since: int64(since)},
 		name: object{"kind": "certificate", "subject": statuslog.CertificateSubject(about.certificate.Issuer(), about.certificate.SerialDER)},
 	}
 }
@@ -338,7 +342,10 @@ func (w *world) foreignCertificateEvent() bool {
 }
 
 var crlStatuses = map[certs.Reason]string{
-	certs.KeyCompromise: "revoked", certs.CessationOfOperation: "cancelled", certs.CertificateHold: "suspended", certs.RemoveFromCRL: "valid",
+	certs.KeyCompromise:        "revoked",
+	certs.CessationOfOperation: "cancelled",
+	certs.CertificateHold:      "suspended",
+	certs.RemoveFromCRL:        "valid",
 }
 
 // crl has the CA list a certificate or lift its hold, in a complete CRL or in a delta. The authority that lists the CA imports the CRL.

@@ -169,11 +169,18 @@ func (v *visit) cases() (names []string) {
 		end, renewed = e.fact.Expires, end != 0 && end < int64(now()) && e.fact.Expires > end
 	}
 	for name, applies := range map[string]bool{
-		v.form: v.form != "", "another holder": v.WrongDemand,
-		"an old version in a table": l.higher != nil && l.higher.tabled,
-		"an old version":            l.higher != nil, "a new version": l.lower != nil, "a file that shows a licence": l.shows != nil,
-		"revoked by its number alone": l.byNumber, "an end that has passed": end != 0 && end < int64(now()), "a renewal": renewed,
-		"a shared certificate": l.anchor.twin != nil, "a stolen shared key": l.anchor.twin != nil && l.anchor.stolen, "a second CA": l.anchor.otherCA,
+		v.form:                        v.form != "",
+		"another holder":              v.WrongDemand,
+		"an old version in a table":   l.higher != nil && l.higher.tabled,
+		"an old version":              l.higher != nil,
+		"a new version":               l.lower != nil,
+		"a file that shows a licence": l.shows != nil,
+		"revoked by its number alone": l.byNumber,
+		"an end that has passed":      end != 0 && end < int64(now()),
+		"a renewal":                   renewed,
+		"a shared certificate":        l.anchor.twin != nil,
+		"a stolen shared key":         l.anchor.twin != nil && l.anchor.stolen,
+		"a second CA":                 l.anchor.otherCA,
 	} {
 		if applies {
 			names = append(names, name)

@@ -76,10 +76,21 @@ func (l *licence) String() string {
 // newLicence returns a licence without forms.
 func (w *world) newLicence(a *anchor, issued trust.Time, codes, file bool) *licence {
 	serial := len(w.licences) + 1
-	l := &licence{anchor: a, holder: "张三", number: citizenNumber(serial), truth: model.Credential{
-		Licence: fmt.Sprint("licence-", serial), Anchor: a.id, Authority: a.authority.Code, Province: a.authority.home.name(), Issued: int64(issued),
-		Key: a.keyName(), OtherCA: a.otherCA, Shared: !unshared(a),
-	}}
+	l := &licence{
+		anchor: a,
+		holder: "张三",
+		number: citizenNumber(serial),
+		truth: model.Credential{
+			Licence:   fmt.Sprint("licence-", serial),
+			Anchor:    a.id,
+			Authority: a.authority.Code,
+			Province:  a.authority.home.name(),
+			Issued:    int64(issued),
+			Key:       a.keyName(),
+			OtherCA:   a.otherCA,
+			Shared:    !unshared(a),
+		},
+	}
 	if file {
 		l.identify(fmt.Sprintf("MODEL%011d", serial), 1, codes)
 	} else if codes {
@@ -140,7 +151,13 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 		face = append(face, credential.Claim{Name: "证照编号", Value: l.localNumber})
 	}
 	return []byte(must(qrcode.Encode(qrcode.Claims{
-		Province: l.home().Code, Anchor: a.id, Type: licenceType, Authority: a.authority.Code, Handle: handle, Issued: trust.Time(l.truth.Issued), Face: face,
+		Province:  l.home().Code,
+		Anchor:    a.id,
+		Type:      licenceType,
+		Authority: a.authority.Code,
+		Handle:    handle,
+		Issued:    trust.Time(l.truth.Issued),
+		Face:      face,
 	}, a.key, nil)))
 }
 

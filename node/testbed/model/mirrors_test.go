@@ -53,8 +53,13 @@ func (w *world) addMirrors(dir string) {
 		check(home.signer.PublishSettings())
 		check(m.Configure())
 		w.mirrors = append(w.mirrors, &member{
-			name: name, home: home, cfg: must(config.Load(m.ConfigFile)), host: w.network.NewHost(),
-			truth: w.truth.AddNode(name), feeds: map[*province]*feedReader{}, mirror: new(mirrorRole),
+			name:   name,
+			home:   home,
+			cfg:    must(config.Load(m.ConfigFile)),
+			host:   w.network.NewHost(),
+			truth:  w.truth.AddNode(name),
+			feeds:  map[*province]*feedReader{},
+			mirror: new(mirrorRole),
 		})
 		upstreams = []string{"http://" + m.Config.API.Listen}
 	}

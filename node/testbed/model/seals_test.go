@@ -21,8 +21,11 @@ func (w *world) sealEvent() bool {
 	a.sealDrafts++
 	by := pick(w, "authority", append([]*authority{a.authority}, p.authorities...))
 	f := model.Fact{
-		Kind: model.Seal, Province: p.name(), About: model.SealOf(a.id), Since: int64(now() - trust.Time(w.number("hours ago", 3)/2*hour)),
-		Status: pick(w, "status", []string{"suspended", "suspended", "valid", "valid", "valid", "cancelled", "revoked"}),
+		Kind:     model.Seal,
+		Province: p.name(),
+		About:    model.SealOf(a.id),
+		Since:    int64(now() - trust.Time(w.number("hours ago", 3)/2*hour)),
+		Status:   pick(w, "status", []string{"suspended", "suspended", "valid", "valid", "valid", "cancelled", "revoked"}),
 	}
 	switch by {
 	case a.authority:

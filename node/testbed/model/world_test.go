@@ -145,9 +145,13 @@ func (w *world) found(dir string) {
 	plan := nodetest.Plan{Dir: dir, Queries: true, Policy: national.DefaultPolicy()}
 	plan.Policy.Clocks.HeadInterval, plan.Policy.Clocks.MaxHeadAge = headInterval, maxHeadAge
 	for _, code := range codes {
-		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Codes: true, Authorities: []trusttest.Grant{
-			{ID: "operated-" + string(code), Operated: true}, {ID: "signing-" + string(code)}, {ID: "uncovered-" + string(code), Operated: true},
-		}})
+		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
+			Province: code,
+			Codes:    true,
+			Authorities: []trusttest.Grant{
+				{ID: "operated-" + string(code), Operated: true}, {ID: "signing-" + string(code)}, {ID: "uncovered-" + string(code), Operated: true},
+			},
+		})
 	}
 	plan.Clusters[0].Nodes = 3
 	f := must(nodetest.New(plan))
@@ -172,7 +176,11 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 	p.holdersToken = must(access.AddHoldersToken(tokens, "platform"))
 	for i, a := range p.Authorities {
 		p.authorities = append(p.authorities, &authority{
-			Authority: a, home: p, secondToken: must(access.AddToken(tokens, "second-"+a.ID, a.Code)), ownType: fmt.Sprint("own-type-", i), covered: i < 2,
+			Authority:   a,
+			home:        p,
+			secondToken: must(access.AddToken(tokens, "second-"+a.ID, a.Code)),
+			ownType:     fmt.Sprint("own-type-", i),
+			covered:     i < 2,
 		})
 		p.anchors = append(p.anchors, &anchor{id: a.ID, authority: p.authorities[i], key: a.Key, certificate: a.Certificate})
 	}
@@ -199,8 +207,12 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 		configureShared(&n.Config, p)
 		check(n.Configure())
 		m := &member{
-			name: n.Name, home: p, cfg: must(config.Load(n.ConfigFile)), host: n.Host,
-			truth: w.truth.AddNode(p.name()), feeds: map[*province]*feedReader{},
+			name:  n.Name,
+			home:  p,
+			cfg:   must(config.Load(n.ConfigFile)),
+			host:  n.Host,
+			truth: w.truth.AddNode(p.name()),
+			feeds: map[*province]*feedReader{},
 		}
 		configure(m.cfg)
 		p.nodes = append(p.nodes, m)

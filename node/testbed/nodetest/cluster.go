@@ -119,15 +119,18 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 // writeSecrets writes a cluster's passphrase, tokens and online keys, and returns the configuration that its nodes share.
 func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, error) {
 	cfg := config.Config{
-		Province: string(own.Code), DataDir: "data",
-		Cluster: config.Cluster{Bootstrap: true, RaftHeartbeat: config.Duration(DefaultRaftHeartbeat)},
+		Province: string(own.Code),
+		DataDir:  "data",
+		Cluster:  config.Cluster{Bootstrap: true, RaftHeartbeat: config.Duration(DefaultRaftHeartbeat)},
 		// Many nodes share one disk, so a slow sync must not terminate the process.
 		Disk:       config.Disk{ReserveMiB: new(1), Limit: config.Duration(2 * time.Minute)},
 		Federation: config.Federation{Identity: "peer.pem", Exchange: config.Duration(DefaultExchange)},
 		API:        config.API{Allow: []string{"127.0.0.0/8"}},
 		Keys: config.Keys{
-			Head:     []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
-			Operator: filepath.Join(dir, "operator.pem"), Secret: filepath.Join(dir, "secret.pem"), PassphraseFile: filepath.Join(dir, "passphrase"),
+			Head:           []string{filepath.Join(dir, "head-"+string(own.Code)+".pem")},
+			Operator:       filepath.Join(dir, "operator.pem"),
+			Secret:         filepath.Join(dir, "secret.pem"),
+			PassphraseFile: filepath.Join(dir, "passphrase"),
 		},
 		Log: config.Log{Level: "info"},
 	}

@@ -40,7 +40,13 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 	c := raftport.Config{Bind: cfg.Self().Address, Own: cfg.Code(), Members: p.members.All}
 	if t := cfg.Cluster.TLS; t != nil {
 		c.Credentials, err = clustertls.Open(clustertls.Config{
-			Province: c.Own, Node: cfg.Node, Certificate: t.Certificate, Key: t.Key, CA: t.CA, Protector: Protector, Logger: n.Logger,
+			Province:    c.Own,
+			Node:        cfg.Node,
+			Certificate: t.Certificate,
+			Key:         t.Key,
+			CA:          t.CA,
+			Protector:   Protector,
+			Logger:      n.Logger,
 		})
 	} else {
 		c.Channel, err = tlcpnodes.OpenCluster(tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey}, c.Own, cfg.Node)

@@ -45,9 +45,16 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(adapter.Resolution{State: adapter.Good, Licences: []adapter.Licence{{
-			LocalNumber: r.Called(in), Authority: authority, Type: LicenceType, Status: "active", Holders: []query.Holder{{Name: "示例甲"}},
-		}}})
+		_ = json.NewEncoder(w).Encode(adapter.Resolution{
+			State: adapter.Good,
+			Licences: []adapter.Licence{{
+				LocalNumber: r.Called(in),
+				Authority:   authority,
+				Type:        LicenceType,
+				Status:      "active",
+				Holders:     []query.Holder{{Name: "示例甲"}},
+			}},
+		})
 	}))
 	r.server.Start()
 	r.Store = config.Store{Dialect: config.AdapterDialect, Address: r.server.URL, Patterns: []string{r.Pattern.ID}, AllIdentifiers: true, TokenFile: token}

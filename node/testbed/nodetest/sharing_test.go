@@ -32,12 +32,19 @@ func TestOldClients(t *testing.T) {
 }
 
 func testOldClients(t *testing.T, ctx context.Context, store string) {
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{
-		{Province: asking, Nodes: 3},
-		{Province: home, Store: store, Configure: func(c *config.Config) {
-			c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})
-		}},
-	}})
+	f := nodetest.Ready(t, ctx, nodetest.Plan{
+		Queries: true,
+		Clusters: []nodetest.ClusterPlan{
+			{Province: asking, Nodes: 3},
+			{
+				Province: home,
+				Store:    store,
+				Configure: func(c *config.Config) {
+					c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})
+				},
+			},
+		},
+	})
 	nodes := f.Nodes()
 	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[3], requester: f.Requesters[asking], store: f.Stores[home]}
 	id, original, err := v.store.Issue(name, number)
@@ -49,9 +56,16 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 
 	// One set of members serves all operations. call returns the last group of want.
 	data := map[string]any{
-		"certificateIdentifier": id, "certIdentifier": id, "useCause": purpose, "qrcode": "id=" + id, "certCodes": []string{nodetest.LicenceType},
-		"certTypeCode": nodetest.LicenceType, "certificateTypeCode": nodetest.LicenceType, "certificateHolderCode": number,
-		"certificateData": fmt.Sprintf(`{"ZZBS":%q,"CZZT":%q}`, id, clerk), "certData": map[string]string{"holder": name, "holderCode": number},
+		"certificateIdentifier": id,
+		"certIdentifier":        id,
+		"useCause":              purpose,
+		"qrcode":                "id=" + id,
+		"certCodes":             []string{nodetest.LicenceType},
+		"certTypeCode":          nodetest.LicenceType,
+		"certificateTypeCode":   nodetest.LicenceType,
+		"certificateHolderCode": number,
+		"certificateData":       fmt.Sprintf(`{"ZZBS":%q,"CZZT":%q}`, id, clerk),
+		"certData":              map[string]string{"holder": name, "holderCode": number},
 	}
 	call := func(node int, path, want string) string {
 		t.Helper()

@@ -54,8 +54,12 @@ func (f *Federation) addStandIns(plan Plan) error {
 		id, address := trusttest.Must(peer.IDFromPrivateKey(key)), fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[i])
 		f.Admit(code).Entry.Peers = []national.Peer{{ID: id.String(), Addrs: []string{address}}}
 		s.configs = append(s.configs, federation.Config{
-			Identity: key, Listen: fmt.Sprint("127.0.0.1:", ports[i]), Own: code, Registry: s, Logger: slog.New(slog.DiscardHandler),
-			Network: f.outside(),
+			Identity: key,
+			Listen:   fmt.Sprint("127.0.0.1:", ports[i]),
+			Own:      code,
+			Registry: s,
+			Logger:   slog.New(slog.DiscardHandler),
+			Network:  f.outside(),
 		})
 	}
 	return nil

@@ -52,8 +52,9 @@ func newStore(p *trusttest.Province) *Store {
 		return a
 	}
 	return &Store{
-		Authority: grant("store", list.RoleIssuer, LicenceType), maker: grant("store-seal-maker", list.RoleSealMaker),
-		stop: func() error { return nil },
+		Authority: grant("store", list.RoleIssuer, LicenceType),
+		maker:     grant("store-seal-maker", list.RoleSealMaker),
+		stop:      func() error { return nil },
 	}
 }
 

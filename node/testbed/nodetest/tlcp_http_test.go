@@ -28,15 +28,20 @@ func TestStoreOverTLCP(t *testing.T) {
 		pair, settings := ca.Issue(t, subject), ca.Open(t, subject).ServerConfig(true)
 		network := memnet.New()
 		store, front := tlcp.NewListener(must(network.Listen("127.0.0.1:0")), settings), new(http.Server)
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{
-			Province: home, Store: "gbt36906",
-			Configure: func(c *config.Config) {
-				proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
-				front.Handler, proxy.Transport = proxy, &http.Transport{DialContext: network.DialContext}
-				c.Stores[0].Address = "https://" + store.Addr().String()
-				c.API.TLCP, c.Stores[0].TLCP = new(pair), new(pair)
-			},
-		}}})
+		f := nodetest.Ready(t, ctx, nodetest.Plan{
+			Network: network,
+			Queries: true,
+			Clusters: []nodetest.ClusterPlan{{
+				Province: home,
+				Store:    "gbt36906",
+				Configure: func(c *config.Config) {
+					proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
+					front.Handler, proxy.Transport = proxy, &http.Transport{DialContext: network.DialContext}
+					c.Stores[0].Address = "https://" + store.Addr().String()
+					c.API.TLCP, c.Stores[0].TLCP = new(pair), new(pair)
+				},
+			}},
+		})
 		n, token, v := f.Nodes()[0], f.Requesters[home].Token, visit{T: t, ctx: ctx}
 		var running sync.WaitGroup
 		defer running.Wait()

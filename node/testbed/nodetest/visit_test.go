@@ -44,17 +44,28 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	defer logFile.Close()
 	log := slog.New(slog.NewJSONHandler(logFile, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	debug := func(c *config.Config) { c.Log.Level = "debug" }
-	f := nodetest.Ready(t, ctx, nodetest.Plan{Dir: dir, Binary: program, Queries: true, Logger: log, Clusters: []nodetest.ClusterPlan{
-		{Province: asking, Configure: debug},
-		{Province: relaying, Codes: true, Configure: debug},
-		{Province: home, Store: "certshare", Codes: true, Configure: func(c *config.Config) {
-			debug(c)
-			c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"info"}}, {Pattern: "bare"}}
-			for i := range c.Services.Codes {
-				c.Services.Codes[i].Fields = []string{"certificateHolderName", "certificateHolderCode"}
-			}
-		}},
-	}})
+	f := nodetest.Ready(t, ctx, nodetest.Plan{
+		Dir:     dir,
+		Binary:  program,
+		Queries: true,
+		Logger:  log,
+		Clusters: []nodetest.ClusterPlan{
+			{Province: asking, Configure: debug},
+			{Province: relaying, Codes: true, Configure: debug},
+			{
+				Province: home,
+				Store:    "certshare",
+				Codes:    true,
+				Configure: func(c *config.Config) {
+					debug(c)
+					c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"info"}}, {Pattern: "bare"}}
+					for i := range c.Services.Codes {
+						c.Services.Codes[i].Fields = []string{"certificateHolderName", "certificateHolderCode"}
+					}
+				},
+			},
+		},
+	})
 	nodes := f.Nodes()
 	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[2], requester: f.Requesters[asking], store: f.Stores[home]}
 

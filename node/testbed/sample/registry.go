@@ -19,9 +19,17 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 	const address = "127.0.0.1:0" // never dialled
 	own := w.Provinces[Code]
 	return consensus.Config{
-		Dir: dir, NodeID: "sample", Bind: address, Bootstrap: true, Members: []consensus.Member{{ID: "sample", Address: address}},
-		Own: Code, Pin: w.Chain[0].Digest, HeadKeys: []*sm2sig.PrivateKey{own.HeadKey()}, OperatorKey: own.OperatorKey(),
-		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: raftHeartbeat,
+		Dir:              dir,
+		NodeID:           "sample",
+		Bind:             address,
+		Bootstrap:        true,
+		Members:          []consensus.Member{{ID: "sample", Address: address}},
+		Own:              Code,
+		Pin:              w.Chain[0].Digest,
+		HeadKeys:         []*sm2sig.PrivateKey{own.HeadKey()},
+		OperatorKey:      own.OperatorKey(),
+		Logger:           slog.New(slog.DiscardHandler),
+		HeartbeatTimeout: raftHeartbeat,
 	}
 }
 

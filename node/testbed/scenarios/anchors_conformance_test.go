@@ -226,7 +226,11 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 			}
 		}
 		pictures = append(pictures, api.ProvinceState{
-			Province: p.Province, List: p.List, ListDigest: p.ListDigest, Anchors: p.Anchors, Refused: p.Refused,
+			Province:   p.Province,
+			List:       p.List,
+			ListDigest: p.ListDigest,
+			Anchors:    p.Anchors,
+			Refused:    p.Refused,
 		})
 	}
 	return pictures
@@ -243,7 +247,10 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 	now := trust.TimeOf(time.Now())
 	subject := subjectOf(t, code)
 	der, err := certs.SelfSigned(rand.Reader, certs.Template{
-		CommonName: "签发机构", OrganizationCode: subject, NotBefore: now.Add(-time.Hour), NotAfter: now.Add(time.Hour),
+		CommonName:       "签发机构",
+		OrganizationCode: subject,
+		NotBefore:        now.Add(-time.Hour),
+		NotAfter:         now.Add(time.Hour),
 	}, key)
 	if err != nil {
 		t.Fatal(err)

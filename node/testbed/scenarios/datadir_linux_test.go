@@ -49,8 +49,11 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			return trusttest.Must(config.Load(n.ConfigFile))
 		}
 		for dir, advice := range map[string]string{
-			disk: "dataDir: " + good, links + "/disk": "dataDir: " + good, links + "/other": "dataDir: " + elsewhere,
-			links + "/broken": "mount its disk", readOnly + "/data": "not writable",
+			disk:               "dataDir: " + good,
+			links + "/disk":    "dataDir: " + good,
+			links + "/other":   "dataDir: " + elsewhere,
+			links + "/broken":  "mount its disk",
+			readOnly + "/data": "not writable",
 		} {
 			cfg := use(dir)
 			_, checkErr := node.Check(cfg)

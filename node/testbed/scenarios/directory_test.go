@@ -42,9 +42,13 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		}
 		written, stick := t.TempDir(), filepath.Join(t.TempDir(), "stick")
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}, Configure: func(c *config.Config) {
-				c.Federation.Directory = stick
-			}},
+			{
+				Province:    home,
+				Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}},
+				Configure: func(c *config.Config) {
+					c.Federation.Directory = stick
+				},
+			},
 			{Province: elsewhere},
 		}})
 		here, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]

@@ -33,9 +33,12 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		inbox := t.TempDir()
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
-			{Province: elsewhere, Configure: func(c *config.Config) {
-				c.Federation.Directory = inbox
-			}},
+			{
+				Province: elsewhere,
+				Configure: func(c *config.Config) {
+					c.Federation.Directory = inbox
+				},
+			},
 		}})
 		here, there, p := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[home]
 		police, token := p.Authorities[0], trusttest.Must(there.AddOperator("operator"))

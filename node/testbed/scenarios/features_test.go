@@ -14,12 +14,18 @@ import (
 func TestFeaturesThatAreOff(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
-			c.Records.Off, c.API.Sharing = true, nil
-		}}}})
+		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+			Province: home,
+			Configure: func(c *config.Config) {
+				c.Records.Off, c.API.Sharing = true, nil
+			},
+		}}})
 		for path, want := range map[string]int{
-			"/v1/credentials/uses": http.StatusNotFound, "/license/national/query": http.StatusNotFound,
-			"/v1/objections": http.StatusUnauthorized, "/v1/queries": http.StatusUnauthorized, "/v1/offline-pack": http.StatusBadRequest,
+			"/v1/credentials/uses":    http.StatusNotFound,
+			"/license/national/query": http.StatusNotFound,
+			"/v1/objections":          http.StatusUnauthorized,
+			"/v1/queries":             http.StatusUnauthorized,
+			"/v1/offline-pack":        http.StatusBadRequest,
 		} {
 			resp, err := f.HTTP.Post("http://"+f.Clusters[0].Nodes[0].API()+path, "application/json", strings.NewReader("{}"))
 			if err != nil {

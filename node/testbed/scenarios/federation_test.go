@@ -62,9 +62,16 @@ func startPairWith(t *testing.T, ctx context.Context, plan nodetest.ClusterPlan)
 
 func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
 	return nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: plan.Nodes, TLCP: plan.TLCP, Configure: plan.Configure, Types: []string{licence, health}, Authorities: []trusttest.Grant{
-			{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
-		}},
+		{
+			Province:  home,
+			Nodes:     plan.Nodes,
+			TLCP:      plan.TLCP,
+			Configure: plan.Configure,
+			Types:     []string{licence, health},
+			Authorities: []trusttest.Grant{
+				{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
+			},
+		},
 		{Province: elsewhere, TLCP: plan.TLCP, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
 	}}
 }
@@ -148,9 +155,14 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			{name: "another authority's code", change: func(c *qrcode.Claims) { c.Authority = p.hospital.Code }, result: verdict.Invalid, code: verdict.AuthorityMismatch},
 			{name: "under another authority's anchor", change: func(c *qrcode.Claims) { c.Anchor = p.hospital.ID }, result: verdict.Invalid, code: verdict.IssuerImpersonated},
 			{name: "an issuer of another province", change: func(c *qrcode.Claims) { c.Province = elsewhere }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
-			{name: "in the name of another province's issuer", change: func(c *qrcode.Claims) {
-				c.Province, c.Anchor, c.Authority = elsewhere, p.bureau.ID, p.bureau.Code
-			}, result: verdict.Invalid, code: verdict.IssuerImpersonated},
+			{
+				name: "in the name of another province's issuer",
+				change: func(c *qrcode.Claims) {
+					c.Province, c.Anchor, c.Authority = elsewhere, p.bureau.ID, p.bureau.Code
+				},
+				result: verdict.Invalid,
+				code:   verdict.IssuerImpersonated,
+			},
 			{name: "a province that nobody knows", change: func(c *qrcode.Claims) { c.Province = "440000" }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
 			{name: "an anchor that nobody knows", change: func(c *qrcode.Claims) { c.Anchor = "nobody" }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
 			{name: "a key that nobody knows", signer: &stranger, result: verdict.Invalid, code: verdict.IssuerImpersonated},
@@ -352,7 +364,10 @@ func TestSubjectsDecide(t *testing.T) {
 		now := trust.TimeOf(time.Now())
 		const subject = "MA0000001"
 		der, err := certs.Issue(rand.Reader, certs.Template{
-			CommonName: "下级单位", OrganizationCode: subject, NotBefore: now.Add(-2 * time.Hour), NotAfter: now.Add(time.Hour),
+			CommonName:       "下级单位",
+			OrganizationCode: subject,
+			NotBefore:        now.Add(-2 * time.Hour),
+			NotAfter:         now.Add(time.Hour),
 		}, key.Public(), p.lists.CA.Certificate, p.lists.CA.Key)
 		if err != nil {
 			t.Fatal(err)

@@ -32,9 +32,14 @@ type twoIssuers struct {
 
 func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
 	types := []string{nodetest.LicenceType}
-	f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{
-		Province: home, Store: "gbt36906", Authorities: []trusttest.Grant{{ID: "a", Types: types, Operated: true}, {ID: "b", Types: types, Operated: true}},
-	}}})
+	f := nodetest.Started(t, ctx, nodetest.Plan{
+		Queries: true,
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    home,
+			Store:       "gbt36906",
+			Authorities: []trusttest.Grant{{ID: "a", Types: types, Operated: true}, {ID: "b", Types: types, Operated: true}},
+		}},
+	})
 	w := twoIssuers{t, ctx, f, f.Nodes()[0], f.Provinces[home].Authorities[0], f.Provinces[home].Authorities[1]}
 	w.publish(func(*list.List) {})
 	return w
@@ -74,9 +79,14 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 		p, now := w.f.Provinces[home], trust.TimeOf(time.Now())
 		stolen, _ := w.a.Issue()
 		older := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(1), ThisUpdate: now - 600, NextUpdate: now + trusttest.Day})
-		newer := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(2), ThisUpdate: now - 60, NextUpdate: now + trusttest.Day, Entries: []certs.RevokedEntry{
-			{SerialDER: w.a.Certificate.SerialDER, Revoked: now - 60, Invalid: now - trusttest.Day, Reason: certs.KeyCompromise},
-		}})
+		newer := p.CA.CRL(certs.CRLTemplate{
+			Number:     big.NewInt(2),
+			ThisUpdate: now - 60,
+			NextUpdate: now + trusttest.Day,
+			Entries: []certs.RevokedEntry{
+				{SerialDER: w.a.Certificate.SerialDER, Revoked: now - 60, Invalid: now - trusttest.Day, Reason: certs.KeyCompromise},
+			},
+		})
 		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
 		revoked, handle := w.b.Issue()
 		event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}

@@ -26,10 +26,13 @@ var thisMachine = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
 func TestTLCPListeners(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	pair, console, monitor := ca.Issue(t, thisMachine), freeports.Address(), freeports.Address()
-	plan := nodetest.ClusterPlan{Province: home, Configure: func(c *config.Config) {
-		c.API.TLCP, c.API.Monitor, c.API.Allow = &pair, monitor, []string{"127.0.0.1/32"}
-		c.API.Console = &config.Console{Listen: console, TLCP: new(pair), RequireClientCertificate: true}
-	}}
+	plan := nodetest.ClusterPlan{
+		Province: home,
+		Configure: func(c *config.Config) {
+			c.API.TLCP, c.API.Monitor, c.API.Allow = &pair, monitor, []string{"127.0.0.1/32"}
+			c.API.Console = &config.Console{Listen: console, TLCP: new(pair), RequireClientCertificate: true}
+		},
+	}
 	nodes, token := startPlanWithOperator(t, nodetest.Plan{Sockets: true, Clusters: []nodetest.ClusterPlan{plan}})
 	api, files := nodes[0].API(), ca.Open(t, tlcpcert.Subject{Name: "officer", Client: true})
 	over := func(identity func() *tlcp.Identity) *http.Transport {

@@ -22,9 +22,12 @@ func TestLoginByTLCP(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		ca := tlcpcerttest.New(t)
-		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Configure: func(c *config.Config) {
-			c.API.TLCP = new(ca.Issue(t, tlcpcert.Subject{Name: "api", Hosts: []string{"127.0.0.1"}}))
-		}})
+		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{
+			Province: home,
+			Configure: func(c *config.Config) {
+				c.API.TLCP = new(ca.Issue(t, tlcpcert.Subject{Name: "api", Hosts: []string{"127.0.0.1"}}))
+			},
+		})
 		pair, transport := ca.Open(t, tlcpcert.Subject{Name: "li", Client: true}), &http.Transport{DialContext: nodes[0].Host.Network.DialContext}
 		tlcp.ConfigureTransport(transport, pair.ClientConfig())
 		defer transport.CloseIdleConnections()

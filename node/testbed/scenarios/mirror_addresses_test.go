@@ -73,9 +73,12 @@ func TestAddressList(t *testing.T) {
 func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Policy: national.DefaultPolicy(), Clusters: []nodetest.ClusterPlan{ // a head only every 30 s
-			{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
-		}})
+		f := nodetest.Ready(t, ctx, nodetest.Plan{
+			Policy: national.DefaultPolicy(),
+			Clusters: []nodetest.ClusterPlan{ // a head only every 30 s
+				{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
+			},
+		})
 		w := &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
 		var hung atomic.Bool
 		proxy := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(w.node.URL())))

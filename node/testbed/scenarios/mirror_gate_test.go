@@ -28,7 +28,8 @@ func TestRevocationPassesADirectory(t *testing.T) {
 			}
 		}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
-			Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+			Province:    "310000",
+			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 		}}})
 		home, police, out, in := f.Nodes()[0], f.Provinces["310000"].Authorities[0], t.TempDir(), t.TempDir()
 		gate := filestest.NewGate(filestest.GateConfig{From: out, To: in})

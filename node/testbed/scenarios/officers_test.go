@@ -103,9 +103,13 @@ func TestOfficers(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-			{Province: home, Nodes: 3, Authorities: []trusttest.Grant{
-				{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
-			}},
+			{
+				Province: home,
+				Nodes:    3,
+				Authorities: []trusttest.Grant{
+					{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
+				},
+			},
 			{Province: elsewhere},
 		}})
 		nodes, authorities := f.Clusters[0].Nodes, f.Provinces[home].Authorities

@@ -22,11 +22,14 @@ import (
 func TestAlertsUseRealMetrics(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: 1, Configure: func(c *config.Config) {
-			reader := trusttest.Must(sm2sig.Generate(nil)).Public()
-			c.Keys.Audit = c.Keys.Operator
-			c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
-		}})
+		p := startPairWith(t, ctx, nodetest.ClusterPlan{
+			Nodes: 1,
+			Configure: func(c *config.Config) {
+				reader := trusttest.Must(sm2sig.Generate(nil)).Public()
+				c.Keys.Audit = c.Keys.Operator
+				c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.MarshalText()))}}
+			},
+		})
 		n := p.Clusters[0].Nodes[0]
 		if _, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))); err != nil {
 			t.Fatal(err)

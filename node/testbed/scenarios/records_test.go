@@ -96,9 +96,17 @@ func TestUsesComeHome(t *testing.T) {
 func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: config.AdapterDialect, Configure: func(c *config.Config) {
-			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
-		}}, {Province: elsewhere}}})
+		f := nodetest.Started(t, ctx, nodetest.Plan{
+			Queries: true,
+			Clusters: []nodetest.ClusterPlan{{
+				Province: home,
+				Nodes:    3,
+				Store:    config.AdapterDialect,
+				Configure: func(c *config.Config) {
+					c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+				},
+			}, {Province: elsewhere}},
+		})
 		trusttest.Must(0, f.PublishAll(ctx))
 		l, nodes, store := &loss{t: t, f: f}, f.Clusters[0].Nodes, f.Stores[home]
 		id, _, err := store.Issue("示例甲", "990000199001010017")

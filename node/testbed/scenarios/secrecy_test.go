@@ -45,12 +45,16 @@ func TestStrayCodes(t *testing.T) {
 		var mu sync.Mutex
 		received := map[trust.Province][]string{}
 		resolver := func(code trust.Province, p pattern.Pattern) *nodetest.Resolver {
-			r := &nodetest.Resolver{Province: code, Pattern: p, Called: func(in adapter.ResolveRequest) string {
-				mu.Lock()
-				defer mu.Unlock()
-				received[code] = append(received[code], string(in.Code))
-				return "1"
-			}}
+			r := &nodetest.Resolver{
+				Province: code,
+				Pattern:  p,
+				Called: func(in adapter.ResolveRequest) string {
+					mu.Lock()
+					defer mu.Unlock()
+					received[code] = append(received[code], string(in.Code))
+					return "1"
+				},
+			}
 			if err := r.Start(network, t.TempDir()); err != nil {
 				t.Fatal(err)
 			}
@@ -59,7 +63,13 @@ func TestStrayCodes(t *testing.T) {
 		}
 		code := site.URL + "/" + secret
 		owner := resolver(home, pattern.Pattern{
-			ID: "app", Name: "应用码", Start: site.URL + "/", MinLength: 30, MaxLength: len(code), Alphabet: pattern.Hex, Kind: pattern.Live,
+			ID:        "app",
+			Name:      "应用码",
+			Start:     site.URL + "/",
+			MinLength: 30,
+			MaxLength: len(code),
+			Alphabet:  pattern.Hex,
+			Kind:      pattern.Live,
 		})
 		rival := resolver(elsewhere, pattern.Pattern{ID: "any", Name: "号码", MinLength: 12, MaxLength: pattern.MaxBare, Alphabet: pattern.Text, Kind: pattern.Live})
 
@@ -67,12 +77,16 @@ func TestStrayCodes(t *testing.T) {
 		defer logs.Close()
 		plan := nodetest.Plan{Network: network, Queries: true, Logger: slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 		for _, r := range []*nodetest.Resolver{{Province: counter}, owner, rival} {
-			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: r.Province, SubjectKey: true, Configure: func(c *config.Config) {
-				c.Keys.Audit, c.Audit = c.Keys.Operator, config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
-				if r.Called != nil {
-					r.Configure(c)
-				}
-			}})
+			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
+				Province:   r.Province,
+				SubjectKey: true,
+				Configure: func(c *config.Config) {
+					c.Keys.Audit, c.Audit = c.Keys.Operator, config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
+					if r.Called != nil {
+						r.Configure(c)
+					}
+				},
+			})
 		}
 		f := nodetest.Started(t, ctx, plan)
 		if err := f.PublishAll(ctx); err != nil {
@@ -116,8 +130,12 @@ func TestStrayCodes(t *testing.T) {
 			post("/v1/verify", object{"credential": "111122223333", "purpose": "办事", "province": counter, field: code}, "")
 		}
 		for text, want := range map[string]string{
-			code + "0": "code-not-served", code + code: "several-credentials", number + code: "several-credentials", number + number: "several-credentials",
-			strings.ToUpper(code): "not-a-credential", "HT1:" + secret: "not-read",
+			code + "0":            "code-not-served",
+			code + code:           "several-credentials",
+			number + code:         "several-credentials",
+			number + number:       "several-credentials",
+			strings.ToUpper(code): "not-a-credential",
+			"HT1:" + secret:       "not-read",
 		} {
 			post("/v1/verify", object{"credential": text, "purpose": "办事"}, want)
 			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
@@ -125,8 +143,14 @@ func TestStrayCodes(t *testing.T) {
 		signed, _ := f.Provinces[home].AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
 		post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": signed, "useCause": "办事"}}, "fits no province's code")
 		for field, value := range map[string]any{
-			"purpose": code, "clerk": code, "case": code, "matter": object{"name": code}, "identifier": code, "localNumber": code, "holderCode": code,
-			"holder": object{"name": code, "number": code},
+			"purpose":     code,
+			"clerk":       code,
+			"case":        code,
+			"matter":      object{"name": code},
+			"identifier":  code,
+			"localNumber": code,
+			"holderCode":  code,
+			"holder":      object{"name": code, "number": code},
 		} {
 			q := object{"operation": "compare", "province": elsewhere, "purpose": "办事", "identifier": strayLicence, field: value}
 			if field == "localNumber" {

@@ -119,16 +119,21 @@ func TestHTTPS(t *testing.T) {
 		dir := t.TempDir()
 		files := config.HTTPS{Certificate: filepath.Join(dir, "api.crt"), Key: filepath.Join(dir, "api.key")}
 		trusttest.Must(0, httpstest.Write(files.Certificate, files.Key, "127.0.0.1"))
-		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Configure: func(c *config.Config) {
-			c.API.TLS = &files
-		}})
+		nodes, _ := startWithOperator(t, nodetest.ClusterPlan{
+			Province: home,
+			Configure: func(c *config.Config) {
+				c.API.TLS = &files
+			},
+		})
 		// servesFile trusts only the certificate that is in the file now.
 		servesFile := func(context.Context) error {
 			text, _ := os.ReadFile(files.Certificate)
 			roots := x509.NewCertPool()
 			roots.AppendCertsFromPEM(text)
 			client := &http.Client{Transport: &http.Transport{
-				DialContext: nodes[0].Host.Network.DialContext, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true,
+				DialContext:       nodes[0].Host.Network.DialContext,
+				TLSClientConfig:   &tls.Config{RootCAs: roots},
+				DisableKeepAlives: true,
 			}}
 			resp, err := client.Get("https://" + nodes[0].API() + "/metrics")
 			if err != nil {

@@ -136,9 +136,12 @@ func TestEncryptingACluster(t *testing.T) {
 func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	h, key := keyservertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
-	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Configure: func(c *config.Config) {
-		c.Keys.Server, c.Keys.Storage = h.Socket, []string{key}
-	}}}}).Nodes()[0]
+	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
+		Province: home,
+		Configure: func(c *config.Config) {
+			c.Keys.Server, c.Keys.Storage = h.Socket, []string{key}
+		},
+	}}}).Nodes()[0]
 	token := trusttest.Must(n.AddOperator("backup"))
 	h.Stop()
 	var saved bytes.Buffer

@@ -57,11 +57,19 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		server.Start()
 		defer server.Close()
 		var behind config.Store
-		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
-			behind = c.Stores[0]
-			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
-			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
-		}}, {Province: elsewhere}}})
+		f := nodetest.Started(t, ctx, nodetest.Plan{
+			Network: network,
+			Queries: true,
+			Clusters: []nodetest.ClusterPlan{{
+				Province: home,
+				Store:    config.AdapterDialect,
+				Configure: func(c *config.Config) {
+					behind = c.Stores[0]
+					c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
+					c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
+				},
+			}, {Province: elsewhere}},
+		})
 		check(f.PublishAll(ctx))
 		own, abroad, s := f.Nodes()[0], f.Nodes()[1], f.Stores[home]
 		check(f.WaitLists(ctx, own))
@@ -135,10 +143,18 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		server := network.Server(adapter.Handler(store, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
 		server.Start()
 		defer server.Close()
-		f := nodetest.Started(t, ctx, nodetest.Plan{Network: network, Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: config.AdapterDialect, Configure: func(c *config.Config) {
-			c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
-			c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
-		}}, {Province: elsewhere}}})
+		f := nodetest.Started(t, ctx, nodetest.Plan{
+			Network: network,
+			Queries: true,
+			Clusters: []nodetest.ClusterPlan{{
+				Province: home,
+				Store:    config.AdapterDialect,
+				Configure: func(c *config.Config) {
+					c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
+					c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+				},
+			}, {Province: elsewhere}},
+		})
 		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
 		answered := func(purpose string) (bool, error) {
 			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{Operation: query.Info, Identifier: id, Purpose: purpose})

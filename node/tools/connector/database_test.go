@@ -29,13 +29,30 @@ func TestDatabases(t *testing.T) {
 			t.Parallel()
 			db, w := servers.ForTest(t, start), newWorld(t, exampleRate, 0)
 			for name, test := range map[string]func(*office){
-				"following": following, "bad rows": badRows, "first load": firstLoad, "mass changes": massChanges, "restored": restored,
-				"restored without times": restoredWithoutTimes, "zones": zones, "bad queries": badQueries, "two at once": twoAtOnce,
-				"spellings": spellings, "unnamed": unnamed, "time of a heartbeat": timeOfHeartbeat, "restored in place": restoredInPlace,
-				"versions": versions, "files by path": filesByPath, "files in rows": filesInRows,
-				"withheld rows": withheldRows, "reloaded": reloaded, "changing table": changingTable, "server's zone": serversZone,
-				"encoding": encoding, "sign-in": signIn, "rebuilt": rebuilt,
-				"killed": func(o *office) { killed(o, program) },
+				"following":              following,
+				"bad rows":               badRows,
+				"first load":             firstLoad,
+				"mass changes":           massChanges,
+				"restored":               restored,
+				"restored without times": restoredWithoutTimes,
+				"zones":                  zones,
+				"bad queries":            badQueries,
+				"two at once":            twoAtOnce,
+				"spellings":              spellings,
+				"unnamed":                unnamed,
+				"time of a heartbeat":    timeOfHeartbeat,
+				"restored in place":      restoredInPlace,
+				"versions":               versions,
+				"files by path":          filesByPath,
+				"files in rows":          filesInRows,
+				"withheld rows":          withheldRows,
+				"reloaded":               reloaded,
+				"changing table":         changingTable,
+				"server's zone":          serversZone,
+				"encoding":               encoding,
+				"sign-in":                signIn,
+				"rebuilt":                rebuilt,
+				"killed":                 func(o *office) { killed(o, program) },
 			} {
 				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
 			}
@@ -275,7 +292,10 @@ func badQueries(o *office) {
 		}
 	}
 	queries := map[string]string{
-		"DELETE FROM $T": "syntax", start + "; DELETE FROM $T": "syntax", start + " WHERE " + write: "only transaction", "SELECT * FROM $T": `unknown name "n"`,
+		"DELETE FROM $T":           "syntax",
+		start + "; DELETE FROM $T": "syntax",
+		start + " WHERE " + write:  "only transaction",
+		"SELECT * FROM $T":         `unknown name "n"`,
 	}
 	if strings.HasPrefix(o.db.Address, "postgres") {
 		queries[start+" WHERE id::int > 0"] = "fails on a value"

@@ -33,9 +33,18 @@ func TestVoidLinksAreSettled(t *testing.T) {
 	file, licence, other := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
 	w := s.change()
 	for i, link := range []*trust.Subject{&licence, &other} {
-		trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: dayOne, Void: i == 1, Event: statuslog.Event{
-			Kind: statuslog.KindAffirmation, Subject: file, Status: statuslog.StatusValid, Effective: dayOne, Licence: link,
-		}}))
+		trusttest.Must(0, w.putEntry(&statuslog.Entry{
+			Ref:      statuslog.EventRef{Position: uint64(i)},
+			Recorded: dayOne,
+			Void:     i == 1,
+			Event: statuslog.Event{
+				Kind:      statuslog.KindAffirmation,
+				Subject:   file,
+				Status:    statuslog.StatusValid,
+				Effective: dayOne,
+				Licence:   link,
+			},
+		}))
 	}
 	trusttest.Must(0, w.commit(false))
 	v := s.view()
@@ -71,9 +80,21 @@ func TestVoidEndsAreSettled(t *testing.T) {
 		"a list repeats it":       {"", row{stated: true, bySubject: true, effective: end - 1, expires: end}, statuslog.StatusExpired, 0},
 		"a list disowns it":       {"", row{stated: true, bySubject: true, effective: now, expires: statuslog.NoEnd}, statuslog.StatusValid, 0},
 	} {
-		h := history{subject: someKey.subject(), entries: []statuslog.Entry{{Recorded: dayOne, Void: true, Event: statuslog.Event{
-			Kind: statuslog.KindCredential, Subject: someKey.subject(), Status: statuslog.StatusValid, Effective: dayOne, Expires: end, SourceCode: test.source,
-		}}}}
+		h := history{
+			subject: someKey.subject(),
+			entries: []statuslog.Entry{{
+				Recorded: dayOne,
+				Void:     true,
+				Event: statuslog.Event{
+					Kind:       statuslog.KindCredential,
+					Subject:    someKey.subject(),
+					Status:     statuslog.StatusValid,
+					Effective:  dayOne,
+					Expires:    end,
+					SourceCode: test.source,
+				},
+			}},
+		}
 		r := test.row
 		r.key, r.status = someKey, statuslog.StatusValid
 		var problem Problem
@@ -99,9 +120,18 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 	type E = statuslog.Entry
 	file, licence, revoked := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
 	event := func(kind statuslog.Kind, subject trust.Subject, source string, end trust.Time, link *trust.Subject) E {
-		return E{Void: source == "", Event: statuslog.Event{
-			Kind: kind, Subject: subject, Status: statuslog.StatusValid, Effective: dayOne, Expires: end, Licence: link, SourceCode: source,
-		}}
+		return E{
+			Void: source == "",
+			Event: statuslog.Event{
+				Kind:       kind,
+				Subject:    subject,
+				Status:     statuslog.StatusValid,
+				Effective:  dayOne,
+				Expires:    end,
+				Licence:    link,
+				SourceCode: source,
+			},
+		}
 	}
 	affirm := func(source string, end trust.Time, link *trust.Subject) E {
 		return event(statuslog.KindAffirmation, file, source, end, link)
@@ -142,7 +172,11 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 	file, licence := trust.Subject{1}, trust.Subject{2}
 	for name, effective := range map[string]trust.Time{
-		"later": onDay(21), "in the same second": onDay(20), "in a gap": onDay(10), "before all": onDay(0), "at the earliest time": statuslog.FirstEffective,
+		"later":                onDay(21),
+		"in the same second":   onDay(20),
+		"in a gap":             onDay(10),
+		"before all":           onDay(0),
+		"at the earliest time": statuslog.FirstEffective,
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := trusttest.Must(openStore(t.TempDir()))

@@ -66,8 +66,15 @@ func (o *office) subject(name string) trust.Subject {
 func TestImpliedRows(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
-		"lower versions": lowerVersions, "local numbers": localNumbers, "ends": ends, "linked files": linkedFiles, "a list of changes": impliedChanges,
-		"many ends": manyEnds, "a person's end": personsEnd, "deleted versions": deletedVersions, "odd versions": oddVersions,
+		"lower versions":    lowerVersions,
+		"local numbers":     localNumbers,
+		"ends":              ends,
+		"linked files":      linkedFiles,
+		"a list of changes": impliedChanges,
+		"many ends":         manyEnds,
+		"a person's end":    personsEnd,
+		"deleted versions":  deletedVersions,
+		"odd versions":      oddVersions,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
 	}
@@ -239,9 +246,12 @@ func linkedFiles(o *office) {
 }
 
 func impliedChanges(o *office) {
-	o.cfg.Source = source.File{Written: time.Now(), Content: strings.NewReader(strings.Join([]string{
-		"identifier,localNumber,status,expires", o.id(0) + ",N0,valid,", o.version(0, 2) + ",N0,suspended,", o.id(1) + ",,valid,2020-01-01",
-	}, "\n"))}
+	o.cfg.Source = source.File{
+		Written: time.Now(),
+		Content: strings.NewReader(strings.Join([]string{
+			"identifier,localNumber,status,expires", o.id(0) + ",N0,valid,", o.version(0, 2) + ",N0,suspended,", o.id(1) + ",,valid,2020-01-01",
+		}, "\n")),
+	}
 	for _, want := range []int{4, 0} {
 		c, done := o.open()
 		out := must(c.Apply(o.Context()))

@@ -182,8 +182,12 @@ func (a *authority) checkInterval() error {
 func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 	a := c.compared.authority // its generation was read before the comparison
 	s := api.IssuerHeartbeat{
-		Version: api.HeartbeatVersion, Province: a.province, Authority: a.Authority,
-		Generation: a.Generation, Time: trust.TimeOf(asOf), Batch: c.store.Number,
+		Version:    api.HeartbeatVersion,
+		Province:   a.province,
+		Authority:  a.Authority,
+		Generation: a.Generation,
+		Time:       trust.TimeOf(asOf),
+		Batch:      c.store.Number,
 	}
 	_, err := ask(ctx, c, func() (none api.AuthorityProfile, _ error) {
 		if c.cfg.Signer == nil {

@@ -40,26 +40,30 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 	out := &reading{rows: &sorter{dir: c.dir}, authority: a, unmapped: map[string]bool{}}
 	p := parser{authority: a, words: c.cfg.Words, zone: c.cfg.Zone, now: time.Now(), store: c.store, codes: map[string]bool{}, unmapped: out.unmapped}
 	shown := p.now
-	files := prefetcher{parser: &p, depth: 4 * runtime.GOMAXPROCS(0), next: func(in *source.Row, file *namedFile) error {
-		if out.count%1024 == 0 || file != nil { // the snapshot may be later than the start of the read
-			if p.now = time.Now(); p.now.Sub(shown) > progressEvery {
-				shown = p.now
-				c.cfg.Log.Info("reading the source", "rows", out.count, "total", in.Total)
+	files := prefetcher{
+		parser: &p,
+		depth:  4 * runtime.GOMAXPROCS(0),
+		next: func(in *source.Row, file *namedFile) error {
+			if out.count%1024 == 0 || file != nil { // the snapshot may be later than the start of the read
+				if p.now = time.Now(); p.now.Sub(shown) > progressEvery {
+					shown = p.now
+					c.cfg.Log.Info("reading the source", "rows", out.count, "total", in.Total)
+				}
 			}
-		}
-		out.count++
-		return p.each(in, file, func(r row) error {
-			switch {
-			case table && (r.links != "" || r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""):
-				return errOnlyChanges
-			case !table && in.Fields[source.SourceCode] == "" && !r.local:
-				r.word = ""
-			}
-			r.stated = !table
-			out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
-			return out.rows.add(&r)
-		})
-	}}
+			out.count++
+			return p.each(in, file, func(r row) error {
+				switch {
+				case table && (r.links != "" || r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""):
+					return errOnlyChanges
+				case !table && in.Fields[source.SourceCode] == "" && !r.local:
+					r.word = ""
+				}
+				r.stated = !table
+				out.newest = max(out.newest, min(r.at, p.now.UnixMicro()))
+				return out.rows.add(&r)
+			})
+		},
+	}
 	out.Result, err = c.cfg.Source.Read(ctx, since, files.add)
 	if err = files.drain(0, err); err != nil {
 		out.rows.close()

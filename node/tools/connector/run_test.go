@@ -28,7 +28,10 @@ import (
 func TestRuns(t *testing.T) {
 	w := newWorld(t, config.Rate{}, 0)
 	for name, test := range map[string]func(*office){
-		"no interval": noInterval, "after a hold": afterHold, "dry run": dryRun, "a later comparison fails": laterFailure,
+		"no interval":                         noInterval,
+		"after a hold":                        afterHold,
+		"dry run":                             dryRun,
+		"a later comparison fails":            laterFailure,
 		"first changes with an unmapped word": unmappedChanges,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })

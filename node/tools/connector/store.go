@@ -145,8 +145,17 @@ type storedEntry struct {
 func (c *change) putEntry(e *statuslog.Entry) error {
 	k := keyOf(e.Kind, e.Subject)
 	value, err := cbor.Marshal(storedEntry{
-		Status: e.Status, Effective: e.Effective, Expires: e.Expires, Recorded: e.Recorded, Number: e.Number, Void: e.Void, SourceCode: e.SourceCode,
-		Predecessor: e.Predecessor, Successor: e.Successor, Corrects: e.Corrects, Licence: e.Licence,
+		Status:      e.Status,
+		Effective:   e.Effective,
+		Expires:     e.Expires,
+		Recorded:    e.Recorded,
+		Number:      e.Number,
+		Void:        e.Void,
+		SourceCode:  e.SourceCode,
+		Predecessor: e.Predecessor,
+		Successor:   e.Successor,
+		Corrects:    e.Corrects,
+		Licence:     e.Licence,
 	})
 	c.set(tableLog, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(k[:], e.Ref.Position), e.Ref.Index), value)
 	return err
@@ -255,10 +264,21 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 				h.subject = subject
 			}
 			h.entries = append(h.entries, statuslog.Entry{
-				Ref: statuslog.EventRef{Position: binary.BigEndian.Uint64(rest), Index: binary.BigEndian.Uint32(rest[8:])}, Recorded: s.Recorded, Void: s.Void,
-				Number: s.Number, Event: statuslog.Event{
-					Kind: kind, Subject: subject, Status: s.Status, Effective: s.Effective, Expires: s.Expires, SourceCode: s.SourceCode,
-					Predecessor: s.Predecessor, Successor: s.Successor, Corrects: s.Corrects, Licence: s.Licence,
+				Ref:      statuslog.EventRef{Position: binary.BigEndian.Uint64(rest), Index: binary.BigEndian.Uint32(rest[8:])},
+				Recorded: s.Recorded,
+				Void:     s.Void,
+				Number:   s.Number,
+				Event: statuslog.Event{
+					Kind:        kind,
+					Subject:     subject,
+					Status:      s.Status,
+					Effective:   s.Effective,
+					Expires:     s.Expires,
+					SourceCode:  s.SourceCode,
+					Predecessor: s.Predecessor,
+					Successor:   s.Successor,
+					Corrects:    s.Corrects,
+					Licence:     s.Licence,
 				},
 			})
 		})

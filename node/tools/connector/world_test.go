@@ -88,7 +88,10 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[i], db: db, table: fmt.Sprint("licences", tables.Add(1))}
 	o.database = source.Config{Address: db.Address, Query: "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; "}
 	o.cfg = connector.Config{
-		Node: w.node, Token: o.Token, Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&o.log, nil)),
+		Node:  w.node,
+		Token: o.Token,
+		Dir:   t.TempDir(),
+		Log:   slog.New(slog.NewTextHandler(&o.log, nil)),
 		Words: map[string]statuslog.Status{},
 	}
 	kind := "timestamp(6)"

@@ -145,7 +145,10 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	}
 	shown := slices.DeleteFunc([]rune(label), func(r rune) bool { return !unicode.IsPrint(r) })
 	c := content{Origin: keyclient.Origin{
-		Label: string(shown[max(0, len(shown)-maxLabel):]), Made: trust.TimeOf(time.Now()), By: e.By, Imported: request.Code != frame.Generate,
+		Label:    string(shown[max(0, len(shown)-maxLabel):]),
+		Made:     trust.TimeOf(time.Now()),
+		By:       e.By,
+		Imported: request.Code != frame.Generate,
 	}}
 	err := s.fill(request, &f, &c)
 	if err == nil && s.device != nil {

@@ -18,7 +18,10 @@ func (m masters) openUsageLog(dir string, mib int) (*keylog.Log, error) {
 		master = m.offline
 	}
 	return keylog.Open(keylog.Config{
-		Dir: filepath.Join(dir, usageLogName), Key: sm3.HMAC(master, []byte("record")), FileBytes: fileMiB << 20, Files: uint64(mib / fileMiB),
+		Dir:       filepath.Join(dir, usageLogName),
+		Key:       sm3.HMAC(master, []byte("record")),
+		FileBytes: fileMiB << 20,
+		Files:     uint64(mib / fileMiB),
 	})
 }
 

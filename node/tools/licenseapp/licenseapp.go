@@ -91,7 +91,11 @@ func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 // records returns all pages, or fails.
 func (a *Adapter) records(ctx context.Context, r *adapter.FindRequest) (all []record, _ error) {
 	request := map[string]any{
-		"service_item_code": r.Matter.Code, "service_item_name": r.Matter.Name, "biz_num": r.Case, "operator": a.cfg.Operator, "page_size": pageSize,
+		"service_item_code": r.Matter.Code,
+		"service_item_name": r.Matter.Name,
+		"biz_num":           r.Case,
+		"operator":          a.cfg.Operator,
+		"page_size":         pageSize,
 	}
 	if r.LocalNumber != "" {
 		request["license_code"] = r.LocalNumber

@@ -71,15 +71,26 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func start(t *testing.T) (*standIn, *Adapter) {
 	s := &standIn{licence: map[string]string{
-		"license_code": localNumber, "license_item_code": "100", "license_status": "ISSUED", "issue_org_code": "007", "name": "不动产权证书",
-		"holder_name": "示例乙,示例甲", "holder_identity_type": "20,10", "holder_identity_num": "E1," + number,
-		"expiry_date": "2999-01-01 00:00:00", "data_fields": `{"ZZBS":"` + id + `","MJ":89.5}`,
+		"license_code":         localNumber,
+		"license_item_code":    "100",
+		"license_status":       "ISSUED",
+		"issue_org_code":       "007",
+		"name":                 "不动产权证书",
+		"holder_name":          "示例乙,示例甲",
+		"holder_identity_type": "20,10",
+		"holder_identity_num":  "E1," + number,
+		"expiry_date":          "2999-01-01 00:00:00",
+		"data_fields":          `{"ZZBS":"` + id + `","MJ":89.5}`,
 	}}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	return s, trusttest.Must(New(Config{
-		Address: server.URL + "/license-app/v1", Login: map[string]string{"password": "secret"}, Operator: map[string]string{"account": "a"},
-		Types: map[string]string{"100": kind}, Authorities: map[string]string{"007": issuer}, CodeStart: "gd:",
+		Address:     server.URL + "/license-app/v1",
+		Login:       map[string]string{"password": "secret"},
+		Operator:    map[string]string{"account": "a"},
+		Types:       map[string]string{"100": kind},
+		Authorities: map[string]string{"007": issuer},
+		CodeStart:   "gd:",
 	}))
 }
 

@@ -73,8 +73,12 @@ func (r *record) fields() (map[string]string, error) {
 	}
 	day := func(text string) string { return strings.TrimSuffix(text, " 00:00:00") }
 	own := map[string]string{
-		dialect.Title: r.Title, dialect.Number: r.Number, "certificateIssuingAuthorityName": r.IssuerName,
-		"certificateIssuedDate": day(r.Issued), "certificateEffectiveDate": day(r.From), "certificateExpiringDate": day(r.Until),
+		dialect.Title:                     r.Title,
+		dialect.Number:                    r.Number,
+		"certificateIssuingAuthorityName": r.IssuerName,
+		"certificateIssuedDate":           day(r.Issued),
+		"certificateEffectiveDate":        day(r.From),
+		"certificateExpiringDate":         day(r.Until),
 	}
 	maps.DeleteFunc(own, func(_, value string) bool { return value == "" })
 	maps.Copy(fields, own)

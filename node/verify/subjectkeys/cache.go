@@ -85,8 +85,11 @@ type listing struct {
 // not cost a mirror without a link its keys.
 func Open(cfg Config) (*Cache, error) {
 	c := &Cache{
-		cfg: cfg, own: map[trust.Digest]bool{}, held: map[trust.Digest]*statuslog.SubjectKey{},
-		busy: map[trust.Province]bool{}, tried: map[listing]time.Time{},
+		cfg:   cfg,
+		own:   map[trust.Digest]bool{},
+		held:  map[trust.Digest]*statuslog.SubjectKey{},
+		busy:  map[trust.Province]bool{},
+		tried: map[listing]time.Time{},
 	}
 	for _, key := range cfg.Own {
 		c.held[key.Digest()], c.own[key.Digest()] = key, true

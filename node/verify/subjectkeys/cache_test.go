@@ -132,8 +132,13 @@ func TestCache(t *testing.T) {
 		b, s := &beliefs{}, &source{gives: map[trust.Digest]*statuslog.SubjectKey{}}
 		b.name(one)
 		dir := filepath.Join(t.TempDir(), "subject-keys")
-		cfg := Config{Dir: dir, Protector: keyfile.Under("p"), Own: []*statuslog.SubjectKey{own}, Registry: b,
-			Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+		cfg := Config{
+			Dir:       dir,
+			Protector: keyfile.Under("p"),
+			Own:       []*statuslog.SubjectKey{own},
+			Registry:  b,
+			Logger:    slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		}
 		k, stop := running(t, cfg, s)
 		later(backoff - time.Second)
 		if k.SubjectKey(own.Digest()) != own || k.SubjectKey(one.Digest()) != nil || k.Missing() != 1 || s.asked != 1 {

@@ -200,8 +200,12 @@ func TestSignatureValues(t *testing.T) {
 		t.Error("integers without a sign byte do not verify")
 	}
 	for name, value := range map[string][]byte{
-		"one byte of another": integers(1), "63 bytes": raw[1:], "65 bytes": append(bytes.Clone(raw), 0),
-		"zeros": make([]byte, 64), "bytes after DER": append(bytes.Clone(der), 0), "r and s changed": append(bytes.Clone(raw[32:]), raw[:32]...),
+		"one byte of another": integers(1),
+		"63 bytes":            raw[1:],
+		"65 bytes":            append(bytes.Clone(raw), 0),
+		"zeros":               make([]byte, 64),
+		"bytes after DER":     append(bytes.Clone(der), 0),
+		"r and s changed":     append(bytes.Clone(raw[32:]), raw[:32]...),
 	} {
 		if good(value) {
 			t.Errorf("a value with %s verifies", name)
@@ -237,9 +241,14 @@ func TestMessageRejects(t *testing.T) {
 
 func TestParseTimeText(t *testing.T) {
 	for text, want := range map[string]string{
-		"20200723130907.763Z": "2020-07-23T13:09:07Z", "20221031141634": "2022-10-31T06:16:34Z", "2020-07-16 16:04:27": "2020-07-16T08:04:27Z",
-		"2020-01-25T07:31:56.377": "2020-01-24T23:31:56Z", "200422021807Z": "2020-04-22T02:18:07Z", "20200305112131+0800": "2020-03-05T03:21:31Z",
-		"2020-07-16T16:04:27+08:00": "2020-07-16T08:04:27Z", "500101000000Z": "1950-01-01T00:00:00Z",
+		"20200723130907.763Z":       "2020-07-23T13:09:07Z",
+		"20221031141634":            "2022-10-31T06:16:34Z",
+		"2020-07-16 16:04:27":       "2020-07-16T08:04:27Z",
+		"2020-01-25T07:31:56.377":   "2020-01-24T23:31:56Z",
+		"200422021807Z":             "2020-04-22T02:18:07Z",
+		"20200305112131+0800":       "2020-03-05T03:21:31Z",
+		"2020-07-16T16:04:27+08:00": "2020-07-16T08:04:27Z",
+		"500101000000Z":             "1950-01-01T00:00:00Z",
 	} {
 		if got, _, ok := eseal.ParseTimeText(text); !ok || got.String() != want {
 			t.Errorf("ParseTimeText(%q) = %v, %v, want %s", text, got, ok, want)
@@ -335,8 +344,10 @@ func TestSealTexts(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
 	for name, text := range map[string][]byte{
-		"UTF8String": append([]byte{0x0c, 6}, "公章"...), "BMPString": {0x1e, 4, 0x51, 0x6c, 0x7a, 0xe0},
-		"UTF8String in GBK": {0x0c, 4, 0xb9, 0xab, 0xd5, 0xc2}, "T61String in GBK": {0x14, 4, 0xb9, 0xab, 0xd5, 0xc2},
+		"UTF8String":        append([]byte{0x0c, 6}, "公章"...),
+		"BMPString":         {0x1e, 4, 0x51, 0x6c, 0x7a, 0xe0},
+		"UTF8String in GBK": {0x0c, 4, 0xb9, 0xab, 0xd5, 0xc2},
+		"T61String in GBK":  {0x14, 4, 0xb9, 0xab, 0xd5, 0xc2},
 	} {
 		der := rewrap(t, seal, func(e [][]byte) [][]byte {
 			e[0] = rewrap(t, e[0], func(e [][]byte) [][]byte {

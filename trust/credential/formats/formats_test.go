@@ -58,9 +58,16 @@ func TestReadOthers(t *testing.T) {
 func TestScannerAddsNothing(t *testing.T) {
 	const code = "https://s.bj.example/0123abCD"
 	for scanned, want := range map[string]string{
-		code: code, "]Q1" + code: code, `\000026` + code: code, `]Q2\000029` + code: code, "】Ｑ２、000026" + code: code,
-		"\x02" + code + "\r\n\x03": code, `\000026` + "\ufeff" + code: code,
-		`]Q2a\\000026b\000026c`: `a\000026bc`, `a\\b\000026`: `a\\b\000026`, "\x02\x00\xff\x03": "\x02\x00\xff\x03",
+		code:                        code,
+		"]Q1" + code:                code,
+		`\000026` + code:            code,
+		`]Q2\000029` + code:         code,
+		"】Ｑ２、000026" + code:         code,
+		"\x02" + code + "\r\n\x03":  code,
+		`\000026` + "\ufeff" + code: code,
+		`]Q2a\\000026b\000026c`:     `a\000026bc`,
+		`a\\b\000026`:               `a\\b\000026`,
+		"\x02\x00\xff\x03":          "\x02\x00\xff\x03",
 	} {
 		_, err := Read(scanned, nil)
 		if got, ok := errors.AsType[credential.Foreign](err); !ok || got.Text() != want {

@@ -17,7 +17,9 @@ func TestCostlyWrappings(t *testing.T) {
 		fmt.Fprintf(&many, `,"HT1:%06d"`, i)
 	}
 	for name, text := range map[string]string{
-		"strings": `["` + strings.Repeat(`a","`, 2_000_000) + `"]`, "codes": `[""` + many.String() + `]`, "nothing but depth": strings.Repeat("[", 4_000_000),
+		"strings":           `["` + strings.Repeat(`a","`, 2_000_000) + `"]`,
+		"codes":             `[""` + many.String() + `]`,
+		"nothing but depth": strings.Repeat("[", 4_000_000),
 	} {
 		b := budget.New(budget.Second, nil)
 		if c, err := readDeclared(text, b); c != nil || err == nil {

@@ -29,7 +29,12 @@ func samples(t testing.TB) (code, file string) {
 		t.Fatal(err)
 	}
 	code, err = qrcode.Encode(qrcode.Claims{
-		Province: "310000", Anchor: "police", Type: "11100000000013127D001", Authority: "11310000002420011X", Handle: [16]byte{1}, Issued: issued,
+		Province:  "310000",
+		Anchor:    "police",
+		Type:      "11100000000013127D001",
+		Authority: "11310000002420011X",
+		Handle:    [16]byte{1},
+		Issued:    issued,
 	}, key, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +147,9 @@ func TestReadWrapped(t *testing.T) {
 	}
 	portrait := `{"photo":"` + in64(string(picture)) + `","content":"` + in64(file) + `"}`
 	for name, text := range map[string]string{
-		"base64": in64(file), "base64 in lines": mime76(file), "base64 for addresses": base64.URLEncoding.EncodeToString([]byte(file)),
+		"base64":                             in64(file),
+		"base64 in lines":                    mime76(file),
+		"base64 for addresses":               base64.URLEncoding.EncodeToString([]byte(file)),
 		"a data URL":                         "data:application/ofd;base64," + in64(file),
 		"the answer of a sharing interface":  `{"head":{"status":"0","message":"成功"},"data":{"contentType":"base64","certificateIdentifier":"1.2.156","content":"` + in64(file) + `"}}`,
 		"JSON with a portrait":               portrait,
@@ -178,7 +185,9 @@ func TestFormEncoded(t *testing.T) {
 		t.Errorf("lines joined with blanks: Read = %+v, %v, want the credential without a defect", c, err)
 	}
 	for name, text := range map[string]string{
-		"a file": lost(in64(file)), "a file in lines": lost(mime76(file)), "a file in JSON": `{"content":"` + lost(in64(file)) + `"}`,
+		"a file":          lost(in64(file)),
+		"a file in lines": lost(mime76(file)),
+		"a file in JSON":  `{"content":"` + lost(in64(file)) + `"}`,
 	} {
 		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, credential.ErrUnsigned) {
 			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrUnsigned)
@@ -313,7 +322,11 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 
 func TestIsSharingResponse(t *testing.T) {
 	for text, want := range map[string]bool{
-		` {"data": 1, "head": {} } `: true, `{"head":1,"head":1}`: false, `{"head":1,"data":1`: false, `{"head":1,"data":1}}`: false, `["head",1]`: false,
+		` {"data": 1, "head": {} } `: true,
+		`{"head":1,"head":1}`:        false,
+		`{"head":1,"data":1`:         false,
+		`{"head":1,"data":1}}`:       false,
+		`["head",1]`:                 false,
 	} {
 		if got := IsSharingResponse([]byte(text)); got != want {
 			t.Errorf("IsSharingResponse(%s) = %v, want %v", text, got, want)

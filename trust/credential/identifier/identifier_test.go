@@ -202,9 +202,17 @@ func TestProvinces(t *testing.T) {
 			t.Errorf("ProvinceName(%s) = %q, want none", p, zh)
 		}
 	}
-	for code, want := range map[string]trust.Province{"11430000006122244L": "430000", "11100000000013338W": "100000",
-		"11370800MB28559184": "370000", "340100": "340000", "1500001": "", "": "", "119900000000133380": "",
-		"11A00000000013338W": "", "1143000000612224４L": ""} {
+	for code, want := range map[string]trust.Province{
+		"11430000006122244L": "430000",
+		"11100000000013338W": "100000",
+		"11370800MB28559184": "370000",
+		"340100":             "340000",
+		"1500001":            "",
+		"":                   "",
+		"119900000000133380": "",
+		"11A00000000013338W": "",
+		"1143000000612224４L": "",
+	} {
 		if got, ok := identifier.Home(code); got != want || ok != (want != "") {
 			t.Errorf("Home(%q) = %q, %v, want %q", code, got, ok, want)
 		}

@@ -9,7 +9,11 @@ func TestSpellingsOfOneIdentifier(t *testing.T) {
 	const rootless = "11100000000013338W011.11430000006122244L.20230000403.001.U"
 	const whole = Root + "." + rootless
 	for text, want := range map[string]string{
-		whole: whole, strings.ToLower(whole): whole, rootless: whole, strings.ToLower(rootless): whole, Verbatim + rootless: whole,
+		whole:                           whole,
+		strings.ToLower(whole):          whole,
+		rootless:                        whole,
+		strings.ToLower(rootless):       whole,
+		Verbatim + rootless:             whole,
 		Verbatim + "1.2.156.3003.2.a_1": "1.2.156.3003.2.A_1",
 	} {
 		if got, err := Canonical(text), Check(text); got != want || err != nil {

@@ -35,9 +35,13 @@ func (p *Package) readAll() (*contents, error) {
 		return nil, err
 	}
 	r := &contents{
-		metadata: p.readMetadata(items), unsupported: p.unsupported(),
-		lists: make(map[string]bool), roots: make(map[string]bool), structural: map[string]bool{entryFile: true},
-		signatureDirs: make(map[string]bool), entryChooses: !p.hasOneRoot(documents),
+		metadata:      p.readMetadata(items),
+		unsupported:   p.unsupported(),
+		lists:         make(map[string]bool),
+		roots:         make(map[string]bool),
+		structural:    map[string]bool{entryFile: true},
+		signatureDirs: make(map[string]bool),
+		entryChooses:  !p.hasOneRoot(documents),
 	}
 	for _, d := range documents {
 		for _, file := range d.roots {

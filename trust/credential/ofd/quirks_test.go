@@ -60,7 +60,12 @@ func TestChecksums(t *testing.T) {
 		t.Errorf("Read = %+v, %v, want the defect zip-checksum", c, err)
 	}
 	for more, want := range map[string]bool{
-		"\x00\x00": true, "size": true, string(make([]byte, 500)): true, "<p>a page of its own</p>": false, "PK\x03\x04": false, "PK\x07\x08": false,
+		"\x00\x00":                 true,
+		"size":                     true,
+		string(make([]byte, 500)):  true,
+		"<p>a page of its own</p>": false,
+		"PK\x03\x04":               false,
+		"PK\x07\x08":               false,
 	} {
 		if _, err := ofd.Open(files.ZipWithChecksums(t, []byte(more)...), nil); (err == nil) != want {
 			t.Errorf("Open with %.30q after each checksum = %v, want it accepted: %v", more, err, want)
@@ -135,14 +140,20 @@ func TestSignedAgain(t *testing.T) {
 	}{
 		"by the issuer":     {want: nil},
 		"by another signer": {again: func(s *ofdtest.Signing) { *s = signing(other) }, want: []credential.SealCode{credential.ContentNotCovered}},
-		"without the new list": {again: func(s *ofdtest.Signing) {
-			s.Cover = func(n string) bool { return !strings.HasSuffix(n, "Annotations.xml") }
-		}, want: []credential.SealCode{credential.ContentNotCovered}},
+		"without the new list": {
+			again: func(s *ofdtest.Signing) {
+				s.Cover = func(n string) bool { return !strings.HasSuffix(n, "Annotations.xml") }
+			},
+			want: []credential.SealCode{credential.ContentNotCovered},
+		},
 		"and added to once more":       {after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Annots/Page_1.xml", []byte("x")) }, want: []credential.SealCode{credential.ContentNotCovered}},
 		"with a page that was altered": {after: inText("Doc_0/Pages/Page_0/Content.xml", "证照", "改"), want: []credential.SealCode{credential.ContentAltered}},
-		"with the first one forged": {after: func(f ofdtest.Files) ofdtest.Files {
-			return f.With("Doc_0/Signs/Sign_0/SignedValue.dat", f.Data("Doc_0/Signs/Sign_1/SignedValue.dat"))
-		}, want: []credential.SealCode{credential.ContentAltered}},
+		"with the first one forged": {
+			after: func(f ofdtest.Files) ofdtest.Files {
+				return f.With("Doc_0/Signs/Sign_0/SignedValue.dat", f.Data("Doc_0/Signs/Sign_1/SignedValue.dat"))
+			},
+			want: []credential.SealCode{credential.ContentAltered},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			again := signing(a.Signer)

@@ -59,9 +59,12 @@ func TestVariants(t *testing.T) {
 		after  func(ofdtest.Files) ofdtest.Files
 	}{
 		{name: "the older name space", before: inText("OFD.xml", "/2016", ""), xml: xml("/2016", ""), after: inText(listFile, "/2016", "")},
-		{name: "no name space", xml: func(b []byte) []byte {
-			return xml(` xmlns:ofd="http://www.ofdspec.org/2016"`, "")(xml("<ofd:", "<")(xml("</ofd:", "</")(b)))
-		}},
+		{
+			name: "no name space",
+			xml: func(b []byte) []byte {
+				return xml(` xmlns:ofd="http://www.ofdspec.org/2016"`, "")(xml("<ofd:", "<")(xml("</ofd:", "</")(b)))
+			},
+		},
 		{name: "the list in the document's folder", before: inText("OFD.xml", "/"+listFile, "Doc_0/Signatures.xml"), after: rename(listFile, "Doc_0/Signatures.xml")},
 		{name: "the list without a slash in front", before: inText("OFD.xml", "/"+listFile, listFile)},
 		{name: "two slashes in front", before: inText("OFD.xml", "/"+listFile, "//"+listFile), after: inText(listFile, `BaseLoc="/`, `BaseLoc="//`)},
@@ -75,30 +78,45 @@ func TestVariants(t *testing.T) {
 		{name: "MaxSignId twice, with a letter", after: inText(listFile, "</ofd:Signatures>", "<ofd:MaxSignId>s4</ofd:MaxSignId><ofd:MaxSignId>4</ofd:MaxSignId></ofd:Signatures>")},
 		{name: "no Type", after: inText(listFile, ` Type="Seal"`, "")},
 		{name: "the provider in elements", xml: xml(`<ofd:Provider ProviderName="t"/>`, `<ofd:Provider><ofd:ProviderName>t</ofd:ProviderName><ofd:Version>1</ofd:Version><ofd:Company>c</ofd:Company></ofd:Provider>`)},
-		{name: "the provider last", xml: func(b []byte) []byte {
-			const provider = `<ofd:Provider ProviderName="t"/>`
-			return xml("</ofd:SignedInfo>", provider+"</ofd:SignedInfo>")(xml(provider, "")(b))
-		}},
-		{name: "the signed value first", xml: func(b []byte) []byte {
-			const value = `<ofd:SignedValue>SignedValue.dat</ofd:SignedValue>`
-			return xml("<ofd:SignedInfo>", value+"<ofd:SignedInfo>")(xml(value, "")(b))
-		}},
+		{
+			name: "the provider last",
+			xml: func(b []byte) []byte {
+				const provider = `<ofd:Provider ProviderName="t"/>`
+				return xml("</ofd:SignedInfo>", provider+"</ofd:SignedInfo>")(xml(provider, "")(b))
+			},
+		},
+		{
+			name: "the signed value first",
+			xml: func(b []byte) []byte {
+				const value = `<ofd:SignedValue>SignedValue.dat</ofd:SignedValue>`
+				return xml("<ofd:SignedInfo>", value+"<ofd:SignedInfo>")(xml(value, "")(b))
+			},
+		},
 		{name: "parameters, a stamp and more of the provider", xml: xml("<ofd:References ", `<ofd:Parameters><ofd:Parameter Name="a" Type="b">c</ofd:Parameter></ofd:Parameters><ofd:StampAnnot ID="1" PageRef="1" Boundary="1 1 40 40"/><ofd:ExtendData>x</ofd:ExtendData><ofd:References `)},
-		{name: "check values in lines", xml: func(b []byte) []byte {
-			return bytes.ReplaceAll(b, []byte("</ofd:CheckValue>"), []byte("\r\n</ofd:CheckValue>"))
-		}},
+		{
+			name: "check values in lines",
+			xml: func(b []byte) []byte {
+				return bytes.ReplaceAll(b, []byte("</ofd:CheckValue>"), []byte("\r\n</ofd:CheckValue>"))
+			},
+		},
 		{name: "CheckMethod SM3 without a key", xml: xml("1.2.156.10197.1.401", "1.2.156.10197.1.401.1")},
 		{name: "CheckMethod SM3 under the OID for a key", xml: xml("1.2.156.10197.1.401", "1.2.156.10197.1.401.2")},
 		{name: "CheckMethod in small letters", xml: xml("1.2.156.10197.1.401", "sm3")},
 		{name: "time in digits, without a zone", xml: xml("20241231160000Z", "20250101000000")},
 		{name: "a mark of byte order", xml: func(b []byte) []byte { return append([]byte("\xef\xbb\xbf"), b...) }},
-		{name: "XML in GBK", before: func(f ofdtest.Files) ofdtest.Files {
-			f = inText("OFD.xml", "UTF-8", "GBK")(f)
-			return f.With("OFD.xml", []byte(inGBK(t, string(f.Data("OFD.xml")))))
-		}},
-		{name: "files of the signing tool", after: all(
-			func(f ofdtest.Files) ofdtest.Files { return f.With(folder+"signFilePaths.dat", []byte("x")) },
-			func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Signs/signFilePaths.dat", []byte("x")) })},
+		{
+			name: "XML in GBK",
+			before: func(f ofdtest.Files) ofdtest.Files {
+				f = inText("OFD.xml", "UTF-8", "GBK")(f)
+				return f.With("OFD.xml", []byte(inGBK(t, string(f.Data("OFD.xml")))))
+			},
+		},
+		{
+			name: "files of the signing tool",
+			after: all(
+				func(f ofdtest.Files) ofdtest.Files { return f.With(folder+"signFilePaths.dat", []byte("x")) },
+				func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Signs/signFilePaths.dat", []byte("x")) }),
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			files := ofdtest.Document("证照名称", "证照", "ZZBH", "1")

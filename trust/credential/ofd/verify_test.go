@@ -168,9 +168,15 @@ func TestFlow(t *testing.T) {
 		{name: "no reference", s: ofdtest.Signing{Value: v4, Cover: func(string) bool { return false }}, step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeNoReferences},
 		{name: "page not covered", s: ofdtest.Signing{Value: v4, Cover: func(n string) bool { return n == "OFD.xml" }}, step: sealcheck.StepCoverage, want: sealcheck.Unknown, code: sealcheck.CodePartiallyCovered},
 		{name: "file added", s: with(nothing), after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Res/new.png", []byte("x")) }, step: sealcheck.StepCoverage, want: sealcheck.Unknown, code: sealcheck.CodePartiallyCovered},
-		{name: "vendor file beside the signature", s: with(nothing), after: func(f ofdtest.Files) ofdtest.Files {
-			return f.With("Doc_0/Signs/Sign_0/signFilePaths.dat", []byte("x"))
-		}, step: sealcheck.StepCoverage, want: sealcheck.Passed},
+		{
+			name: "vendor file beside the signature",
+			s:    with(nothing),
+			after: func(f ofdtest.Files) ofdtest.Files {
+				return f.With("Doc_0/Signs/Sign_0/signFilePaths.dat", []byte("x"))
+			},
+			step: sealcheck.StepCoverage,
+			want: sealcheck.Passed,
+		},
 		{name: "SHA-256 references under SM2", s: ofdtest.Signing{Value: v4, CheckMethod: "SHA-256"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
 		{name: "MD5 check method", s: ofdtest.Signing{Value: v4, CheckMethod: "MD5"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
 		{name: "other data hash", s: with(func(v *ofdtest.Value) { v.DataHash = make([]byte, 32) }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
@@ -249,7 +255,8 @@ func TestTimeStampInV1(t *testing.T) {
 		want   trust.Time
 		source string
 	}{
-		"a token": {token, ofdtest.Signed + 7, "signature"}, "a response": {response.BytesOrPanic(), ofdtest.Signed + 7, "signature"},
+		"a token":          {token, ofdtest.Signed + 7, "signature"},
+		"a response":       {response.BytesOrPanic(), ofdtest.Signed + 7, "signature"},
 		"another SEQUENCE": {[]byte{0x30, 3, 2, 1, 1}, ofdtest.Signed, "document"},
 	} {
 		v := value(t, a, ofdtest.V1)
@@ -357,8 +364,13 @@ func TestMetadata(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"2027-02-28": "2027-02-28T15:59:59Z", "2027/2/28": "2027-02-28T15:59:59Z", "2027年02月28日": "2027-02-28T15:59:59Z", "2027.02.28": "2027-02-28T15:59:59Z",
-		"2027-02-28 00:00:00": "2027-02-28T15:59:59Z", "2027-02-28T00:00:00.0": "2027-02-28T15:59:59Z", "2027-02-28T00:00:00+08:00": "2027-02-28T15:59:59Z",
+		"2027-02-28":                "2027-02-28T15:59:59Z",
+		"2027/2/28":                 "2027-02-28T15:59:59Z",
+		"2027年02月28日":               "2027-02-28T15:59:59Z",
+		"2027.02.28":                "2027-02-28T15:59:59Z",
+		"2027-02-28 00:00:00":       "2027-02-28T15:59:59Z",
+		"2027-02-28T00:00:00.0":     "2027-02-28T15:59:59Z",
+		"2027-02-28T00:00:00+08:00": "2027-02-28T15:59:59Z",
 	} {
 		if m := read("certificate_expiring_date", text); m == nil || m.Until.String() != want || len(m.Defects) > 0 {
 			t.Errorf("an expiry of %s = %+v, want %s", text, m, want)
@@ -382,8 +394,16 @@ func TestMetadata(t *testing.T) {
 		}
 	}
 	for date, null := range map[string]bool{
-		"0001-01-01": true, "18991230": true, "1900年1月1日": true, "1970-01-01T08:00:00+08:00": true, "0000-00-00 00:00:00": true, "NULL": true,
-		"19700101080000": true, "1970-01-10": false, "1970-11-01": false, "1965-01-01": false,
+		"0001-01-01":                true,
+		"18991230":                  true,
+		"1900年1月1日":                 true,
+		"1970-01-01T08:00:00+08:00": true,
+		"0000-00-00 00:00:00":       true,
+		"NULL":                      true,
+		"19700101080000":            true,
+		"1970-01-10":                false,
+		"1970-11-01":                false,
+		"1965-01-01":                false,
 	} {
 		if m := read("有效期截止日期", date); (m.Until == 0) != null || len(m.Defects) > 0 {
 			t.Errorf("expiry %s = %+v, want no date: %v", date, m, null)

@@ -197,8 +197,11 @@ func readEntry(rest []byte) (h header, length int, err error) {
 		return h, 0, malformed("damaged central directory")
 	}
 	h = header{
-		rawName: rest[directorySize : directorySize+name], method: u16(rest[10:]), crc: u32(rest[16:]),
-		compressed: u32(rest[20:]), uncompressed: u32(rest[24:]),
+		rawName:      rest[directorySize : directorySize+name],
+		method:       u16(rest[10:]),
+		crc:          u32(rest[16:]),
+		compressed:   u32(rest[20:]),
+		uncompressed: u32(rest[24:]),
 	}
 	h.name = string(h.rawName)
 	if u16(rest[8:])&flagUTF8 == 0 { // without the flag, Chinese tools write GB 18030

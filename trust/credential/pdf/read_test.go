@@ -44,7 +44,8 @@ func TestReadFindsTheSignature(t *testing.T) {
 		"a damaged page beside it":      {Annotation: true, With: objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[30 0 R 3 0 R]>>", 30: "<</A"}},
 		"a type from the parent field": {With: objects{
 			pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[30 0 R]>>"),
-			30:                     fmt.Sprintf("<</FT/Sig/Kids[30 0 R %d 0 R]>>", field), field: fmt.Sprintf("<</V %d 0 R>>", value),
+			30:                     fmt.Sprintf("<</FT/Sig/Kids[30 0 R %d 0 R]>>", field),
+			field:                  fmt.Sprintf("<</V %d 0 R>>", value),
 		}},
 		"an empty field beside it": {Annotation: true, With: objects{pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[<</FT/Sig>>]>>")}},
 	} {
@@ -89,7 +90,8 @@ func TestReadRejects(t *testing.T) {
 		"text that looks like a range":   {plain.Update(objects{30: "(/ByteRange[0 10 20 30]/Contents<00>)"}).Data, unsigned},
 		"a signature that nothing names": {seal(plain, pdfbuild.Signature{With: objects{field: "<<>>"}}).Data, unsigned},
 		"usage rights": {seal(plain, pdfbuild.Signature{With: objects{
-			field: "<<>>", pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
+			field:                  "<<>>",
+			pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
 		}}).Data, unsigned},
 		"a document time stamp": {bytes.Replace(seal(plain, pdfbuild.Signature{Entries: "/X/12345678"}).Data, []byte("/Type/Sig/Filter/Adobe.PPKLite"), []byte("/Type/DocTimeStamp/Filter/Adob"), 1), unsigned},
 		"saved anew":            {pdftest.Rewrite(good), rewritten},
@@ -169,9 +171,16 @@ func TestReadSpendsItsBudget(t *testing.T) {
 func TestSigningTime(t *testing.T) {
 	by := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "signer")} // without attributes, so only /M has a time
 	for written, want := range map[string]trust.Time{
-		"D:20250101000000+08'00'": ofdtest.Signed, "D:20241231160000Z": ofdtest.Signed, "D:20241231160000Z00'00'": ofdtest.Signed,
-		"D:20241231110000-05": ofdtest.Signed, "D:20250101": ofdtest.Signed, "20250101000001": ofdtest.Signed + 1,
-		"D:2025": 0, "D:20251301000000": 0, "D:20250101000000 CST": 0, "": 0,
+		"D:20250101000000+08'00'": ofdtest.Signed,
+		"D:20241231160000Z":       ofdtest.Signed,
+		"D:20241231160000Z00'00'": ofdtest.Signed,
+		"D:20241231110000-05":     ofdtest.Signed,
+		"D:20250101":              ofdtest.Signed,
+		"20250101000001":          ofdtest.Signed + 1,
+		"D:2025":                  0,
+		"D:20251301000000":        0,
+		"D:20250101000000 CST":    0,
+		"":                        0,
 	} {
 		f, err := pdftest.Document().Seal(pdfbuild.Signature{Entries: "/M(" + written + ")", Sign: func(signed []byte) ([]byte, error) { return by.Make(t, signed), nil }})
 		if err != nil {

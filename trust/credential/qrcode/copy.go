@@ -51,10 +51,19 @@ type (
 // those of c.Face that HT1 can hold. It fails if the text would exceed MaxPrintable, or if Decode would reject it.
 func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error) {
 	own := copyClaims{
-		Type: c.Type, Authority: c.Authority, Identifier: c.Identifier, NotBefore: int64(max(0, c.NotBefore)), Expires: int64(c.Expires),
-		Cause: c.CopyCauses[0], Face: [][2]string{}, Seal: namedSeal(c.Seals),
-		OriginalIssued: int64(c.Original.Issued), OriginalStamped: int64(c.Original.Stamped),
-		Issuance: c.Original.Issuance[:], Signer: c.Original.Signer.Raw, OriginalSeal: namedSeal(c.Original.Seals),
+		Type:            c.Type,
+		Authority:       c.Authority,
+		Identifier:      c.Identifier,
+		NotBefore:       int64(max(0, c.NotBefore)),
+		Expires:         int64(c.Expires),
+		Cause:           c.CopyCauses[0],
+		Face:            [][2]string{},
+		Seal:            namedSeal(c.Seals),
+		OriginalIssued:  int64(c.Original.Issued),
+		OriginalStamped: int64(c.Original.Stamped),
+		Issuance:        c.Original.Issuance[:],
+		Signer:          c.Original.Signer.Raw,
+		OriginalSeal:    namedSeal(c.Original.Seals),
 	}
 	for _, claim := range c.Face {
 		if fitsCopy(claim) && len(own.Face) < MaxFace {

@@ -13,9 +13,17 @@ func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Holder) {
 	signer := ofdtest.NewAuthority(t, "").Signer
 	seal := credential.Seal{Subject: trust.Subject{2}, Maker: signer.Certificate, Made: 40}
 	return &credential.Credential{
-		Type: "T", Authority: "A", Identifier: "local-1", Issued: 200, NotBefore: 50, Expires: 900, CopyUntil: 300, CopyCauses: []string{"入学"},
-		Signer: signer.Certificate, Face: []credential.Claim{{Name: "持证主体", Value: "王𠅤明"}, {Name: "ZZBS", Value: "local-2"}, {Name: "a", Value: "\n"}},
-		Original: &credential.Original{Signer: signer.Certificate, Issued: 100, Stamped: 110, Issuance: trust.Subject{1}, Seals: []credential.Seal{seal}},
+		Type:       "T",
+		Authority:  "A",
+		Identifier: "local-1",
+		Issued:     200,
+		NotBefore:  50,
+		Expires:    900,
+		CopyUntil:  300,
+		CopyCauses: []string{"入学"},
+		Signer:     signer.Certificate,
+		Face:       []credential.Claim{{Name: "持证主体", Value: "王𠅤明"}, {Name: "ZZBS", Value: "local-2"}, {Name: "a", Value: "\n"}},
+		Original:   &credential.Original{Signer: signer.Certificate, Issued: 100, Stamped: 110, Issuance: trust.Subject{1}, Seals: []credential.Seal{seal}},
 	}, signer
 }
 

@@ -76,9 +76,14 @@ func sign(claims any, key *sm2sig.PrivateKey, chain [][]byte, pack func(dst, cos
 	if err != nil {
 		return "", fmt.Errorf("signing an HT1 code: %w", err)
 	}
-	cose, err := deterministic.Marshal(cbor.Tag{Number: tagSign1, Content: sign1{
-		Protected: protected, Payload: payload, Signature: signature,
-	}})
+	cose, err := deterministic.Marshal(cbor.Tag{
+		Number: tagSign1,
+		Content: sign1{
+			Protected: protected,
+			Payload:   payload,
+			Signature: signature,
+		},
+	})
 	if err != nil {
 		return "", fmt.Errorf("encoding an HT1 code: %w", err)
 	}
@@ -128,9 +133,13 @@ func protectedHeader(key *sm2sig.PrivateKey, chain [][]byte) ([]byte, error) {
 
 func (c *Claims) payload() payloadHT1 {
 	own := claimsHT1{
-		Version: HT1Version, Kind: kindCredential,
-		Anchor: c.Anchor, Type: c.Type, Authority: c.Authority, Handle: c.Handle[:],
-		Face: make([][2]string, 0, len(c.Face)),
+		Version:   HT1Version,
+		Kind:      kindCredential,
+		Anchor:    c.Anchor,
+		Type:      c.Type,
+		Authority: c.Authority,
+		Handle:    c.Handle[:],
+		Face:      make([][2]string, 0, len(c.Face)),
 	}
 	if c.Presentation {
 		own.Kind = kindPresentation
@@ -139,7 +148,10 @@ func (c *Claims) payload() payloadHT1 {
 		own.Face = append(own.Face, [2]string{claim.Name, claim.Value})
 	}
 	return payloadHT1{
-		Issuer: string(c.Province), Own: own,
-		Expires: int64(c.Expires), NotBefore: int64(c.NotBefore), Issued: int64(c.Issued),
+		Issuer:    string(c.Province),
+		Own:       own,
+		Expires:   int64(c.Expires),
+		NotBefore: int64(c.NotBefore),
+		Issued:    int64(c.Issued),
 	}
 }

@@ -62,8 +62,16 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 	}
 	payload := any4.Content.([]any)[2].([]byte)
 	claims := Claims{
-		Presentation: c.Presentation, Province: c.Province, Anchor: c.Anchor, Type: c.Type, Authority: c.Authority,
-		Handle: [HandleSize]byte(c.Handle), Issued: c.Issued, NotBefore: c.NotBefore, Expires: c.Expires, Face: c.Face,
+		Presentation: c.Presentation,
+		Province:     c.Province,
+		Anchor:       c.Anchor,
+		Type:         c.Type,
+		Authority:    c.Authority,
+		Handle:       [HandleSize]byte(c.Handle),
+		Issued:       c.Issued,
+		NotBefore:    c.NotBefore,
+		Expires:      c.Expires,
+		Face:         c.Face,
 	}
 	again, err := deterministic.Marshal(claims.payload())
 	if err != nil || !bytes.Equal(again, payload) {

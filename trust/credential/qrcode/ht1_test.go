@@ -105,12 +105,23 @@ func TestHT1RoundTrip(t *testing.T) {
 				t.Fatal(err)
 			}
 			want := &credential.Credential{
-				Format: "HT1", Presentation: test.claims.Presentation, Province: test.claims.Province,
-				Anchor: test.claims.Anchor, Type: test.claims.Type, Authority: test.claims.Authority,
-				Handle: test.claims.Handle[:], Issued: test.claims.Issued, NotBefore: test.claims.NotBefore,
-				Expires: test.claims.Expires, KID: id[:8], Algorithm: "SM2",
-				Chain: test.chain, Message: got.Message, Signature: cose[len(cose)-64:],
-				Face: test.claims.Face, Digest: sm3.Sum(cose),
+				Format:       "HT1",
+				Presentation: test.claims.Presentation,
+				Province:     test.claims.Province,
+				Anchor:       test.claims.Anchor,
+				Type:         test.claims.Type,
+				Authority:    test.claims.Authority,
+				Handle:       test.claims.Handle[:],
+				Issued:       test.claims.Issued,
+				NotBefore:    test.claims.NotBefore,
+				Expires:      test.claims.Expires,
+				KID:          id[:8],
+				Algorithm:    "SM2",
+				Chain:        test.chain,
+				Message:      got.Message,
+				Signature:    cose[len(cose)-64:],
+				Face:         test.claims.Face,
+				Digest:       sm3.Sum(cose),
 			}
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("Decode(Encode(c)) = %+v, want %+v", got, want)

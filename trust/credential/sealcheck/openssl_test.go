@@ -156,7 +156,8 @@ func TestTimeStampAttribute(t *testing.T) {
 		value := withStamp(t, message, c.stamp)
 		checkShape(t, name, value, sealcheck.Passed)
 		s := read(t, value, document).Verify(sealcheck.Trust{
-			Now: trust.TimeOf(time.Now().Add(time.Hour)), RSA: c.rsa,
+			Now: trust.TimeOf(time.Now().Add(time.Hour)),
+			RSA: c.rsa,
 			TimeStamper: func(_ trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 				if named(stamper) {
 					return stamper

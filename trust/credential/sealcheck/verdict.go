@@ -34,8 +34,14 @@ func (s *Signature) Credential(format string) *credential.Credential {
 	algorithm, err := s.signed.Algorithm(s.Signer) // the verdict reports one that is not accepted
 	maker := s.Parsed.Maker
 	return &credential.Credential{
-		Format: format, Algorithm: string(algorithm), Chain: s.chain(), Signer: s.Signer, KID: keyID[:],
-		Message: s.Message, Signature: s.Value, Issued: s.SigningTime,
+		Format:    format,
+		Algorithm: string(algorithm),
+		Chain:     s.chain(),
+		Signer:    s.Signer,
+		KID:       keyID[:],
+		Message:   s.Message,
+		Signature: s.Value,
+		Issued:    s.SigningTime,
 		Unchecked: err != nil || s.Has(CodeCheckMethod) || maker != nil && !s.Seal.MakerAccepted(maker.Certificate),
 	}
 }
@@ -77,8 +83,12 @@ func Seals(all ...*Signature) (seals []credential.Seal) {
 			continue
 		}
 		seal := credential.Seal{
-			Subject: statuslog.SealSubject(s.Seal.ID, s.Seal.Name), ID: s.Seal.ID, Name: s.Seal.Name, Signers: s.Seal.Signers,
-			Made: s.Seal.Created, Time: s.SigningTime,
+			Subject: statuslog.SealSubject(s.Seal.ID, s.Seal.Name),
+			ID:      s.Seal.ID,
+			Name:    s.Seal.Name,
+			Signers: s.Seal.Signers,
+			Made:    s.Seal.Created,
+			Time:    s.SigningTime,
 		}
 		if s.Parsed.Maker != nil {
 			seal.Maker = s.Parsed.Maker.Certificate

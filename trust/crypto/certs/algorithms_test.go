@@ -25,9 +25,15 @@ type standard struct {
 
 func newStandard(t *testing.T, name string, key crypto.Signer, issuer *standard, change func(*x509.Certificate)) *standard {
 	t.Helper()
-	template := &x509.Certificate{SerialNumber: big.NewInt(7), Subject: pkix.Name{CommonName: name}, NotBefore: begin.Std(),
-		NotAfter: begin.Add(365 * day).Std(), KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-		BasicConstraintsValid: true, IsCA: true}
+	template := &x509.Certificate{
+		SerialNumber:          big.NewInt(7),
+		Subject:               pkix.Name{CommonName: name},
+		NotBefore:             begin.Std(),
+		NotAfter:              begin.Add(365 * day).Std(),
+		KeyUsage:              x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+		BasicConstraintsValid: true,
+		IsCA:                  true,
+	}
 	if change != nil {
 		change(template)
 	}
@@ -109,8 +115,13 @@ func TestVerifyRS256(t *testing.T) {
 	}
 
 	ec := newStandard(t, "EC", ecKey(t, elliptic.P256()), nil, nil)
-	for name, alg := range map[string]x509.SignatureAlgorithm{"PKCS #1": x509.SHA256WithRSA, "PSS": x509.SHA256WithRSAPSS, "PSS 384": x509.SHA384WithRSAPSS,
-		"PKCS #1 384": x509.SHA384WithRSA, "PKCS #1 512": x509.SHA512WithRSA} {
+	for name, alg := range map[string]x509.SignatureAlgorithm{
+		"PKCS #1":     x509.SHA256WithRSA,
+		"PSS":         x509.SHA256WithRSAPSS,
+		"PSS 384":     x509.SHA384WithRSAPSS,
+		"PKCS #1 384": x509.SHA384WithRSA,
+		"PKCS #1 512": x509.SHA512WithRSA,
+	} {
 		below := newStandard(t, "Below", ec.key, c, func(t *x509.Certificate) { t.SignatureAlgorithm = alg })
 		if err := below.CheckSignatureFrom(c.Certificate); err != nil {
 			t.Errorf("CheckSignatureFrom with %s = %v", name, err)

@@ -61,10 +61,18 @@ func readJSON(t *testing.T, path string, into any) {
 	}
 }
 
-var usageNames = map[string]certs.KeyUsage{"digitalSignature": certs.DigitalSignature, "nonRepudiation": certs.NonRepudiation,
-	"contentCommitment": certs.NonRepudiation, "keyEncipherment": certs.KeyEncipherment,
-	"dataEncipherment": certs.DataEncipherment, "keyAgreement": certs.KeyAgreement, "keyCertSign": certs.KeyCertSign,
-	"cRLSign": certs.CRLSign, "encipherOnly": certs.EncipherOnly, "decipherOnly": certs.DecipherOnly}
+var usageNames = map[string]certs.KeyUsage{
+	"digitalSignature":  certs.DigitalSignature,
+	"nonRepudiation":    certs.NonRepudiation,
+	"contentCommitment": certs.NonRepudiation,
+	"keyEncipherment":   certs.KeyEncipherment,
+	"dataEncipherment":  certs.DataEncipherment,
+	"keyAgreement":      certs.KeyAgreement,
+	"keyCertSign":       certs.KeyCertSign,
+	"cRLSign":           certs.CRLSign,
+	"encipherOnly":      certs.EncipherOnly,
+	"decipherOnly":      certs.DecipherOnly,
+}
 
 type expectation struct {
 	File, Subject, SerialHex, SM3Der, SHA256Der, SubjectKeyID, AuthorityKeyID, ChainsTo, VerifiedAt, Result string

@@ -40,8 +40,15 @@ var (
 )
 
 func craftedFrom(issuer authority, key *sm2sig.PrivateKey) crafted {
-	return crafted{version: 2, serial: []byte{5}, algorithm: sm2WithSM3, issuer: issuer.RawSubject, subject: commonName("Crafted"),
-		validity: sequence(utcTime("260101000000Z"), utcTime("270101000000Z")), spki: key.Public().Bytes()}
+	return crafted{
+		version:   2,
+		serial:    []byte{5},
+		algorithm: sm2WithSM3,
+		issuer:    issuer.RawSubject,
+		subject:   commonName("Crafted"),
+		validity:  sequence(utcTime("260101000000Z"), utcTime("270101000000Z")),
+		spki:      key.Public().Bytes(),
+	}
 }
 
 func (c crafted) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {

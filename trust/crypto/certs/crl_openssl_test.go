@@ -141,9 +141,13 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 func TestOpenSSLAcceptsOurCRL(t *testing.T) {
 	openssl := tier.Need(t, "openssl")
 	ca := testCA(t)
-	der, err := certs.MakeCRL(certs.CRLTemplate{ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Entries: []certs.RevokedEntry{
-		{SerialDER: []byte{2, 2, 0, 0xab}, Revoked: date("2026-05-01"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},
-	}}, ca.Certificate, ca.key)
+	der, err := certs.MakeCRL(certs.CRLTemplate{
+		ThisUpdate: date("2026-06-01"),
+		NextUpdate: date("2026-07-01"),
+		Entries: []certs.RevokedEntry{
+			{SerialDER: []byte{2, 2, 0, 0xab}, Revoked: date("2026-05-01"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},
+		},
+	}, ca.Certificate, ca.key)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -56,8 +56,13 @@ func entryOf(serial []byte, revoked string, extensions ...[]byte) []byte {
 }
 
 func plainCRL(ca authority) craftedCRL {
-	return craftedCRL{version: element(2, []byte{1}), algorithm: sm2WithSM3, issuer: ca.RawSubject, times: [][]byte{thisUpdate, nextUpdate},
-		extensions: [][]byte{keyIDExt(ca), number7}}
+	return craftedCRL{
+		version:    element(2, []byte{1}),
+		algorithm:  sm2WithSM3,
+		issuer:     ca.RawSubject,
+		times:      [][]byte{thisUpdate, nextUpdate},
+		extensions: [][]byte{keyIDExt(ca), number7},
+	}
 }
 
 func (c craftedCRL) sign(t testing.TB, key *sm2sig.PrivateKey) []byte {
@@ -241,8 +246,11 @@ func TestParseCRLPart(t *testing.T) {
 	ca := testCA(t)
 	point := element(0xa0, element(0xa0, element(0x86, []byte("ldap://ca.example/cn=crl17"))))
 	for name, part := range map[string][]byte{
-		"a distribution point": sequence(point), "for users only": sequence([]byte{0x81, 1, 0xff}), "for CAs only": sequence([]byte{0x82, 1, 0xff}),
-		"of some reasons": sequence(point, []byte{0x83, 2, 7, 0x80}), "false written out": sequence(point, []byte{0x81, 1, 0}, []byte{0x84, 1, 0}),
+		"a distribution point": sequence(point),
+		"for users only":       sequence([]byte{0x81, 1, 0xff}),
+		"for CAs only":         sequence([]byte{0x82, 1, 0xff}),
+		"of some reasons":      sequence(point, []byte{0x83, 2, 7, 0x80}),
+		"false written out":    sequence(point, []byte{0x81, 1, 0}, []byte{0x84, 1, 0}),
 	} {
 		crafted := plainCRL(ca)
 		crafted.extensions = append(crafted.extensions, ext(28, true, part))

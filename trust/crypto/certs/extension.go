@@ -30,8 +30,14 @@ const (
 
 // harmlessCritical lists extensions that need no extra handling when critical. This package never matches alternative names, requires
 // no policies, and always checks extended key usage.
-var harmlessCritical = map[string]bool{oidSubjectAltName: true, oidCertPolicies: true, oidExtendedKeyUsage: true,
-	oidSubjectKeyID: true, oidAuthorityKeyID: true, oidOrganizationCode: true}
+var harmlessCritical = map[string]bool{
+	oidSubjectAltName:   true,
+	oidCertPolicies:     true,
+	oidExtendedKeyUsage: true,
+	oidSubjectKeyID:     true,
+	oidAuthorityKeyID:   true,
+	oidOrganizationCode: true,
+}
 
 func (c *Certificate) readExtensions(raw cryptobyte.String) error {
 	var list cryptobyte.String

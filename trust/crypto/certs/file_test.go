@@ -18,11 +18,15 @@ func TestParseFile(t *testing.T) {
 	signedData := oid(1, 2, 840, 113549, 1, 7, 2)
 	const mark = "\xef\xbb\xbf"
 	for name, file := range map[string][]byte{
-		"PEM": block, "PEM with a mark of byte order": append([]byte(mark), block...), "PEM with text": append([]byte("subject=A\n"), block...),
-		"a bundle": sequence(signedData, element(0xa0, sequence([]byte{2, 1, 1, 0x31, 0}, sequence(), element(0xa0, a.Raw)))),
+		"PEM":                           block,
+		"PEM with a mark of byte order": append([]byte(mark), block...),
+		"PEM with text":                 append([]byte("subject=A\n"), block...),
+		"a bundle":                      sequence(signedData, element(0xa0, sequence([]byte{2, 1, 1, 0x31, 0}, sequence(), element(0xa0, a.Raw)))),
 		"a bundle of indefinite length": slices.Concat([]byte{0x30, 0x80}, signedData,
 			[]byte("\xa0\x80\x30\x80\x02\x01\x01\x31\x00\x30\x80\x05\x00\x00\x00\xa0\x80"), a.Raw, make([]byte, 8)),
-		"DER": a.Raw, "base64": []byte(encoded), "base64 in lines": []byte(mark + encoded[:64] + "\r\n" + encoded[64:] + "\r\n"),
+		"DER":             a.Raw,
+		"base64":          []byte(encoded),
+		"base64 in lines": []byte(mark + encoded[:64] + "\r\n" + encoded[64:] + "\r\n"),
 	} {
 		if all, err := certs.ParseFile(file); err != nil || len(all) != 1 || all[0].Digest() != a.Digest() {
 			t.Errorf("ParseFile(%s) = %d certificates, %v, want the one", name, len(all), err)

@@ -119,9 +119,17 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		name.Organization = []string{ShortName(t.Organization)}
 	}
 	keyID := public.ID()
-	c := &smx509.Certificate{SerialNumber: serial, Subject: name, NotBefore: t.NotBefore.Std(), NotAfter: t.NotAfter.Std(),
-		MaxPathLen: -1, CRLDistributionPoints: t.CRLs, SubjectKeyId: keyID[:20], SignatureAlgorithm: smx509.SM2WithSM3,
-		KeyUsage: smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment}
+	c := &smx509.Certificate{
+		SerialNumber:          serial,
+		Subject:               name,
+		NotBefore:             t.NotBefore.Std(),
+		NotAfter:              t.NotAfter.Std(),
+		MaxPathLen:            -1,
+		CRLDistributionPoints: t.CRLs,
+		SubjectKeyId:          keyID[:20],
+		SignatureAlgorithm:    smx509.SM2WithSM3,
+		KeyUsage:              smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment,
+	}
 	if t.CA { // In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
 		c.BasicConstraintsValid, c.IsCA = true, true
 		c.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign

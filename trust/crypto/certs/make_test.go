@@ -35,13 +35,24 @@ func parse(t testing.TB, der []byte) *certs.Certificate {
 }
 
 func caTemplate(name string, pathLen int) certs.Template {
-	return certs.Template{CommonName: name, Organization: "Test Authority", NotBefore: begin, NotAfter: begin.Add(3650 * day),
-		CA: true, PathLen: pathLen}
+	return certs.Template{
+		CommonName:   name,
+		Organization: "Test Authority",
+		NotBefore:    begin,
+		NotAfter:     begin.Add(3650 * day),
+		CA:           true,
+		PathLen:      pathLen,
+	}
 }
 
 func leafTemplate(name string) certs.Template {
-	return certs.Template{CommonName: name, Organization: "Test Authority", OrganizationCode: "11310000MAFAKE0193",
-		NotBefore: begin, NotAfter: begin.Add(365 * day)}
+	return certs.Template{
+		CommonName:       name,
+		Organization:     "Test Authority",
+		OrganizationCode: "11310000MAFAKE0193",
+		NotBefore:        begin,
+		NotAfter:         begin.Add(365 * day),
+	}
 }
 
 // An authority is a CA certificate and its key.

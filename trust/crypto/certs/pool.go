@@ -41,8 +41,12 @@ func NewPool(roots, others []*Certificate) *Pool { return (*SignatureCache)(nil)
 // Pool is like NewPool, but the pool uses k to avoid repeated verification.
 func (k *SignatureCache) Pool(roots, others []*Certificate) *Pool {
 	p := &Pool{
-		roots: make(map[trust.Digest]bool, len(roots)), issuers: make(map[issuerID]*issuer), byName: make(map[Name][]*issuer),
-		byKeyID: make(map[string]*issuer), signer: make(map[trust.Digest]trust.KeyID), cache: k,
+		roots:   make(map[trust.Digest]bool, len(roots)),
+		issuers: make(map[issuerID]*issuer),
+		byName:  make(map[Name][]*issuer),
+		byKeyID: make(map[string]*issuer),
+		signer:  make(map[trust.Digest]trust.KeyID),
+		cache:   k,
 	}
 	seen := make(map[trust.Digest]bool, len(roots)+len(others))
 	for i, c := range slices.Concat(roots, others) {

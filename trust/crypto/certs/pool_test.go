@@ -74,8 +74,9 @@ func TestPathLength(t *testing.T) {
 		}
 	}
 	for name, path := range map[string][]*certs.Certificate{
-		"a CA too many": list(under.issue(t, leafTemplate("Leaf")), under, sub, root), "end entity as issuer": list(sub, renewed),
-		"seven certificates": slices.Repeat(list(selfIssued), 7),
+		"a CA too many":        list(under.issue(t, leafTemplate("Leaf")), under, sub, root),
+		"end entity as issuer": list(sub, renewed),
+		"seven certificates":   slices.Repeat(list(selfIssued), 7),
 	} {
 		if err := certs.CheckPath(path, certs.PathOptions{}); !errors.Is(err, certs.ErrNoPath) {
 			t.Errorf("%s: CheckPath = %v, want ErrNoPath", name, err)

@@ -33,7 +33,9 @@ const (
 )
 
 var curves = map[string]elliptic.Curve{
-	"1.2.840.10045.3.1.7": elliptic.P256(), "1.3.132.0.34": elliptic.P384(), "1.3.132.0.35": elliptic.P521(),
+	"1.2.840.10045.3.1.7": elliptic.P256(),
+	"1.3.132.0.34":        elliptic.P384(),
+	"1.3.132.0.35":        elliptic.P521(),
 }
 
 // parseKey parses a SubjectPublicKeyInfo. An unusable key is only a defect, so the certificate can still be displayed and identified.

@@ -8,10 +8,23 @@ import (
 
 func TestNamed(t *testing.T) {
 	for text, want := range map[string]Algorithm{
-		"1.2.156.10197.1.401": SM3, "1.2.156.10197.1.401.2": SM3, "urn:oid:1.2.156.10197.1.401.1": SM3, "1.2.156.10197.1.501": SM3,
-		" Sm3\n": SM3, "SGD_SM3": SM3, "SM3withSM2": SM3, "http://www.w3.org/2001/04/xmldsig-more#sm3": SM3,
-		"SHA-256": SHA256, "http://www.w3.org/2001/04/xmlenc#sha512": SHA512, "1.2.840.113549.1.1.12": SHA384, "SHA1": SHA1,
-		"": "", "1.2.156.10197.1.401.3": "", "1.2.156.10197.1.301": "", "HMAC-SM3": "", "http://example.org/#sm3": "",
+		"1.2.156.10197.1.401":           SM3,
+		"1.2.156.10197.1.401.2":         SM3,
+		"urn:oid:1.2.156.10197.1.401.1": SM3,
+		"1.2.156.10197.1.501":           SM3,
+		" Sm3\n":                        SM3,
+		"SGD_SM3":                       SM3,
+		"SM3withSM2":                    SM3,
+		"http://www.w3.org/2001/04/xmldsig-more#sm3": SM3,
+		"SHA-256": SHA256,
+		"http://www.w3.org/2001/04/xmlenc#sha512": SHA512,
+		"1.2.840.113549.1.1.12":                   SHA384,
+		"SHA1":                                    SHA1,
+		"":                                        "",
+		"1.2.156.10197.1.401.3":                   "",
+		"1.2.156.10197.1.301":                     "",
+		"HMAC-SM3":                                "",
+		"http://example.org/#sm3":                 "",
 	} {
 		if got := Named(text); got != want {
 			t.Errorf("Named(%q) = %q, want %q", text, got, want)

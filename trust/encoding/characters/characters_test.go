@@ -31,11 +31,30 @@ func TestPrintable(t *testing.T) {
 		}
 	}
 	forbidden := map[string]rune{
-		"null": 0, "line feed": '\n', "delete": 0x7f, "next line": 0x85, "no-break space": 0xa0, "soft hyphen": 0xad, "Hangul filler": 0x3164,
-		"zero width space": 0x200b, "zero width joiner": 0x200d, "left-to-right mark": 0x200e, "right-to-left override": 0x202e,
-		"line separator": 0x2028, "isolate": 0x2066, "private use": 0xe000, "last private use": 0xf8ff, "byte order mark": 0xfeff,
-		"replacement": utf8.RuneError, "noncharacter": 0xffff, "noncharacter of plane 2": 0x2fffe, "noncharacter of plane 3": 0x3ffff,
-		"plane 4": 0x40000, "tag": 0xe0041, "private plane": 0xf0000, "last": utf8.MaxRune,
+		"null":                    0,
+		"line feed":               '\n',
+		"delete":                  0x7f,
+		"next line":               0x85,
+		"no-break space":          0xa0,
+		"soft hyphen":             0xad,
+		"Hangul filler":           0x3164,
+		"zero width space":        0x200b,
+		"zero width joiner":       0x200d,
+		"left-to-right mark":      0x200e,
+		"right-to-left override":  0x202e,
+		"line separator":          0x2028,
+		"isolate":                 0x2066,
+		"private use":             0xe000,
+		"last private use":        0xf8ff,
+		"byte order mark":         0xfeff,
+		"replacement":             utf8.RuneError,
+		"noncharacter":            0xffff,
+		"noncharacter of plane 2": 0x2fffe,
+		"noncharacter of plane 3": 0x3ffff,
+		"plane 4":                 0x40000,
+		"tag":                     0xe0041,
+		"private plane":           0xf0000,
+		"last":                    utf8.MaxRune,
 	}
 	for name, r := range forbidden {
 		if characters.Printable(r) {

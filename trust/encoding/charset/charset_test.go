@@ -44,8 +44,16 @@ func TestGB18030(t *testing.T) {
 
 func TestGuess(t *testing.T) {
 	for in, want := range map[string]string{
-		"1,\xca\xa7\xd0\xa7": "1,失效", "\xd6\xa3\xce\xb0": "郑伟", "\xd2\xb6\xc6\xbd": "叶平", "\xd5\xc5\x80": "张€",
-		"失效": "失效", "José·1": "José·1", "Иван": "Иван", "да 是": "да 是", "\ufeffда": "\ufeffда", "\ufeff\xd5\xc5": "",
+		"1,\xca\xa7\xd0\xa7": "1,失效",
+		"\xd6\xa3\xce\xb0":   "郑伟",
+		"\xd2\xb6\xc6\xbd":   "叶平",
+		"\xd5\xc5\x80":       "张€",
+		"失效":                 "失效",
+		"José·1":             "José·1",
+		"Иван":               "Иван",
+		"да 是":               "да 是",
+		"\ufeffда":           "\ufeffда",
+		"\ufeff\xd5\xc5":     "",
 	} {
 		if got, _ := charset.Guess([]byte(in)).Decode([]byte(in)); got != want {
 			t.Errorf("Guess(%+q) reads %q, want %q", in, got, want)

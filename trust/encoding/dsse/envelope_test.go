@@ -97,7 +97,9 @@ func TestMarshalRefuses(t *testing.T) {
 	full := dsse.New("t", []byte("p"))
 	full.Signatures = make([]dsse.Signature, dsse.MaxSignatures+1)
 	for name, e := range map[string]*dsse.Envelope{
-		"no type": dsse.New("", []byte("p")), "no payload": dsse.New("t", nil), "65 signatures": full,
+		"no type":       dsse.New("", []byte("p")),
+		"no payload":    dsse.New("t", nil),
+		"65 signatures": full,
 	} {
 		if data, err := e.Marshal(); err == nil {
 			t.Errorf("Marshal(%s) = %s, want an error", name, data)

@@ -30,11 +30,17 @@ const (
 
 // shapeKinds maps a shape to the kind of JSON value that it accepts, or to 0.
 var shapeKinds = [shapeAny + 1]Kind{
-	shapeString: String, shapeText: String, shapeBytes: String,
+	shapeString:  String,
+	shapeText:    String,
+	shapeBytes:   String,
 	shapeBoolean: Boolean,
-	shapeInt:     Number, shapeUint: Number, shapeFloat: Number,
-	shapeObject: Object, shapeMap: Object,
-	shapeList: Array, shapeArray: Array,
+	shapeInt:     Number,
+	shapeUint:    Number,
+	shapeFloat:   Number,
+	shapeObject:  Object,
+	shapeMap:     Object,
+	shapeList:    Array,
+	shapeArray:   Array,
 }
 
 // String returns the JSON term, for errors.

@@ -271,9 +271,19 @@ func TestMarshal(t *testing.T) {
 func TestRoundTrip(t *testing.T) {
 	digest := trust.Digest{1, 2}
 	want := list{
-		Base: Base{Version: 1}, Name: "上海 \"<>\\", Sequence: strictjson.MaxInteger, Current: true, Issued: 1_795_334_400, Previous: &digest,
-		Data: []byte{0, 255}, Provinces: []province{{"310000", "上海"}}, Peers: map[string]peer{"b": {"x", "y"}, "a": {}},
-		Codes: []trust.Province{"820000"}, Contact: &peer{}, Matrix: [2][]int{{1}, {}}, Byte: 255,
+		Base:      Base{Version: 1},
+		Name:      "上海 \"<>\\",
+		Sequence:  strictjson.MaxInteger,
+		Current:   true,
+		Issued:    1_795_334_400,
+		Previous:  &digest,
+		Data:      []byte{0, 255},
+		Provinces: []province{{"310000", "上海"}},
+		Peers:     map[string]peer{"b": {"x", "y"}, "a": {}},
+		Codes:     []trust.Province{"820000"},
+		Contact:   &peer{},
+		Matrix:    [2][]int{{1}, {}},
+		Byte:      255,
 	}
 	data, err := strictjson.Marshal(want)
 	if err != nil {

@@ -31,7 +31,10 @@ func leaves(n int) (all delta.Leaves, root trust.Digest) {
 func manifest() *delta.Manifest {
 	one, _ := leaves(1)
 	return &delta.Manifest{
-		Version: delta.FormatVersion, Series: series, Number: 7, Written: 1,
+		Version:   delta.FormatVersion,
+		Series:    series,
+		Number:    7,
+		Written:   1,
 		National:  &delta.National{First: 1, Lists: delta.Digests{{1}}, Payloads: delta.Digests{{2}}},
 		Provinces: []delta.Province{{Code: "310000", Head: []byte("head"), From: 2, Leaves: one}, {Code: "820000"}},
 	}
@@ -159,8 +162,12 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 }
 
 var truncated = []statuslog.Entry{{
-	Ref: statuslog.EventRef{Position: 3, Index: 1}, Authority: "A", Recorded: 9, Number: 2, Void: true,
-	Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: 8},
+	Ref:       statuslog.EventRef{Position: 3, Index: 1},
+	Authority: "A",
+	Recorded:  9,
+	Number:    2,
+	Void:      true,
+	Event:     statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: 8},
 }}
 
 func TestTruncatedEventsRoundTrip(t *testing.T) {

@@ -127,8 +127,17 @@ func MarshalTruncated(events []statuslog.Entry) (documents [][]byte) {
 		all := make([]truncatedEvent, len(run))
 		for i, e := range run {
 			all[i] = truncatedEvent{
-				Authority: e.Authority, Number: e.Number, Kind: e.Kind, Subject: e.Subject, Status: e.Status,
-				Effective: e.Effective, Recorded: e.Recorded, Position: e.Ref.Position, Index: e.Ref.Index, Expires: e.Expires, Licence: e.Licence,
+				Authority: e.Authority,
+				Number:    e.Number,
+				Kind:      e.Kind,
+				Subject:   e.Subject,
+				Status:    e.Status,
+				Effective: e.Effective,
+				Recorded:  e.Recorded,
+				Position:  e.Ref.Position,
+				Index:     e.Ref.Index,
+				Expires:   e.Expires,
+				Licence:   e.Licence,
 			}
 		}
 		documents = append(documents, must(encoding.Marshal(all)))
@@ -147,8 +156,12 @@ func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
 			return nil, trust.Refuse(trust.Malformed, "a truncated event whose authority has %d bytes", len(c.Authority))
 		}
 		events = append(events, statuslog.Entry{
-			Ref: statuslog.EventRef{Position: c.Position, Index: c.Index}, Authority: c.Authority, Recorded: c.Recorded, Number: c.Number,
-			Void: true, Event: statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective, Expires: c.Expires, Licence: c.Licence},
+			Ref:       statuslog.EventRef{Position: c.Position, Index: c.Index},
+			Authority: c.Authority,
+			Recorded:  c.Recorded,
+			Number:    c.Number,
+			Void:      true,
+			Event:     statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective, Expires: c.Expires, Licence: c.Licence},
 		})
 	}
 	return events, nil

@@ -114,8 +114,11 @@ type ProvinceSummary struct {
 // Summary describes the pack at the given time. With a clock in doubt, all data counts as expired.
 func (v *Verified) Summary(c Clock) Summary {
 	s := Summary{
-		Issued: v.manifest.Issued, NationalList: v.national.Sequence, FalseHitOneIn: golomb.FalseHitOneIn, Doubt: v.doubt(c),
-		Provinces: []ProvinceSummary{},
+		Issued:        v.manifest.Issued,
+		NationalList:  v.national.Sequence,
+		FalseHitOneIn: golomb.FalseHitOneIn,
+		Doubt:         v.doubt(c),
+		Provinces:     []ProvinceSummary{},
 	}
 	for _, held := range v.manifest.Provinces {
 		code, p := held.Code, v.View().Provinces[held.Code]
@@ -124,8 +127,13 @@ func (v *Verified) Summary(c Clock) Summary {
 			freshness = v.View().Age(code, c.Now).Freshness
 		}
 		s.Provinces = append(s.Provinces, ProvinceSummary{
-			Province: code, NameZH: p.Entry.NameZH, NameEN: p.Entry.NameEN, Issued: p.Head.Issued, Freshness: freshness.String(),
-			Authorities: len(held.Authorities), Subjects: held.Subjects,
+			Province:    code,
+			NameZH:      p.Entry.NameZH,
+			NameEN:      p.Entry.NameEN,
+			Issued:      p.Head.Issued,
+			Freshness:   freshness.String(),
+			Authorities: len(held.Authorities),
+			Subjects:    held.Subjects,
 		})
 	}
 	return s

@@ -122,7 +122,9 @@ func TestSealedPDF(t *testing.T) {
 	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}, Time: now}
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
 	for want, file := range map[verdict.Finding][]byte{
-		verdict.FormatNotGranted: file, verdict.ContentAltered: pdftest.Alter(file), verdict.FileRewritten: pdftest.Rewrite(file),
+		verdict.FormatNotGranted: file,
+		verdict.ContentAltered:   pdftest.Alter(file),
+		verdict.FileRewritten:    pdftest.Rewrite(file),
 	} {
 		if v := judge(f.verified(), string(file), rightClock); v.Reasons[0].Finding != want {
 			t.Errorf("Judge() = %s %v, want %s", v.Result, v.Reasons, want)

@@ -32,14 +32,29 @@ type world struct {
 func newWorld() *world {
 	w := &world{coordinator: must(sm2sig.Generate(nil)), listKey: must(sm2sig.Generate(nil)), headKey: must(sm2sig.Generate(nil))}
 	w.list = &national.List{
-		Version: 1, Sequence: 1, Issued: start, NextUpdate: start + 1000, Operator: "x", Threshold: 1, Policy: national.DefaultPolicy(),
-		Keys:  []national.Key{must(national.NewKey(w.coordinator, national.RoleNational, ""))},
-		Roots: [][]byte{must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "root", CA: true, NotBefore: start, NotAfter: start + 1000}, w.coordinator))},
+		Version:    1,
+		Sequence:   1,
+		Issued:     start,
+		NextUpdate: start + 1000,
+		Operator:   "x",
+		Threshold:  1,
+		Policy:     national.DefaultPolicy(),
+		Keys:       []national.Key{must(national.NewKey(w.coordinator, national.RoleNational, ""))},
+		Roots:      [][]byte{must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "root", CA: true, NotBefore: start, NotAfter: start + 1000}, w.coordinator))},
 		Provinces: []national.Province{{
-			Code: "310000", NameZH: "x", NameEN: "x", Status: national.Admitted, Since: start, History: []national.Period{}, Epoch: 1,
-			ListKeys: []national.Key{must(national.NewKey(w.listKey, national.RoleList, "310000"))}, ListThreshold: 1,
-			HeadKeys:   []national.Key{must(national.NewKey(w.headKey, national.RoleHead, "310000"))},
-			Algorithms: []string{"SM2"}, Types: []string{"x"}, Peers: []national.Peer{},
+			Code:          "310000",
+			NameZH:        "x",
+			NameEN:        "x",
+			Status:        national.Admitted,
+			Since:         start,
+			History:       []national.Period{},
+			Epoch:         1,
+			ListKeys:      []national.Key{must(national.NewKey(w.listKey, national.RoleList, "310000"))},
+			ListThreshold: 1,
+			HeadKeys:      []national.Key{must(national.NewKey(w.headKey, national.RoleHead, "310000"))},
+			Algorithms:    []string{"SM2"},
+			Types:         []string{"x"},
+			Peers:         []national.Peer{},
 		}},
 	}
 	w.doc = w.sign(w.list)
@@ -56,8 +71,13 @@ func (w *world) head(sequence uint64, leaves [][]byte, change func(*head.Head), 
 		tree.Append(leaf)
 	}
 	h := head.Head{
-		Version: 1, Province: "310000", Epoch: 1, Sequence: sequence, Issued: start + trust.Time(sequence),
-		TrustList: head.ListRef{Number: 2, Digest: trust.Digest{1}}, Log: national.LogState{Size: tree.Size(), Root: tree.Root()},
+		Version:      1,
+		Province:     "310000",
+		Epoch:        1,
+		Sequence:     sequence,
+		Issued:       start + trust.Time(sequence),
+		TrustList:    head.ListRef{Number: 2, Digest: trust.Digest{1}},
+		Log:          national.LogState{Size: tree.Size(), Root: tree.Root()},
 		NationalList: head.NationalRef{Sequence: 1, Digest: w.doc.Digest},
 	}
 	if change != nil {

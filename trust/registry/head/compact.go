@@ -38,7 +38,10 @@ type compactSignature struct {
 // The options are constant, so an error would fail every test.
 var (
 	compactEncoding, _ = cbor.EncOptions{
-		Sort: cbor.SortCoreDeterministic, IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, NilContainers: cbor.NilContainerAsEmpty,
+		Sort:          cbor.SortCoreDeterministic,
+		IndefLength:   cbor.IndefLengthForbidden,
+		TagsMd:        cbor.TagsForbidden,
+		NilContainers: cbor.NilContainerAsEmpty,
 	}.EncMode()
 	compactDecoding, _ = cbor.DecOptions{
 		IndefLength:       cbor.IndefLengthForbidden,
@@ -55,10 +58,18 @@ var (
 // head has extensions, or the envelope is formatted differently from this package's output, Compact returns Raw.
 func (d *Document) Compact() []byte {
 	c := compact{
-		Version: d.Version, Province: d.Province, Epoch: d.Epoch, Sequence: d.Sequence, Issued: int64(d.Issued),
-		ListNumber: d.TrustList.Number, ListDigest: d.TrustList.Digest,
-		Size: d.Log.Size, Root: d.Log.Root,
-		NationalSequence: d.NationalList.Sequence, NationalDigest: d.NationalList.Digest, Heartbeats: d.Heartbeats,
+		Version:          d.Version,
+		Province:         d.Province,
+		Epoch:            d.Epoch,
+		Sequence:         d.Sequence,
+		Issued:           int64(d.Issued),
+		ListNumber:       d.TrustList.Number,
+		ListDigest:       d.TrustList.Digest,
+		Size:             d.Log.Size,
+		Root:             d.Log.Root,
+		NationalSequence: d.NationalList.Sequence,
+		NationalDigest:   d.NationalList.Digest,
+		Heartbeats:       d.Heartbeats,
 	}
 	for _, s := range d.envelope.Signatures {
 		var id trust.KeyID
@@ -105,7 +116,11 @@ func ReadCompact(carried []byte) (*Document, error) {
 // envelope returns the head's envelope as Sign would have written it.
 func (c *compact) envelope() ([]byte, error) {
 	h := Head{
-		Version: c.Version, Province: c.Province, Epoch: c.Epoch, Sequence: c.Sequence, Issued: trust.Time(c.Issued),
+		Version:      c.Version,
+		Province:     c.Province,
+		Epoch:        c.Epoch,
+		Sequence:     c.Sequence,
+		Issued:       trust.Time(c.Issued),
 		TrustList:    ListRef{Number: c.ListNumber, Digest: c.ListDigest},
 		Log:          national.LogState{Size: c.Size, Root: c.Root},
 		NationalList: NationalRef{Sequence: c.NationalSequence, Digest: c.NationalDigest},

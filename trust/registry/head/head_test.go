@@ -38,7 +38,10 @@ var keys = sync.OnceValue(func() (keys [4]*sm2sig.PrivateKey) {
 
 func entry() *national.Province {
 	return &national.Province{
-		Code: "310000", Status: national.Admitted, Since: start - 1000, Epoch: 1,
+		Code:   "310000",
+		Status: national.Admitted,
+		Since:  start - 1000,
+		Epoch:  1,
 		HeadKeys: []national.Key{must(national.NewKey(keys()[0], national.RoleHead, "310000")),
 			must(national.NewKey(keys()[1], national.RoleHead, "310000"))},
 	}
@@ -46,7 +49,11 @@ func entry() *national.Province {
 
 func first() *head.Head {
 	return &head.Head{
-		Version: 1, Province: "310000", Epoch: 1, Sequence: 100, Issued: start,
+		Version:      1,
+		Province:     "310000",
+		Epoch:        1,
+		Sequence:     100,
+		Issued:       start,
 		TrustList:    head.ListRef{Number: 3, Digest: trust.Digest{3}},
 		Log:          national.LogState{Size: 50, Root: trust.Digest{50}},
 		NationalList: head.NationalRef{Sequence: 2, Digest: trust.Digest{2}},

@@ -195,7 +195,9 @@ func TestGrants(t *testing.T) {
 func TestStatusAt(t *testing.T) {
 	a := list.Anchor{
 		History: []list.Period{{Status: list.Granted, Since: 100}, {Status: list.Suspended, Since: 200, Reason: "audit"}},
-		Status:  list.Withdrawn, Since: 300, Reason: "merged",
+		Status:  list.Withdrawn,
+		Since:   300,
+		Reason:  "merged",
 	}
 	for _, test := range []struct {
 		at     trust.Time
@@ -239,7 +241,11 @@ func TestStatusSigners(t *testing.T) {
 		{"unknown authority", 21, "nobody", false, 7, trust.UnknownAuthority, false},
 	} {
 		m := statuslog.LeafMeta{
-			Province: l.Province, KeyID: key(test.n).Public().ID(), Authority: test.authority, Operator: test.operator, Position: test.position,
+			Province:  l.Province,
+			KeyID:     key(test.n).Public().ID(),
+			Authority: test.authority,
+			Operator:  test.operator,
+			Position:  test.position,
 		}
 		counter := statuslog.NewCounter(l)
 		got, _ := counter.Key(m)

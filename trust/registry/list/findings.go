@@ -35,7 +35,10 @@ type Findings struct {
 var (
 	encoder, _ = cbor.CoreDetEncOptions().EncMode()
 	decoder, _ = cbor.DecOptions{
-		IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, MaxNestedLevels: 5, MaxArrayElements: 1 << 20,
+		IndefLength:      cbor.IndefLengthForbidden,
+		TagsMd:           cbor.TagsForbidden,
+		MaxNestedLevels:  5,
+		MaxArrayElements: 1 << 20,
 	}.DecMode()
 )
 
@@ -54,9 +57,12 @@ func (e *Evaluated) findings(entry *national.Province) Findings {
 	}
 	o, parsed := e.outcomes()
 	return Findings{
-		Version: FindingsVersion, InputDigest: InputDigest(entry, e.roots), ListKeysRevoked: e.CheckKeys(entry) != nil,
-		Counting: uint64(len(e.Anchors)), Refused: uint64(len(e.Refused)),
-		Outcomes: bytes.Clone(appendIndex(o.encode(), &e.List, parsed, spans, text)), // without spare capacity
+		Version:         FindingsVersion,
+		InputDigest:     InputDigest(entry, e.roots),
+		ListKeysRevoked: e.CheckKeys(entry) != nil,
+		Counting:        uint64(len(e.Anchors)),
+		Refused:         uint64(len(e.Refused)),
+		Outcomes:        bytes.Clone(appendIndex(o.encode(), &e.List, parsed, spans, text)), // without spare capacity
 	}
 }
 

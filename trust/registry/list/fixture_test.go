@@ -64,19 +64,33 @@ func root() *certs.Certificate { return must(certs.Parse(pkiOnce().root)) }
 
 func entry() *national.Province {
 	return &national.Province{
-		Code: "310000", NameZH: "上海市", NameEN: "Shanghai", Status: national.Admitted, Since: start - 100*day,
+		Code:   "310000",
+		NameZH: "上海市",
+		NameEN: "Shanghai",
+		Status: national.Admitted,
+		Since:  start - 100*day,
 		ListKeys: []national.Key{must(national.NewKey(key(0), national.RoleList, "310000")),
 			must(national.NewKey(key(1), national.RoleList, "310000"))},
-		ListThreshold: 2, Epoch: 1, Algorithms: []string{"SM2"}, Types: []string{"111*", "seal"},
+		ListThreshold: 2,
+		Epoch:         1,
+		Algorithms:    []string{"SM2"},
+		Types:         []string{"111*", "seal"},
 	}
 }
 
 func anchor(id string, certificate []byte) list.Anchor {
 	return list.Anchor{
-		ID: id, Name: "上海市公安局", Authority: "11310000MB0000000A", Roles: []list.Role{list.RoleIssuer},
-		Certificate: certificate, CredentialTypes: []string{"11100001"}, Formats: []string{"HT1"},
-		Status: list.Granted, Since: start - 50*day, StatusSigner: list.SignerSelf,
-		StatusCoverage: list.Coverage{Kind: list.CoverageLog, Since: start - 50*day},
+		ID:              id,
+		Name:            "上海市公安局",
+		Authority:       "11310000MB0000000A",
+		Roles:           []list.Role{list.RoleIssuer},
+		Certificate:     certificate,
+		CredentialTypes: []string{"11100001"},
+		Formats:         []string{"HT1"},
+		Status:          list.Granted,
+		Since:           start - 50*day,
+		StatusSigner:    list.SignerSelf,
+		StatusCoverage:  list.Coverage{Kind: list.CoverageLog, Since: start - 50*day},
 	}
 }
 
@@ -84,7 +98,12 @@ func anchor(id string, certificate []byte) list.Anchor {
 func list1() *list.List {
 	x := pkiOnce()
 	l := &list.List{
-		Version: 1, Province: "310000", Epoch: 1, Number: 1, Issued: start, NextUpdate: start + 7*day,
+		Version:            1,
+		Province:           "310000",
+		Epoch:              1,
+		Number:             1,
+		Issued:             start,
+		NextUpdate:         start + 7*day,
 		Anchors:            []list.Anchor{anchor("ca", x.ca), anchor("ca.sub", x.sub), anchor("leaf", x.leaf)},
 		OperatorStatusKeys: []list.StatusKey{{Key: key(20).Public()}},
 		SupplyPoints:       []string{"https://trust.example/310000"},

@@ -43,8 +43,10 @@ func (r row) appendTo(b []byte) []byte {
 func (x *index) row(at uint32) row {
 	b := x.rows[at*rowSize:][:rowSize]
 	return row{
-		Span:  strictjson.Span{From: int(order.Uint32(b)), To: int(order.Uint32(b[4:]))},
-		flags: Flags(order.Uint16(b[8:])), since: trust.Time(order.Uint64(b[10:])), notAfter: trust.Time(order.Uint64(b[18:])),
+		Span:     strictjson.Span{From: int(order.Uint32(b)), To: int(order.Uint32(b[4:]))},
+		flags:    Flags(order.Uint16(b[8:])),
+		since:    trust.Time(order.Uint64(b[10:])),
+		notAfter: trust.Time(order.Uint64(b[18:])),
 	}
 }
 

@@ -27,9 +27,18 @@ type Summary struct {
 // Summary returns the summary of d. It shares slices with d.
 func (d *Document) Summary() *Summary {
 	return &Summary{
-		Province: d.Province, Epoch: d.Epoch, Number: d.Number, Issued: d.Issued, NextUpdate: d.NextUpdate, Previous: d.Previous,
-		Digest: d.Digest, SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, Peers: d.Peers,
-		ApprovalAbove: d.ApprovalAbove, HeartbeatIntervals: d.HeartbeatIntervals(),
+		Province:           d.Province,
+		Epoch:              d.Epoch,
+		Number:             d.Number,
+		Issued:             d.Issued,
+		NextUpdate:         d.NextUpdate,
+		Previous:           d.Previous,
+		Digest:             d.Digest,
+		SubjectKeyDigest:   d.SubjectKeyDigest,
+		EarlierSubjectKeys: d.EarlierSubjectKeys,
+		Peers:              d.Peers,
+		ApprovalAbove:      d.ApprovalAbove,
+		HeartbeatIntervals: d.HeartbeatIntervals(),
 	}
 }
 

@@ -131,7 +131,11 @@ const (
 )
 
 var roleFlags = map[Role]Flags{
-	RoleCA: linkingOnly, RoleIssuer: issuing, RoleCopyMaker: copyMaking, RoleSealMaker: sealMaking, RoleTimeStamp: timeStamping,
+	RoleCA:        linkingOnly,
+	RoleIssuer:    issuing,
+	RoleCopyMaker: copyMaking,
+	RoleSealMaker: sealMaking,
+	RoleTimeStamp: timeStamping,
 }
 
 // Flag returns the flag of the anchors with this role.

@@ -16,8 +16,10 @@ import (
 func catalogue(n int) (all national.Catalogue) {
 	for i := range n {
 		all = append(all, national.CredentialType{
-			Code: fmt.Sprintf("11990000000000%07d", i), NameZH: "示例经营许可证第" + string(rune('一'+i)) + "类",
-			NameEN: fmt.Sprintf("Example licence to operate, no. %04d", i), DefinedBy: "示例监督管理总局",
+			Code:      fmt.Sprintf("11990000000000%07d", i),
+			NameZH:    "示例经营许可证第" + string(rune('一'+i)) + "类",
+			NameEN:    fmt.Sprintf("Example licence to operate, no. %04d", i),
+			DefinedBy: "示例监督管理总局",
 		})
 	}
 	return all
@@ -99,8 +101,14 @@ func TestResolve(t *testing.T) {
 		{Code: "A", NameZH: "中华人民共和国机动车驾驶证", NameEN: "Driving licence"}, {Code: "B", NameZH: "船员证"}, {Code: "C", NameZH: "船员证"},
 	}
 	for text, want := range map[string]string{
-		"A": "A", "unlisted": "unlisted", "机动车驾驶证": "A", "driving Licence": "A", "船员证": "船员证 (B), 船员证 (C)",
-		"驾驶证": "did you mean 中华人民共和国机动车驾驶证 (A)?", "护照": "give its code", "": "give its code",
+		"A":               "A",
+		"unlisted":        "unlisted",
+		"机动车驾驶证":          "A",
+		"driving Licence": "A",
+		"船员证":             "船员证 (B), 船员证 (C)",
+		"驾驶证":             "did you mean 中华人民共和国机动车驾驶证 (A)?",
+		"护照":              "give its code",
+		"":                "give its code",
 	} {
 		if code, err := c.Resolve(text); code != want && (err == nil || len(want) == 1 || !strings.Contains(err.Error(), want)) {
 			t.Errorf("Resolve(%q) = %q, %v, want %q", text, code, err, want)

@@ -53,12 +53,18 @@ var rootDER = sync.OnceValue(func() []byte {
 // province returns an admitted province whose list keys are keys n and n+1 (threshold 2), whose head key is n+2.
 func province(code trust.Province, n int) national.Province {
 	return national.Province{
-		Code: code, NameZH: "上海市", NameEN: "Shanghai", Status: national.Admitted, Since: start - 100*day,
+		Code:          code,
+		NameZH:        "上海市",
+		NameEN:        "Shanghai",
+		Status:        national.Admitted,
+		Since:         start - 100*day,
 		ListKeys:      []national.Key{proved(n, national.RoleList, code), proved(n+1, national.RoleList, code)},
 		ListThreshold: 2,
 		HeadKeys:      []national.Key{proved(n+2, national.RoleHead, code)},
-		Epoch:         1, Algorithms: []string{"SM2"}, Types: []string{"*"},
-		Peers: []national.Peer{{ID: "12D3KooW" + string(code), Addrs: []string{"/dns4/node.example/tcp/4001"}}},
+		Epoch:         1,
+		Algorithms:    []string{"SM2"},
+		Types:         []string{"*"},
+		Peers:         []national.Peer{{ID: "12D3KooW" + string(code), Addrs: []string{"/dns4/node.example/tcp/4001"}}},
 	}
 }
 
@@ -67,7 +73,11 @@ func list1() *national.List {
 	at := province("820000", 30)
 	at.NameZH, at.NameEN = "澳门特别行政区", "Macao"
 	return &national.List{
-		Version: 1, Sequence: 1, Issued: start, NextUpdate: start + 30*day, Operator: "国家政务服务平台",
+		Version:    1,
+		Sequence:   1,
+		Issued:     start,
+		NextUpdate: start + 30*day,
+		Operator:   "国家政务服务平台",
 		Keys: []national.Key{proved(0, national.RoleNational, ""), proved(1, national.RoleNational, ""),
 			proved(2, national.RoleNational, "")},
 		Threshold: 2,

@@ -39,7 +39,9 @@ func TestMayGrant(t *testing.T) {
 func TestStatusAt(t *testing.T) {
 	e := national.Province{
 		History: []national.Period{{Status: national.Admitted, Since: 100}, {Status: national.Suspended, Since: 200, Reason: "audit"}},
-		Status:  national.Admitted, Since: 300, Reason: "audit ended",
+		Status:  national.Admitted,
+		Since:   300,
+		Reason:  "audit ended",
 	}
 	for _, test := range []struct {
 		at     trust.Time

@@ -16,8 +16,10 @@ import (
 func revoking() *national.List {
 	l := list1()
 	l.RevokedCertificates = []national.RootCRL{{
-		Issuer: must(certs.Parse(rootDER())).RawSubject, Series: trust.Digest{1}, ThisUpdate: start,
-		Entries: []national.Revocation{{Serial: "0080", Since: start - day, Reason: certs.CACompromise}, {Serial: "7f", Since: start, Reason: certs.CertificateHold}},
+		Issuer:     must(certs.Parse(rootDER())).RawSubject,
+		Series:     trust.Digest{1},
+		ThisUpdate: start,
+		Entries:    []national.Revocation{{Serial: "0080", Since: start - day, Reason: certs.CACompromise}, {Serial: "7f", Since: start, Reason: certs.CertificateHold}},
 	}}
 	return l
 }

@@ -224,8 +224,9 @@ func TestCheckTime(t *testing.T) {
 func TestCompromise(t *testing.T) {
 	pin := func(sequence uint64) *national.Compromise {
 		return &national.Compromise{
-			Head: national.HeadRef{Epoch: 1, Sequence: sequence, Digest: trust.Digest{1}}, TrustList: trust.Digest{2},
-			Log: national.LogState{Size: sequence, Root: trust.Digest{3}},
+			Head:      national.HeadRef{Epoch: 1, Sequence: sequence, Digest: trust.Digest{1}},
+			TrustList: trust.Digest{2},
+			Log:       national.LogState{Size: sequence, Root: trust.Digest{3}},
 		}
 	}
 	status := func(e *national.Province, s national.Status) {

@@ -46,16 +46,25 @@ func TestCheck(t *testing.T) {
 // rivals has an honest member, and one that claims all that a list can.
 var rivals = pattern.Set{Members: []pattern.Member{
 	{Province: "310000", Serves: true, Grants: []pattern.Grant{{Start: app.Start, Kind: pattern.Live}}, Patterns: []pattern.Pattern{app}},
-	{Province: "330000", Serves: true, Grants: []pattern.Grant{{Kind: pattern.Live}}, Patterns: []pattern.Pattern{
-		{ID: "any", MinLength: pattern.MinCode, MaxLength: pattern.MaxBare, Alphabet: pattern.Text, Kind: pattern.Live},
-		{ID: "taken", Start: app.Start + "1", MinLength: 20, MaxLength: 200, Alphabet: pattern.Bytes, Kind: pattern.Live},
-	}},
+	{
+		Province: "330000",
+		Serves:   true,
+		Grants:   []pattern.Grant{{Kind: pattern.Live}},
+		Patterns: []pattern.Pattern{
+			{ID: "any", MinLength: pattern.MinCode, MaxLength: pattern.MaxBare, Alphabet: pattern.Text, Kind: pattern.Live},
+			{ID: "taken", Start: app.Start + "1", MinLength: 20, MaxLength: 200, Alphabet: pattern.Bytes, Kind: pattern.Live},
+		},
+	},
 }}
 
 func TestHoldsLive(t *testing.T) {
 	for text, want := range map[string]bool{
-		"办理居住证https://a.example/123456": true, "HTTPS://A.EXAMPLE/123456": true, "https：、、a。example、123456": true,
-		"办理居住证": false, "202612270001": false, "https://b.example/123456": false,
+		"办理居住证https://a.example/123456": true,
+		"HTTPS://A.EXAMPLE/123456":      true,
+		"https：、、a。example、123456":      true,
+		"办理居住证":                         false,
+		"202612270001":                  false,
+		"https://b.example/123456":      false,
 	} {
 		if got := rivals.HoldsLive(text); got != want {
 			t.Errorf("HoldsLive(%q) = %v, want %v", text, got, want)

@@ -132,8 +132,15 @@ func readPKITS(t *testing.T) (cases []*chainCase) {
 		return all
 	}
 	for _, c := range file.Cases {
-		cases = append(cases, &chainCase{id: c.ID, leaf: read("certs", c.EndEntity)[0], others: read("certs", c.Intermediates...),
-			roots: read("certs", file.TrustAnchor), crls: read("crls", append([]string{"TrustAnchorRootCRL.crl"}, c.CRLs...)...), at: file.ValidationTime, valid: c.Valid})
+		cases = append(cases, &chainCase{
+			id:     c.ID,
+			leaf:   read("certs", c.EndEntity)[0],
+			others: read("certs", c.Intermediates...),
+			roots:  read("certs", file.TrustAnchor),
+			crls:   read("crls", append([]string{"TrustAnchorRootCRL.crl"}, c.CRLs...)...),
+			at:     file.ValidationTime,
+			valid:  c.Valid,
+		})
 	}
 	return cases
 }
@@ -174,8 +181,17 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 		return all
 	}
 	for _, c := range file.TestCases {
-		one := &chainCase{id: c.ID, leaf: der(c.Leaf)[0], others: der(c.Others...), roots: der(c.Roots...), crls: der(c.CRLs...),
-			at: now, valid: c.Result == "SUCCESS", usage: c.Usage, depth: c.Depth}
+		one := &chainCase{
+			id:     c.ID,
+			leaf:   der(c.Leaf)[0],
+			others: der(c.Others...),
+			roots:  der(c.Roots...),
+			crls:   der(c.CRLs...),
+			at:     now,
+			valid:  c.Result == "SUCCESS",
+			usage:  c.Usage,
+			depth:  c.Depth,
+		}
 		if c.Peer != nil && (c.Peer.Kind == "DNS" || c.Peer.Kind == "IP") {
 			one.host = c.Peer.Value
 		}

@@ -226,8 +226,13 @@ func (in *CheckedCRL) Event() statuslog.Event {
 		number = "" // it may be another CRL partition, whose higher number would exclude the right one forever
 	}
 	return statuslog.Event{
-		Kind: statuslog.KindCRL, Subject: subject, Status: statuslog.StatusValid,
-		Effective: crl.ThisUpdate, Expires: crl.NextUpdate, SourceCode: number, Reason: reason,
+		Kind:       statuslog.KindCRL,
+		Subject:    subject,
+		Status:     statuslog.StatusValid,
+		Effective:  crl.ThisUpdate,
+		Expires:    crl.NextUpdate,
+		SourceCode: number,
+		Reason:     reason,
 	}
 }
 

@@ -81,8 +81,12 @@ func (in *CheckedCRL) eventFor(subject trust.Subject, e *certs.RevokedEntry) sta
 		return in.lift(subject)
 	}
 	return statuslog.Event{
-		Kind: statuslog.KindCertificate, Subject: subject, Status: StatusOf(e.Reason),
-		Effective: in.since(e), SourceCode: e.Reason.String(), Reason: in.reason(),
+		Kind:       statuslog.KindCertificate,
+		Subject:    subject,
+		Status:     StatusOf(e.Reason),
+		Effective:  in.since(e),
+		SourceCode: e.Reason.String(),
+		Reason:     in.reason(),
 	}
 }
 
@@ -100,8 +104,12 @@ func (in *CheckedCRL) since(e *certs.RevokedEntry) trust.Time {
 
 func (in *CheckedCRL) lift(subject trust.Subject) statuslog.Event {
 	return statuslog.Event{
-		Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusValid,
-		Effective: in.CRL.ThisUpdate, SourceCode: certs.RemoveFromCRL.String(), Reason: in.tag,
+		Kind:       statuslog.KindCertificate,
+		Subject:    subject,
+		Status:     statuslog.StatusValid,
+		Effective:  in.CRL.ThisUpdate,
+		SourceCode: certs.RemoveFromCRL.String(),
+		Reason:     in.tag,
 	}
 }
 

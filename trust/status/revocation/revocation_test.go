@@ -192,8 +192,13 @@ func TestImport(t *testing.T) {
 	}
 
 	// 2 is no longer on hold, 3 is final, 1 was compromised, 4 has a milder reason, and 5 is no longer listed.
-	w.log.appendAs(police, statuslog.Event{Kind: statuslog.KindCertificate, Subject: statuslog.CertificateSubject(w.ca.Subject(), serial(9)),
-		Status: statuslog.StatusSuspended, Effective: now - 2*hour, Reason: "by hand"})
+	w.log.appendAs(police, statuslog.Event{
+		Kind:      statuslog.KindCertificate,
+		Subject:   statuslog.CertificateSubject(w.ca.Subject(), serial(9)),
+		Status:    statuslog.StatusSuspended,
+		Effective: now - 2*hour,
+		Reason:    "by hand",
+	})
 	second := w.make(w.template(now-hour,
 		entry(3, certs.CessationOfOperation, now-2*hour), entry(1, certs.KeyCompromise, now-4*hour), entry(4, certs.Superseded, now-60*hour)))
 	p = w.take(second, 100)

@@ -31,7 +31,11 @@ func version(n int) string {
 
 // names has the names of one licence. F is its file.
 var names = map[string]string{
-	"1": version(1), "2": version(2), "3": version(3), "L": identifier.LocalName(licenceType, issuer, "N1"), "F": "file",
+	"1": version(1),
+	"2": version(2),
+	"3": version(3),
+	"L": identifier.LocalName(licenceType, issuer, "N1"),
+	"F": "file",
 	"M": identifier.LocalName(licenceType, issuer, "N2"),
 	"X": identifier.Verbatim + strings.Replace(version(2), ".1.002", ".1-1.002", 1),
 }

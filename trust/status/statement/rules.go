@@ -122,8 +122,12 @@ func Pin(name trust.Subject, s statuslog.State, local *trust.Subject) *statuslog
 		return nil
 	}
 	return &statuslog.Event{
-		Kind: statuslog.KindCredential, Subject: name, Status: statuslog.StatusValid, Effective: statuslog.FirstEffective, SourceCode: fromFile,
-		Licence: local,
+		Kind:       statuslog.KindCredential,
+		Subject:    name,
+		Status:     statuslog.StatusValid,
+		Effective:  statuslog.FirstEffective,
+		SourceCode: fromFile,
+		Licence:    local,
 	}
 }
 

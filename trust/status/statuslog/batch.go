@@ -120,7 +120,12 @@ func decodeSigned(signed []byte) (*SignedBatch, error) {
 		return nil, err
 	}
 	return &SignedBatch{
-		Batch: batch, KeyID: trust.KeyID(p.KeyID), Raw: signed, protected: s.Protected, payload: s.Payload, signature: s.Signature,
+		Batch:     batch,
+		KeyID:     trust.KeyID(p.KeyID),
+		Raw:       signed,
+		protected: s.Protected,
+		payload:   s.Payload,
+		signature: s.Signature,
 	}, nil
 }
 
@@ -136,8 +141,12 @@ func (s *SignedBatch) Entries(position uint64, recorded trust.Time) []Entry {
 	entries := make([]Entry, len(s.Events))
 	for i, e := range s.Events {
 		entries[i] = Entry{
-			Ref: EventRef{Position: position, Index: uint32(i)}, Authority: s.Authority, Recorded: recorded,
-			Number: s.Number, Operator: s.Operator, Event: e,
+			Ref:       EventRef{Position: position, Index: uint32(i)},
+			Authority: s.Authority,
+			Recorded:  recorded,
+			Number:    s.Number,
+			Operator:  s.Operator,
+			Event:     e,
 		}
 	}
 	return entries

@@ -35,7 +35,11 @@ func subjectOf(n int) trust.Subject { return HandleSubject(fmt.Appendf(nil, "han
 // fullBatch uses every field of the format.
 func fullBatch() *Batch {
 	return &Batch{
-		Province: "310000", Authority: "11310000MB2F30373R", Number: 7, Time: monday, Operator: true,
+		Province:  "310000",
+		Authority: "11310000MB2F30373R",
+		Number:    7,
+		Time:      monday,
+		Operator:  true,
 		Events: []Event{
 			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Reason: "伪造材料", SourceCode: "07", Effective: monday - 9*day, Expires: monday + 900*day},
 			{Kind: KindCredential, Subject: subjectOf(2), Status: StatusTransferred, Effective: monday - day, Successor: &Link{"330000", subjectOf(3)}},
@@ -89,10 +93,20 @@ func TestBatchRoundTrip(t *testing.T) {
 // TestPayloadBytes pins the encoding: a change here is a change of the format. The bytes were written by hand from
 // docs/formats/writers.md.
 func TestPayloadBytes(t *testing.T) {
-	b := &Batch{Province: "310000", Authority: "A", Number: 1, Time: 1000, Events: []Event{{
-		Kind: KindCredential, Subject: trust.Subject{31: 1}, Status: StatusOther, Effective: 24, Reason: "r",
-		Corrects: &EventRef{Position: 23, Index: 256},
-	}}}
+	b := &Batch{
+		Province:  "310000",
+		Authority: "A",
+		Number:    1,
+		Time:      1000,
+		Events: []Event{{
+			Kind:      KindCredential,
+			Subject:   trust.Subject{31: 1},
+			Status:    StatusOther,
+			Effective: 24,
+			Reason:    "r",
+			Corrects:  &EventRef{Position: 23, Index: 256},
+		}},
+	}
 	want := "a7" + "0101" + "0266333130303030" + "036141" + "0401" + "051903e8" + "06f4" + "0781" +
 		"a6" + "0101" + "025820" + strings.Repeat("00", 31) + "01" + "031863" + "041818" + "066172" + "0a8217190100"
 	if got := hex.EncodeToString(encodeBatch(b)); got != want {
@@ -218,10 +232,16 @@ func TestEventRules(t *testing.T) {
 	key := newKey(t)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			b := &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{
-				{Kind: KindCredential, Subject: subjectOf(1), Status: StatusValid, Effective: monday},
-				{Kind: KindCredential, Subject: subjectOf(2), Status: StatusRevoked, Effective: monday},
-			}}
+			b := &Batch{
+				Province:  "310000",
+				Authority: "A",
+				Number:    1,
+				Time:      monday,
+				Events: []Event{
+					{Kind: KindCredential, Subject: subjectOf(1), Status: StatusValid, Effective: monday},
+					{Kind: KindCredential, Subject: subjectOf(2), Status: StatusRevoked, Effective: monday},
+				},
+			}
 			tt.change(b, &b.Events[1])
 			_, err := b.Sign(key)
 			checkRefusal(t, "Sign", err, tt.code, tt.says)
@@ -282,8 +302,14 @@ func TestBatchTooLarge(t *testing.T) {
 func TestOneEncodingOnly(t *testing.T) {
 	key := newKey(t)
 	id := key.Public().ID()
-	payload := encodeBatch(&Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{
-		{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}}})
+	payload := encodeBatch(&Batch{
+		Province:  "310000",
+		Authority: "A",
+		Number:    1,
+		Time:      monday,
+		Events: []Event{
+			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}},
+	})
 	h := hex.EncodeToString(payload)
 	replaced := func(old, new string) []byte {
 		if strings.Count(h, old) != 1 {
@@ -383,8 +409,14 @@ func TestOneEncodingOnly(t *testing.T) {
 // After any bit flip, the batch is rejected or its signature is invalid.
 func TestEveryFlippedBitIsNoticed(t *testing.T) {
 	key := newKey(t)
-	raw := signed(t, &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{
-		{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}}}, key)
+	raw := signed(t, &Batch{
+		Province:  "310000",
+		Authority: "A",
+		Number:    1,
+		Time:      monday,
+		Events: []Event{
+			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}},
+	}, key)
 	parsed := 0
 	for i := range len(raw) * 8 {
 		changed := bytes.Clone(raw)

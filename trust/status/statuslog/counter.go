@@ -38,8 +38,12 @@ type LeafMeta struct {
 // Meta returns the LeafMeta of s for a leaf at position.
 func (s *SignedBatch) Meta(position uint64) LeafMeta {
 	return LeafMeta{
-		Position: position, Province: s.Province, Authority: s.Authority, Number: s.Number,
-		KeyID: s.KeyID, Operator: s.Operator,
+		Position:  position,
+		Province:  s.Province,
+		Authority: s.Authority,
+		Number:    s.Number,
+		KeyID:     s.KeyID,
+		Operator:  s.Operator,
 	}
 }
 

@@ -20,8 +20,14 @@ func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 		Province: "310000",
 		Anchors: []list.Anchor{
 			{ID: "a1", Authority: "A", Status: list.Withdrawn, StatusSigner: list.SignerSelf, StatusKeys: []list.StatusKey{{Key: own, From: 0, Until: until(100)}}},
-			{ID: "a2", Authority: "A", Status: list.Granted, StatusSigner: list.SignerSelf, StatusKeys: []list.StatusKey{
-				{Key: renewed, From: 90, Until: until(95)}, {Key: renewed, From: 100}}},
+			{
+				ID:           "a2",
+				Authority:    "A",
+				Status:       list.Granted,
+				StatusSigner: list.SignerSelf,
+				StatusKeys: []list.StatusKey{
+					{Key: renewed, From: 90, Until: until(95)}, {Key: renewed, From: 100}},
+			},
 			{ID: "b", Authority: "B", Status: list.Granted, StatusSigner: list.SignerOperator},
 			{ID: "c1", Authority: "C", Status: list.Granted, StatusSigner: list.SignerOperator},
 			{ID: "c2", Authority: "C", Status: list.Granted, StatusSigner: list.SignerSelf, StatusKeys: []list.StatusKey{{Key: late, From: 50}}},

@@ -10,8 +10,14 @@ import (
 // FuzzReadBatch checks that every error is a refusal, and that an accepted batch is valid and encodes to the same bytes.
 func FuzzReadBatch(f *testing.F) {
 	key := newKey(f)
-	small := &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{
-		{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}}}
+	small := &Batch{
+		Province:  "310000",
+		Authority: "A",
+		Number:    1,
+		Time:      monday,
+		Events: []Event{
+			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Effective: monday}},
+	}
 	for _, b := range []*Batch{small, fullBatch()} {
 		raw := signed(f, b, key)
 		f.Add(raw)

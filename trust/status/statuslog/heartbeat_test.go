@@ -18,10 +18,13 @@ var exampleHeartbeat = statuslog.Heartbeat{Version: 1, Province: "310000", Autho
 
 func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 	own, other, operator := trusttest.NewKey(), trusttest.NewKey(), trusttest.NewKey()
-	l := &list.List{OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}}, Anchors: []list.Anchor{
-		{Authority: exampleHeartbeat.Authority, StatusKeys: []list.StatusKey{{Key: own.Public()}}},
-		{Authority: "another", StatusKeys: []list.StatusKey{{Key: other.Public()}}},
-	}}
+	l := &list.List{
+		OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}},
+		Anchors: []list.Anchor{
+			{Authority: exampleHeartbeat.Authority, StatusKeys: []list.StatusKey{{Key: own.Public()}}},
+			{Authority: "another", StatusKeys: []list.StatusKey{{Key: other.Public()}}},
+		},
+	}
 	for _, key := range []*sm2sig.PrivateKey{own, other, operator} {
 		s := trusttest.Must(statuslog.ReadHeartbeat(trusttest.Must(exampleHeartbeat.Sign(key))))
 		if id, err := s.VerifyUnder(l); (err == nil) != (key == own) || err == nil && id != own.Public().ID() || s.Heartbeat != exampleHeartbeat {

@@ -15,8 +15,10 @@ const MaxHistory = 64
 // last event is final: no correction can follow that one. Of a dispute only the last event counts. last may be nil if it is unknown.
 func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef, last *Entry) []Entry {
 	entries := []Entry{{
-		Ref: first, Authority: authority, Recorded: FirstEffective,
-		Event: Event{Kind: kind, Subject: subject, Status: StatusOther, Effective: FirstEffective, SourceCode: overflowCode},
+		Ref:       first,
+		Authority: authority,
+		Recorded:  FirstEffective,
+		Event:     Event{Kind: kind, Subject: subject, Status: StatusOther, Effective: FirstEffective, SourceCode: overflowCode},
 	}}
 	if last != nil && (last.Status.Final() || kind == KindDispute) {
 		entries = append(entries, *last)

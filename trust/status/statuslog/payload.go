@@ -95,15 +95,27 @@ func decode(b []byte, v any, what string) error {
 
 func encodeBatch(b *Batch) []byte {
 	m := batchMap{
-		Version: FormatVersion, Province: string(b.Province), Authority: b.Authority, Number: b.Number,
-		Time: int64(b.Time), Operator: b.Operator, Events: make([]eventMap, len(b.Events)), Extensions: b.Extensions,
+		Version:    FormatVersion,
+		Province:   string(b.Province),
+		Authority:  b.Authority,
+		Number:     b.Number,
+		Time:       int64(b.Time),
+		Operator:   b.Operator,
+		Events:     make([]eventMap, len(b.Events)),
+		Extensions: b.Extensions,
 	}
 	for i := range b.Events {
 		e := &b.Events[i]
 		m.Events[i] = eventMap{
-			Kind: uint8(e.Kind), Subject: e.Subject[:], Status: uint8(e.Status), Effective: int64(e.Effective),
-			Expires: int64(e.Expires), Reason: e.Reason, SourceCode: e.SourceCode,
-			Predecessor: pairOf(e.Predecessor), Successor: pairOf(e.Successor),
+			Kind:        uint8(e.Kind),
+			Subject:     e.Subject[:],
+			Status:      uint8(e.Status),
+			Effective:   int64(e.Effective),
+			Expires:     int64(e.Expires),
+			Reason:      e.Reason,
+			SourceCode:  e.SourceCode,
+			Predecessor: pairOf(e.Predecessor),
+			Successor:   pairOf(e.Successor),
 		}
 		if e.Licence != nil {
 			m.Events[i].Licence = e.Licence[:]
@@ -125,8 +137,13 @@ func decodeBatch(payload []byte) (Batch, error) {
 		return Batch{}, err
 	}
 	b := Batch{
-		Province: trust.Province(m.Province), Authority: m.Authority, Number: m.Number, Time: trust.Time(m.Time),
-		Operator: m.Operator, Events: make([]Event, len(m.Events)), Extensions: m.Extensions,
+		Province:   trust.Province(m.Province),
+		Authority:  m.Authority,
+		Number:     m.Number,
+		Time:       trust.Time(m.Time),
+		Operator:   m.Operator,
+		Events:     make([]Event, len(m.Events)),
+		Extensions: m.Extensions,
 	}
 	for i := range m.Events {
 		if err := m.Events[i].into(&b.Events[i], i); err != nil {
@@ -141,8 +158,13 @@ func (m *eventMap) into(e *Event, i int) error {
 		return trust.Refuse(trust.Malformed, "subject of event %d has %d bytes, want %d", i, len(m.Subject), trust.HashSize)
 	}
 	*e = Event{
-		Kind: Kind(m.Kind), Subject: trust.Subject(m.Subject), Status: Status(m.Status), Effective: trust.Time(m.Effective),
-		Expires: trust.Time(m.Expires), Reason: m.Reason, SourceCode: m.SourceCode,
+		Kind:       Kind(m.Kind),
+		Subject:    trust.Subject(m.Subject),
+		Status:     Status(m.Status),
+		Effective:  trust.Time(m.Effective),
+		Expires:    trust.Time(m.Expires),
+		Reason:     m.Reason,
+		SourceCode: m.SourceCode,
 	}
 	if m.Corrects != nil {
 		e.Corrects = &EventRef{Position: m.Corrects.Position, Index: m.Corrects.Index}

@@ -32,8 +32,15 @@ func edgeBatches() (all []*Batch) {
 		{Status: StatusOther, Effective: -24, Expires: 24, Reason: "注销", Corrects: &EventRef{}},
 		{Kind: KindAffirmation, Status: StatusValid, Effective: 1, Licence: new(subjectOf(2))},
 		{Status: StatusSuperseded, Effective: 256, Expires: 65536, SourceCode: "7", Successor: link},
-		{Status: StatusValid, Effective: minTime, Expires: maxTime, Reason: strings.Repeat("r", MaxReasonBytes),
-			SourceCode: strings.Repeat("s", MaxSourceCodeBytes), Predecessor: link, Corrects: &EventRef{MaxNumber, MaxEvents - 1}},
+		{
+			Status:      StatusValid,
+			Effective:   minTime,
+			Expires:     maxTime,
+			Reason:      strings.Repeat("r", MaxReasonBytes),
+			SourceCode:  strings.Repeat("s", MaxSourceCodeBytes),
+			Predecessor: link,
+			Corrects:    &EventRef{MaxNumber, MaxEvents - 1},
+		},
 	} {
 		e.Kind, e.Subject = max(e.Kind, KindCredential), subjectOf(1)
 		all = append(all, &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{e}})

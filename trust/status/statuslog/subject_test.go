@@ -59,8 +59,9 @@ func TestCRLSubject(t *testing.T) {
 		t.Error("a renewed certificate of the CA has another series")
 	}
 	for name, other := range map[string]trust.Subject{
-		"another key": CRLSubject(made("The CA", keys[1]), nil), "another CA": CRLSubject(made("A CA", keys[0]), nil),
-		"a part": CRLSubject(made("The CA", keys[0]), part),
+		"another key": CRLSubject(made("The CA", keys[1]), nil),
+		"another CA":  CRLSubject(made("A CA", keys[0]), nil),
+		"a part":      CRLSubject(made("The CA", keys[0]), part),
 	} {
 		if other == got {
 			t.Errorf("%s has the same series", name)

@@ -12,12 +12,27 @@ import (
 
 // debianPackages maps a tool to the Debian package that provides it, where their names differ.
 var debianPackages = map[string]string{
-	"java": "openjdk-17-jdk-headless", "javac": "openjdk-17-jdk-headless", "node": "nodejs", "iconv": "libc-bin",
-	"evp.h": "libssl-dev", "ip": "iproute2", "pg_config": "postgresql", "QtWebEngineWidgets.abi3.so": "python3-pyqt5.qtwebengine",
-	"mutool": "mupdf-tools", "ZXingReader": "zxing-cpp-tools", "NotoSerifCJK-Regular.ttc": "fonts-noto-cjk",
-	"pdftotext": "poppler-utils", "pdftoppm": "poppler-utils", "pdffonts": "poppler-utils", "pdfsig": "poppler-utils",
-	"bcprov.jar": "libbcprov-java", "bcpkix.jar": "libbcpkix-java", "bcutil.jar": "libbcpkix-java",
-	"pdfbox2.jar": "libpdfbox2-java", "fontbox2.jar": "libpdfbox2-java", "commons-logging.jar": "libpdfbox2-java",
+	"java":                       "openjdk-17-jdk-headless",
+	"javac":                      "openjdk-17-jdk-headless",
+	"node":                       "nodejs",
+	"iconv":                      "libc-bin",
+	"evp.h":                      "libssl-dev",
+	"ip":                         "iproute2",
+	"pg_config":                  "postgresql",
+	"QtWebEngineWidgets.abi3.so": "python3-pyqt5.qtwebengine",
+	"mutool":                     "mupdf-tools",
+	"ZXingReader":                "zxing-cpp-tools",
+	"NotoSerifCJK-Regular.ttc":   "fonts-noto-cjk",
+	"pdftotext":                  "poppler-utils",
+	"pdftoppm":                   "poppler-utils",
+	"pdffonts":                   "poppler-utils",
+	"pdfsig":                     "poppler-utils",
+	"bcprov.jar":                 "libbcprov-java",
+	"bcpkix.jar":                 "libbcpkix-java",
+	"bcutil.jar":                 "libbcpkix-java",
+	"pdfbox2.jar":                "libpdfbox2-java",
+	"fontbox2.jar":               "libpdfbox2-java",
+	"commons-logging.jar":        "libpdfbox2-java",
 }
 
 // Need returns the path of a tool: a program on the PATH, or a file if name is absolute. If the tool is missing, it calls Lacks with the

@@ -145,8 +145,14 @@ func RecordOf(v *verdict.Verdict) *Record {
 		return nil
 	}
 	return &Record{
-		Time: v.EvaluatedAt, Province: v.Issuer.Province, Authority: v.Issuer.Authority, Issuer: v.Issuer.Name,
-		Type: v.Credential.Type, TypeName: v.Credential.TypeName, TypeNameEN: v.Credential.TypeNameEN,
-		Credential: v.Credential.Digest, Result: v.Result,
+		Time:       v.EvaluatedAt,
+		Province:   v.Issuer.Province,
+		Authority:  v.Issuer.Authority,
+		Issuer:     v.Issuer.Name,
+		Type:       v.Credential.Type,
+		TypeName:   v.Credential.TypeName,
+		TypeNameEN: v.Credential.TypeNameEN,
+		Credential: v.Credential.Digest,
+		Result:     v.Result,
 	}
 }

@@ -50,16 +50,19 @@ var (
 	forged    = Finding{Outcome: Refused, ZH: "回执被改动过，或不是该省签发的", EN: "The receipt was altered, or the province did not sign it."}
 	unread    = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
 	newer     = Finding{
-		Outcome: NotRead, ZH: "回执的格式版本高于本程序能读的版本；请升级，或到已升级的节点查验",
-		EN: "The receipt has a later format version than this program reads. Upgrade the program, or ask a node that is upgraded.",
+		Outcome: NotRead,
+		ZH:      "回执的格式版本高于本程序能读的版本；请升级，或到已升级的节点查验",
+		EN:      "The receipt has a later format version than this program reads. Upgrade the program, or ask a node that is upgraded.",
 	}
 	unlisted = Finding{
-		Outcome: Indeterminate, ZH: "国家清单中没有回执所用的密钥，无法验证签名，不能排除伪造",
-		EN: "The national list lacks the receipt's key, so its signature cannot be checked. The receipt may be forged.",
+		Outcome: Indeterminate,
+		ZH:      "国家清单中没有回执所用的密钥，无法验证签名，不能排除伪造",
+		EN:      "The national list lacks the receipt's key, so its signature cannot be checked. The receipt may be forged.",
 	}
 	lapsed = Finding{
-		Outcome: Indeterminate, ZH: "签名相符，但国家清单不认可该密钥签发此回执，不能排除冒用",
-		EN: "The signature is good, but the national list does not accept its key for this receipt. The key may have been stolen.",
+		Outcome: Indeterminate,
+		ZH:      "签名相符，但国家清单不认可该密钥签发此回执，不能排除冒用",
+		EN:      "The signature is good, but the national list does not accept its key for this receipt. The key may have been stolen.",
 	}
 )
 

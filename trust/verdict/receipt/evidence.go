@@ -47,7 +47,10 @@ func pastEvidence(e verdict.Evidence) PastEvidence {
 // Evidence returns e in the form of a verdict, for display. The result shares memory with e.
 func (e PastEvidence) Evidence() verdict.Evidence {
 	return verdict.Evidence{
-		NationalList: e.NationalList, TrustList: (*verdict.ListVersion)(e.TrustList), Head: (*verdict.HeadVersion)(e.Head),
-		Log: (*verdict.LogVersion)(e.Log), Authority: (*verdict.AuthorityData)(e.Authority),
+		NationalList: e.NationalList,
+		TrustList:    (*verdict.ListVersion)(e.TrustList),
+		Head:         (*verdict.HeadVersion)(e.Head),
+		Log:          (*verdict.LogVersion)(e.Log),
+		Authority:    (*verdict.AuthorityData)(e.Authority),
 	}
 }

@@ -78,8 +78,13 @@ func homeOf(a *verdict.HomeAnswer) *Home {
 // New returns the receipt for a verdict. It copies no text that the requester could have chosen.
 func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 	r := Receipt{
-		Version: FormatVersion, Province: province, Node: node, EvaluatedAt: v.EvaluatedAt, ValidAt: v.ValidAt, Result: v.Result,
-		Evidence: pastEvidence(v.Evidence),
+		Version:     FormatVersion,
+		Province:    province,
+		Node:        node,
+		EvaluatedAt: v.EvaluatedAt,
+		ValidAt:     v.ValidAt,
+		Result:      v.Result,
+		Evidence:    pastEvidence(v.Evidence),
 	}
 	for _, reason := range v.Reasons {
 		if !slices.Contains(r.Reasons, reason.Code) {

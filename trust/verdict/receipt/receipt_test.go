@@ -29,10 +29,13 @@ func newFixture() (f fixture) {
 	f.own, f.other = w.Admit("310000"), w.Admit("330000")
 	f.list = &w.NextNational(nil).List
 	f.receipt = receipt.New(f.own.Code, "node-1", &verdict.Verdict{
-		Result: verdict.Invalid, EvaluatedAt: w.Now(), ValidAt: w.Now() - 5, Evidence: verdict.Evidence{NationalList: 1},
-		Reasons:    []verdict.Reason{{Code: "credential-revoked", Detail: "secret"}},
-		Credential: &verdict.Credential{Digest: trust.Digest{1}, Type: "secret", TypeName: "驾驶证", Face: []verdict.Claim{{Name: "姓名", Value: "secret"}}},
-		Issuer:     &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
+		Result:      verdict.Invalid,
+		EvaluatedAt: w.Now(),
+		ValidAt:     w.Now() - 5,
+		Evidence:    verdict.Evidence{NationalList: 1},
+		Reasons:     []verdict.Reason{{Code: "credential-revoked", Detail: "secret"}},
+		Credential:  &verdict.Credential{Digest: trust.Digest{1}, Type: "secret", TypeName: "驾驶证", Face: []verdict.Claim{{Name: "姓名", Value: "secret"}}},
+		Issuer:      &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
 	})
 	f.raw = trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.other.HeadKey(), f.own.HeadKey()}))
 	f.payload = trusttest.Must(dsse.Parse(f.raw, len(f.raw))).Payload

@@ -14,7 +14,10 @@ import (
 func TestGrowth(t *testing.T) {
 	var stages []string
 	r, err := Growth(t.Context(), GrowthOptions{
-		Issuers: []int{1, 3}, Events: []int{1000, 10_000}, Duration: 60 * time.Millisecond, Progress: func(s string) { stages = append(stages, s) },
+		Issuers:  []int{1, 3},
+		Events:   []int{1000, 10_000},
+		Duration: 60 * time.Millisecond,
+		Progress: func(s string) { stages = append(stages, s) },
 	})
 	if err != nil {
 		t.Fatal(err)

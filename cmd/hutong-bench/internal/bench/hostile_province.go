@@ -63,8 +63,10 @@ func (a *attacker) appendBatches(n int) {
 func (a *attacker) next() filestest.Province {
 	a.clock++
 	return filestest.Province{
-		National: a.national, Head: a.NextHead(a.clock, nil),
-		List: a.Lists[len(a.Lists)-1].Raw, Leaves: a.Leaves,
+		National: a.national,
+		Head:     a.NextHead(a.clock, nil),
+		List:     a.Lists[len(a.Lists)-1].Raw,
+		Leaves:   a.Leaves,
 	}
 }
 

@@ -42,15 +42,28 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 	}
 	log := slog.New(slog.DiscardHandler)
 	uses := records.Open(records.Config{
-		Dir: filepath.Join(s.dir, "records"), Own: sample.Code, Keep: 24 * time.Hour, MaxBytes: 1 << 30, SendEvery: time.Hour, Registry: s.Registry, Logger: log,
+		Dir:       filepath.Join(s.dir, "records"),
+		Own:       sample.Code,
+		Keep:      24 * time.Hour,
+		MaxBytes:  1 << 30,
+		SendEvery: time.Hour,
+		Registry:  s.Registry,
+		Logger:    log,
 	})
 	// All credentials are the province's own, so no record is forwarded.
 	stopRecords := sample.Background(func(ctx context.Context) error { return uses.Run(ctx, nil) }, uses.Close)
 	shared := route.NewShared(route.Config{
-		Node: "bench", Province: sample.Code, Reader: s.Registry, AddressFilter: must(access.NewAddressFilter([]string{"127.0.0.0/8"}, 0, 0)), Clock: time.Now,
+		Node:          "bench",
+		Province:      sample.Code,
+		Reader:        s.Registry,
+		AddressFilter: must(access.NewAddressFilter([]string{"127.0.0.0/8"}, 0, 0)),
+		Clock:         time.Now,
 	})
 	front := httpapi.New(httpapi.Config{
-		Shared: shared, Routes: verify.New(shared, verify.Config{Records: uses}).Routes(), Tokens: access.NewTokens(nil), Logger: log,
+		Shared: shared,
+		Routes: verify.New(shared, verify.Config{Records: uses}).Routes(),
+		Tokens: access.NewTokens(nil),
+		Logger: log,
 	})
 	wait := sample.Background(func(context.Context) error { return front.Serve(l) }, stopRecords)
 	defer func() {

@@ -75,8 +75,15 @@ func openStopped(file string) (*consensus.Registry, error) {
 		return nil, err
 	}
 	c := consensus.Config{
-		Dir: cfg.DataDir, NodeID: cfg.Node, Bind: cfg.Self().Address, Own: cfg.Code(), Pin: cfg.Pin(), Founded: cfg.ClusterID(),
-		Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: quiet, ElectionTimeout: quiet,
+		Dir:              cfg.DataDir,
+		NodeID:           cfg.Node,
+		Bind:             cfg.Self().Address,
+		Own:              cfg.Code(),
+		Pin:              cfg.Pin(),
+		Founded:          cfg.ClusterID(),
+		Logger:           slog.New(slog.DiscardHandler),
+		HeartbeatTimeout: quiet,
+		ElectionTimeout:  quiet,
 	}
 	for _, m := range cfg.Cluster.Members {
 		c.Members = append(c.Members, consensus.Member{ID: m.ID, Address: m.Address})
@@ -110,8 +117,10 @@ func expect(r *consensus.Registry, want expectation) error {
 
 func (p *push) expectation(index uint64) expectation {
 	return expectation{
-		subject: revocation(p.first + index).Subject, authority: p.by.Code, operator: p.by.Operated,
-		ref: statuslog.EventRef{Position: p.position, Index: uint32(index)},
+		subject:   revocation(p.first + index).Subject,
+		authority: p.by.Code,
+		operator:  p.by.Operated,
+		ref:       statuslog.EventRef{Position: p.position, Index: uint32(index)},
 	}
 }
 

@@ -46,12 +46,19 @@ type country struct {
 func newCountry(dir string, o MirrorOptions) (*country, error) {
 	inbox, policy := filepath.Join(dir, "inbox"), national.DefaultPolicy()
 	policy.Clocks.HeadInterval = o.HeadInterval
-	f, err := nodetest.New(nodetest.Plan{Sockets: true, Dir: dir, Policy: policy, Clusters: []nodetest.ClusterPlan{{
-		Province: sample.Code, Authorities: grants("issuer-", 1), Configure: func(cfg *config.Config) {
-			cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
-			cfg.Federation.Directory = inbox
-		},
-	}}})
+	f, err := nodetest.New(nodetest.Plan{
+		Sockets: true,
+		Dir:     dir,
+		Policy:  policy,
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    sample.Code,
+			Authorities: grants("issuer-", 1),
+			Configure: func(cfg *config.Config) {
+				cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+				cfg.Federation.Directory = inbox
+			},
+		}},
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -37,10 +37,13 @@ func newMeter(address string) *meter {
 		Rewrite:      func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: address}) },
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 		ErrorLog:     log.New(io.Discard, "", 0),
-		Transport: &http.Transport{MaxIdleConnsPerHost: clients, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, network, address)
-			return meteredConn{conn, &m.bytes}, err
-		}},
+		Transport: &http.Transport{
+			MaxIdleConnsPerHost: clients,
+			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := new(net.Dialer).DialContext(ctx, network, address)
+				return meteredConn{conn, &m.bytes}, err
+			},
+		},
 	})
 	return m
 }

@@ -114,10 +114,16 @@ func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
 		}
 		return nil
 	})
-	return &RegistryReport{Bench: "registry", Figures: f, Ratios: RegistryRatios{
-		CommitP50: round(f.CommitP50/f.FsyncP50, 1), CommitP99: round(f.CommitP99/f.FsyncP99, 1),
-		AuthorityCommitP50: round(f.AuthorityCommitP50/f.FsyncP50, 1), AuthorityCommitP99: round(f.AuthorityCommitP99/f.FsyncP99, 1),
-	}}, err
+	return &RegistryReport{
+		Bench:   "registry",
+		Figures: f,
+		Ratios: RegistryRatios{
+			CommitP50:          round(f.CommitP50/f.FsyncP50, 1),
+			CommitP99:          round(f.CommitP99/f.FsyncP99, 1),
+			AuthorityCommitP50: round(f.AuthorityCommitP50/f.FsyncP50, 1),
+			AuthorityCommitP99: round(f.AuthorityCommitP99/f.FsyncP99, 1),
+		},
+	}, err
 }
 
 type registryRun struct {

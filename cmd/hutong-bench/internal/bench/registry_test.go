@@ -157,11 +157,29 @@ func TestRegistryRejectsEvents(t *testing.T) {
 }
 
 func TestRegistryTableFits80Columns(t *testing.T) {
-	r := RegistryReport{Figures: RegistryFigures{
-		CommitP50: 123456, CommitP99: 1234567, Singles: 123456, Bulk: 1234567, AbsentRate: 12345678, AbsentP50: 1234.5, AbsentP99: 1234.5,
-		RSS: 12345, PeakRSS: 12345, BytesPerEvent: 12345, StateBytes: 1234, Restart: 123.45, Writers: 64, BulkSenders: 8,
-		Events: MaxEvents, Leaves: 123456, Nodes: 3, Cores: 128,
-	}, Ratios: RegistryRatios{CommitP50: 1234.5, CommitP99: 1234.5}}
+	r := RegistryReport{
+		Figures: RegistryFigures{
+			CommitP50:     123456,
+			CommitP99:     1234567,
+			Singles:       123456,
+			Bulk:          1234567,
+			AbsentRate:    12345678,
+			AbsentP50:     1234.5,
+			AbsentP99:     1234.5,
+			RSS:           12345,
+			PeakRSS:       12345,
+			BytesPerEvent: 12345,
+			StateBytes:    1234,
+			Restart:       123.45,
+			Writers:       64,
+			BulkSenders:   8,
+			Events:        MaxEvents,
+			Leaves:        123456,
+			Nodes:         3,
+			Cores:         128,
+		},
+		Ratios: RegistryRatios{CommitP50: 1234.5, CommitP99: 1234.5},
+	}
 	var table bytes.Buffer
 	r.Print(&table)
 	for line := range strings.Lines(table.String()) {

@@ -16,16 +16,28 @@ import (
 // The smallest federation runs all stages and reports every figure.
 func TestFederationOfTwo(t *testing.T) {
 	report, err := Federation(t.Context(), FederationOptions{
-		Provinces: []int{2}, Samples: 1, Events: []int{2000}, Singles: 40, Progress: func(string) {},
+		Provinces: []int{2},
+		Samples:   1,
+		Events:    []int{2000},
+		Singles:   40,
+		Progress:  func(string) {},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	f, q := report.Figures, report.Ratios
 	for name, value := range map[string]float64{
-		"in_step_s": f.InSync, "everywhere_p99_ms_idle": f.IdleP99, "everywhere_p99_ms_loaded": f.LoadedP99, "loaded_events_per_s": f.Loaded,
-		"wire_bytes_per_event": f.WirePerEvent, "encoded_bytes_per_event": f.EncodedPerEvent, "goroutines_per_node": f.Goroutines,
-		"local_bulk_events_per_s": f.LocalBulk, "catchup_events_per_s": f.Bulk, "wire_over_encoded": q.Wire, "catchup_over_local": q.CatchUp,
+		"in_step_s":                f.InSync,
+		"everywhere_p99_ms_idle":   f.IdleP99,
+		"everywhere_p99_ms_loaded": f.LoadedP99,
+		"loaded_events_per_s":      f.Loaded,
+		"wire_bytes_per_event":     f.WirePerEvent,
+		"encoded_bytes_per_event":  f.EncodedPerEvent,
+		"goroutines_per_node":      f.Goroutines,
+		"local_bulk_events_per_s":  f.LocalBulk,
+		"catchup_events_per_s":     f.Bulk,
+		"wire_over_encoded":        q.Wire,
+		"catchup_over_local":       q.CatchUp,
 	} {
 		if value <= 0 {
 			t.Errorf("%s = %v, want it measured", name, value)
@@ -109,10 +121,18 @@ func TestVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, got := range map[string]float64{
-		"raw": r.Figures.Raw, "signature": r.Figures.Signature, "in process": r.Figures.InProcess, "http": r.Figures.HTTP,
-		"ratio known key": r.Ratios.KnownKey, "ratio 64 known keys": r.Ratios.KnownKeys64, "ratio batch": r.Ratios.Batch,
-		"p50": r.Figures.HTTPP50, "ratio in process": r.Ratios.InProcess, "ratio http": r.Ratios.HTTP,
-		"http batch": r.Figures.HTTPBatch, "ratio http batch": r.Ratios.HTTPBatch,
+		"raw":                 r.Figures.Raw,
+		"signature":           r.Figures.Signature,
+		"in process":          r.Figures.InProcess,
+		"http":                r.Figures.HTTP,
+		"ratio known key":     r.Ratios.KnownKey,
+		"ratio 64 known keys": r.Ratios.KnownKeys64,
+		"ratio batch":         r.Ratios.Batch,
+		"p50":                 r.Figures.HTTPP50,
+		"ratio in process":    r.Ratios.InProcess,
+		"ratio http":          r.Ratios.HTTP,
+		"http batch":          r.Figures.HTTPBatch,
+		"ratio http batch":    r.Ratios.HTTPBatch,
 	} {
 		if got <= 0 {
 			t.Errorf("%s = %v, want above 0", name, got)

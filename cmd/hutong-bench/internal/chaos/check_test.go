@@ -44,12 +44,15 @@ func sample() (*history, finalLog) {
 		{node: 2, boot: 1, call: 15, ret: 17, handle: handle{1}, linear: true, size: 3, root: root(3), present: true, times: 1},
 		{node: 0, boot: 1, call: 19, ret: 20, handle: handle{8, 1}, linear: true, size: 4, root: root(4), present: true, position: 3, times: 1},
 	}
-	e := finalLog{roots: []trust.Digest{root(0), root(1), root(2), root(3), root(4)}, batches: []batch{
-		{authority: self, number: 1, digest: r(1, 0, 0).digest, handles: []handle{{1}}},
-		{authority: operated, number: 1, operator: true, digest: r(1, 1, 0).digest, handles: []handle{{7}, {7, 1}, {2}}},
-		{authority: self, number: 2, digest: r(2, 2, 0).digest, handles: []handle{{3}}},
-		{authority: operated, number: 2, operator: true, digest: r(2, 3, 0).digest, handles: []handle{{8}, {8, 1}}},
-	}}
+	e := finalLog{
+		roots: []trust.Digest{root(0), root(1), root(2), root(3), root(4)},
+		batches: []batch{
+			{authority: self, number: 1, digest: r(1, 0, 0).digest, handles: []handle{{1}}},
+			{authority: operated, number: 1, operator: true, digest: r(1, 1, 0).digest, handles: []handle{{7}, {7, 1}, {2}}},
+			{authority: self, number: 2, digest: r(2, 2, 0).digest, handles: []handle{{3}}},
+			{authority: operated, number: 2, operator: true, digest: r(2, 3, 0).digest, handles: []handle{{8}, {8, 1}}},
+		},
+	}
 	return h, e
 }
 

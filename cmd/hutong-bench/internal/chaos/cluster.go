@@ -58,7 +58,9 @@ type node struct {
 func (c *cluster) start(ctx context.Context) (err error) {
 	o, types := c.options, []string{"11100000000013127D001"} // 居民身份证
 	plan := nodetest.ClusterPlan{
-		Province: code, Nodes: nodes, TLS: true,
+		Province:    code,
+		Nodes:       nodes,
+		TLS:         true,
 		Authorities: []trusttest.Grant{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
 		Configure: func(cfg *config.Config) {
 			cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(raftHeartbeat), config.Duration(10*time.Second)
@@ -72,7 +74,10 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		plan.IPs = []string{netlab.IP(1), netlab.IP(2), netlab.IP(3)}
 	}
 	c.Federation, err = nodetest.New(nodetest.Plan{
-		Dir: o.Dir, Binary: cmp.Or(o.Clocks, o.Binary), Policy: national.DefaultPolicy(), Clusters: []nodetest.ClusterPlan{plan},
+		Dir:      o.Dir,
+		Binary:   cmp.Or(o.Clocks, o.Binary),
+		Policy:   national.DefaultPolicy(),
+		Clusters: []nodetest.ClusterPlan{plan},
 	})
 	if err != nil {
 		return err

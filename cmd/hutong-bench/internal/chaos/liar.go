@@ -59,8 +59,13 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 	for _, member := range c.nodes {
 		id, paths := member.Config.Node, member.Config.Cluster.TLS
 		files, err := clustertls.Open(clustertls.Config{
-			Province: code, Node: id, Certificate: paths.Certificate, Key: paths.Key, CA: paths.CA,
-			Protector: nodetest.Protector, Logger: slog.New(slog.DiscardHandler),
+			Province:    code,
+			Node:        id,
+			Certificate: paths.Certificate,
+			Key:         paths.Key,
+			CA:          paths.CA,
+			Protector:   nodetest.Protector,
+			Logger:      slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			return nil, err
@@ -104,7 +109,10 @@ func (l *liar) accept() {
 func (l *liar) relay(raw net.Conn) error {
 	raw.SetDeadline(time.Now().Add(dialWithin))
 	peer := tls.Server(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*l.certificates[l.node.Config.Node]}, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
+		MinVersion:             tls.VersionTLS13,
+		Certificates:           []tls.Certificate{*l.certificates[l.node.Config.Node]},
+		ClientAuth:             tls.RequireAnyClientCert,
+		SessionTicketsDisabled: true,
 	})
 	if err := peer.Handshake(); err != nil {
 		return err

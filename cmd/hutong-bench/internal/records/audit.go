@@ -33,9 +33,16 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 	}
 	var second atomic.Int64
 	log, err := auditlog.Open(auditlog.Config{
-		Dir: dir, Checkpoint: dir + ".checkpoint", Name: "310000/310000-1", Key: key, Readers: []*sm2sig.PublicKey{key.Public()},
-		Keep: auditlog.MinKeep, Free: func() uint64 { return 1 }, Logger: slog.Default(), ClockInDoubt: func() bool { return false },
-		Now: func() trust.Time { return trust.Time(1_800_000_000 + second.Load()) },
+		Dir:          dir,
+		Checkpoint:   dir + ".checkpoint",
+		Name:         "310000/310000-1",
+		Key:          key,
+		Readers:      []*sm2sig.PublicKey{key.Public()},
+		Keep:         auditlog.MinKeep,
+		Free:         func() uint64 { return 1 },
+		Logger:       slog.Default(),
+		ClockInDoubt: func() bool { return false },
+		Now:          func() trust.Time { return trust.Time(1_800_000_000 + second.Load()) },
 	})
 	if err != nil {
 		return 0, err
@@ -67,8 +74,12 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 func verdict(random *rand.Rand, identifier bool) auditlog.Entry {
 	n := random.IntN(counters)
 	e := auditlog.Entry{
-		Action: "POST /v1/verify", Outcome: "valid", Who: fmt.Sprintf("hall-huangpu-%04d", n), Role: "requester",
-		Office: fmt.Sprintf("1131000000%07dX", n), Address: fmt.Sprintf("10.31.%d.%d:%d", n/250, n%250, 32768+random.IntN(28000)),
+		Action:  "POST /v1/verify",
+		Outcome: "valid",
+		Who:     fmt.Sprintf("hall-huangpu-%04d", n),
+		Role:    "requester",
+		Office:  fmt.Sprintf("1131000000%07dX", n),
+		Address: fmt.Sprintf("10.31.%d.%d:%d", n/250, n%250, 32768+random.IntN(28000)),
 	}
 	if identifier {
 		e.Note("identifier", fmt.Sprintf("1.2.156.3005.2.11100000000013127D001.11310000MB0000000A.%09d.001.X", random.IntN(1e9)))

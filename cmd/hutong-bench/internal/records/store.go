@@ -52,8 +52,14 @@ func (noLists) View() *registry.View { return new(registry.View) }
 func (r *Report) measureStore(ctx context.Context, o Options, dir string) error {
 	o.Progress("180 days of records")
 	cfg := records.Config{
-		Dir: dir, Own: home, Keep: (days + 2) * 24 * time.Hour, KeepQueries: 1096 * 24 * time.Hour, MaxBytes: 1 << 40,
-		Registry: noLists{}, Logger: slog.Default(), Keys: trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
+		Dir:         dir,
+		Own:         home,
+		Keep:        (days + 2) * 24 * time.Hour,
+		KeepQueries: 1096 * 24 * time.Hour,
+		MaxBytes:    1 << 40,
+		Registry:    noLists{},
+		Logger:      slog.Default(),
+		Keys:        trusttest.Must(atrest.NewKeys(trusttest.NewKey())),
 	}
 	wanted, err := fill(ctx, records.Open(cfg))
 	if err != nil {

@@ -44,12 +44,18 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	if err := keyfile.SaveSM2(key, keyclient.RoleAudit, trusttest.NewKey(), nodetest.Protector); err != nil {
 		return 0, err
 	}
-	f, err := nodetest.Start(ctx, nodetest.Plan{Sockets: true, Dir: dir, Clusters: []nodetest.ClusterPlan{{
-		Province: "310000", Nodes: 3, Authorities: []trusttest.Grant{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
-		Configure: func(c *config.Config) {
-			c.Keys.Audit, c.Audit.Readers = key, []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}
-		},
-	}}})
+	f, err := nodetest.Start(ctx, nodetest.Plan{
+		Sockets: true,
+		Dir:     dir,
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    "310000",
+			Nodes:       3,
+			Authorities: []trusttest.Grant{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
+			Configure: func(c *config.Config) {
+				c.Keys.Audit, c.Audit.Readers = key, []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}
+			},
+		}},
+	})
 	if err != nil {
 		return 0, err
 	}

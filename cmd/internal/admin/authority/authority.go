@@ -157,8 +157,16 @@ func (a *Authority) Issue(c Claims) (text string, handle [qrcode.HandleSize]byte
 		handle = NewHandle()
 	}
 	text, err = qrcode.Encode(qrcode.Claims{
-		Presentation: c.Presentation, Province: a.Province, Anchor: a.ID, Type: c.Type, Authority: a.Authority,
-		Handle: handle, Issued: c.Issued, NotBefore: c.NotBefore, Expires: c.Expires, Face: c.Face,
+		Presentation: c.Presentation,
+		Province:     a.Province,
+		Anchor:       a.ID,
+		Type:         c.Type,
+		Authority:    a.Authority,
+		Handle:       handle,
+		Issued:       c.Issued,
+		NotBefore:    c.NotBefore,
+		Expires:      c.Expires,
+		Face:         c.Face,
 	}, key, nil)
 	return text, handle, err
 }

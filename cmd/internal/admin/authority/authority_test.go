@@ -43,8 +43,10 @@ func create(t *testing.T) (*authority.Authority, string) {
 func TestIssue(t *testing.T) {
 	a, _ := create(t)
 	claims := authority.Claims{
-		Type: licence, Issued: now, Expires: now + 3600,
-		Face: []credential.Claim{{Name: "准驾车型", Value: "C1"}},
+		Type:    licence,
+		Issued:  now,
+		Expires: now + 3600,
+		Face:    []credential.Claim{{Name: "准驾车型", Value: "C1"}},
 	}
 	text, handle, err := a.Issue(claims)
 	if err != nil {
@@ -155,7 +157,10 @@ func TestRequestIsSigned(t *testing.T) {
 func revocation(handle byte, at trust.Time) []statuslog.Event {
 	h := [16]byte{handle}
 	return []statuslog.Event{{
-		Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(h[:]), Status: statuslog.StatusRevoked, Effective: at,
+		Kind:      statuslog.KindCredential,
+		Subject:   statuslog.HandleSubject(h[:]),
+		Status:    statuslog.StatusRevoked,
+		Effective: at,
 	}}
 }
 

@@ -25,8 +25,15 @@ func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List)
 		return err
 	}
 	want := receipt.Batch{
-		Province: a.Province, Authority: a.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded,
-		Version: d.Version, NationalList: d.NationalList, Extensions: d.Extensions,
+		Province:     a.Province,
+		Authority:    a.Authority,
+		Number:       r.Number,
+		Digest:       r.Digest,
+		Position:     r.Position,
+		Recorded:     r.Recorded,
+		Version:      d.Version,
+		NationalList: d.NationalList,
+		Extensions:   d.Extensions,
 	}
 	if signed != nil {
 		want.Digest = sm3.Sum(signed)

@@ -89,8 +89,10 @@ func TestBinding(t *testing.T) {
 	}
 	b = signed(forger, key)
 	for name, binding := range map[string]string{
-		"no binding": "", "the genuine binding": genuine, "a binding in clear": bindingText(forger.Public()),
-		"another passphrase": trusttest.Must(MirrorEncrypter(keyfile.Under("guessed")).Bind(forger.Public())),
+		"no binding":          "",
+		"the genuine binding": genuine,
+		"a binding in clear":  bindingText(forger.Public()),
+		"another passphrase":  trusttest.Must(MirrorEncrypter(keyfile.Under("guessed")).Bind(forger.Public())),
 	} {
 		b.Binding = binding
 		if b.CheckBinding(protector) == nil {

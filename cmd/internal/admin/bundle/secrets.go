@@ -41,12 +41,15 @@ type Encrypter struct {
 
 // NewEncrypter returns the Encrypter for all nodes. from opens the key directory.
 func NewEncrypter(from keyfile.Protector, cluster trust.Digest) *Encrypter {
-	return &Encrypter{from: from, Passphrase: sync.OnceValues(func() (string, error) {
-		if from.KeyServer != nil {
-			return "", nil
-		}
-		return Passphrase(from.Passphrase, cluster)
-	})}
+	return &Encrypter{
+		from: from,
+		Passphrase: sync.OnceValues(func() (string, error) {
+			if from.KeyServer != nil {
+				return "", nil
+			}
+			return Passphrase(from.Passphrase, cluster)
+		}),
+	}
 }
 
 // MirrorEncrypter returns the Encrypter for a mirror, whose files have its own passphrase in the key directory too.

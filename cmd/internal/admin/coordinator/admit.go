@@ -104,8 +104,12 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 
 func entryOf(r *province.Request, old *national.Province, t Terms) national.Province {
 	e := national.Province{
-		Status: national.Admitted, Since: t.Since, History: []national.Period{}, Epoch: 1,
-		Algorithms: []string{string(certs.SM2)}, Types: []string{"*"},
+		Status:     national.Admitted,
+		Since:      t.Since,
+		History:    []national.Period{},
+		Epoch:      1,
+		Algorithms: []string{string(certs.SM2)},
+		Types:      []string{"*"},
 	}
 	if old != nil {
 		e = *old
@@ -139,7 +143,11 @@ func (c *Coordinator) caCertificate(r *province.Request, held []byte, protector 
 	}
 	from := start(since, now)
 	return certs.Issue(rand.Reader, certs.Template{
-		CommonName: r.NameZH + "证照签发机构认证中心", Organization: r.NameZH, CA: true, PathLen: 0,
-		NotBefore: from, NotAfter: from.Add(certs.MaxValidity),
+		CommonName:   r.NameZH + "证照签发机构认证中心",
+		Organization: r.NameZH,
+		CA:           true,
+		PathLen:      0,
+		NotBefore:    from,
+		NotAfter:     from.Add(certs.MaxValidity),
 	}, r.CAKey, c.root, key)
 }

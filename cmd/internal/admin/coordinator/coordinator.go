@@ -185,9 +185,13 @@ func (c *Coordinator) load() (err error) {
 		}
 	}
 	c.Lifecycle, err = signing.Load(c.dir, signing.Rules[national.Document]{
-		Name: "national list", Command: "hutong national", Export: c.NewestFile(),
-		Read: national.Read, Header: header, Quorum: c.quorum,
-		Next: c.toSign,
+		Name:    "national list",
+		Command: "hutong national",
+		Export:  c.NewestFile(),
+		Read:    national.Read,
+		Header:  header,
+		Quorum:  c.quorum,
+		Next:    c.toSign,
 		Signing: func(keyFile string, signed []byte) error {
 			return signer.Note(keyFile, signed, func(d trust.Digest) bool { return c.AllDiscarded || c.Discarded(d) })
 		},

@@ -28,8 +28,16 @@ func (c *Coordinator) DiscardDraft(now trust.Time) error {
 
 func draftOf(l *national.Document) Draft {
 	return Draft{
-		Operator: l.Operator, Keys: l.Keys, Threshold: l.Threshold, Roots: l.List.Roots, Provinces: l.Provinces, Policy: l.Policy,
-		RevokedCertificates: l.RevokedCertificates, OutsideCodes: l.OutsideCodes, Catalogue: l.Catalogue, Extensions: l.Extensions,
+		Operator:            l.Operator,
+		Keys:                l.Keys,
+		Threshold:           l.Threshold,
+		Roots:               l.List.Roots,
+		Provinces:           l.Provinces,
+		Policy:              l.Policy,
+		RevokedCertificates: l.RevokedCertificates,
+		OutsideCodes:        l.OutsideCodes,
+		Catalogue:           l.Catalogue,
+		Extensions:          l.Extensions,
 	}
 }
 

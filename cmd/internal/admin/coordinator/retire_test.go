@@ -79,8 +79,14 @@ func TestRetiredHeadKeys(t *testing.T) {
 	// A compromise drops the key, and is still an emergency. The keys that it replaces are not retired.
 	last, at := c.Last(), issued.Add(week)
 	h := head.Head{
-		Version: 1, Province: "310000", Epoch: 1, Sequence: 1, Issued: at, TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}},
-		Log: national.LogState{Root: statuslog.EmptyRoot()}, NationalList: head.NationalRef{Sequence: last.Sequence, Digest: last.Digest},
+		Version:      1,
+		Province:     "310000",
+		Epoch:        1,
+		Sequence:     1,
+		Issued:       at,
+		TrustList:    head.ListRef{Number: 1, Digest: trust.Digest{1}},
+		Log:          national.LogState{Root: statuslog.EmptyRoot()},
+		NationalList: head.NationalRef{Sequence: last.Sequence, Digest: last.Digest},
 	}
 	key := trusttest.Must(keyfile.LoadSM2(filepath.Join(dir, "keys/head-2.pem"), protector))
 	m := coordinator.Emergency{Province: "310000", Reason: "theft", LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key))))}

@@ -99,8 +99,14 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := head.Head{
-			Version: 1, Province: "310000", Epoch: 1, Sequence: 1, Issued: now, TrustList: head.ListRef{Number: 1, Digest: trust.Digest{1}},
-			Log: national.LogState{Root: statuslog.EmptyRoot()}, NationalList: head.NationalRef{Sequence: 1, Digest: trust.Digest{1}},
+			Version:      1,
+			Province:     "310000",
+			Epoch:        1,
+			Sequence:     1,
+			Issued:       now,
+			TrustList:    head.ListRef{Number: 1, Digest: trust.Digest{1}},
+			Log:          national.LogState{Root: statuslog.EmptyRoot()},
+			NationalList: head.NationalRef{Sequence: 1, Digest: trust.Digest{1}},
 		}
 		raw, err := h.Sign(key)
 		if err != nil {

@@ -25,9 +25,19 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 		return nil, err
 	}
 	l := &national.List{
-		Version: national.FormatVersion, Sequence: 1, Issued: now, Operator: d.Operator, Keys: d.Keys, Threshold: d.Threshold,
-		Roots: d.Roots, Provinces: d.Provinces, Policy: d.Policy, RevokedCertificates: d.RevokedCertificates, OutsideCodes: d.OutsideCodes,
-		Catalogue: d.Catalogue, Extensions: d.Extensions,
+		Version:             national.FormatVersion,
+		Sequence:            1,
+		Issued:              now,
+		Operator:            d.Operator,
+		Keys:                d.Keys,
+		Threshold:           d.Threshold,
+		Roots:               d.Roots,
+		Provinces:           d.Provinces,
+		Policy:              d.Policy,
+		RevokedCertificates: d.RevokedCertificates,
+		OutsideCodes:        d.OutsideCodes,
+		Catalogue:           d.Catalogue,
+		Extensions:          d.Extensions,
 	}
 	if last != nil {
 		l.Sequence, l.Previous = last.Sequence+1, last.Digest

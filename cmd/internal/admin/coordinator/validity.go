@@ -33,7 +33,12 @@ func due(c *certs.Certificate, now trust.Time) bool { return c.NotAfter < now.Ad
 
 func rootFor(name, operator string, key *sm2sig.PrivateKey, from trust.Time) ([]byte, error) {
 	return certs.SelfSigned(rand.Reader, certs.Template{
-		CommonName: name, Organization: operator, CA: true, PathLen: -1, NotBefore: from, NotAfter: from.Add(certs.MaxValidity),
+		CommonName:   name,
+		Organization: operator,
+		CA:           true,
+		PathLen:      -1,
+		NotBefore:    from,
+		NotAfter:     from.Add(certs.MaxValidity),
 	}, key)
 }
 

@@ -112,7 +112,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	w.put("altered.ofd", altered.Zip(t))
 	w.put("altered and signed again.ofd", altered.Sign(t, byCompany).Zip(t))
 	w.put("uncovered.ofd", ofdtest.Document("证照类型代码", otherType).Sign(t, ofdtest.Signing{
-		Value: ofdtest.Value{Form: ofdtest.Message, Signer: victim.Holder, Time: now()}, Cover: func(name string) bool { return name != "OFD.xml" },
+		Value: ofdtest.Value{Form: ofdtest.Message, Signer: victim.Holder, Time: now()},
+		Cover: func(name string) bool { return name != "OFD.xml" },
 	}).Zip(t))
 	w.seal("another key", pkitest.Licence{Signer: &impostor, Type: otherType})
 	w.seal("too early", pkitest.Licence{Signer: victim, Type: otherType, Sealed: time.Now().AddDate(-3, 0, 0)})

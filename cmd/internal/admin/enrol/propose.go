@@ -77,13 +77,23 @@ func (r *Row) remark(format string, args ...any) {
 // sighted adds the row of a signer, seal maker or time stamper, and those of its CAs.
 func (x *proposal) sighted(key sightingKey, seen *sighting) *Row {
 	c := seen.certificate
-	r := &Row{Samples: seen.samples, First: seen.first, Last: seen.last, ImportedAnchor: province.ImportedAnchor{
-		Certificate: c, ID: province.AnchorID(cmp.Or(idPrefixes[key.role], key.authority, string(key.role)), c), Name: province.NameOf(c, key.role),
-		Authority: key.authority, CRLs: x.p.List.CRLAddresses(c),
-		AnchorGrant: province.AnchorGrant{
-			Roles: []list.Role{key.role}, Types: slices.Sorted(maps.Keys(seen.types)), Formats: slices.Sorted(maps.Keys(seen.formats)),
+	r := &Row{
+		Samples: seen.samples,
+		First:   seen.first,
+		Last:    seen.last,
+		ImportedAnchor: province.ImportedAnchor{
+			Certificate: c,
+			ID:          province.AnchorID(cmp.Or(idPrefixes[key.role], key.authority, string(key.role)), c),
+			Name:        province.NameOf(c, key.role),
+			Authority:   key.authority,
+			CRLs:        x.p.List.CRLAddresses(c),
+			AnchorGrant: province.AnchorGrant{
+				Roles:   []list.Role{key.role},
+				Types:   slices.Sorted(maps.Keys(seen.types)),
+				Formats: slices.Sorted(maps.Keys(seen.formats)),
+			},
 		},
-	}}
+	}
 	if seen.claimed {
 		r.Claimed = key.authority
 	}
@@ -144,8 +154,13 @@ func (r *Row) takeTerms(a *list.Anchor) {
 	}
 	r.Listed, r.ID, r.Name, r.Authority, r.CRLs = true, a.ID, a.Name, a.Authority, a.CRLs
 	r.AnchorGrant = province.AnchorGrant{
-		Roles: a.Roles, Types: union(a.CredentialTypes, r.Types), Formats: union(a.Formats, r.Formats), Since: a.GrantedSince(),
-		Signer: a.StatusSigner, Coverage: a.StatusCoverage.Kind, Interval: a.StatusCoverage.Interval,
+		Roles:    a.Roles,
+		Types:    union(a.CredentialTypes, r.Types),
+		Formats:  union(a.Formats, r.Formats),
+		Since:    a.GrantedSince(),
+		Signer:   a.StatusSigner,
+		Coverage: a.StatusCoverage.Kind,
+		Interval: a.StatusCoverage.Interval,
 	}
 	if a.Status != list.Granted {
 		r.remark("the anchor is %s", phrase.Word(a.Status))

@@ -23,14 +23,25 @@ import (
 const allDigits = "113100000000000017"
 
 func sampleRow(t ofdtest.T) *Row {
-	return &Row{Consent: true, ImportedAnchor: province.ImportedAnchor{
-		Certificate: ofdtest.Root(t, "示例").Certificate, ID: "office", Name: `示例局, "一"处`, Authority: allDigits,
-		CRLs: []string{"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary", "http://ca.example/1.crl"},
-		AnchorGrant: province.AnchorGrant{
-			Roles: []list.Role{list.RoleIssuer, list.RoleSealMaker}, Types: []string{allDigits + "001"}, Formats: []string{"OFD"},
-			Signer: list.SignerOperator, Coverage: list.CoverageLog, Interval: province.DefaultInterval, Since: ofdtest.Signed + 8*3600,
+	return &Row{
+		Consent: true,
+		ImportedAnchor: province.ImportedAnchor{
+			Certificate: ofdtest.Root(t, "示例").Certificate,
+			ID:          "office",
+			Name:        `示例局, "一"处`,
+			Authority:   allDigits,
+			CRLs:        []string{"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary", "http://ca.example/1.crl"},
+			AnchorGrant: province.AnchorGrant{
+				Roles:    []list.Role{list.RoleIssuer, list.RoleSealMaker},
+				Types:    []string{allDigits + "001"},
+				Formats:  []string{"OFD"},
+				Signer:   list.SignerOperator,
+				Coverage: list.CoverageLog,
+				Interval: province.DefaultInterval,
+				Since:    ofdtest.Signed + 8*3600,
+			},
 		},
-	}}
+	}
 }
 
 func cellsOf(t *testing.T, file []byte) [][]string {
@@ -70,11 +81,16 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 		return bytes.Replace(written, []byte("2025-01-01 08:00:00"), []byte(text), 1)
 	}
 	for name, file := range map[string][]byte{
-		"as written": written, "in English": WriteSheet([]*Row{want}, i18n.EN), "semicolons": save(cells, ';'), "reordered and extended": save(reordered, ','),
-		"GB 18030":             encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(save(cells, ','))),
-		"GB 18030 with a mark": encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(written)),
-		"Unicode text":         encoded(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(save(cells, '\t'))),
-		"a short date":         dated("2025/1/1 8:00"), "a Chinese date": dated("2025年1月1日 8:00"), "RFC 3339": dated("2025-01-01T00:00:00Z"),
+		"as written":             written,
+		"in English":             WriteSheet([]*Row{want}, i18n.EN),
+		"semicolons":             save(cells, ';'),
+		"reordered and extended": save(reordered, ','),
+		"GB 18030":               encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(save(cells, ','))),
+		"GB 18030 with a mark":   encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(written)),
+		"Unicode text":           encoded(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(save(cells, '\t'))),
+		"a short date":           dated("2025/1/1 8:00"),
+		"a Chinese date":         dated("2025年1月1日 8:00"),
+		"RFC 3339":               dated("2025-01-01T00:00:00Z"),
 	} {
 		rows, declined, err := ReadSheet(file)
 		if err != nil || len(rows) != 1 || declined != 0 || rows[0].Err != nil {
@@ -108,7 +124,11 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 		}
 	}
 	for file, says := range map[string]string{
-		"PK\x03\x04…": "Save As", "\xd0\xcf\x11\xe0": "Save As", "\x81": "GB 18030", "": "names of the columns", "consent,name\n": "once: authority",
+		"PK\x03\x04…":      "Save As",
+		"\xd0\xcf\x11\xe0": "Save As",
+		"\x81":             "GB 18030",
+		"":                 "names of the columns",
+		"consent,name\n":   "once: authority",
 		strings.Join(cells[0], ",") + ",同意\n": "once: consent",
 	} {
 		if _, _, err := ReadSheet([]byte(file)); err == nil || !strings.Contains(err.Error(), says) {

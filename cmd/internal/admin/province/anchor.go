@@ -91,9 +91,17 @@ func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, protector keyfile.P
 		return nil, err
 	}
 	a := list.Anchor{
-		ID: r.ID, Name: r.Name, Authority: r.Authority, Roles: rolesOrIssuer(g.Roles), Certificate: der,
-		CredentialTypes: slices.Clone(g.Types), Formats: g.Formats, Status: list.Granted, Since: since,
-		StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageLog, Since: since},
+		ID:              r.ID,
+		Name:            r.Name,
+		Authority:       r.Authority,
+		Roles:           rolesOrIssuer(g.Roles),
+		Certificate:     der,
+		CredentialTypes: slices.Clone(g.Types),
+		Formats:         g.Formats,
+		Status:          list.Granted,
+		Since:           since,
+		StatusSigner:    list.SignerSelf,
+		StatusCoverage:  list.Coverage{Kind: list.CoverageLog, Since: since},
 	}
 	if len(a.Formats) == 0 {
 		a.Formats = []string{"HT1"}
@@ -149,8 +157,15 @@ func (l *TrustList) addCA(d *Draft, since trust.Time) {
 		id = fmt.Sprintf("%s-ca-%d", l.enrollment.Request.Code, n)
 	}
 	d.insert(list.Anchor{
-		ID: id, Name: l.enrollment.Request.NameZH + "证照签发机构认证中心", Authority: l.enrollment.Request.Authority, Roles: []list.Role{list.RoleCA}, Certificate: l.enrollment.ca.Raw,
-		Status: list.Granted, Since: since, StatusSigner: list.SignerSelf, StatusCoverage: list.Coverage{Kind: list.CoverageNone},
+		ID:             id,
+		Name:           l.enrollment.Request.NameZH + "证照签发机构认证中心",
+		Authority:      l.enrollment.Request.Authority,
+		Roles:          []list.Role{list.RoleCA},
+		Certificate:    l.enrollment.ca.Raw,
+		Status:         list.Granted,
+		Since:          since,
+		StatusSigner:   list.SignerSelf,
+		StatusCoverage: list.Coverage{Kind: list.CoverageNone},
 	})
 }
 

@@ -40,7 +40,9 @@ type issuer struct {
 
 func (p *Province) issuer(protector keyfile.Protector, now time.Time) *issuer {
 	return &issuer{
-		p: p, protector: protector, now: now,
+		p:          p,
+		protector:  protector,
+		now:        now,
 		cluster:    sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(clusterCA, protector) }),
 		https:      sync.OnceValues(func() (*clustertls.Authority, error) { return p.openCA(HTTPSCAFile, protector) }),
 		private:    sync.OnceValues(func() (*tlcpcert.Authority, error) { return p.TLCP().privateCA(protector, now) }),

@@ -58,11 +58,20 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 		return nil, trust.Refuse(trust.Contradiction, "the new certificate is for %s, the old one for %s; if that is right, add --force", c.SubjectText, before.SubjectText)
 	}
 	i := ImportedAnchor{ // status keys count for the whole authority, so they stay with the old anchor
-		Certificate: c, ID: AnchorID(fingerprintSuffix.ReplaceAllString(id, ""), c), Name: old.Name, Authority: old.Authority,
-		Subjects: old.Subjects, coveredSince: old.StatusCoverage.Since,
+		Certificate:  c,
+		ID:           AnchorID(fingerprintSuffix.ReplaceAllString(id, ""), c),
+		Name:         old.Name,
+		Authority:    old.Authority,
+		Subjects:     old.Subjects,
+		coveredSince: old.StatusCoverage.Since,
 		AnchorGrant: AnchorGrant{
-			Types: old.CredentialTypes, Roles: old.Roles, Formats: old.Formats, Force: force,
-			Signer: old.StatusSigner, Coverage: old.StatusCoverage.Kind, Interval: old.StatusCoverage.Interval,
+			Types:    old.CredentialTypes,
+			Roles:    old.Roles,
+			Formats:  old.Formats,
+			Force:    force,
+			Signer:   old.StatusSigner,
+			Coverage: old.StatusCoverage.Kind,
+			Interval: old.StatusCoverage.Interval,
 		},
 	}
 	if len(old.CRLs) > 0 || len(l.CRLAddresses(before)) == 0 { // otherwise the operator chose not to fetch
@@ -114,7 +123,11 @@ func (l *TrustList) Pool(others []*certs.Certificate) *certs.Pool {
 // CAAnchor returns the anchor that lists c as an intermediate CA, under the operator's code.
 func (l *TrustList) CAAnchor(c *certs.Certificate) ImportedAnchor {
 	return ImportedAnchor{
-		Certificate: c, ID: AnchorID("ca", c), Name: NameOf(c, list.RoleCA), Authority: l.enrollment.Request.Authority, CRLs: l.CRLAddresses(c),
+		Certificate: c,
+		ID:          AnchorID("ca", c),
+		Name:        NameOf(c, list.RoleCA),
+		Authority:   l.enrollment.Request.Authority,
+		CRLs:        l.CRLAddresses(c),
 		AnchorGrant: AnchorGrant{Roles: []list.Role{list.RoleCA}},
 	}
 }

@@ -85,9 +85,20 @@ type contents struct {
 
 // collect reads what the bundle of m is made from. common has the files of all bundles. It decrypts nothing.
 func (p *Province) collect(m machine, draft *draftSettings, common map[string][]byte) (c *contents, err error) {
-	c = &contents{machine: m, Bundle: &bundle.Bundle{Files: maps.Clone(common), Manifest: bundle.Manifest{
-		Province: p.Code, Cluster: p.ClusterID, Name: m.name, Node: m.id, Mirror: m.mirror != nil, National: p.National.Sequence,
-	}}}
+	c = &contents{
+		machine: m,
+		Bundle: &bundle.Bundle{
+			Files: maps.Clone(common),
+			Manifest: bundle.Manifest{
+				Province: p.Code,
+				Cluster:  p.ClusterID,
+				Name:     m.name,
+				Node:     m.id,
+				Mirror:   m.mirror != nil,
+				National: p.National.Sequence,
+			},
+		},
+	}
 	if c.Files[config.File], err = p.configOf(m, draft); err != nil {
 		return nil, err
 	}

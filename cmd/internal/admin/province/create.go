@@ -101,8 +101,16 @@ func (o Options) state() (*State, error) {
 		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000", o.Code)
 	}
 	s := &State{
-		Version: 1, Code: o.Code, NameZH: zh, NameEN: en, Authority: o.Authority, ClusterID: newClusterID(), Founding: len(o.Nodes),
-		TLCPConnections: union(o.TLCP, nil), PlainHTTP: o.PlainHTTP, SignedConfiguration: o.SignedConfiguration,
+		Version:             1,
+		Code:                o.Code,
+		NameZH:              zh,
+		NameEN:              en,
+		Authority:           o.Authority,
+		ClusterID:           newClusterID(),
+		Founding:            len(o.Nodes),
+		TLCPConnections:     union(o.TLCP, nil),
+		PlainHTTP:           o.PlainHTTP,
+		SignedConfiguration: o.SignedConfiguration,
 	}
 	for _, r := range o.Allow {
 		if _, err := netip.ParsePrefix(r); err != nil {
@@ -181,8 +189,15 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 
 func (p *Province) writeFirstRequest(threshold int, lists []*sm2sig.PrivateKey, head, ca *sm2sig.PrivateKey) (err error) {
 	r := Request{
-		Version: keydir.RequestVersion, Code: p.Code, NameZH: p.NameZH, NameEN: p.NameEN, Authority: p.Authority, ListThreshold: threshold, CAKey: ca.Public(),
-		ListKeys: make([]national.Key, len(lists)), HeadKeys: make([]national.Key, 1),
+		Version:       keydir.RequestVersion,
+		Code:          p.Code,
+		NameZH:        p.NameZH,
+		NameEN:        p.NameEN,
+		Authority:     p.Authority,
+		ListThreshold: threshold,
+		CAKey:         ca.Public(),
+		ListKeys:      make([]national.Key, len(lists)),
+		HeadKeys:      make([]national.Key, 1),
 	}
 	if err := p.describeNodes(&r, p.dir); err != nil {
 		return err

@@ -195,7 +195,8 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 		return signing.Quorum{}, ErrNoNational
 	}
 	return signing.Quorum{
-		Keys: entry.ListKeys, Threshold: entry.ListThreshold,
+		Keys:      entry.ListKeys,
+		Threshold: entry.ListThreshold,
 		Description: fmt.Sprintf("a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
 			entry.Code, e.National.Sequence),
 	}, nil
@@ -209,8 +210,11 @@ func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, p
 		return nil, err
 	}
 	t := certs.Template{
-		CommonName: r.Name, Organization: r.Name, OrganizationCode: r.Authority,
-		NotBefore: from.Add(-backdating), NotAfter: now.Add(certificateYears * year),
+		CommonName:       r.Name,
+		Organization:     r.Name,
+		OrganizationCode: r.Authority,
+		NotBefore:        from.Add(-backdating),
+		NotAfter:         now.Add(certificateYears * year),
 	}
 	if slices.Contains(roles, list.RoleTimeStamp) {
 		t.ExtendedKeyUsage = []string{certs.TimeStamping}

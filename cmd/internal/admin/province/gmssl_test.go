@@ -87,7 +87,10 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 func TestGmSSLsRulesRefuse(t *testing.T) {
 	public, key, _ := ed25519.GenerateKey(nil)
 	c := &x509.Certificate{
-		Subject: pkix.Name{CommonName: strings.Repeat("局", 22)}, NotBefore: now.Std(), NotAfter: now.Std().AddDate(0, 0, 3654), BasicConstraintsValid: true,
+		Subject:               pkix.Name{CommonName: strings.Repeat("局", 22)},
+		NotBefore:             now.Std(),
+		NotAfter:              now.Std().AddDate(0, 0, 3654),
+		BasicConstraintsValid: true,
 	}
 	err := gmsslRules(trusttest.Must(x509.CreateCertificate(rand.Reader, c, c, public, key)), false)
 	for _, want := range []string{"SM2", "empty sequence", "3,653 days", "66 bytes", "key usage"} {

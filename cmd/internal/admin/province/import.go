@@ -190,10 +190,20 @@ func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, e
 		return a, err
 	}
 	a = list.Anchor{
-		ID: i.ID, Name: i.Name, Authority: i.Authority, Roles: rolesOrIssuer(i.Roles), Certificate: i.Certificate.Raw,
-		Subjects: i.Subjects, CredentialTypes: slices.Clone(i.Types), Formats: i.Formats,
-		Status: list.Granted, Since: cmp.Or(i.Since, max(i.Certificate.NotBefore, 1)), StatusKeys: keys, StatusSigner: cmp.Or(i.Signer, list.SignerSelf),
-		StatusCoverage: list.Coverage{Kind: cmp.Or(i.Coverage, list.CoverageNone), Interval: i.Interval}, CRLs: i.CRLs,
+		ID:              i.ID,
+		Name:            i.Name,
+		Authority:       i.Authority,
+		Roles:           rolesOrIssuer(i.Roles),
+		Certificate:     i.Certificate.Raw,
+		Subjects:        i.Subjects,
+		CredentialTypes: slices.Clone(i.Types),
+		Formats:         i.Formats,
+		Status:          list.Granted,
+		Since:           cmp.Or(i.Since, max(i.Certificate.NotBefore, 1)),
+		StatusKeys:      keys,
+		StatusSigner:    cmp.Or(i.Signer, list.SignerSelf),
+		StatusCoverage:  list.Coverage{Kind: cmp.Or(i.Coverage, list.CoverageNone), Interval: i.Interval},
+		CRLs:            i.CRLs,
 	}
 	if i.Coverage == list.CoverageLog {
 		a.StatusCoverage.Since = cmp.Or(i.coveredSince, now) // the log may lack what happened to a credential before

@@ -46,8 +46,14 @@ var (
 
 // heldAs maps the kinds of SM2 keys to their roles in a key server.
 var heldAs = map[Kind]keyclient.Role{
-	ListKey: keyclient.RoleList, HeadKey: keyclient.RoleHead, OperatorKey: keyclient.RoleOperator, EncryptionKey: keyclient.RoleEncryption,
-	StorageKey: keyclient.RoleStorage, AuditKey: keyclient.RoleAudit, SecretKey: keyclient.RoleClusterSecret, ConfigKey: keyclient.RoleConfig,
+	ListKey:       keyclient.RoleList,
+	HeadKey:       keyclient.RoleHead,
+	OperatorKey:   keyclient.RoleOperator,
+	EncryptionKey: keyclient.RoleEncryption,
+	StorageKey:    keyclient.RoleStorage,
+	AuditKey:      keyclient.RoleAudit,
+	SecretKey:     keyclient.RoleClusterSecret,
+	ConfigKey:     keyclient.RoleConfig,
 }
 
 // The auditor's files in the key directory. No node receives them.

@@ -38,9 +38,12 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *
 		return nil, err
 	}
 	l.Lifecycle, err = signing.Load(dir, signing.Rules[list.Document]{
-		Name: "trust list", Command: "hutong province",
-		Read: list.Read, Next: l.next, Review: l.review,
-		Quorum: func(*list.Document) (signing.Quorum, error) { return e.quorum() },
+		Name:    "trust list",
+		Command: "hutong province",
+		Read:    list.Read,
+		Next:    l.next,
+		Review:  l.review,
+		Quorum:  func(*list.Document) (signing.Quorum, error) { return e.quorum() },
 		Header: func(d *list.Document) signing.Header {
 			return signing.Header{Epoch: d.Epoch, Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 		},
@@ -149,21 +152,41 @@ func (l *TrustList) saveDraft(d Draft, now trust.Time) error {
 // draftOf returns the draft that yields the content of d.
 func draftOf(d *list.Document) Draft {
 	return Draft{
-		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints,
-		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
-		Extensions: d.Extensions,
+		Anchors:            d.Anchors,
+		OperatorStatusKeys: d.OperatorStatusKeys,
+		SupplyPoints:       d.SupplyPoints,
+		SubjectKeyDigest:   d.SubjectKeyDigest,
+		EarlierSubjectKeys: d.EarlierSubjectKeys,
+		EncryptionKey:      d.EncryptionKey,
+		ApprovalAbove:      d.ApprovalAbove,
+		Codes:              d.Codes,
+		CompleteTypes:      d.CompleteTypes,
+		OpenedTypes:        d.OpenedTypes,
+		Counter:            d.Counter,
+		Extensions:         d.Extensions,
 	}
 }
 
 // content returns the first list of the current epoch that d yields, without its dates.
 func (l *TrustList) content(d Draft) *list.List {
 	next := &list.List{
-		Version: list.FormatVersion, Province: l.enrollment.Request.Code, Epoch: 1, Number: 1,
-		Anchors: d.Anchors, OperatorStatusKeys: d.OperatorStatusKeys, SupplyPoints: d.SupplyPoints, Peers: l.peers(),
-		SubjectKeyDigest: d.SubjectKeyDigest, EarlierSubjectKeys: d.EarlierSubjectKeys, EncryptionKey: d.EncryptionKey,
-		ApprovalAbove: d.ApprovalAbove, Codes: d.Codes, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
-		Extensions: d.Extensions,
+		Version:            list.FormatVersion,
+		Province:           l.enrollment.Request.Code,
+		Epoch:              1,
+		Number:             1,
+		Anchors:            d.Anchors,
+		OperatorStatusKeys: d.OperatorStatusKeys,
+		SupplyPoints:       d.SupplyPoints,
+		Peers:              l.peers(),
+		SubjectKeyDigest:   d.SubjectKeyDigest,
+		EarlierSubjectKeys: d.EarlierSubjectKeys,
+		EncryptionKey:      d.EncryptionKey,
+		ApprovalAbove:      d.ApprovalAbove,
+		Codes:              d.Codes,
+		CompleteTypes:      d.CompleteTypes,
+		OpenedTypes:        d.OpenedTypes,
+		Counter:            d.Counter,
+		Extensions:         d.Extensions,
 	}
 	if entry := l.enrollment.Entry(); entry != nil {
 		next.Epoch = entry.Epoch

@@ -73,10 +73,25 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 		c, _ := certs.Parse(a.Certificate) // a Problem if it fails
 		c = cmp.Or(c, new(certs.Certificate))
 		x := ListedAnchor{
-			ID: a.ID, Name: a.Name, Authority: a.Authority, Roles: a.Roles, Types: a.CredentialTypes, Formats: a.Formats, Status: a.Status, Since: a.Since,
-			Signer: a.StatusSigner, Coverage: a.StatusCoverage, CRLs: a.CRLs, Subject: c.SubjectText, Fingerprint: c.Digest(),
-			NotBefore: c.NotBefore, NotAfter: c.NotAfter, Stage: StageChanged, NeedsRenewal: expiring[a.ID], Problem: problems[a.ID],
-			StolenKeyOf: stolen[a.ID],
+			ID:           a.ID,
+			Name:         a.Name,
+			Authority:    a.Authority,
+			Roles:        a.Roles,
+			Types:        a.CredentialTypes,
+			Formats:      a.Formats,
+			Status:       a.Status,
+			Since:        a.Since,
+			Signer:       a.StatusSigner,
+			Coverage:     a.StatusCoverage,
+			CRLs:         a.CRLs,
+			Subject:      c.SubjectText,
+			Fingerprint:  c.Digest(),
+			NotBefore:    c.NotBefore,
+			NotAfter:     c.NotAfter,
+			Stage:        StageChanged,
+			NeedsRenewal: expiring[a.ID],
+			Problem:      problems[a.ID],
+			StolenKeyOf:  stolen[a.ID],
 		}
 		switch {
 		case published[a.ID] == drafted[a.ID]:

@@ -43,7 +43,12 @@ func (m machine) owner() string {
 func (s *State) nodeMachines() (all []machine) {
 	for i, n := range s.current() {
 		all = append(all, machine{
-			name: nodeName(i), id: n.ID, index: i, Addresses: n.Addresses, tlcp: s.uses(APIConnection), https: !s.uses(APIConnection) && !s.PlainHTTP,
+			name:      nodeName(i),
+			id:        n.ID,
+			index:     i,
+			Addresses: n.Addresses,
+			tlcp:      s.uses(APIConnection),
+			https:     !s.uses(APIConnection) && !s.PlainHTTP,
 		})
 	}
 	return all
@@ -79,9 +84,14 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	}
 	where := p.Placement
 	c := &config.Config{
-		Province: string(p.Code), Node: m.id, NationalPin: p.Pin.String(), SettingsKey: string(key), DataDir: where.DataDir,
-		Cluster: config.Cluster{ID: p.ClusterID.String()}, API: config.API{Listen: m.listenOn(m.API)},
-		Keys: config.Keys{PassphraseFile: where.PassphraseFile, Server: where.KeyServer},
+		Province:    string(p.Code),
+		Node:        m.id,
+		NationalPin: p.Pin.String(),
+		SettingsKey: string(key),
+		DataDir:     where.DataDir,
+		Cluster:     config.Cluster{ID: p.ClusterID.String()},
+		API:         config.API{Listen: m.listenOn(m.API)},
+		Keys:        config.Keys{PassphraseFile: where.PassphraseFile, Server: where.KeyServer},
 	}
 	if m.tlcp {
 		c.API.TLCP, c.API.Monitor = new(tlcpcert.Paths), m.listenOn(m.API+monitorOffset)

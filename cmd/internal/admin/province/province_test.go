@@ -377,8 +377,13 @@ func TestNodesHaveCertificates(t *testing.T) {
 		open := func() (*clustertls.Files, error) {
 			w.install()
 			return clustertls.Open(clustertls.Config{
-				Province: shanghai, Node: cfg.Node, Certificate: cfg.Cluster.TLS.Certificate, Key: cfg.Cluster.TLS.Key, CA: cfg.Cluster.TLS.CA,
-				Protector: keyfile.Protector{Passphrase: cfg.Keys.Passphrase}, Logger: slog.New(slog.DiscardHandler),
+				Province:    shanghai,
+				Node:        cfg.Node,
+				Certificate: cfg.Cluster.TLS.Certificate,
+				Key:         cfg.Cluster.TLS.Key,
+				CA:          cfg.Cluster.TLS.CA,
+				Protector:   keyfile.Protector{Passphrase: cfg.Keys.Passphrase},
+				Logger:      slog.New(slog.DiscardHandler),
 			})
 		}
 		opened, err := open()

@@ -105,7 +105,8 @@ func (file *publicationFile) parse() (f *Publication, ok bool) {
 func (f *Publication) Quorum() signing.Quorum {
 	entry, _ := f.National.Province(f.Province)
 	return signing.Quorum{
-		Keys: entry.ListKeys, Threshold: entry.ListThreshold,
+		Keys:        entry.ListKeys,
+		Threshold:   entry.ListThreshold,
 		Description: fmt.Sprintf("a list key of %s in national list %d; name another with --key", entry.Code, f.National.Sequence),
 	}
 }

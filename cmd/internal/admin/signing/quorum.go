@@ -70,8 +70,13 @@ func (q Quorum) Count(h Header) (*Progress, error) {
 		return len(signers)
 	}
 	p := &Progress{
-		Epoch: h.Epoch, Number: h.Number, Digest: h.Digest,
-		Signatures: count(q.Keys), Threshold: q.Threshold, Before: count(q.Before), BeforeThreshold: q.BeforeThreshold,
+		Epoch:           h.Epoch,
+		Number:          h.Number,
+		Digest:          h.Digest,
+		Signatures:      count(q.Keys),
+		Threshold:       q.Threshold,
+		Before:          count(q.Before),
+		BeforeThreshold: q.BeforeThreshold,
 	}
 	p.Complete = p.Signatures >= p.Threshold && p.Before >= p.BeforeThreshold
 	return p, nil

@@ -84,8 +84,12 @@ type crlOutput struct {
 // importCRL sends one CRL until the node has logged all of it.
 func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL) (*crlOutput, error) {
 	out := &crlOutput{
-		Issuer: crl.IssuerText, Number: crl.Number, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate,
-		Entries: crl.Len, Defects: append([]string{}, crl.Defects...),
+		Issuer:     crl.IssuerText,
+		Number:     crl.Number,
+		ThisUpdate: crl.ThisUpdate,
+		NextUpdate: crl.NextUpdate,
+		Entries:    crl.Len,
+		Defects:    append([]string{}, crl.Defects...),
 	}
 	for {
 		part, err := whileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) { return n.ImportCRL(c.Context(), token, crl.Raw) })

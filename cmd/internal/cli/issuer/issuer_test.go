@@ -115,8 +115,13 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 	d.write(licence+".txt", "HT1:FILE")
 	d.write("LOCAL:11100000000013338W011:"+police+":2", "HT1:FILE")
 	for argument, want := range map[string]credentialFlags{
-		licence: {identifier: licence}, "verbatim:A1": {identifier: "verbatim:A1"}, licence + ".txt": {text: "HT1:FILE"}, "HT1:TEXT": {text: "HT1:TEXT"},
-		licence + ".ofd": {}, handle: {}, "LOCAL:11100000000013338W011:" + police + ":2": {},
+		licence:          {identifier: licence},
+		"verbatim:A1":    {identifier: "verbatim:A1"},
+		licence + ".txt": {text: "HT1:FILE"},
+		"HT1:TEXT":       {text: "HT1:TEXT"},
+		licence + ".ofd": {},
+		handle:           {},
+		"LOCAL:11100000000013338W011:" + police + ":2": {},
 	} {
 		var got credentialFlags
 		if err := got.read(new(cobra.Command), []string{argument}); got != want || (err != nil) != (want == credentialFlags{}) {
@@ -129,8 +134,12 @@ func TestEachSourceHasItsState(t *testing.T) {
 	d := newWorkstation(t)
 	d.listed.Operated = true
 	for name, text := range map[string]string{
-		"a.url": "postgres://u:SECRET@127.0.0.1/a", "renewed.url": "postgres://u:NEW@127.0.0.1/a", "b.url": "postgres://u:SECRET@127.0.0.1/b",
-		"a.sql": "SELECT 1", "b.sql": "SELECT 2", "a.csv": "handle,status\n",
+		"a.url":       "postgres://u:SECRET@127.0.0.1/a",
+		"renewed.url": "postgres://u:NEW@127.0.0.1/a",
+		"b.url":       "postgres://u:SECRET@127.0.0.1/b",
+		"a.sql":       "SELECT 1",
+		"b.sql":       "SELECT 2",
+		"a.csv":       "handle,status\n",
 	} {
 		d.write(name, text)
 	}

@@ -18,7 +18,10 @@ import (
 
 // sealActions maps the actions of `issuer seal` to the statuses that they state.
 var sealActions = map[string]statuslog.Status{
-	"lost": statuslog.StatusRevoked, "suspend": statuslog.StatusSuspended, "reinstate": statuslog.StatusValid, "end": statuslog.StatusCancelled,
+	"lost":      statuslog.StatusRevoked,
+	"suspend":   statuslog.StatusSuspended,
+	"reinstate": statuslog.StatusValid,
+	"end":       statuslog.StatusCancelled,
 }
 
 func issuerSeal() *cobra.Command {

@@ -39,9 +39,13 @@ func issuerUses() *cobra.Command {
 }
 
 var gapCauses = map[string]string{
-	"crash": "a node crashed", "not-written": "a node could not write them", "not-delivered": "they could not be delivered",
-	"misdated": "they were dated in the future", "evicted": "they were removed for lack of space", "lost": "a node or the database lost them",
-	"unavailable": "no responding store has them",
+	"crash":         "a node crashed",
+	"not-written":   "a node could not write them",
+	"not-delivered": "they could not be delivered",
+	"misdated":      "they were dated in the future",
+	"evicted":       "they were removed for lack of space",
+	"lost":          "a node or the database lost them",
+	"unavailable":   "no responding store has them",
 }
 
 func printUses(w i18n.Printer, uses api.Uses) {

@@ -84,8 +84,14 @@ func (n *fakeNode) serveDrafts(w http.ResponseWriter, r *http.Request, posted []
 			return
 		}
 		waiting = append(waiting, api.NationalDraft{
-			Number: d.Sequence, Digest: d.Digest, Previous: d.Previous, Issued: d.Issued,
-			Changes: []api.Sentence{}, Warnings: []api.Sentence{}, Signed: []trust.KeyID{}, Unsigned: []trust.KeyID{},
+			Number:   d.Sequence,
+			Digest:   d.Digest,
+			Previous: d.Previous,
+			Issued:   d.Issued,
+			Changes:  []api.Sentence{},
+			Warnings: []api.Sentence{},
+			Signed:   []trust.KeyID{},
+			Unsigned: []trust.KeyID{},
 		})
 		if d.Missing() == 0 {
 			n.lists = append(n.lists, d.Document)
@@ -114,7 +120,11 @@ func found(t *testing.T) *country {
 		c.carry(name+"/signer.json", "centre/"+name+".json")
 	}
 	root := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
-		CommonName: "ROOTCA", CA: true, PathLen: -1, NotBefore: cli.Now() - 60, NotAfter: cli.Now() + 86400,
+		CommonName: "ROOTCA",
+		CA:         true,
+		PathLen:    -1,
+		NotBefore:  cli.Now() - 60,
+		NotAfter:   cli.Now() + 86400,
 	}, newKey()))
 	trusttest.Must(0, keydir.WriteCertificate(filepath.Join(c.dir, "centre/root.pem"), root))
 	c.request("310000", &national.API{URLs: []string{server.URL}, CAs: [][]byte{server.Certificate().Raw}})
@@ -129,9 +139,17 @@ func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.Generate(rand.Re
 func (c *country) request(code trust.Province, at *national.API) {
 	list, head, ca := newKey(), newKey(), newKey()
 	r := province.Request{
-		Version: 1, Code: code, NameZH: "省", NameEN: "Province", Authority: string(code), ListThreshold: 1, CAKey: ca.Public(), API: at,
-		ListKeys: []national.Key{trusttest.Must(national.NewKey(list, national.RoleList, code))},
-		HeadKeys: []national.Key{trusttest.Must(national.NewKey(head, national.RoleHead, code))}, Peers: []national.Peer{},
+		Version:       1,
+		Code:          code,
+		NameZH:        "省",
+		NameEN:        "Province",
+		Authority:     string(code),
+		ListThreshold: 1,
+		CAKey:         ca.Public(),
+		API:           at,
+		ListKeys:      []national.Key{trusttest.Must(national.NewKey(list, national.RoleList, code))},
+		HeadKeys:      []national.Key{trusttest.Must(national.NewKey(head, national.RoleHead, code))},
+		Peers:         []national.Peer{},
 	}
 	raw := trusttest.Must(keydir.SignRequest(province.RequestType, r, list, head, ca))
 	trusttest.Must(0, os.WriteFile(filepath.Join(c.dir, "centre", string(code)+".json"), raw, 0o600))

@@ -23,9 +23,12 @@ func TestLastHeadIsAgreed(t *testing.T) {
 	p.NextList(nil)
 	at := func(h *head.Document) string {
 		answers := map[string]any{
-			"/v1/node": api.NodeState{Province: consensustest.Own, Provinces: []api.ProvinceState{
-				{Province: p.Code, Status: string(national.Suspended), Refused: []api.RefusedAnchor{}},
-			}},
+			"/v1/node": api.NodeState{
+				Province: consensustest.Own,
+				Provinces: []api.ProvinceState{
+					{Province: p.Code, Status: string(national.Suspended), Refused: []api.RefusedAnchor{}},
+				},
+			},
 			"/v1/heads": []api.HeadState{{Province: p.Code, Envelope: h.Raw}},
 		}
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -116,9 +116,12 @@ func rootReplace(ws *workspace) action {
 			w.Printf("Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n")
 		})
 	}
-	return action{word: "replace", run: func([]string) error {
-		return ws.editWithKeys(func(*coordinator.Coordinator) bool { return true }, replace)
-	}}
+	return action{
+		word: "replace",
+		run: func([]string) error {
+			return ws.editWithKeys(func(*coordinator.Coordinator) bool { return true }, replace)
+		},
+	}
 }
 
 func rootList(ws *workspace) action {

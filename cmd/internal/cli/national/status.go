@@ -78,7 +78,10 @@ func printCountry(w i18n.Printer, all api.Country) {
 }
 
 var levelWords = map[api.Level]phrase.Text{
-	api.LevelUnknown: phrase.New("NOW"), api.LevelUrgent: phrase.New("NOW"), api.LevelWarning: phrase.New("TODAY"), api.LevelNotice: phrase.New("NOTE"),
+	api.LevelUnknown: phrase.New("NOW"),
+	api.LevelUrgent:  phrase.New("NOW"),
+	api.LevelWarning: phrase.New("TODAY"),
+	api.LevelNotice:  phrase.New("NOTE"),
 }
 
 func printDue(w i18n.Printer, due []api.Due) {

@@ -45,8 +45,11 @@ func typeAdd(ws *workspace) action {
 		t, _ := f.Draft.Catalogue.Find(args[0])
 		t.Code = args[0]
 		for flag, set := range map[string]func(){
-			"name": func() { t.NameZH = given.NameZH }, "name-en": func() { t.NameEN = given.NameEN }, "defined-by": func() { t.DefinedBy = given.DefinedBy },
-			"sensitive": func() { t.Sensitive = given.Sensitive }, "nationwide": func() { t.Kind = given.Kind },
+			"name":       func() { t.NameZH = given.NameZH },
+			"name-en":    func() { t.NameEN = given.NameEN },
+			"defined-by": func() { t.DefinedBy = given.DefinedBy },
+			"sensitive":  func() { t.Sensitive = given.Sensitive },
+			"nationwide": func() { t.Kind = given.Kind },
 		} {
 			if c.Flags().Changed(flag) {
 				set()

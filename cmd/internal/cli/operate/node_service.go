@@ -37,7 +37,8 @@ type service struct {
 
 func systemService(ctx context.Context) *service {
 	return &service{
-		dropIn: "/etc/systemd/system/hutong.service.d/50-install.conf", systemd: keydir.Exists("/run/systemd/system"),
+		dropIn:  "/etc/systemd/system/hutong.service.d/50-install.conf",
+		systemd: keydir.Exists("/run/systemd/system"),
 		run: func(input []byte, line ...string) error {
 			command := exec.CommandContext(ctx, line[0], line[1:]...)
 			command.Stdin = bytes.NewReader(input)

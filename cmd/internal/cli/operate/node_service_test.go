@@ -32,10 +32,14 @@ func TestServiceSetUp(t *testing.T) {
 			"[Unit]\nRequiresMountsFor=/disk\n[Service]\nReadWritePaths=/disk\nEnvironment=HUTONG_CONFIG_PIN=K:1:node/a\nEnvironment=HUTONG_KEY_SERVER=/s\n"},
 	} {
 		var ran []string
-		s := &service{dropIn: filepath.Join(t.TempDir(), "d", "x.conf"), systemd: c.systemd, run: func(input []byte, line ...string) error {
-			ran = append(ran, strings.Join(line, " ")+" <"+string(input))
-			return nil
-		}}
+		s := &service{
+			dropIn:  filepath.Join(t.TempDir(), "d", "x.conf"),
+			systemd: c.systemd,
+			run: func(input []byte, line ...string) error {
+				ran = append(ran, strings.Join(line, " ")+" <"+string(input))
+				return nil
+			},
+		}
 		if err := s.setUp(&c.out, c.keys, c.start); err != nil || !slices.Equal(ran, c.ran) || c.out.Started != (c.systemd && c.start) {
 			t.Errorf("%s: setUp() = %v, started %t after %q, want %q", name, err, c.out.Started, ran, c.ran)
 		}
@@ -47,7 +51,13 @@ func TestServiceSetUp(t *testing.T) {
 
 func TestFitsUnit(t *testing.T) {
 	for value, want := range map[string]bool{
-		"": true, "/srv/数据/data": true, "K:1:node/a": true, "/x\nExecStartPre=+/y": false, "/x\x00": false, "/%h": false, "/home/li/data": false,
+		"":                     true,
+		"/srv/数据/data":         true,
+		"K:1:node/a":           true,
+		"/x\nExecStartPre=+/y": false,
+		"/x\x00":               false,
+		"/%h":                  false,
+		"/home/li/data":        false,
 	} {
 		if err := fitsUnit(config.InstallDataDir, value); (err == nil) != want {
 			t.Errorf("fitsUnit(%q) = %v, want it accepted: %t", value, err, want)

@@ -15,19 +15,34 @@ import (
 
 func TestStatusFitsTheScreen(t *testing.T) {
 	var b bytes.Buffer
-	printNode(i18n.EN.To(&b), nodeStatus{Address: "http://127.0.0.1:8101", State: &api.NodeState{
-		Node: "150000-1", Province: "150000", Leader: "150000-2", Connected: 99,
-		National: &api.NationalState{Sequence: 12345, Freshness: "stale", NextUpdate: 1_800_000_000},
-		Provinces: []api.ProvinceState{
-			{
-				Province: "150000", NameZH: "内蒙古自治区", Status: "admitted", Freshness: "unavailable", Sequence: 999_999, AgeSeconds: 359_999,
-				List: 9999, Anchors: 9999, Log: api.LogState{Size: 999_999}, Source: strings.Repeat("x", 52), LastError: strings.Repeat("错误", 60),
-				Refused:  []api.RefusedAnchor{{ID: strings.Repeat("a", 64), Code: string(trust.OverClaim), Detail: strings.Repeat("why ", 40)}},
-				Evidence: strings.Repeat("two heads ", 20),
+	printNode(i18n.EN.To(&b), nodeStatus{
+		Address: "http://127.0.0.1:8101",
+		State: &api.NodeState{
+			Node:      "150000-1",
+			Province:  "150000",
+			Leader:    "150000-2",
+			Connected: 99,
+			National:  &api.NationalState{Sequence: 12345, Freshness: "stale", NextUpdate: 1_800_000_000},
+			Provinces: []api.ProvinceState{
+				{
+					Province:   "150000",
+					NameZH:     "内蒙古自治区",
+					Status:     "admitted",
+					Freshness:  "unavailable",
+					Sequence:   999_999,
+					AgeSeconds: 359_999,
+					List:       9999,
+					Anchors:    9999,
+					Log:        api.LogState{Size: 999_999},
+					Source:     strings.Repeat("x", 52),
+					LastError:  strings.Repeat("错误", 60),
+					Refused:    []api.RefusedAnchor{{ID: strings.Repeat("a", 64), Code: string(trust.OverClaim), Detail: strings.Repeat("why ", 40)}},
+					Evidence:   strings.Repeat("two heads ", 20),
+				},
+				{Province: "820000", NameZH: strings.Repeat("奥", 100), Status: "withdrawn"},
 			},
-			{Province: "820000", NameZH: strings.Repeat("奥", 100), Status: "withdrawn"},
 		},
-	}})
+	})
 	clitest.CheckWidth(t, b.String())
 	for _, want := range []string{"led by 150000-2", "99h59m", "withdrawn", "rejected: over-claim", "contradicts itself", "last error"} {
 		if !strings.Contains(b.String(), want) {

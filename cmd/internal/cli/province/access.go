@@ -146,8 +146,11 @@ const (
 )
 
 var accessWords = map[string]phrase.Text{
-	stateInForce: phrase.New("in force"), stateUnpublished: phrase.New("not published yet"), stateSigned: phrase.New("signed; the nodes have not confirmed it"),
-	stateDropped: phrase.New("still in force, although the draft lacks it"), stateRemoved: phrase.New("removed at the nodes"),
+	stateInForce:     phrase.New("in force"),
+	stateUnpublished: phrase.New("not published yet"),
+	stateSigned:      phrase.New("signed; the nodes have not confirmed it"),
+	stateDropped:     phrase.New("still in force, although the draft lacks it"),
+	stateRemoved:     phrase.New("removed at the nodes"),
 }
 
 type accessEntry struct {
@@ -165,8 +168,15 @@ type accessEntry struct {
 
 func accessEntryOf(who access.Principal, state string) accessEntry {
 	e := accessEntry{
-		Name: who.Name, Role: cmp.Or(who.Role, access.RoleAuthority), Authority: who.Requester(), Kind: "token", Digest: who.Digest, State: state,
-		Region: who.Region, Address: who.Address, SubjectKeys: who.SubjectKeys,
+		Name:        who.Name,
+		Role:        cmp.Or(who.Role, access.RoleAuthority),
+		Authority:   who.Requester(),
+		Kind:        "token",
+		Digest:      who.Digest,
+		State:       state,
+		Region:      who.Region,
+		Address:     who.Address,
+		SubjectKeys: who.SubjectKeys,
 	}
 	if certificate := who.Enrolled(); certificate != nil {
 		e.Kind, e.Expires = "certificate", certificate.NotAfter

@@ -183,7 +183,11 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	case route == "GET /v1/node":
 		d := cmp.Or(f.list(), new(list.Document))
 		return http.StatusOK, api.NodeState{
-			Kind: api.KindNode, Node: strconv.Itoa(i), Province: "310000", Settings: new(f.state(i)), National: &api.NationalState{Sequence: newest.Sequence},
+			Kind:      api.KindNode,
+			Node:      strconv.Itoa(i),
+			Province:  "310000",
+			Settings:  new(f.state(i)),
+			National:  &api.NationalState{Sequence: newest.Sequence},
 			Provinces: []api.ProvinceState{{Province: "310000", List: d.Number, ListDigest: d.Digest, Refused: []api.RefusedAnchor{}}},
 		}
 	case route == "GET /v1/national-list":

@@ -21,9 +21,13 @@ type keyEntry struct {
 
 // stateWords are the states of keyEntry for people.
 var stateWords = map[string]phrase.Text{
-	"current": phrase.New("in use"), "earlier": phrase.New("for earlier data"), "requested": phrase.New("awaits the national list"),
-	"dropped": phrase.New("leaves with the next national list"), "retired": phrase.New("no longer used"), "next": phrase.New("comes next"),
-	"open": phrase.New("open"),
+	"current":   phrase.New("in use"),
+	"earlier":   phrase.New("for earlier data"),
+	"requested": phrase.New("awaits the national list"),
+	"dropped":   phrase.New("leaves with the next national list"),
+	"retired":   phrase.New("no longer used"),
+	"next":      phrase.New("comes next"),
+	"open":      phrase.New("open"),
 }
 
 func statusKeyEntry(k province.StatusKey) keyEntry {

@@ -142,7 +142,10 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 func place(c *cobra.Command, p *province.Province) (err error) {
 	f, where := c.Flags(), p.Placement
 	for name, field := range map[string]*string{
-		"kubernetes": &where.Kubernetes, "node-passphrase-file": &where.PassphraseFile, "node-key-server": &where.KeyServer, "node-data-dir": &where.DataDir,
+		"kubernetes":           &where.Kubernetes,
+		"node-passphrase-file": &where.PassphraseFile,
+		"node-key-server":      &where.KeyServer,
+		"node-data-dir":        &where.DataDir,
 	} {
 		if f.Changed(name) {
 			*field = f.Lookup(name).Value.String()

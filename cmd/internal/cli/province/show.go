@@ -49,8 +49,13 @@ func provinceShow() *cobra.Command {
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		d := p.List.Draft
 		out := &showOutput{
-			Province: p.Code, Request: p.Digest, Anchors: len(d.Anchors),
-			ApprovalAbove: d.ApprovalAbove, CompleteTypes: d.CompleteTypes, OpenedTypes: d.OpenedTypes, Counter: d.Counter,
+			Province:      p.Code,
+			Request:       p.Digest,
+			Anchors:       len(d.Anchors),
+			ApprovalAbove: d.ApprovalAbove,
+			CompleteTypes: d.CompleteTypes,
+			OpenedTypes:   d.OpenedTypes,
+			Counter:       d.Counter,
 		}
 		out.Dir, _ = filepath.Abs(p.Dir())
 		for _, code := range d.Codes {

@@ -31,12 +31,16 @@ func provinceTry() *cobra.Command {
 	nodeclient.Flag(c.Flags(), node, "address of a node, which must confirm that the key directory has the lists in force")
 	all := c.Flags().Bool("all", false, "show every authority and anchor")
 	return cli.Does(c, func(paths []string) error {
-		cfg := dryrun.Config{Now: cli.Now(), Progress: sampleProgress(c), Read: func(file string) (string, error) {
-			if file == "-" {
-				file = "./-"
-			}
-			return cli.CredentialText(c, file)
-		}}
+		cfg := dryrun.Config{
+			Now:      cli.Now(),
+			Progress: sampleProgress(c),
+			Read: func(file string) (string, error) {
+				if file == "-" {
+					file = "./-"
+				}
+				return cli.CredentialText(c, file)
+			},
+		}
 		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) { // the lock is not held while the samples are judged
 			cfg.National, cfg.InForce = p.National, p.List.Last()
 			cfg.Draft, err = p.List.Drafted(cfg.Now)
@@ -112,12 +116,18 @@ func sampleProgress(c *cobra.Command) func(done, total int) {
 
 var (
 	changeHeadings = map[dryrun.Change]phrase.Text{
-		dryrun.StopsPassing: phrase.New("! Would stop passing"), dryrun.StartsPassing: phrase.New("! Would start to pass"),
-		dryrun.StillNot: phrase.New("Would still not pass"), dryrun.StillPasses: phrase.New("Would still pass"), dryrun.NotJudged: phrase.New("Not judged"),
+		dryrun.StopsPassing:  phrase.New("! Would stop passing"),
+		dryrun.StartsPassing: phrase.New("! Would start to pass"),
+		dryrun.StillNot:      phrase.New("Would still not pass"),
+		dryrun.StillPasses:   phrase.New("Would still pass"),
+		dryrun.NotJudged:     phrase.New("Not judged"),
 	}
 	outcomeWords = map[dryrun.Outcome]phrase.Text{
-		dryrun.Passes: phrase.New("passes"), dryrun.Fails: phrase.New("fails"), dryrun.Indeterminate: phrase.New("indeterminate"),
-		dryrun.Foreign: phrase.New("of another province"), dryrun.Unread: phrase.New("not a credential"),
+		dryrun.Passes:        phrase.New("passes"),
+		dryrun.Fails:         phrase.New("fails"),
+		dryrun.Indeterminate: phrase.New("indeterminate"),
+		dryrun.Foreign:       phrase.New("of another province"),
+		dryrun.Unread:        phrase.New("not a credential"),
 	}
 )
 

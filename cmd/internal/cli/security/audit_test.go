@@ -25,8 +25,12 @@ func TestAuditFilter(t *testing.T) {
 	}
 	subject := func(s [32]byte) string { return fmt.Sprintf("subject:%x", s) }
 	for item, want := range map[string]bool{
-		"holder:9X": true, "identifier:1.2": true, subject(key.Subject("1.2")): true, subject(statuslog.HandleSubject(make([]byte, 16))): true,
-		"identifier:1.23": false, subject(key.Subject("1.3")): false,
+		"holder:9X":                 true,
+		"identifier:1.2":            true,
+		subject(key.Subject("1.2")): true,
+		subject(statuslog.HandleSubject(make([]byte, 16))): true,
+		"identifier:1.23":           false,
+		subject(key.Subject("1.3")): false,
 	} {
 		if about := []string{item}; f.selects(&auditlog.Entry{Who: "a", About: about}) != want || f.selects(&auditlog.Entry{Who: "b", About: about}) {
 			t.Errorf("selects(%s): want %t for a, and false for b", item, want)

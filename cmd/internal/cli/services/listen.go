@@ -26,7 +26,9 @@ func tlcpServerFlags(c *cobra.Command, other func(address string) (net.Listener,
 			return other(address)
 		}
 		files, err := tlcpcert.Open(tlcpcert.Config{
-			Paths: tlcpcert.Beside(*pair, *ca), Setting: "--tlcp-server-cert", Logger: cli.ServiceLog(c, slog.LevelInfo),
+			Paths:   tlcpcert.Beside(*pair, *ca),
+			Setting: "--tlcp-server-cert",
+			Logger:  cli.ServiceLog(c, slog.LevelInfo),
 			Signed:  verifierOf(c),
 			LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
 		})

@@ -40,9 +40,15 @@ func signedService(c *cobra.Command) *cobra.Command {
 	serve := c.RunE
 	return cli.Does(c, func(args []string) error {
 		stem := filepath.Join(c.Flag("dir").Value.String(), signedSubject)
-		s := serviceSettings{covered: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile}, Config: signedfile.Config{
-			Path: stem + ".signed", Serials: stem + ".serials", Subject: signedSubject, Pin: os.Getenv(signedfile.PinVariable),
-		}}
+		s := serviceSettings{
+			covered: []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile},
+			Config: signedfile.Config{
+				Path:    stem + ".signed",
+				Serials: stem + ".serials",
+				Subject: signedSubject,
+				Pin:     os.Getenv(signedfile.PinVariable),
+			},
+		}
 		for _, name := range signedFlags {
 			s.flags += fmt.Sprintf("%s: %q\n", name, c.Flag(name).Value)
 		}

@@ -44,7 +44,13 @@ All files are in one temporary directory, which is removed at the end.`
 			form = demo.Table
 		}
 		err = demo.Run(c.Context(), demo.Options{
-			Binary: binary, GM: gm, Form: form, Serve: serve, Keep: keep, Out: cli.Stdout(c), Errors: cli.Stderr(c),
+			Binary: binary,
+			GM:     gm,
+			Form:   form,
+			Serve:  serve,
+			Keep:   keep,
+			Out:    cli.Stdout(c),
+			Errors: cli.Stderr(c),
 		})
 		if errors.Is(err, demo.ErrDiffers) {
 			cli.Stderr(c).Printf("hutong: %v\n", err)

@@ -28,8 +28,12 @@ func TestSeveralAddresses(t *testing.T) {
 	gone.Close()
 	places := strings.NewReplacer("LIVE", f.Nodes()[0].Client.Base(), "DEAD", gone.URL)
 	for flags, works := range map[string]bool{
-		"": true, "--node DEAD": false, "--node LIVE --node DEAD": true, "--node DEAD,LIVE --region 310100 --discover 127.0.0.1,sh.example": true,
-		"--region 31": false, "--discover *": false,
+		"":                        true,
+		"--node DEAD":             false,
+		"--node LIVE --node DEAD": true,
+		"--node DEAD,LIVE --region 310100 --discover 127.0.0.1,sh.example": true,
+		"--region 31":  false,
+		"--discover *": false,
 	} {
 		t.Setenv(cli.NodeVariable, places.Replace("mirror:DEAD,LIVE"))
 		t.Setenv(nodeclient.RegionVariable, "")

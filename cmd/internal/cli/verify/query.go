@@ -117,7 +117,12 @@ func QueryCommand() *cobra.Command {
 func answer(ctx context.Context, n *client.Client, token string, q api.Query, file string) (api.Answer, error) {
 	if q.Operation == query.Identity {
 		return n.CheckIdentity(ctx, token, api.IdentityCheck{
-			Province: q.Province, Name: q.Holder.Name, Number: q.Holder.Number, Purpose: q.Purpose, Matter: q.Matter, Case: q.Case,
+			Province: q.Province,
+			Name:     q.Holder.Name,
+			Number:   q.Holder.Number,
+			Purpose:  q.Purpose,
+			Matter:   q.Matter,
+			Case:     q.Case,
 		})
 	}
 	if q.Operation != query.Copy {
@@ -145,7 +150,12 @@ func fillOrRemove(f *os.File, data []byte) error {
 
 // licenceStatuses has the Chinese for the status in an answer. The catalogue's "suspended" is that of a province or an anchor.
 var licenceStatuses = map[string]string{
-	"active": "有效", "not-yet-valid": "尚未生效", "suspended": "已暂扣", "expired": "已过期", "revoked": "已吊销", "unknown": "未知",
+	"active":        "有效",
+	"not-yet-valid": "尚未生效",
+	"suspended":     "已暂扣",
+	"expired":       "已过期",
+	"revoked":       "已吊销",
+	"unknown":       "未知",
 }
 
 // emitAnswer prints an answer and returns its exit code.

@@ -123,7 +123,8 @@ func (k *keyring) explain(c *cobra.Command) {
 func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*keyring, error) {
 	protector := sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) })
 	keys := &keyring{
-		given: map[trust.Digest]*statuslog.SubjectKey{}, stored: subjectkeys.Read(filepath.Join(flags.registry, subjectkeys.Folder), protector),
+		given:  map[trust.Digest]*statuslog.SubjectKey{},
+		stored: subjectkeys.Read(filepath.Join(flags.registry, subjectkeys.Folder), protector),
 	}
 	for _, file := range flags.subjectKeys {
 		g, err := protector()

@@ -24,8 +24,10 @@ var receiptOutcomes = map[receipt.Outcome]struct {
 	word phrase.Text
 	exit verdict.Result
 }{
-	receipt.Confirmed: {phrase.New("RECEIPT CONFIRMED"), verdict.Valid}, receipt.Refused: {phrase.New("RECEIPT REFUSED"), verdict.Invalid},
-	receipt.Indeterminate: {phrase.New("RECEIPT INDETERMINATE"), verdict.Indeterminate}, receipt.NotRead: {phrase.New("RECEIPT NOT READ"), verdict.NotRead},
+	receipt.Confirmed:     {phrase.New("RECEIPT CONFIRMED"), verdict.Valid},
+	receipt.Refused:       {phrase.New("RECEIPT REFUSED"), verdict.Invalid},
+	receipt.Indeterminate: {phrase.New("RECEIPT INDETERMINATE"), verdict.Indeterminate},
+	receipt.NotRead:       {phrase.New("RECEIPT NOT READ"), verdict.NotRead},
 }
 
 func verifyReceiptCommand() *cobra.Command {

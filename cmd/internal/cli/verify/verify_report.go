@@ -138,13 +138,23 @@ func issuerName(l i18n.Language, i *verdict.Issuer) string {
 
 // stepWords and outcomeWords are the Chinese labels of the report. What they lack is shown as the node named it.
 var stepWords = map[verdict.Step]string{
-	verdict.StepStructure: "结构", verdict.StepSignature: "签名", verdict.StepChain: "证书链", verdict.StepStanding: "机构状态",
-	verdict.StepGrant: "签发权限", verdict.StepFormat: "格式规则", verdict.StepDates: "有效期", verdict.StepStatus: "证照状态",
+	verdict.StepStructure: "结构",
+	verdict.StepSignature: "签名",
+	verdict.StepChain:     "证书链",
+	verdict.StepStanding:  "机构状态",
+	verdict.StepGrant:     "签发权限",
+	verdict.StepFormat:    "格式规则",
+	verdict.StepDates:     "有效期",
+	verdict.StepStatus:    "证照状态",
 	verdict.StepFreshness: "数据时效",
 }
 
 var outcomeWords = map[verdict.Outcome]string{
-	verdict.Passed: "通过", verdict.Failed: "不通过", verdict.Unknown: "无法判定", verdict.Unread: "没有读到", verdict.Skipped: "无此项",
+	verdict.Passed:  "通过",
+	verdict.Failed:  "不通过",
+	verdict.Unknown: "无法判定",
+	verdict.Unread:  "没有读到",
+	verdict.Skipped: "无此项",
 }
 
 func validity(c *verdict.Credential) phrase.Text {

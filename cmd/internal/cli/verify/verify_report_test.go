@@ -18,17 +18,25 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 	position := uint64(123_456_789)
 	long := strings.Repeat("新疆维吾尔自治区生态环境厅 ", 6)
 	v := &verdict.Verdict{
-		Result: verdict.Indeterminate, ValidAt: 1_800_000_000,
+		Result:  verdict.Indeterminate,
+		ValidAt: 1_800_000_000,
 		Reasons: []verdict.Reason{{Code: "file-status-not-stated", ZH: long, EN: strings.Repeat("words ", 40), Detail: strings.Repeat("x", 200)}},
 		Checks:  []verdict.Check{{Step: 1, Name: "structure", Outcome: verdict.Passed}, {Step: 8, Name: "status", Outcome: verdict.Unknown, Code: "file-status-not-stated"}},
 		Credential: &verdict.Credential{
-			Format: "HT1", Type: strings.Repeat("1", 64), Presentation: true, Issued: 1_700_000_000, NotBefore: 1_700_000_001, Expires: 1_900_000_000,
-			Face: []verdict.Claim{{Name: "姓名", Value: long}},
+			Format:       "HT1",
+			Type:         strings.Repeat("1", 64),
+			Presentation: true,
+			Issued:       1_700_000_000,
+			NotBefore:    1_700_000_001,
+			Expires:      1_900_000_000,
+			Face:         []verdict.Claim{{Name: "姓名", Value: long}},
 		},
 		Issuer: &verdict.Issuer{Province: "650000", Anchor: strings.Repeat("a", 64), Name: long, Authority: strings.Repeat("9", 64), Status: "granted"},
 		Evidence: verdict.Evidence{
-			NationalList: 1 << 50, TrustList: &verdict.ListVersion{Version: 1 << 50}, Head: &verdict.HeadVersion{Sequence: 1 << 50, AgeSeconds: 1 << 40},
-			Log: &verdict.LogVersion{Size: 1 << 50, Position: &position},
+			NationalList: 1 << 50,
+			TrustList:    &verdict.ListVersion{Version: 1 << 50},
+			Head:         &verdict.HeadVersion{Sequence: 1 << 50, AgeSeconds: 1 << 40},
+			Log:          &verdict.LogVersion{Size: 1 << 50, Position: &position},
 		},
 	}
 	var b bytes.Buffer
@@ -57,8 +65,10 @@ func TestClaimsAreNotTranslated(t *testing.T) {
 // Chinese is the default language, and a wrong word in the catalogue would be a wrong verdict at the counter.
 func TestResultsInChinese(t *testing.T) {
 	for result, want := range map[verdict.Result][2]string{
-		verdict.Valid: {"有效", "回执属实"}, verdict.Invalid: {"无效", "回执不属实"},
-		verdict.Indeterminate: {"无法判定", "回执无法判定"}, verdict.NotRead: {"没有读到证照", "没有读到回执"},
+		verdict.Valid:         {"有效", "回执属实"},
+		verdict.Invalid:       {"无效", "回执不属实"},
+		verdict.Indeterminate: {"无法判定", "回执无法判定"},
+		verdict.NotRead:       {"没有读到证照", "没有读到回执"},
 	} {
 		reason := verdict.Reason{Code: "file-status-not-stated", ZH: "原因", EN: "reason"}
 		reason.Advice.ZH, reason.Advice.EN = "建议", "advice"

@@ -31,9 +31,10 @@ func newFixture() *fixture {
 	der := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: 1, NotAfter: 2e9}, key))
 	f := &fixture{now: time.Unix(1.8e9, 0), signer: api.Signer{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"}, nonces: NewNonces("n1")}
 	f.verifier = NewVerifier(Config{
-		Audience: "310000", Clock: func() time.Time { return f.now },
-		Key:   func(trust.Digest) (*sm2sig.PublicKey, error) { return key.Public(), nil },
-		Spend: func(_ context.Context, n Nonce) error { return f.nonces.Spend(n, f.now) },
+		Audience: "310000",
+		Clock:    func() time.Time { return f.now },
+		Key:      func(trust.Digest) (*sm2sig.PublicKey, error) { return key.Public(), nil },
+		Spend:    func(_ context.Context, n Nonce) error { return f.nonces.Spend(n, f.now) },
 	})
 	return f
 }

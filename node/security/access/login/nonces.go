@@ -50,7 +50,8 @@ type Nonces struct {
 func NewNonces(node string) *Nonces {
 	return &Nonces{
 		challenge: base64.RawURLEncoding.EncodeToString([]byte(node)) + "." + rand.Text(),
-		spent:     map[int64]map[[16]byte]trust.Digest{}, counts: map[trust.Digest]int{},
+		spent:     map[int64]map[[16]byte]trust.Digest{},
+		counts:    map[trust.Digest]int{},
 	}
 }
 

@@ -146,7 +146,10 @@ func (c *Client) discover(ctx context.Context) (*oidc.Provider, error) {
 
 func (c *Client) oauth(provider *oidc.Provider) *oauth2.Config {
 	return &oauth2.Config{
-		ClientID: c.cfg.ClientID, ClientSecret: c.cfg.ClientSecret, RedirectURL: c.cfg.RedirectURL, Endpoint: provider.Endpoint(),
-		Scopes: append([]string{oidc.ScopeOpenID}, c.cfg.Scopes...),
+		ClientID:     c.cfg.ClientID,
+		ClientSecret: c.cfg.ClientSecret,
+		RedirectURL:  c.cfg.RedirectURL,
+		Endpoint:     provider.Endpoint(),
+		Scopes:       append([]string{oidc.ScopeOpenID}, c.cfg.Scopes...),
 	}
 }

@@ -44,8 +44,11 @@ func New(s Settings, pin []byte) (*Device, error) {
 		return nil, err
 	}
 	d := &Device{
-		settings: s, pin: bytes.Clone(pin), timeout: time.Duration(s.TimeoutSeconds) * time.Second,
-		sessions: make(chan *session, s.Sessions), denied: map[uint32]bool{},
+		settings: s,
+		pin:      bytes.Clone(pin),
+		timeout:  time.Duration(s.TimeoutSeconds) * time.Second,
+		sessions: make(chan *session, s.Sessions),
+		denied:   map[uint32]bool{},
 	}
 	for range s.Sessions {
 		d.sessions <- nil

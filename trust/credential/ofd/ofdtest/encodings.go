@@ -55,8 +55,13 @@ func (f Files) ZipWithChecksums(t T, more ...byte) []byte {
 		check(t, errors.Join(err, z.Close()))
 		packed.Write(more)
 		const header = 2
-		h := zip.FileHeader{Name: file.Name, Method: zip.Deflate, CRC32: crc32.ChecksumIEEE(file.Data),
-			CompressedSize64: uint64(packed.Len() - header), UncompressedSize64: uint64(len(file.Data))}
+		h := zip.FileHeader{
+			Name:               file.Name,
+			Method:             zip.Deflate,
+			CRC32:              crc32.ChecksumIEEE(file.Data),
+			CompressedSize64:   uint64(packed.Len() - header),
+			UncompressedSize64: uint64(len(file.Data)),
+		}
 		e, err := w.CreateRaw(&h)
 		check(t, err)
 		_, err = e.Write(packed.Bytes()[header:])

@@ -47,7 +47,11 @@ func (f Files) Sign(t T, s Signing) Files {
 	}
 	xml := ofdbuild.SignedInfo{
 		DateTime:    cmp.Or(s.DateTime, cmp.Or(s.Value.Time, Signed).Std().Format(ofdbuild.TimeLayout)),
-		CheckMethod: s.CheckMethod, Cover: s.Cover, Reference: s.Reference, SealFile: s.SealFile != nil, Stamps: s.Stamps,
+		CheckMethod: s.CheckMethod,
+		Cover:       s.Cover,
+		Reference:   s.Reference,
+		SealFile:    s.SealFile != nil,
+		Stamps:      s.Stamps,
 	}.XML(files)
 	var extra []byte
 	for _, name := range s.Extra {

@@ -17,8 +17,12 @@ func NewRSA(t T, name string, bits int, usages ...x509.ExtKeyUsage) Holder {
 	key, err := rsa.GenerateKey(rand.Reader, bits)
 	check(t, err)
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: Begin.Std(), NotAfter: End.Std(),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: usages,
+		SerialNumber: big.NewInt(1),
+		Subject:      pkix.Name{CommonName: name},
+		NotBefore:    Begin.Std(),
+		NotAfter:     End.Std(),
+		KeyUsage:     x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:  usages,
 	}
 	raw, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	h := holder(t, raw, err, nil)

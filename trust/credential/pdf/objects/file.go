@@ -36,8 +36,13 @@ const headerWithin = 1024
 // The File keeps data, which must not change, and charges b now and in every later call. To read an earlier revision, open a prefix.
 func Open(data []byte, b *budget.Budget) (*File, error) {
 	f := &File{
-		data: data, base: bytes.Index(data[:min(len(data), headerWithin)], []byte("%PDF-")), budget: b,
-		entries: map[int]entry{}, sections: map[int]bool{}, read: map[int]result{}, containers: map[int]*container{},
+		data:       data,
+		base:       bytes.Index(data[:min(len(data), headerWithin)], []byte("%PDF-")),
+		budget:     b,
+		entries:    map[int]entry{},
+		sections:   map[int]bool{},
+		read:       map[int]result{},
+		containers: map[int]*container{},
 	}
 	if f.base < 0 {
 		return nil, malformed("the file has no PDF header")

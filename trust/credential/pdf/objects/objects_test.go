@@ -57,7 +57,11 @@ func packed(container string) string {
 
 func TestValues(t *testing.T) {
 	for text, want := range map[string]objects.Object{
-		"null": nil, "true": true, "false": false, "+17": int64(17), "-.5": objects.Real("-.5"),
+		"null":                      nil,
+		"true":                      true,
+		"false":                     false,
+		"+17":                       int64(17),
+		"-.5":                       objects.Real("-.5"),
 		"99999999999999999999":      objects.Real("99999999999999999999"),
 		"/Byte#52ange":              objects.Name("ByteRange"),
 		"/A#2":                      objects.Name("A#2"),
@@ -74,7 +78,12 @@ func TestValues(t *testing.T) {
 
 func TestStringsKnowTheirPlace(t *testing.T) {
 	for text, want := range map[string]string{
-		"<4a4B>": "JK", "<4 a\n4>": "J@", "<>": "", "(a(b)\\))": "a(b))", "(\\0533\\53\\n\\q)": "+3+\nq", "(a\\\r\nb\r\nc\rd)": "ab\nc\nd",
+		"<4a4B>":             "JK",
+		"<4 a\n4>":           "J@",
+		"<>":                 "",
+		"(a(b)\\))":          "a(b))",
+		"(\\0533\\53\\n\\q)": "+3+\nq",
+		"(a\\\r\nb\r\nc\rd)": "ab\nc\nd",
 	} {
 		for _, before := range []string{"", "\xef\xbb\xbf"} { // offsets count from the header, places from the first byte
 			file := before + with(text)

@@ -38,9 +38,13 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 		fill(append(square(20, 0, 20), square(26, 6, 8)...), red),
 		fill(square(40, 0, 20), yellow), &draw.Group{Multiply: true, Elements: []draw.Element{fill(square(40, 0, 20), cyan)}},
 		&draw.Picture{Matrix: draw.Matrix{20, 0, 0, 20, 60, 0}, Image: &draw.Image{Type: "png", Data: encoded.Bytes(), Width: 1, Height: 8}, Alpha: 1},
-		&draw.Text{Matrix: draw.Matrix{1, 0, 0, 1, 80, 0}, Paint: draw.Paint{Fill: cyan}, Glyphs: []draw.Glyph{
-			{Chars: "证", Matrix: draw.Matrix{20, 0, 0, 20, 0, 20}, Outline: square(0, -1, 1), Width: 1},
-		}},
+		&draw.Text{
+			Matrix: draw.Matrix{1, 0, 0, 1, 80, 0},
+			Paint:  draw.Paint{Fill: cyan},
+			Glyphs: []draw.Glyph{
+				{Chars: "证", Matrix: draw.Matrix{20, 0, 0, 20, 0, 20}, Outline: square(0, -1, 1), Width: 1},
+			},
+		},
 	}, nil)
 	render := exec.Command(tier.Need(t, "mutool"), "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
 	render.Dir = t.TempDir()
@@ -59,9 +63,15 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 		x, y int
 		want uint32
 	}{
-		"inside a clip": {5, 5, 0xff0000}, "outside it": {15, 15, 0xffffff}, "a ring": {22, 2, 0xff0000}, "its hole": {30, 10, 0xffffff},
-		"multiplied": {50, 10, 0x00ff00}, "a picture's top": {70, 3, 0x0000ff}, "its transparent part": {70, 17, 0xffffff},
-		"an embedded glyph": {90, 10, 0x00ffff}, "the paper": {50, 30, 0xffffff},
+		"inside a clip":        {5, 5, 0xff0000},
+		"outside it":           {15, 15, 0xffffff},
+		"a ring":               {22, 2, 0xff0000},
+		"its hole":             {30, 10, 0xffffff},
+		"multiplied":           {50, 10, 0x00ff00},
+		"a picture's top":      {70, 3, 0x0000ff},
+		"its transparent part": {70, 17, 0xffffff},
+		"an embedded glyph":    {90, 10, 0x00ffff},
+		"the paper":            {50, 30, 0xffffff},
 	} {
 		if r, g, b, _ := page.At(row.x, row.y).RGBA(); r>>8<<16|g>>8<<8|b>>8 != row.want {
 			t.Errorf("%s = %02x%02x%02x, want %06x", name, r>>8, g>>8, b>>8, row.want)

@@ -196,9 +196,13 @@ func TestParse(t *testing.T) {
 	}
 	zero := make([]byte, 32)
 	for name, in := range map[string][]byte{
-		"r = 0": append(append([]byte{}, zero...), raw[32:]...), "s = 0": append(append([]byte{}, raw[:32]...), zero...),
-		"r = n": append(bigN.Bytes(), raw[32:]...), "s = n": append(append([]byte{}, raw[:32]...), bigN.Bytes()...),
-		"short": raw[:63], "long": append(append([]byte{}, raw...), 0), "empty": nil,
+		"r = 0": append(append([]byte{}, zero...), raw[32:]...),
+		"s = 0": append(append([]byte{}, raw[:32]...), zero...),
+		"r = n": append(bigN.Bytes(), raw[32:]...),
+		"s = n": append(append([]byte{}, raw[:32]...), bigN.Bytes()...),
+		"short": raw[:63],
+		"long":  append(append([]byte{}, raw...), 0),
+		"empty": nil,
 	} {
 		if _, ok := ParseRaw(in); ok {
 			t.Errorf("ParseRaw(%s) = true, want false", name)

@@ -48,8 +48,17 @@ const (
 )
 
 var names = map[Code]string{
-	Ping: "ping", Report: "report", Generate: "generate", Import: "import", Wrap: "wrap",
-	Check: "check", Sign: "sign", Decrypt: "decrypt", Derive: "derive", Unwrap: "unwrap", HighWaterMark: "high-water-mark",
+	Ping:          "ping",
+	Report:        "report",
+	Generate:      "generate",
+	Import:        "import",
+	Wrap:          "wrap",
+	Check:         "check",
+	Sign:          "sign",
+	Decrypt:       "decrypt",
+	Derive:        "derive",
+	Unwrap:        "unwrap",
+	HighWaterMark: "high-water-mark",
 }
 
 // String returns the name of a request, or "".

@@ -33,7 +33,10 @@ const maxRows = 8
 
 // labels are the printed names of some fields of GB/T 36903. Other fields are printed under their own names.
 var labels = map[string]string{
-	"持证主体": "姓名", "持证主体代码": "证件号码", "证照有效期起始日期": "有效期自", "证照有效期截止日期": "有效期至",
+	"持证主体":      "姓名",
+	"持证主体代码":    "证件号码",
+	"证照有效期起始日期": "有效期自",
+	"证照有效期截止日期": "有效期至",
 }
 
 // Colours, as red, green and blue.
